@@ -261,6 +261,10 @@ pub enum JoinKind {
     Anti,
     /// NOT IN: as Anti, but a NULL on either side means no row.
     NullAwareAnti,
+    /// Right rows with a match, in their order. Only for a hash join, which then builds from the rows that it returns.
+    RightSemi,
+    /// The same for right rows without a match.
+    RightAnti,
 }
 
 /// A key of a sort.

@@ -70,9 +70,9 @@ fn links(join: &Plan, first: JoinSide) -> Vec<Link<'_>> {
     let (is_left, width) = (first == JoinSide::Left, left.columns.len());
     // The rows of the second input that match nothing must not matter.
     let is_possible = match kind {
-        JoinKind::Inner | JoinKind::Semi => true,
+        JoinKind::Inner | JoinKind::Semi | JoinKind::RightSemi => true,
         JoinKind::Left | JoinKind::Anti => is_left,
-        JoinKind::Right => !is_left,
+        JoinKind::Right | JoinKind::RightAnti => !is_left,
         _ => false,
     };
     let targets = |column: usize| {
@@ -138,6 +138,7 @@ fn trace(plan: &Plan, column: usize, out: &mut Vec<(usize, &'static KeyColumn)>)
                 (JoinKind::Semi | JoinKind::Anti | JoinKind::NullAwareAnti, _)
                 | (JoinKind::Inner | JoinKind::Left, None) => below(left, Some(column)),
                 (JoinKind::Inner | JoinKind::Right, at) => below(right, at),
+                (JoinKind::RightSemi | JoinKind::RightAnti, _) => below(right, Some(column)),
                 _ => {}
             },
             (None, None) => {}

@@ -100,7 +100,7 @@ impl<'p> HashJoin<'p> {
     /// Reads the right side into a table. `None` if it is too large: then both sides are in `pending`.
     async fn open(&mut self, cx: &mut Cx<'_>) -> Result<Option<Table>> {
         let shape = (self.right.width, self.right.keys);
-        let keeps_right = matches!(self.kind, JoinKind::Right | JoinKind::Full);
+        let keeps_right = self.keeps_right();
         let is_not_in = self.kind == JoinKind::NullAwareAnti;
         let may_spill = !is_not_in || self.right.keys.len() == 1;
         let mut table = Some(Table::new(self.right.width, Budget::new(cx, self.level)));
@@ -134,6 +134,12 @@ impl<'p> HashJoin<'p> {
         if let Some(table) = table.as_mut().filter(|_| keeps_right) {
             table.matched = vec![false; table.rows.len()];
         }
+        let needs_match =
+            !matches!(self.kind, JoinKind::Left | JoinKind::Full | JoinKind::Anti | JoinKind::NullAwareAnti);
+        if needs_match && table.as_ref().is_some_and(|table| table.rows.is_empty()) {
+            // No row can come out, so the left side is not read.
+            self.tail = Some(0);
+        }
         Ok(table)
     }
 
@@ -151,7 +157,7 @@ impl<'p> HashJoin<'p> {
                 }
             }
         }
-        let keeps_right = matches!(self.kind, JoinKind::Right | JoinKind::Full);
+        let keeps_right = self.keeps_right();
         let pairs = left.finish(cx).await?.into_iter().zip(right);
         self.pending.extend(pairs.filter(|(left, _)| keeps_right || !left.is_empty()));
         Ok(())
@@ -160,6 +166,7 @@ impl<'p> HashJoin<'p> {
     /// Joins left rows with the table until `out` is full or the left side ends.
     async fn probe(&mut self, table: &mut Table, out: &mut Batch, cx: &mut Cx<'_>) -> Result<()> {
         let (shape, semi) = ((self.left.width, self.left.keys), self.is_semi());
+        let only_marks = self.returns_only_right();
         let mut pair: Vec<Datum> = Vec::with_capacity(self.left.width + self.right.width);
         let mut tried = 0usize;
         while self.tail.is_none() && out.len() < BATCH_ROWS {
@@ -186,6 +193,13 @@ impl<'p> HashJoin<'p> {
                         *matched = true;
                         break;
                     }
+                    if only_marks && table.matched[*at as usize] {
+                        // Without a residual, all rows of a key are marked together.
+                        if self.residual.is_none() {
+                            break;
+                        }
+                        continue;
+                    }
                     pair.clear();
                     pair.extend_from_slice(left);
                     pair.extend_from_slice(table.rows.row(*at as usize));
@@ -201,7 +215,9 @@ impl<'p> HashJoin<'p> {
                     if let Some(flag) = table.matched.get_mut(*at as usize) {
                         *flag = true;
                     }
-                    out.push(pair.drain(..));
+                    if !only_marks {
+                        out.push(pair.drain(..));
+                    }
                 }
                 match self.kind {
                     JoinKind::Left | JoinKind::Full if !*matched => {
@@ -228,6 +244,15 @@ impl<'p> HashJoin<'p> {
             }
         }
         Ok(())
+    }
+
+    /// Whether right rows are returned when the left side has ended.
+    fn keeps_right(&self) -> bool {
+        matches!(self.kind, JoinKind::Right | JoinKind::Full) || self.returns_only_right()
+    }
+
+    fn returns_only_right(&self) -> bool {
+        matches!(self.kind, JoinKind::RightSemi | JoinKind::RightAnti)
     }
 
     /// Whether only the left side is returned.
@@ -292,7 +317,8 @@ impl<'p> Join<'p> for HashJoin<'p> {
 impl Operator for HashJoin<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
-            let width = self.left.width + if self.is_semi() { 0 } else { self.right.width };
+            let left_width = if self.returns_only_right() { 0 } else { self.left.width };
+            let width = left_width + if self.is_semi() { 0 } else { self.right.width };
             let mut out = Batch::with_capacity(width, BATCH_ROWS / 4);
             while out.is_empty() {
                 let table = match self.table.take() {
@@ -304,8 +330,8 @@ impl Operator for HashJoin<'_> {
                     while let Some(at) = self.tail.as_mut().filter(|at| **at < table.matched.len())
                         && out.len() < BATCH_ROWS
                     {
-                        if !table.matched[*at] {
-                            let nulls = std::iter::repeat_n(Datum::Null, self.left.width);
+                        if table.matched[*at] == (self.kind == JoinKind::RightSemi) {
+                            let nulls = std::iter::repeat_n(Datum::Null, left_width);
                             out.push(nulls.chain(table.rows.row(*at).iter().cloned()));
                         }
                         *at += 1;

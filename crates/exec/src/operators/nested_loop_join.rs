@@ -80,6 +80,9 @@ impl Operator for NestedLoopJoin<'_> {
                 self.open(cx).await?;
             }
             let Some(inner) = &mut self.inner else { return Ok(None) };
+            if inner.rows.is_empty() && matches!(self.kind, JoinKind::Inner | JoinKind::Semi) {
+                return Ok(None);
+            }
             let right_width = inner.rows.width();
             let semi = matches!(self.kind, JoinKind::Semi | JoinKind::Anti | JoinKind::NullAwareAnti);
             let width = if semi { self.left_width } else { self.left_width + right_width };

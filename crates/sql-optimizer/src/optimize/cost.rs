@@ -10,8 +10,8 @@ const DISABLED: f64 = 1e10;
 /// A leaseholder reads a row and checks the filter.
 const READ: f64 = 0.4;
 /// A scan reads so many rows with one thread, and the others with at least [`THREADS`].
-const SERIAL_ROWS: f64 = 10_000.0;
-const THREADS: f64 = 2.0;
+pub(super) const SERIAL_ROWS: f64 = 10_000.0;
+pub(super) const THREADS: f64 = 2.0;
 /// A request to another node, and its answer.
 const ROUND_TRIP: f64 = 800.0;
 /// So many lookups share a request, and so many runs of a subquery.

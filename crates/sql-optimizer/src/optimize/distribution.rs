@@ -15,7 +15,7 @@ use crate::logical::{ColId, strip, volatile};
 const BETWEEN: f64 = 0.005;
 
 /// The statistics of one column.
-struct Column {
+pub(super) struct Column {
     table: Arc<TableStatistics>,
     /// Its place among the distributions of the table.
     at: usize,
@@ -24,13 +24,18 @@ struct Column {
 }
 
 impl Column {
-    fn distribution(&self) -> &Distribution {
+    pub(super) fn distribution(&self) -> &Distribution {
         &self.table.distributions[self.at]
     }
 
     /// The fraction of rows that have none of the most common values.
-    fn others(&self) -> f64 {
+    pub(super) fn others(&self) -> f64 {
         (self.not_null - self.distribution().common_fraction()).max(0.0)
+    }
+
+    /// A selectivity that keeps at least one row, and at most all.
+    pub(super) fn bounded(&self, kept: f64) -> f64 {
+        kept.max(1.0 / self.table.rows.max(1.0)).min(1.0)
     }
 
     fn equal(&self, value: &Datum) -> f64 {
@@ -94,7 +99,7 @@ impl Planner<'_> {
     }
 
     /// The statistics of a column, if its values can be compared with those of this type.
-    fn column(&self, id: ColId, ty: Type) -> Option<Column> {
+    pub(super) fn column(&self, id: ColId, ty: Type) -> Option<Column> {
         let (table, column) = self.cols.get(id as usize)?.origin?;
         let table = self.catalog.statistics(table)?;
         let (_, distinct, nulls) = *table.columns.iter().find(|known| known.0 == column)?;
@@ -141,10 +146,9 @@ impl Planner<'_> {
             }
             Expr::IsNull(inner) => {
                 let Expr::Column(id, _) = strip(inner) else { return None };
-                let (table, column) = self.cols.get(*id as usize)?.origin?;
-                let table = self.catalog.statistics(table)?;
+                self.catalog.statistics(self.cols.get(*id as usize)?.origin?.0)?;
                 // An outer join may add NULLs, and so may later writes.
-                return table.columns.iter().find(|known| known.0 == column).map(|known| known.2.max(0.005));
+                return Some(self.counted(*id)?.1.max(0.005));
             }
             Expr::In { left, list } => {
                 let value =
@@ -164,38 +168,46 @@ impl Planner<'_> {
                 (column, kept)
             }
         };
-        Some(kept.max(1.0 / column.table.rows.max(1.0)).min(1.0))
+        Some(column.bounded(kept))
     }
 
-    /// The fraction of rows that all conditions keep. They count as independent, except for a lower and an upper bound
-    /// of one column.
+    /// The fraction of rows that all conditions keep. They count as independent, except for the bounds of one column.
     pub(super) fn selectivity_of_all<'e>(&self, conds: impl IntoIterator<Item = &'e Expr>) -> f64 {
         let mut all = 1.0;
-        // The bounds that have no partner yet: the column, whether it is a lower bound, and the condition.
-        let mut open: Vec<(ColId, bool, &Expr)> = Vec::new();
+        let mut ranges: Vec<Range> = Vec::new();
         for cond in conds {
             let bound = comparison(cond).filter(|found| !matches!(found.2, Comparison::Eq | Comparison::Ne));
             let Some((id, ty, comparison, _)) = bound else {
                 all *= self.selectivity(cond);
                 continue;
             };
-            let is_lower = matches!(comparison, Comparison::Gt | Comparison::Ge);
-            let Some(at) = open.iter().position(|other| (other.0, other.1) == (id, !is_lower)) else {
-                open.push((id, is_lower, cond));
-                continue;
-            };
-            let other = open.swap_remove(at).2;
-            all *= match (
-                self.measured_selectivity(cond),
-                self.measured_selectivity(other),
-                self.column(id, ty),
-            ) {
-                (Some(a), Some(b), Some(column)) => {
-                    (a + b - column.not_null).max(1.0 / column.table.rows.max(1.0))
-                }
-                _ => BETWEEN,
-            };
+            let at = ranges.iter().position(|range| range.id == id).unwrap_or(ranges.len());
+            if at == ranges.len() {
+                ranges.push(Range { id, ty, ends: [None; 2], is_measured: true });
+            }
+            let (range, measured) = (&mut ranges[at], self.measured_selectivity(cond));
+            let kept = measured.unwrap_or_else(|| self.selectivity(cond));
+            let end = &mut range.ends[usize::from(matches!(comparison, Comparison::Lt | Comparison::Le))];
+            *end = Some(end.map_or(kept, |other| other.min(kept)));
+            range.is_measured &= measured.is_some();
         }
-        open.iter().fold(all, |all, bound| all * self.selectivity(bound.2))
+        let kept = |range: &Range| match range.ends {
+            [Some(lower), Some(upper)] => match self.column(range.id, range.ty).filter(|_| range.is_measured)
+            {
+                Some(column) => column.bounded(lower + upper - column.not_null),
+                None => BETWEEN,
+            },
+            [lower, upper] => lower.or(upper).unwrap_or(1.0),
+        };
+        all * ranges.iter().map(kept).product::<f64>()
     }
+}
+
+/// The bounds of one column.
+struct Range {
+    id: ColId,
+    ty: Type,
+    /// The selectivities of the tightest lower and the tightest upper bound.
+    ends: [Option<f64>; 2],
+    is_measured: bool,
 }

@@ -3,18 +3,12 @@
 use datum::function::{self, Comparison};
 use datum::{Expr, Type};
 
-use super::Planner;
 use super::sargs::{Cast, fit, is_alike};
 use crate::logical::{ColId, expr_cols, strip, volatile};
 
 /// The conditions that follow from the equations between columns in `on`, and from the conditions `known`.
 /// `is_input` tells the columns of the join from outer ones.
-pub(super) fn implied(
-    planner: &mut Planner<'_>,
-    on: &[Expr],
-    known: &[Expr],
-    is_input: &dyn Fn(ColId) -> bool,
-) -> Vec<Expr> {
+pub(super) fn implied(on: &[Expr], known: &[Expr], is_input: &dyn Fn(ColId) -> bool) -> Vec<Expr> {
     let column = |expr: &Expr| match strip(expr) {
         Expr::Column(id, _) if is_input(*id) => Some(*id),
         _ => None,
@@ -32,7 +26,6 @@ pub(super) fn implied(
         next += 1;
         for (own, other) in on.iter().flat_map(sides).filter(|(own, _)| column(own) == Some(id)) {
             let (Some(to), Some(cond)) = (column(other), equation(own, other, value)) else { continue };
-            planner.fixed.extend([id, to]);
             if fixed.iter().all(|(known, _)| *known != to) {
                 fixed.push((to, value));
                 implied.push(cond);
@@ -54,7 +47,7 @@ pub(super) fn sides(cond: &Expr) -> Vec<(&Expr, &Expr)> {
 }
 
 /// `other = value`, if that follows from `own = other` and `own = value`. Between dates and timestamps it may not.
-fn equation(own: &Expr, other: &Expr, value: &Expr) -> Option<Expr> {
+pub(super) fn equation(own: &Expr, other: &Expr, value: &Expr) -> Option<Expr> {
     if !is_alike(own.ty(), other.ty()) || !is_alike(own.ty(), value.ty()) {
         return None;
     }

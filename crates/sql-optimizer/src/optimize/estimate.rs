@@ -1,18 +1,17 @@
-//! Estimates of the number of rows that a tree gives.
+//! Estimates for tables and conditions. [`super::cardinality`] has those for trees.
 //!
-//! The formulas are System R's (Selinger et al., 1979): independence, uniform values, containment of join keys.
-//! Comparisons with constants use the statistics of their column, if it has some ([`super::distribution`]).
+//! The formulas are System R's (Selinger et al., 1979): independence and uniform values. Comparisons with constants use
+//! the statistics of their column, if it has some ([`super::distribution`]), and so do patterns ([`super::sampling`]).
 
-use catalog::TableDescriptor;
+use catalog::{ColumnId, DescriptorId, TableDescriptor};
 use datum::function::Comparison;
 use datum::{Datum, Expr};
 use sql_parser::stack::with_stack;
 
 use super::Planner;
-use super::equalities::sides;
 use super::sargs::narrow;
-use crate::logical::{ApplyUse, ColId, Rel, expr_cols, strip};
-use crate::plan::{JoinKind, SortKey};
+use crate::logical::{ColId, expr_cols};
+use crate::plan::SortKey;
 
 /// Rows of a table without statistics.
 pub(super) const ROWS_UNKNOWN: f64 = 1000.0;
@@ -26,11 +25,6 @@ const OTHER: f64 = 0.25;
 /// The cost of sorting so many rows, in rows scanned.
 pub(super) fn sort_cost(rows: f64) -> f64 {
     rows.max(1.0) * rows.max(2.0).log2() * 0.2
-}
-
-/// The cost of a hash join or of nested loops, without that of the inputs.
-pub(super) fn join_cost(left_rows: f64, right_rows: f64, is_hashed: bool) -> f64 {
-    if is_hashed { left_rows + right_rows * 1.5 } else { left_rows * right_rows.max(1.0) * 0.3 }
 }
 
 impl Planner<'_> {
@@ -49,22 +43,55 @@ impl Planner<'_> {
         self.catalog.statistics(table.id).map_or(ROWS_UNKNOWN, |s| s.rows.max(rows_min))
     }
 
-    /// Number of distinct values of a base column, if it is known.
-    fn distinct(&self, id: ColId) -> Option<f64> {
+    /// The distinct values of a base column and its fraction of NULLs, if they are known.
+    pub(super) fn counted(&self, id: ColId) -> Option<(f64, f64)> {
         let (table, column) = self.cols.get(id as usize)?.origin?;
         if let Some(values) = super::catalog_estimates::schema_values(table, column) {
-            return Some(values);
+            return Some((values, 0.0));
         }
-        let statistics = self.catalog.statistics(table);
-        if let Some(found) = statistics.as_ref().and_then(|s| s.columns.iter().find(|c| c.0 == column)) {
-            return Some(found.1.max(1.0));
+        let found = self.counted_in(table, column);
+        if let Some((_, distinct, nulls)) = found.filter(|(rows, ..)| *rows > 0.0) {
+            return Some((distinct, nulls));
         }
         let table = self.catalog.table_by_id(table)?;
-        let alone = |index: &catalog::IndexDescriptor| {
-            let keys = catalog::layout::key_columns(index);
-            index.unique && index.keys.len() == 1 && keys == [column]
+        let found = match table.inheritance.children.is_empty() {
+            true => found.map(|(_, distinct, nulls)| (distinct, nulls)),
+            false => {
+                let mut known = self.counted_in_members.borrow_mut();
+                *known.entry((table.id, column)).or_insert_with(|| self.count_in_members(&table, column))
+            }
         };
-        table.indexes.iter().any(alone).then(|| self.table_rows(&table))
+        let alone = |index: &catalog::IndexDescriptor| {
+            index.unique && index.keys.len() == 1 && catalog::layout::key_columns(index) == [column]
+        };
+        found.or_else(|| table.indexes.iter().any(alone).then(|| (self.table_rows(&table), 0.0)))
+    }
+
+    /// The rows of a table, and the distinct values and the fraction of NULLs of a column, by its statistics.
+    fn counted_in(&self, table: DescriptorId, column: ColumnId) -> Option<(f64, f64, f64)> {
+        let statistics = self.catalog.statistics(table)?;
+        let (_, distinct, nulls) = *statistics.columns.iter().find(|known| known.0 == column)?;
+        Some((statistics.rows, distinct.max(1.0), nulls))
+    }
+
+    /// A table whose rows are in its partitions or children has no statistics of its own.
+    fn count_in_members(&self, parent: &TableDescriptor, column: ColumnId) -> Option<(f64, f64)> {
+        let (mut rows, mut sum, mut most, mut nulls) = (0.0, 0.0, 1.0_f64, 0.0);
+        for member in self.stored_members(parent) {
+            let found = member.same_column(parent, column).and_then(|own| self.counted_in(member.id, own));
+            if let Some((own_rows, distinct, own_nulls)) = found.filter(|(rows, ..)| *rows > 0.0) {
+                (rows, sum, most) = (rows + own_rows, sum + distinct, most.max(distinct));
+                nulls += own_nulls * own_rows;
+            }
+        }
+        // The members share the values of most columns, but not those of a key, or the one value that each is for.
+        let distinct = if sum >= 0.5 * rows || most <= 1.0 { sum } else { most };
+        (rows > 0.0).then_some((distinct, nulls / rows))
+    }
+
+    /// The fraction of rows in which a base column has a given value.
+    pub(super) fn equal_part(&self, id: ColId) -> f64 {
+        self.counted(id).map_or(EQUAL, |(distinct, _)| 1.0 / distinct)
     }
 
     /// The selectivity of a condition: the fraction of rows that it keeps.
@@ -72,8 +99,13 @@ impl Planner<'_> {
         if let Some(measured) = self.measured_selectivity(cond) {
             return measured;
         }
+        let guess = self.guessed_selectivity(cond);
+        self.sampled_selectivity(cond, guess).unwrap_or(guess)
+    }
+
+    fn guessed_selectivity(&self, cond: &Expr) -> f64 {
         let equal = |e: &Expr| match narrow(e) {
-            Expr::Column(id, _) => self.distinct(*id).map_or(EQUAL, |d| 1.0 / d),
+            Expr::Column(id, _) => self.equal_part(*id),
             _ => EQUAL,
         };
         match cond {
@@ -86,6 +118,10 @@ impl Planner<'_> {
             {
                 with_stack(|| self.selectivity(inner))
             }
+            Expr::IsDistinct { left, right, negated } if !matches!(**right, Expr::Const(..)) => {
+                let same = equal(left).min(equal(right));
+                if *negated { same } else { (1.0 - same).max(0.01) }
+            }
             Expr::Not(inner) => (1.0 - self.selectivity(inner)).max(0.01),
             Expr::IsNull(_) => 0.05,
             Expr::In { left, list } => (equal(left) * list.items.len() as f64).min(0.9),
@@ -97,6 +133,7 @@ impl Planner<'_> {
                 (Some(Comparison::Eq), [a, b]) => equal(a).min(equal(b)),
                 (Some(Comparison::Ne), _) => 0.9,
                 (Some(_), _) => RANGE,
+                _ if function.operator.is_some_and(|operator| operator.starts_with("!~")) => 1.0 - OTHER,
                 // A longer known prefix keeps fewer rows.
                 _ if let Some((_, prefix)) = super::prefix::of(cond) => {
                     OTHER.powi(prefix.chars().count().min(4) as i32 + 1)
@@ -107,106 +144,12 @@ impl Planner<'_> {
         }
     }
 
-    /// The same for a condition of a join. Between two columns with the same one value, it keeps all pairs.
-    pub(super) fn join_selectivity(&self, cond: &Expr) -> f64 {
-        let is_fixed = |(side, _): &(&Expr, &Expr)| matches!(strip(side), Expr::Column(id, _) if self.fixed.contains(id));
-        if sides(cond).iter().filter(|side| is_fixed(side)).count() == 2 {
-            1.0
-        } else {
-            self.selectivity(cond)
-        }
-    }
-
-    /// The estimated number of rows of a tree.
-    pub(super) fn rows(&self, rel: &Rel) -> f64 {
-        with_stack(|| self.rows_of(rel))
-    }
-
-    fn rows_of(&self, rel: &Rel) -> f64 {
-        match rel {
-            Rel::Values { rows, .. } => rows.len() as f64,
-            Rel::Scan { table, .. } => self.table_rows(table),
-            Rel::Virtual { .. } => 200.0,
-            Rel::Functions { .. } => 100.0,
-            Rel::Filter { input, conds } => (self.rows(input) * self.selectivity_of_all(conds)).max(1.0),
-            Rel::Project { input, .. }
-            | Rel::Sort { input, .. }
-            | Rel::Window { input, .. }
-            | Rel::With { input, .. }
-            | Rel::LockRows { input, .. }
-            | Rel::ByRow { write: input, .. }
-            | Rel::Insert { input, .. }
-            | Rel::Update { input, .. }
-            | Rel::Merge { input, .. }
-            | Rel::Delete { input, .. } => self.rows(input),
-            Rel::ProjectSet { input, .. } => self.rows(input) * 10.0,
-            Rel::Limit { input, limit, .. } => match limit {
-                Some(Expr::Const(Datum::Int8(n), _)) => self.rows(input).min(*n as f64).max(1.0),
-                Some(_) => self.rows(input).min(100.0),
-                None => self.rows(input),
-            },
-            Rel::Barrier { input } => self.rows(input),
-            Rel::Distinct { input } => self.groups(self.rows(input), &input.cols()),
-            Rel::DistinctOn { input, on } => {
-                let columns: Vec<ColId> = on.iter().flat_map(expr_cols).collect();
-                self.groups(self.rows(input), &columns)
-            }
-            Rel::Aggregate { input, group, sets, .. } => {
-                if group.is_empty() {
-                    return sets.len().max(1) as f64;
-                }
-                let columns: Vec<ColId> = group.iter().flat_map(|g| expr_cols(&g.1)).collect();
-                self.groups(self.rows(input), &columns) * sets.len().max(1) as f64
-            }
-            Rel::Join { left, right, kind, on } => {
-                let (l, r) = (self.rows(left), self.rows(right));
-                let kept: f64 = on.iter().map(|c| self.join_selectivity(c)).product();
-                let matched = (l * r * kept).max(1.0);
-                match kind {
-                    JoinKind::Inner => matched,
-                    JoinKind::Left => matched.max(l),
-                    JoinKind::Right => matched.max(r),
-                    JoinKind::Full => matched.max(l).max(r),
-                    JoinKind::Semi => (l * 0.5).min(matched).max(1.0),
-                    JoinKind::Anti | JoinKind::NullAwareAnti => (l * 0.5).max(1.0),
-                }
-            }
-            Rel::Apply { input, inner, kind } => match kind {
-                ApplyUse::Lateral { .. } => self.rows(input) * self.rows(inner).max(1.0),
-                _ => self.rows(input),
-            },
-            Rel::Append { inputs, .. } => inputs.iter().map(|i| self.rows(i)).sum(),
-            Rel::SetOp { left, .. } => (self.rows(left) * 0.5).max(1.0),
-            Rel::Recursive { start, .. } => self.rows(start) * 10.0,
-            Rel::WorkScan { .. } => 10.0,
-            Rel::CteScan { index, .. } => self.cte_rows.get(*index).copied().unwrap_or(ROWS_UNKNOWN),
-        }
-    }
-
     /// How many of these rows may have the same values of the keys.
     pub(super) fn ties(&self, rows: f64, keys: &[SortKey]) -> f64 {
         let columns: Vec<ColId> = keys.iter().flat_map(|key| expr_cols(&key.expr)).collect();
         let most_common: f64 = columns.iter().map(|id| self.most_common(*id)).product();
-        (rows / self.groups(rows, &columns)).max(rows * most_common)
-    }
-
-    /// Whether the right side of a join has as many keys as the left side, so that each left row probably matches.
-    pub(super) fn all_match(&self, left: &Rel, right: &Rel, on: &[Expr]) -> bool {
-        let (own, rows) = (right.cols(), self.rows(right));
-        let has_all = |(a, b): (&Expr, &Expr)| match (narrow(a), narrow(b)) {
-            (Expr::Column(a, _), Expr::Column(b, _)) if own.contains(b) => {
-                let keys = self.distinct(*a).zip(self.distinct(*b));
-                keys.is_some_and(|(wanted, there)| there.min(rows) >= 0.9 * wanted.min(self.rows(left)))
-            }
-            _ => false,
-        };
-        on.iter().all(|cond| sides(cond).into_iter().any(has_all))
-    }
-
-    /// The estimated number of groups of so many rows by these columns.
-    fn groups(&self, rows: f64, columns: &[ColId]) -> f64 {
-        let distinct: f64 =
-            columns.iter().map(|id| self.distinct(*id).unwrap_or(rows * 0.1).max(1.0)).product();
-        distinct.min(rows).max(1.0)
+        let distinct = |id: &ColId| self.counted(*id).map_or(rows * 0.1, |(distinct, _)| distinct).max(1.0);
+        let groups = columns.iter().map(distinct).product::<f64>().min(rows).max(1.0);
+        (rows / groups).max(rows * most_common)
     }
 }

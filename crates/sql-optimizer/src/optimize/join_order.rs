@@ -1,118 +1,410 @@
-//! The order of inner joins, by a greedy search from several first tables.
+//! The order of joins, by the costs of [`super::join_cost`].
 //!
-//! The next table is the one that gives the fewest rows among those that a condition connects to the tables joined so
-//! far. Dynamic programming would find better orders for a dozen tables, but would take too long for sixty.
+//! A greedy search always makes the cheapest join of two trees next. If its plan costs more than a better search would,
+//! dynamic programming finds the best plan for each connected set of leaves, bushy plans included. With many leaves it
+//! starts from the trees that the greedy search had when few were left (Kossmann and Stocker, "Iterative Dynamic
+//! Programming", 2000).
 
+use std::sync::Arc;
+
+use base::map::HashMap;
+use catalog::{IndexKeyKind, TableDescriptor};
 use datum::Expr;
+use sql_parser::stack::with_stack;
 
-use super::rewrite::{Columns, flatten};
-use super::{Planner, filtered};
-use crate::logical::{Rel, is_leakproof, volatile};
+use super::Planner;
+use super::cardinality::Estimate;
+use super::equalities::sides;
+use super::join_cost::{Input, LookupCost, TableUse};
+use super::join_graph::{self, Edge, Graph, LEAVES_MAX, LeafSet, Order, bit};
+use super::join_size::JoinCondition;
+use super::rescan::{RUN_MAX, stored_rows};
+use super::rewrite::Columns;
+use super::special_indexes::SpecialIndexes;
+use super::tree_scan::{is_tree_scan, scan_and_filter};
+use crate::logical::{ColId, Rel, expr_cols};
 use crate::plan::JoinKind;
 
-/// Number of first tables that are tried. If there are more tables, the smallest ones are.
-const STARTS_MAX: usize = 8;
+/// All orders of so many leaves are considered. With more leaves, all orders of [`LAST_TREES`] trees.
+const EXHAUSTIVE_MAX: usize = 10;
+const LAST_TREES: usize = 8;
+/// The cost of planning one set of leaves.
+const PLANNING: f64 = 8.0;
 
-struct Leaf {
-    rows: f64,
-    columns: Columns,
+/// Orders all joins of a tree.
+pub(super) fn reorder(planner: &Planner<'_>, rel: &mut Rel) {
+    let count = if join_graph::is_open(rel) { join_graph::leaves(rel).len() } else { 1 };
+    with_stack(|| {
+        if (3..=LEAVES_MAX).contains(&count) {
+            let mut graph = Graph::of(rel.take());
+            graph.leaves.iter_mut().for_each(|leaf| reorder(planner, &mut leaf.rel));
+            let order = Search::new(planner, &graph).best();
+            *rel = graph.build(&order);
+            return;
+        }
+        rel.inputs_mut().into_iter().for_each(|input| reorder(planner, input));
+        // Lowering tries both directions of two inputs. But a join for its first rows begins on the left.
+        if let Rel::Join { left, right, kind: JoinKind::Inner, .. } = rel
+            && count == 2
+            && planner.rows(right) < planner.rows(left)
+        {
+            std::mem::swap(left, right);
+        }
+    });
 }
 
-struct Cond {
-    /// The leaves that it reads.
-    leaves: Vec<usize>,
-    keeps: f64,
-}
-
-/// Joins the leaves on the conditions, each of which reads at least two of them.
-pub(super) fn order(planner: &Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>) -> Rel {
-    ordered(planner, leaves, conds, None)
-}
-
-/// The same inner join, beginning with the table that has the columns of `key`.
-pub(super) fn starting_with(planner: &Planner<'_>, join: &Rel, key: &Expr) -> Option<Rel> {
-    let (mut leaves, mut conds) = (Vec::new(), Vec::new());
-    flatten(join.clone(), &mut leaves, &mut conds);
-    let start = leaves.iter().position(|leaf| Columns::of(leaf).has_all(key))?;
-    // In another order, a condition could see rows that a policy or a view hides.
-    let is_safe = |cond: &Expr| !volatile(cond) && (!planner.has_barriers || is_leakproof(cond));
-    conds.iter().all(is_safe).then(|| ordered(planner, leaves, conds, Some(start)))
-}
-
-fn ordered(planner: &Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>, start: Option<usize>) -> Rel {
-    if leaves.len() <= 1 {
-        return filtered(leaves.into_iter().next().unwrap_or_else(Rel::unit), conds);
+/// The same joins as a chain of single leaves, for their first rows. It begins with the leaf that has the columns of
+/// `key`. `None` if they are such a chain already, or cannot be one.
+pub(super) fn as_chain(planner: &Planner<'_>, join: &Rel, key: Option<&Expr>) -> Option<Rel> {
+    let leaves = join_graph::leaves(join);
+    let start = key.map_or(Some(0), |key| leaves.iter().position(|leaf| Columns::of(leaf).has_all(key)))?;
+    if leaves.len() > LEAVES_MAX || (start == 0 && is_chain(join)) {
+        return None;
     }
-    let facts: Vec<Leaf> =
-        leaves.iter().map(|leaf| Leaf { rows: planner.rows(leaf), columns: Columns::of(leaf) }).collect();
-    let facts_of = |cond: &Expr| Cond {
-        leaves: (0..facts.len()).filter(|i| facts[*i].columns.touches(cond)).collect(),
-        keeps: planner.join_selectivity(cond),
-    };
-    let cond_facts: Vec<Cond> = conds.iter().map(facts_of).collect();
-    let mut starts: Vec<usize> =
-        (0..facts.len()).filter(|at| start.is_none_or(|start| start == *at)).collect();
-    starts.sort_by(|a, b| facts[*a].rows.total_cmp(&facts[*b].rows));
-    starts.truncate(STARTS_MAX);
-    let tried = starts.into_iter().map(|start| greedy(start, &facts, &cond_facts));
-    let Some((_, sequence)) = tried.min_by(|a, b| a.0.total_cmp(&b.0)) else { return Rel::unit() };
-    build(leaves, conds, &cond_facts, &sequence)
+    let graph = Graph::of(join.clone());
+    let order = Search::new(planner, &graph).chain(start)?;
+    Some(graph.build(&order))
 }
 
-/// The cost of the order that begins with `start`, and that order.
-fn greedy(start: usize, leaves: &[Leaf], conds: &[Cond]) -> (f64, Vec<usize>) {
-    let mut joined = vec![false; leaves.len()];
-    let mut sequence = vec![start];
-    joined[start] = true;
-    let mut rows = leaves[start].rows;
-    let mut cost = rows;
-    while sequence.len() < leaves.len() {
-        let mut best: Option<(bool, f64, usize)> = None;
-        for (i, leaf) in leaves.iter().enumerate().filter(|(i, _)| !joined[*i]) {
-            let applies = |c: &&Cond| c.leaves.contains(&i) && c.leaves.iter().all(|l| *l == i || joined[*l]);
-            let mut connected = false;
-            let mut after = rows * leaf.rows;
-            for cond in conds.iter().filter(applies) {
-                connected = true;
-                after *= cond.keeps;
+fn is_chain(mut rel: &Rel) -> bool {
+    while let Rel::Join { left, right, kind, .. } = scan_and_filter(rel).0
+        && join_graph::is_open(rel)
+    {
+        if *kind == JoinKind::Inner && join_graph::is_open(right) {
+            return false;
+        }
+        rel = &**left;
+    }
+    true
+}
+
+/// A plan for some of the leaves.
+#[derive(Clone, Copy)]
+struct Tree {
+    leaves: LeafSet,
+    /// The other leaves that it shares a condition with.
+    neighbours: LeafSet,
+    output: Input,
+    /// Its left and its right input, among [`Search::trees`]. `None` for a leaf.
+    inputs: Option<(usize, usize)>,
+    /// The matches of its left rows can be looked up.
+    has_lookup: bool,
+}
+
+/// An equation that may find the rows of a leaf by one of its columns.
+struct Key {
+    edge: usize,
+    column: ColId,
+}
+
+struct Search<'s, 'a> {
+    planner: &'s Planner<'a>,
+    graph: &'s Graph,
+    /// By edge.
+    conditions: Vec<JoinCondition>,
+    /// By leaf.
+    uses: Vec<TableUse>,
+    keys: Vec<Vec<Key>>,
+    /// The leaves, then joins.
+    trees: Vec<Tree>,
+    /// All plans for a set share its estimate, so that only their costs differ.
+    estimates: HashMap<LeafSet, Estimate>,
+    /// By the leaf and the columns that are given.
+    lookups: HashMap<(usize, Vec<ColId>), Option<LookupCost>>,
+}
+
+impl<'s, 'a> Search<'s, 'a> {
+    fn new(planner: &'s Planner<'a>, graph: &'s Graph) -> Search<'s, 'a> {
+        let wanted: Vec<ColId> = graph.edges.iter().flat_map(|edge| expr_cols(&edge.cond)).collect();
+        let estimates: Vec<Estimate> =
+            graph.leaves.iter().map(|leaf| planner.estimate(&leaf.rel, &wanted)).collect();
+        let inputs: Vec<&Estimate> = estimates.iter().collect();
+        let conditions = graph.edges.iter().map(|edge| planner.join_condition(&edge.cond, &inputs)).collect();
+        let (mut uses, mut keys, mut trees) = (Vec::new(), Vec::new(), Vec::new());
+        for (at, (leaf, estimate)) in graph.leaves.iter().zip(&estimates).enumerate() {
+            let used = table_use(planner, &leaf.rel);
+            let mut output = planner.input(&leaf.rel, estimate.rows, &used);
+            if !matches!(scan_and_filter(&leaf.rel).0, Rel::Scan { .. }) {
+                // What it would save to run it only for the keys of some outer rows.
+                output.cost += planner.costs.scan(stored_rows(planner, &leaf.rel), 0.0);
             }
-            let better = match best {
-                None => true,
-                Some((was, least, _)) => (connected && !was) || (connected == was && after < least),
-            };
-            if better {
-                best = Some((connected, after, i));
+            let shared = graph.edges.iter().filter(|edge| edge.leaves & bit(at) != 0);
+            let mut neighbours = shared.fold(leaf.requires, |all, edge| all | edge.leaves);
+            for (other, _) in graph.leaves.iter().enumerate().filter(|(_, own)| own.requires & bit(at) != 0) {
+                neighbours |= bit(other);
+            }
+            let (leaves, neighbours) = (bit(at), neighbours & !bit(at));
+            trees.push(Tree { leaves, neighbours, output, inputs: None, has_lookup: false });
+            keys.push(keys_of(graph, at, estimate));
+            uses.push(used);
+        }
+        let estimates = estimates.into_iter().enumerate().map(|(at, own)| (bit(at), own)).collect();
+        Search { planner, graph, conditions, uses, keys, trees, estimates, lookups: HashMap::default() }
+    }
+
+    fn best(mut self) -> Order {
+        let count = self.graph.leaves.len();
+        let mut left: Vec<usize> = (0..count).collect();
+        let mut last = left.clone();
+        while let Some((a, b, tree)) = self.cheapest_join(&left) {
+            left[a] = self.add(tree);
+            left.remove(b);
+            if count > EXHAUSTIVE_MAX && left.len() == LAST_TREES {
+                last.clone_from(&left);
             }
         }
-        let Some((_, after, next)) = best else { break };
-        joined[next] = true;
-        sequence.push(next);
-        rows = after.max(1.0);
-        cost += rows + leaves[next].rows;
+        let mut best = left[0];
+        let cost = self.trees[best].output.cost;
+        if last.len() <= EXHAUSTIVE_MAX
+            && cost > PLANNING * f64::from(1u32 << last.len())
+            && let Some(found) = self.exhaustive(&last)
+            && self.trees[found].output.cost + 1.0 < cost
+        {
+            best = found;
+        }
+        self.order(best)
     }
-    (cost, sequence)
+
+    /// The places of two of these trees, and their join. A product of two trees without a condition comes last.
+    fn cheapest_join(&mut self, trees: &[usize]) -> Option<(usize, usize, Tree)> {
+        for is_connected in [true, false] {
+            let mut best: Option<(f64, (usize, usize, Tree))> = None;
+            for (b, second) in trees.iter().copied().enumerate() {
+                for (a, first) in trees[..b].iter().copied().enumerate() {
+                    if is_connected && !self.is_connected(first, second) {
+                        continue;
+                    }
+                    let Some(tree) = self.join(first, second) else { continue };
+                    let spent = |at: usize| self.trees[at].inputs.map_or(0.0, |_| self.trees[at].output.cost);
+                    // Each of its rows will cost something in the next join.
+                    let rank = tree.output.cost - spent(first) - spent(second) + tree.output.rows;
+                    if best.is_none_or(|(least, _)| rank + 0.01 < least) {
+                        best = Some((rank, (a, b, tree)));
+                    }
+                }
+            }
+            if let Some((_, found)) = best {
+                return Some(found);
+            }
+        }
+        None
+    }
+
+    /// The best join of all these trees. `None` if it needs a product of trees that have conditions with others.
+    fn exhaustive(&mut self, trees: &[usize]) -> Option<usize> {
+        let mut best: Vec<Option<usize>> = vec![None; 1 << trees.len()];
+        for (at, tree) in trees.iter().enumerate() {
+            best[1 << at] = Some(*tree);
+        }
+        for set in (3..best.len()).filter(|set| !set.is_power_of_two()) {
+            // The first tree stays on one side, so that each division of the set comes once.
+            let others = set & (set - 1);
+            let (mut part, mut found) = (others, None::<Tree>);
+            while part > 0 {
+                if let (Some(a), Some(b)) = (best[set ^ part], best[part])
+                    && (self.is_connected(a, b)
+                        || self.trees[a].neighbours == 0
+                        || self.trees[b].neighbours == 0)
+                    && let Some(tree) = self.join(a, b)
+                    && found.is_none_or(|found| tree.output.cost < found.output.cost)
+                {
+                    found = Some(tree);
+                }
+                part = (part - 1) & others;
+            }
+            best[set] = found.map(|tree| self.add(tree));
+        }
+        best.pop().flatten()
+    }
+
+    /// Adds one leaf after the other: first those that can be looked up, and of them the one that gives fewest rows.
+    fn chain(mut self, start: usize) -> Option<Order> {
+        if self.dependent(start).is_some() {
+            return None;
+        }
+        let mut rest: Vec<usize> = (0..self.graph.leaves.len()).filter(|at| *at != start).collect();
+        let mut chain = start;
+        while !rest.is_empty() {
+            let mut best: Option<((bool, bool, f64), usize, Tree)> = None;
+            for (at, leaf) in rest.iter().copied().enumerate() {
+                let Some(tree) = self.join(chain, leaf) else { continue };
+                let rank = (!self.is_connected(chain, leaf), !tree.has_lookup, tree.output.rows);
+                if best.is_none_or(|(least, ..)| rank < least) {
+                    best = Some((rank, at, tree));
+                }
+            }
+            let (_, at, tree) = best?;
+            chain = self.add(Tree { inputs: Some((chain, rest.remove(at))), ..tree });
+        }
+        Some(self.order(chain))
+    }
+
+    fn add(&mut self, tree: Tree) -> usize {
+        self.trees.push(tree);
+        self.trees.len() - 1
+    }
+
+    fn order(&self, tree: usize) -> Order {
+        match self.trees[tree].inputs {
+            Some((left, right)) => Order::Join(Box::new(self.order(left)), Box::new(self.order(right))),
+            None => Order::Leaf(tree),
+        }
+    }
+
+    /// The kind of a tree that is a dependent leaf.
+    fn dependent(&self, tree: usize) -> Option<JoinKind> {
+        self.graph.leaves.get(tree).map(|leaf| leaf.kind).filter(|kind| *kind != JoinKind::Inner)
+    }
+
+    /// The conditions that need both trees, and no other leaf.
+    fn edges(&self, a: usize, b: usize) -> impl Iterator<Item = (usize, &'s Edge)> + use<'s> {
+        let (graph, a, b): (&'s Graph, _, _) = (self.graph, self.trees[a].leaves, self.trees[b].leaves);
+        // A condition on a dependent leaf alone must wait for its join.
+        let alone = |tree: LeafSet| {
+            let is_dependent = graph.leaves[tree.trailing_zeros() as usize].kind != JoinKind::Inner;
+            if tree.is_power_of_two() && is_dependent { tree } else { 0 }
+        };
+        let waiting = alone(a) | alone(b);
+        graph.edges.iter().enumerate().filter(move |(_, edge)| {
+            let has_both = edge.leaves & a != 0 && edge.leaves & b != 0;
+            edge.leaves & !(a | b) == 0 && (has_both || edge.leaves & waiting != 0)
+        })
+    }
+
+    fn is_connected(&self, a: usize, b: usize) -> bool {
+        self.trees[a].neighbours & self.trees[b].leaves != 0
+            && (self.dependent(a).or(self.dependent(b)).is_some() || self.edges(a, b).next().is_some())
+    }
+
+    /// The cheapest join of two trees. `None` if they cannot be joined yet.
+    fn join(&mut self, a: usize, b: usize) -> Option<Tree> {
+        let (a, b) = if self.dependent(a).is_some() { (b, a) } else { (a, b) };
+        let (left, right, kind) = (self.trees[a], self.trees[b], self.dependent(b));
+        if self.dependent(a).is_some()
+            || (kind.is_some() && self.graph.leaves[b].requires & !left.leaves != 0)
+        {
+            return None;
+        }
+        let (planner, owner, kind) = (self.planner, kind.map(|_| b), kind.unwrap_or(JoinKind::Inner));
+        let rows = self.rows(a, b, kind)?;
+        let (mut has_equality, mut has_other) = (false, false);
+        for (_, edge) in self.edges(a, b).filter(|(_, edge)| edge.owner == owner) {
+            let is_equality = edge.is_equation_between(left.leaves, right.leaves);
+            has_equality |= is_equality;
+            has_other |= !is_equality;
+        }
+        let pairing = planner.pairing(kind, [left.output, right.output], rows, has_equality);
+        let (mut output, mut is_turned) = (pairing.output, pairing.is_turned);
+        let forward = self.lookup(b, left.leaves, kind, owner);
+        // A semi join can look up its distinct right rows in a left table.
+        let may_turn = kind == JoinKind::Inner || (kind == JoinKind::Semi && !has_other);
+        let backward = if may_turn { self.lookup(a, right.leaves, JoinKind::Inner, owner) } else { None };
+        for (lookup, outer, turns) in [(forward, left.output, false), (backward, right.output, true)] {
+            if let Some(found) = lookup.map(|cost| planner.by_lookups(outer, cost, rows))
+                && found.cost + 0.01 < output.cost
+            {
+                (output, is_turned) = (found, turns);
+            }
+        }
+        let leaves = left.leaves | right.leaves;
+        Some(Tree {
+            leaves,
+            neighbours: (left.neighbours | right.neighbours) & !leaves,
+            output,
+            inputs: Some(if is_turned && kind == JoinKind::Inner { (b, a) } else { (a, b) }),
+            has_lookup: forward.is_some(),
+        })
+    }
+
+    fn rows(&mut self, a: usize, b: usize, kind: JoinKind) -> Option<f64> {
+        let (left, right) = (self.trees[a].leaves, self.trees[b].leaves);
+        if let Some(known) = self.estimates.get(&(left | right)) {
+            return Some(known.rows);
+        }
+        let owner = (kind != JoinKind::Inner).then_some(b);
+        let (mut on, mut after) = (Vec::new(), Vec::new());
+        for (at, edge) in self.edges(a, b) {
+            if edge.owner == owner { on.push(self.conditions[at]) } else { after.push(&edge.cond) }
+        }
+        let mut estimate =
+            self.planner.joined(self.estimates.get(&left)?, self.estimates.get(&right)?, kind, &on);
+        if !after.is_empty() {
+            estimate = self.planner.narrowed(estimate, &after, false);
+        }
+        let rows = estimate.rows;
+        self.estimates.insert(left | right, estimate);
+        Some(rows)
+    }
+
+    /// What it costs to find the rows of a tree for one row of the leaves `outer`, if the tree is a leaf with an index.
+    fn lookup(
+        &mut self,
+        tree: usize,
+        outer: LeafSet,
+        kind: JoinKind,
+        owner: Option<usize>,
+    ) -> Option<LookupCost> {
+        let (planner, graph) = (self.planner, self.graph);
+        let (mut columns, mut edges) = (Vec::new(), Vec::new());
+        for key in self.keys.get(tree)? {
+            let edge = &graph.edges[key.edge];
+            if edge.owner == owner
+                && edge.is_equation_between(outer, bit(tree))
+                && !columns.contains(&key.column)
+            {
+                columns.push(key.column);
+                edges.push(edge);
+            }
+        }
+        if columns.is_empty() {
+            return None;
+        }
+        let (rel, used) = (&graph.leaves[tree].rel, &self.uses[tree]);
+        *self.lookups.entry((tree, columns)).or_insert_with_key(|(_, columns)| {
+            let is_tree = is_tree_scan(rel);
+            if matches!(scan_and_filter(rel).0, Rel::Scan { .. }) && !is_tree {
+                let on: Vec<Expr> = edges.iter().map(|edge| edge.cond.clone()).collect();
+                return planner.lookup(rel, kind, &on, used).map(|lookup| lookup.cost);
+            }
+            let each = planner.costs.run + planner.keyed_cost(rel, columns)?;
+            let may_rescan = is_tree || (!planner.has_barriers && each < RUN_MAX);
+            (may_rescan && kind != JoinKind::NullAwareAnti).then_some(LookupCost { each, row: 0.0 })
+        })
+    }
 }
 
-fn build(leaves: Vec<Rel>, conds: Vec<Expr>, facts: &[Cond], sequence: &[usize]) -> Rel {
-    let mut leaves: Vec<Option<Rel>> = leaves.into_iter().map(Some).collect();
-    let mut conds: Vec<Option<Expr>> = conds.into_iter().map(Some).collect();
-    let mut joined = vec![false; leaves.len()];
-    let mut tree: Option<Rel> = None;
-    for i in sequence {
-        joined[*i] = true;
-        let Some(leaf) = leaves[*i].take() else { continue };
-        let on: Vec<Expr> = facts
-            .iter()
-            .zip(&mut conds)
-            .filter(|(fact, _)| fact.leaves.iter().all(|l| joined[*l]))
-            .filter_map(|(_, cond)| cond.take())
-            .collect();
-        tree = Some(match tree {
-            None => filtered(leaf, on),
-            Some(left) => {
-                Rel::Join { left: Box::new(left), right: Box::new(leaf), kind: JoinKind::Inner, on }
-            }
-        });
+/// Lowering knows which columns are needed. Here they are all that the statement reads.
+fn table_use(planner: &Planner<'_>, rel: &Rel) -> TableUse {
+    match scan_and_filter(rel).0 {
+        Rel::Scan { table, cols, .. } if !table.is_tree() => TableUse {
+            needed: (0..cols.len()).filter(|at| planner.uses.contains_key(&cols[*at])).collect(),
+            special: Arc::new(SpecialIndexes::of(table, cols, &planner.special_indexes)),
+        },
+        _ => TableUse::default(),
     }
-    tree.unwrap_or_else(Rel::unit)
+}
+
+/// The equations with a column of this leaf on one side. For a table, the column must be of use to an index.
+fn keys_of(graph: &Graph, leaf: usize, estimate: &Estimate) -> Vec<Key> {
+    let is_useful = |column: ColId| match scan_and_filter(&graph.leaves[leaf].rel).0 {
+        Rel::Scan { table, cols, .. } => {
+            cols.iter().position(|id| *id == column).is_some_and(|at| may_be_indexed(table, at))
+        }
+        _ => true,
+    };
+    let key = |(at, edge): (usize, &Edge)| {
+        let ((a, b), (x, y)) = (edge.sides?, *sides(&edge.cond).first()?);
+        let own = if a == bit(leaf) { x } else { (b == bit(leaf)).then_some(y)? };
+        let column =
+            expr_cols(own).into_iter().find(|id| estimate.column(*id).is_some() && is_useful(*id))?;
+        Some(Key { edge: at, column })
+    };
+    graph.edges.iter().enumerate().filter(|(_, edge)| edge.leaves & bit(leaf) != 0).filter_map(key).collect()
+}
+
+fn may_be_indexed(table: &TableDescriptor, position: usize) -> bool {
+    table.indexes.iter().flat_map(|index| &index.keys).any(|key| match key.what {
+        IndexKeyKind::Column(id) => table.column_ordinal(id) == Some(position),
+        IndexKeyKind::Expression(..) => true,
+    })
 }

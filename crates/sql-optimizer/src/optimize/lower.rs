@@ -252,6 +252,9 @@ impl<'p, 'a> Lowering<'p, 'a> {
             Rel::Distinct { input } if !request.order.is_empty() => {
                 self.served_or_whole(rel, needed, request, |own| own.distinct_in_order(rel, input, request))
             }
+            Rel::Distinct { input } if let Some(sorted) = self.distinct_by_sort(input) => {
+                self.lower_for(&sorted, needed, request)
+            }
             Rel::Distinct { input } => {
                 let (cols, asked) = (input.cols(), request.times(self.planner.rows(input) / rows));
                 let input = self.lower_for(input, &cols.iter().copied().collect(), asked)?;
@@ -291,7 +294,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             Rel::Join { .. } if request.rows.is_some() => {
                 self.served_or_whole(rel, needed, request, |own| own.join_in_order(rel, needed, request))
             }
-            Rel::Join { left, right, kind, on } => self.join(rel, left, right, *kind, on, needed),
+            Rel::Join { left, right, kind, on } => self.join(left, right, *kind, on, needed, rows),
             Rel::Apply { input, inner, kind } => self.apply(input, inner, kind, needed, rows, request),
             Rel::Append { inputs, cols } => {
                 let kept: Vec<usize> = (0..cols.len()).filter(|i| needed.contains(&cols[*i])).collect();

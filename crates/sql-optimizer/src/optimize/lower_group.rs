@@ -37,16 +37,43 @@ impl<'r> Aggregation<'r> {
         let below = group.iter().map(|g| &g.1).chain(read).flat_map(expr_cols).collect();
         Ok(Aggregation { input, group, sets, aggs, grouping, below })
     }
+
+    /// Whether it is a plain GROUP BY.
+    fn has_one_set(&self) -> bool {
+        self.sets.len() <= 1 && self.sets.iter().all(|set| set.len() == self.group.len())
+    }
 }
 
 impl Lowering<'_, '_> {
     pub(super) fn group(&mut self, rel: &Rel, needed: &ColumnSet, rows: f64) -> Result<Subplan> {
         let parts = Aggregation::of(rel, needed)?;
+        if !self.planner.settings.hashagg && !parts.group.is_empty() && parts.has_one_set() {
+            let keys: Vec<SortKey> = parts.group.iter().map(|(id, _)| self.ascending(*id)).collect();
+            let order = keys_below(&keys, parts.group);
+            let input =
+                self.sort(parts.input, &parts.below, Request { order: &order, ..Request::default() })?;
+            return self.aggregate_node(&parts, input, &order, rows);
+        }
         let input = match self.extremes(&parts)? {
             Some(ends) => ends,
             None => self.lower(parts.input, &parts.below)?,
         };
         self.aggregate_node(&parts, input, &[], rows)
+    }
+
+    /// DISTINCT without a hash table, if `enable_hashagg` is off.
+    pub(super) fn distinct_by_sort(&self, input: &Rel) -> Option<Rel> {
+        let cols = (!self.planner.settings.hashagg).then(|| input.cols())?;
+        if cols.is_empty() || cols.iter().any(|id| self.planner.cols[*id as usize].ty.has_any_padding()) {
+            return None;
+        }
+        let keys = cols.iter().map(|id| self.ascending(*id)).collect();
+        let on = cols.iter().map(|id| self.planner.col(*id)).collect();
+        Some(Rel::DistinctOn { input: Box::new(Rel::Sort { input: Box::new(input.clone()), keys }), on })
+    }
+
+    fn ascending(&self, id: ColId) -> SortKey {
+        SortKey { expr: self.planner.col(id), desc: false, nulls_first: false }
     }
 
     /// The first groups, if the input can come sorted by some of their keys. Each run of equal rows is then aggregated
@@ -58,15 +85,10 @@ impl Lowering<'_, '_> {
         request: Request<'_>,
     ) -> Result<Option<Subplan>> {
         let parts = Aggregation::of(rel, needed)?;
-        if parts.sets.len() > 1 || parts.sets.iter().any(|set| set.len() != parts.group.len()) {
+        if !parts.has_one_set() {
             return Ok(None);
         }
-        let ascending = |(id, _): &(ColId, Expr)| SortKey {
-            expr: self.planner.col(*id),
-            desc: false,
-            nulls_first: false,
-        };
-        let any_order: Vec<SortKey> = parts.group.iter().map(ascending).collect();
+        let any_order: Vec<SortKey> = parts.group.iter().map(|(id, _)| self.ascending(*id)).collect();
         let wished = if request.order.is_empty() { &any_order } else { request.order };
         let is_key = |key: &&SortKey| {
             parts.group.iter().any(|(id, _)| matches!(key.expr, Expr::Column(own, _) if own == *id))

@@ -4,8 +4,7 @@ use catalog::{IndexDescriptor, IndexKeyKind, IndexState};
 use datum::function::Comparison;
 use datum::{Error, Expr, Result, Type, key_bound};
 
-use super::access::{self, Path, ScanRequest};
-use super::estimate::{ROWS_UNKNOWN, join_cost};
+use super::join_cost::{Input, Lookup, LookupCost, TableUse};
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::lower_order::Request;
 use super::rescan::stored_rows;
@@ -13,20 +12,12 @@ use super::rewrite::Columns;
 use super::sargs::{Cast, fit, implicit, narrow};
 use super::tree_scan::{is_tree_scan, scan_and_filter};
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, strip, varies, volatile};
-use crate::plan::{JoinKind, KeyBounds, PlanKind, Scan};
+use crate::plan::{JoinKind, KeyBounds, Plan, PlanKind, Scan};
 
-/// Cost of a lookup beside that of its rows, in rows scanned. Whole primary keys share a request; other keys do not.
-const GET: f64 = 2.0;
-const SCAN: f64 = 10.0;
-/// Cost of the first row of a lookup.
-const FIRST_ROW: f64 = 5.0;
 /// A join that is planned for its first rows may cost so many times as much as reading its tables, if it runs to its end.
 const WORST_CASE: f64 = 16.0;
 /// Cost of a lookup in a table with partitions or children.
 const TREE_LOOKUP: f64 = 7.0;
-/// A scan of a queue for the jobs that SKIP LOCKED has chosen conflicts with all other workers. So it counts as this
-/// many scans.
-const QUEUE_SCAN: f64 = 100.0;
 /// Tables with fewer rows than this are read once, and joined by nested loops.
 const RANGE_JOIN_ROWS: f64 = 200.0;
 
@@ -38,37 +29,24 @@ struct Pair {
     cond: Expr,
 }
 
-/// How a join can find the rows of a table for one row of its other input.
-struct Lookup<'r> {
-    /// The [`Rel::Scan`].
-    scan: &'r Rel,
-    /// The conditions of the join, then those of the table.
-    conds: Vec<Expr>,
-    /// How many are those of the join.
-    joining: usize,
-    path: Path,
-    /// The cost for one row.
-    cost: f64,
-}
-
-impl Lookup<'_> {
-    /// Whether it reads rows that do not match.
-    fn has_filter(&self) -> bool {
-        !(0..self.conds.len()).all(|at| self.path.enforced.contains(&at))
-    }
+/// An input of a join.
+struct Side<'r> {
+    rel: &'r Rel,
+    used: TableUse,
+    input: Input,
 }
 
 impl Lowering<'_, '_> {
+    /// The cheapest operator for a join that gives so many rows.
     pub(super) fn join(
         &mut self,
-        rel: &Rel,
         left: &Rel,
         right: &Rel,
         kind: JoinKind,
         on: &[Expr],
         needed: &ColumnSet,
+        rows: f64,
     ) -> Result<Subplan> {
-        let rows = self.planner.rows(rel);
         let mut conds = Vec::new();
         on.iter().for_each(|c| conjuncts(c.clone(), &mut conds));
         let (l, r) = (Columns::of(left), Columns::of(right));
@@ -80,48 +58,60 @@ impl Lowering<'_, '_> {
                 None => residual.push(cond),
             }
         }
+        let below = with_exprs(needed, on);
+        let sides = [self.side(left, &below), self.side(right, &below)];
+        let inputs = [sides[0].input, sides[1].input];
+        let has_equality = !pairs.is_empty() && (kind != JoinKind::NullAwareAnti || residual.is_empty());
+        let pairing = self.planner.pairing(kind, inputs, rows, has_equality);
+        let by_lookups =
+            self.cheapest_lookups(&sides, kind, on, rows).filter(|own| own.0 <= pairing.output.cost);
         if kind == JoinKind::Semi
             && residual.is_empty()
-            && let Some(wanted) = self.few_wanted(left, right, &pairs, on, needed)
+            && let Some((cost, wanted)) = self.few_wanted(&sides, &pairs, on, rows)
+            && cost < by_lookups.as_ref().map_or(pairing.output.cost, |own| own.0)
         {
-            return self.join(rel, &wanted, left, JoinKind::Inner, on, needed);
+            return self.join(&wanted, left, JoinKind::Inner, on, needed, rows);
         }
-        let below = with_exprs(needed, on);
-        if let Some(lowered) = self.join_by_lookups(left, right, kind, on, &below, rows)? {
-            return Ok(lowered);
+        if let Some((_, outer, lookup)) = by_lookups {
+            let outer = self.lower(outer, &below)?;
+            return self.lookup_join(outer, &lookup, kind, &below, rows);
         }
         if pairs.is_empty()
             && let Some(lowered) = self.range_join(left, right, kind, &residual, needed)?
         {
             return Ok(lowered);
         }
-        if let Some(lowered) = self.join_by_rescans((left, right), kind, on, needed, !pairs.is_empty())? {
+        let joining = (pairing.output.cost - inputs[0].cost - inputs[1].cost).max(0.0);
+        if (self.planner.settings.nestloop || !pairing.is_hashed)
+            && let Some(lowered) =
+                self.join_by_rescans((left, right), kind, on, needed, !pairs.is_empty(), joining)?
+        {
             return Ok(lowered);
         }
-        // Build the hash table from the smaller side.
-        let exchange = kind == JoinKind::Inner && self.planner.rows(left) < self.planner.rows(right);
-        let (left, right) = if exchange { (right, left) } else { (left, right) };
-        if exchange {
-            for pair in &mut pairs {
-                std::mem::swap(&mut pair.left, &mut pair.right);
-            }
+        let [mut probe, mut build] = sides;
+        let mut kind = kind;
+        if pairing.is_turned {
+            std::mem::swap(&mut probe, &mut build);
+            pairs.iter_mut().for_each(|pair| std::mem::swap(&mut pair.left, &mut pair.right));
+            kind = turned(kind);
         }
-        let left = self.lower(left, &below)?;
-        let right = self.lower(right, &below)?;
+        let left = self.lower(probe.rel, &below)?;
+        let right = self.lower(build.rel, &below)?;
         let cols = output(&left.cols, &right.cols, kind);
         let mut both = left.cols.clone();
         both.extend(&right.cols);
         let both = positions(&both);
-        let cost = left.plan.cost + right.plan.cost;
+        let planned = |plan: &Plan, is_scan: bool| Input { rows: plan.rows, cost: plan.cost, is_scan };
+        let (probe, build) = (planned(&left.plan, pairing.output.is_scan), planned(&right.plan, false));
         let (left_map, right_map) = (positions(&left.cols), positions(&right.cols));
-        if pairs.is_empty() || (kind == JoinKind::NullAwareAnti && !residual.is_empty()) {
+        if !pairing.is_hashed {
             let all: Vec<Expr> = pairs.into_iter().map(|p| p.cond).chain(residual).collect();
             let on = conjunction(self.exprs(&all, &both)?);
-            let cost = cost + join_cost(left.plan.rows, right.plan.rows, false);
+            let cost = self.planner.nested_loops(probe, build, rows).cost;
             let (left, right) = (Box::new(left.plan), Box::new(right.plan));
             return Ok(self.done(PlanKind::NestedLoopJoin { left, right, kind, on }, cols, rows, cost));
         }
-        let cost = cost + join_cost(left.plan.rows, right.plan.rows, true);
+        let cost = self.planner.hash_join(probe, build, rows).cost;
         let mut left_keys = Vec::with_capacity(pairs.len());
         let mut right_keys = Vec::with_capacity(pairs.len());
         for Pair { left, right, .. } in &pairs {
@@ -139,31 +129,36 @@ impl Lowering<'_, '_> {
         Ok(self.done(kind, cols, rows, cost))
     }
 
-    /// A join that looks up the rows of one side by an index, if there is one and the other side is small.
-    fn join_by_lookups(
-        &mut self,
-        left: &Rel,
-        right: &Rel,
+    fn side<'r>(&mut self, rel: &'r Rel, below: &ColumnSet) -> Side<'r> {
+        let used = self.table_use(rel, below);
+        Side { rel, input: self.planner.input(rel, self.planner.rows(rel), &used), used }
+    }
+
+    fn table_use(&mut self, rel: &Rel, below: &ColumnSet) -> TableUse {
+        match scan_and_filter(rel).0 {
+            Rel::Scan { table, cols, .. } if !table.is_tree() => TableUse {
+                needed: (0..cols.len()).filter(|at| below.contains(&cols[*at])).collect(),
+                special: self.special(table, cols),
+            },
+            _ => TableUse::default(),
+        }
+    }
+
+    /// The cheapest join that looks up the rows of one side by an index: its cost, its outer input, and the lookup.
+    fn cheapest_lookups<'r>(
+        &self,
+        [left, right]: &[Side<'r>; 2],
         kind: JoinKind,
         on: &[Expr],
-        below: &ColumnSet,
         rows: f64,
-    ) -> Result<Option<Subplan>> {
-        let sides = [(left, right), (right, left)];
-        let possible =
-            sides[..if kind == JoinKind::Inner { 2 } else { 1 }].iter().filter_map(|(outer, inner)| {
-                let lookup = self.lookup(inner, kind, on, below)?;
-                Some((self.planner.rows(outer) * lookup.cost, *outer, *inner, lookup))
-            });
-        let Some((cost, outer, inner, lookup)) = possible.min_by(|a, b| a.0.total_cmp(&b.0)) else {
-            return Ok(None);
-        };
-        if cost > join_cost(self.planner.rows(left), self.planner.rows(right), true) + scan_cost(self, inner)
-        {
-            return Ok(None);
-        }
-        let outer = self.lower(outer, below)?;
-        self.lookup_join(outer, &lookup, kind, below, rows).map(Some)
+    ) -> Option<(f64, &'r Rel, Lookup<'r>)> {
+        let directions =
+            [(left, right)].into_iter().chain((kind == JoinKind::Inner).then_some((right, left)));
+        let possible = directions.filter_map(|(outer, inner)| {
+            let lookup = self.planner.lookup(inner.rel, kind, on, &inner.used)?;
+            Some((self.planner.by_lookups(outer.input, lookup.cost, rows).cost, outer.rel, lookup))
+        });
+        possible.min_by(|a, b| a.0.total_cmp(&b.0))
     }
 
     /// A join for its first rows: it reads the first rows of one input, in order, and looks up their matches.
@@ -173,15 +168,16 @@ impl Lowering<'_, '_> {
         needed: &ColumnSet,
         request: Request<'_>,
     ) -> Result<Option<Subplan>> {
-        let reordered = match (rel, request.order.first()) {
-            (Rel::Join { left, kind: JoinKind::Inner, .. }, Some(key))
-                if !Columns::of(left).has_all(&key.expr) =>
-            {
-                super::join_order::starting_with(self.planner, rel, &key.expr)
-            }
-            _ => None,
+        if !self.planner.settings.nestloop {
+            return Ok(None);
+        }
+        let chain =
+            super::join_order::as_chain(self.planner, rel, request.order.first().map(|key| &key.expr));
+        let (left, right, kind, on) = match chain.as_ref().unwrap_or(rel) {
+            Rel::Join { left, right, kind, on } => (left, right, kind, on),
+            // The chain ends with a condition on the result of a left join.
+            filter => return self.lower_for(filter, needed, request).map(Some),
         };
-        let Rel::Join { left, right, kind, on } = reordered.as_ref().unwrap_or(rel) else { return Ok(None) };
         let (below, rows) = (with_exprs(needed, on), self.planner.rows(rel));
         let asked = request.times(self.planner.rows(left) / rows).within(left, self.planner);
         // A search for rows without a match mostly finds none.
@@ -197,7 +193,7 @@ impl Lowering<'_, '_> {
             let rescan = rescan.filter(|rescan| left_rows * rescan.each <= cost_max(0.0));
             return rescan.map(|rescan| self.rescan_join(left, &rescan, needed, request)).transpose();
         };
-        if left_rows * lookup.cost > cost_max(if lookup.has_filter() { 0.0 } else { rows }) {
+        if left_rows * lookup.cost.each > cost_max(if lookup.has_filter() { 0.0 } else { rows }) {
             return Ok(None);
         }
         let outer = self.lower_for(left, &below, asked)?;
@@ -222,37 +218,8 @@ impl Lowering<'_, '_> {
         on: &[Expr],
         below: &ColumnSet,
     ) -> Option<Lookup<'r>> {
-        let (scan @ Rel::Scan { table, cols, .. }, own) = scan_and_filter(inner) else { return None };
-        let is_semi = matches!(kind, JoinKind::Semi | JoinKind::Anti);
-        if table.is_tree()
-            || table.is_unpopulated()
-            || !(is_semi || matches!(kind, JoinKind::Inner | JoinKind::Left))
-        {
-            return None;
-        }
-        let mut conds = Vec::new();
-        on.iter().for_each(|c| conjuncts(c.clone(), &mut conds));
-        let joining = conds.len();
-        own.iter().for_each(|c| conjuncts(c.clone(), &mut conds));
-        let needed: Vec<usize> = (0..cols.len()).filter(|i| below.contains(&cols[*i])).collect();
-        let special = self.special(table, cols);
-        let wanted = ScanRequest {
-            table,
-            cols,
-            conds: &conds,
-            special: &special,
-            needed: &needed,
-            order: &[],
-            rows: None,
-        };
-        let path = access::choose_lookup(self.planner, &wanted, joining)?;
-        let is_get = path.is_one_row && catalog::layout::is_primary_index(table, path.index);
-        let request = if is_get { GET } else { SCAN };
-        let mut lookup = Lookup { scan, conds, joining, cost: request + path.cost, path };
-        if is_semi && !lookup.has_filter() {
-            lookup.cost = lookup.cost.min(request + FIRST_ROW);
-        }
-        Some(lookup)
+        let used = self.table_use(inner, below);
+        self.planner.lookup(inner, kind, on, &used)
     }
 
     fn lookup_join(
@@ -286,7 +253,7 @@ impl Lowering<'_, '_> {
             skips_locked: *skips_locked,
         };
         let cols = output(&outer.cols, &inner_cols, kind);
-        let cost = outer.plan.cost + outer.plan.rows * lookup.cost;
+        let cost = outer.plan.cost + outer.plan.rows * lookup.cost.each;
         let kind = PlanKind::LookupJoin {
             residual: unenforced(0..lookup.joining, &[&outer.cols[..], &inner_cols].concat())?,
             keys: self.exprs(&bounds.eq, &positions(&outer.cols))?,
@@ -366,27 +333,24 @@ impl Lowering<'_, '_> {
     }
 
     /// `id IN (SELECT …)` with few results: removes duplicates from them, so that an inner join can look them up in
-    /// the left table.
+    /// the left table. Returns the cost of that join, and these rows.
     fn few_wanted(
-        &mut self,
-        left: &Rel,
-        right: &Rel,
+        &self,
+        [left, right]: &[Side<'_>; 2],
         pairs: &[Pair],
         on: &[Expr],
-        needed: &ColumnSet,
-    ) -> Option<Rel> {
-        let each = if is_tree_scan(left) && !pairs.is_empty() {
-            TREE_LOOKUP
+        rows: f64,
+    ) -> Option<(f64, Rel)> {
+        let each = if is_tree_scan(left.rel) && !pairs.is_empty() {
+            LookupCost { each: TREE_LOOKUP, row: 0.0 }
         } else {
-            self.lookup(left, JoinKind::Inner, on, needed)?.cost
+            self.planner.lookup(left.rel, JoinKind::Inner, on, &left.used)?.cost
         };
-        let cost = self.planner.rows(right) * each;
-        // A few left rows can look up their matches themselves.
-        let direct =
-            self.lookup(right, JoinKind::Semi, on, needed).map(|own| self.planner.rows(left) * own.cost);
-        if cost > scan_cost(self, left) || direct.is_some_and(|direct| direct < cost) {
+        // A semi join keeps the order of the table, and READ COMMITTED can check its rows again.
+        if right.input.rows * each.each > self.planner.scanned_rows(left.rel) {
             return None;
         }
+        let cost = self.planner.by_lookups(right.input, each, rows).cost + right.input.rows;
         let mut exprs: Vec<(ColId, Expr)> = Vec::new();
         for pair in pairs {
             let column @ Expr::Column(id, _) = narrow(&pair.right) else { return None };
@@ -394,29 +358,28 @@ impl Lowering<'_, '_> {
                 exprs.push((*id, column.clone()));
             }
         }
-        let wanted = Rel::Project { input: Box::new(right.clone()), exprs };
-        Some(Rel::Distinct { input: Box::new(wanted) })
+        let wanted = Rel::Project { input: Box::new(right.rel.clone()), exprs };
+        Some((cost, Rel::Distinct { input: Box::new(wanted) }))
     }
 }
 
-fn scan_cost(lowering: &Lowering<'_, '_>, rel: &Rel) -> f64 {
-    match rel {
-        Rel::Filter { input, .. } => scan_cost(lowering, input),
-        Rel::Scan { table, skips_locked: false, .. } if lowering.planner.queues.contains(&table.id) => {
-            lowering.planner.table_rows(table).max(ROWS_UNKNOWN) * QUEUE_SCAN
-        }
-        Rel::Scan { table, .. } => lowering.planner.table_rows(table),
-        _ => 0.0,
+/// The same join with its inputs exchanged.
+fn turned(kind: JoinKind) -> JoinKind {
+    match kind {
+        JoinKind::Left => JoinKind::Right,
+        JoinKind::Semi => JoinKind::RightSemi,
+        JoinKind::Anti => JoinKind::RightAnti,
+        other => other,
     }
 }
 
 /// The output columns of a join of this kind.
 fn output(left: &[ColId], right: &[ColId], kind: JoinKind) -> Vec<ColId> {
-    let mut out = left.to_vec();
-    if !matches!(kind, JoinKind::Semi | JoinKind::Anti | JoinKind::NullAwareAnti) {
-        out.extend(right);
+    match kind {
+        JoinKind::Semi | JoinKind::Anti | JoinKind::NullAwareAnti => left.to_vec(),
+        JoinKind::RightSemi | JoinKind::RightAnti => right.to_vec(),
+        JoinKind::Inner | JoinKind::Left | JoinKind::Right | JoinKind::Full => [left, right].concat(),
     }
-    out
 }
 
 pub(super) fn conjunction(mut parts: Vec<Expr>) -> Option<Expr> {

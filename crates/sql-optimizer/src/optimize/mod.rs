@@ -7,11 +7,13 @@
 //!                     ├─ lower_order: the order and the number of rows that a node is asked for
 //!                     └─ access: which index of a table; key_ranges: which parts of it; alternatives: several indexes
 //! ```
-//! No rule changes the result. Trees that no rule applies to are executed as the binder made them. `estimate`
-//! estimates rows from statistics. A wrong estimate makes a query slower, not wrong.
+//! No rule changes the result. Trees that no rule applies to are executed as the binder made them. `cardinality`
+//! estimates rows from statistics, and `cost` and `join_cost` have the costs. A wrong estimate makes a query slower,
+//! not wrong.
 
 mod access;
 mod alternatives;
+mod cardinality;
 mod catalog_estimates;
 mod cost;
 mod custom;
@@ -21,13 +23,17 @@ mod estimate;
 mod implication;
 mod inline;
 mod inverted;
+mod join_cost;
+mod join_graph;
 mod join_order;
+mod join_size;
 mod key_ranges;
 mod lower;
 mod lower_dml;
 mod lower_group;
 mod lower_join;
 mod lower_order;
+mod or_conditions;
 mod padding;
 mod postpone;
 mod prefix;
@@ -35,10 +41,13 @@ mod pruning;
 mod pull_up;
 mod rescan;
 mod rewrite;
+mod sampling;
 mod sargs;
 mod special_indexes;
 mod subquery;
 mod tree_scan;
+
+use std::cell::RefCell;
 
 use base::map::{HashMap, HashSet};
 use catalog::CatalogView;
@@ -66,10 +75,14 @@ pub(crate) struct Planner<'a> {
     /// Columns of a projection's input that conditions read after they were moved below the projection. The projection
     /// reads them too, but `uses` counts only one of the two.
     pub(crate) read_through: HashSet<ColId>,
-    /// Columns of joins that [`equalities`] has found to have one value.
-    fixed: HashSet<ColId>,
-    /// Estimated rows of each common table expression.
-    pub(crate) cte_rows: Vec<f64>,
+    /// The columns and the estimate of each common table expression.
+    cte_estimates: Vec<(Vec<ColId>, cardinality::Estimate)>,
+    /// Results of [`Planner::sampled_selectivity`].
+    sampled: RefCell<Vec<(Expr, Option<f64>)>>,
+    /// Results of [`Planner::counted`] for tables with partitions or children.
+    counted_in_members: RefCell<HashMap<(catalog::DescriptorId, catalog::ColumnId), Option<(f64, f64)>>>,
+    /// The statement writes or locks.
+    writes: bool,
     /// See [`Planner::new_cte`].
     pub(crate) next_cte: usize,
     /// The statement has had a [`Rel::Barrier`], so filters may hide rows.
@@ -109,6 +122,7 @@ impl Planner<'_> {
         if let Rel::Scan { table, skips_locked: true, .. } = rel {
             self.queues.insert(table.id);
         }
+        self.has_barriers |= matches!(rel, Rel::Barrier { .. });
         with_stack(|| {
             for expr in rel.exprs() {
                 expr.walk(&mut |e| {
@@ -156,8 +170,10 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
         special_indexes,
         uses: HashMap::default(),
         read_through: HashSet::default(),
-        fixed: HashSet::default(),
-        cte_rows: Vec::new(),
+        cte_estimates: Vec::new(),
+        sampled: RefCell::default(),
+        counted_in_members: RefCell::default(),
+        writes,
         next_cte: 0,
         has_barriers: false,
         queues: HashSet::default(),
@@ -181,10 +197,10 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
         planner.count_uses(&cte.rel);
     }
     let cte_cols: Vec<Vec<ColId>> = ctes.iter().map(|cte| cte.rel.cols()).collect();
-    for cte in &mut ctes {
+    for (cte, cols) in ctes.iter_mut().zip(&cte_cols) {
         cte.rel = rewrite::rewrite(&mut planner, cte.rel.take());
-        let rows = planner.rows(&cte.rel);
-        planner.cte_rows.push(rows);
+        let estimate = planner.estimate(&cte.rel, cols);
+        planner.cte_estimates.push((cols.clone(), estimate));
     }
     let outputs = root.cols();
     let root = rewrite::rewrite(&mut planner, root);

@@ -25,7 +25,8 @@ pub(super) fn projections(planner: &Planner<'_>, rel: &mut Rel) {
     for (side, is_nullable) in [(left, left_is_nullable), (right, right_is_nullable)] {
         // A row without a match needs NULL in each column.
         let may_move = |expr: &Expr, below: &Columns| !is_nullable || passes_null(expr, below);
-        let taken = take_projection(side, on, &may_move);
+        let stays = !planner.settings.merges_subqueries && has_join(side);
+        let taken = if stays { None } else { take_projection(side, on, &may_move) };
         is_changed |= taken.is_some();
         output.extend(
             taken.unwrap_or_else(|| side.cols().into_iter().map(|id| (id, planner.col(id))).collect()),
@@ -34,6 +35,14 @@ pub(super) fn projections(planner: &Planner<'_>, rel: &mut Rel) {
     if is_changed {
         *rel = Rel::Project { input: Box::new(rel.take()), exprs: output };
     }
+}
+
+/// Whether the rows of a select list come from a join.
+pub(super) fn has_join(mut rel: &Rel) -> bool {
+    while let Rel::Project { input, .. } | Rel::Filter { input, .. } | Rel::Apply { input, .. } = rel {
+        rel = &**input;
+    }
+    matches!(rel, Rel::Join { .. })
 }
 
 /// Removes the select list of the subquery of a semi-join, if it only names columns. `on` then reads these.

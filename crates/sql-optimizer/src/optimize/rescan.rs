@@ -5,18 +5,15 @@
 use datum::{Expr, Result, Type};
 use sql_parser::stack::with_stack;
 
-use super::estimate::join_cost;
 use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
 use super::tree_scan::{is_tree_scan, scan_and_filter};
-use super::{Planner, filtered, rewrite};
+use super::{Planner, filtered, join_order, rewrite};
 use crate::logical::{ApplyUse, ColId, Rel, expr_cols, is_leakproof, varies, volatile};
 use crate::plan::{JoinKind, PlanKind};
 
-/// Cost of starting the operators of the inner input, in rows scanned.
-const START: f64 = 20.0;
 /// One run must cost at most this, and this part of the whole input: there may be far more outer rows than estimated.
-const RUN_MAX: f64 = 1000.0;
+pub(super) const RUN_MAX: f64 = 1000.0;
 const RUN_PART_MAX: f64 = 0.1;
 /// A table with partitions or children is always scanned again for so few outer rows, if that narrows the scan.
 const FEW_ROWS: f64 = 200.0;
@@ -41,7 +38,8 @@ impl Rescan {
 }
 
 impl Lowering<'_, '_> {
-    /// The join with rescans, if that costs less than a hash join (with `has_equality`) or nested loops.
+    /// The join with rescans, if that costs less than a hash join (with `has_equality`) or nested loops. Those cost
+    /// `joining`, beside their inputs.
     pub(super) fn join_by_rescans(
         &mut self,
         (left, right): (&Rel, &Rel),
@@ -49,8 +47,8 @@ impl Lowering<'_, '_> {
         on: &[Expr],
         needed: &ColumnSet,
         has_equality: bool,
+        joining: f64,
     ) -> Result<Option<Subplan>> {
-        let joining = join_cost(self.planner.rows(left), self.planner.rows(right), has_equality);
         // The order of inner joins is chosen already.
         let may_turn = kind == JoinKind::Inner && !matches!(left, Rel::Join { kind: JoinKind::Inner, .. });
         for (outer, inner) in [(left, right)].into_iter().chain(may_turn.then_some((right, left))) {
@@ -61,7 +59,7 @@ impl Lowering<'_, '_> {
             }
             let rows = self.planner.rows(outer);
             let is_few = is_tree_scan(inner) && rows <= FEW_ROWS;
-            if (is_few || rows * START < stored_rows(self.planner, inner) + joining)
+            if (is_few || rows * self.planner.costs.run < stored_rows(self.planner, inner) + joining)
                 && let Some(rescan) = self.rescan(outer, inner, kind, on, needed)?
                 && (is_few || rows * rescan.each < rescan.whole + joining)
             {
@@ -98,14 +96,15 @@ impl Lowering<'_, '_> {
             return Ok(None);
         }
         let whole = self.lower(inner, needed)?.plan.cost;
-        let narrowed = filtered(rewrite::push(self.planner, inner.clone(), moved), kept);
+        let mut narrowed = filtered(rewrite::push(self.planner, inner.clone(), moved), kept);
+        join_order::reorder(self.planner, &mut narrowed);
         // A semi-join also reads all of these rows, if none matches.
         let all_rows = ApplyUse::Lateral { outer: kind == JoinKind::Left, on: None };
         let mut rescan = Rescan { inner: narrowed, kind: all_rows, conds: Vec::new(), each: 0.0, whole };
         let trial =
             self.lower(&rescan.after(Rel::Values { cols: outer.cols(), rows: Vec::new() }), needed)?;
         let PlanKind::Apply { inner: one_run, .. } = &trial.plan.kind else { return Ok(None) };
-        rescan.each = START + one_run.cost;
+        rescan.each = self.planner.costs.run + one_run.cost;
         if matches!(kind, JoinKind::Semi | JoinKind::Anti) {
             let out = self.planner.new_col("exists", Type::Bool);
             let exists = self.planner.col(out);

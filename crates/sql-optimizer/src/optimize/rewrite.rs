@@ -12,14 +12,19 @@ use datum::function::Comparison;
 use datum::{Datum, Expr};
 use sql_parser::stack::with_stack;
 
+use super::or_conditions::{factor, own_branches};
 use super::rescan::risky_columns;
-use super::{Planner, equalities, filtered, join_order, nodes, postpone, pull_up, stays_small, subquery};
+use super::{
+    Planner, equalities, filtered, join_graph, join_order, nodes, postpone, pull_up, stays_small, subquery,
+};
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
 use crate::plan::JoinKind;
 
-/// Rewrites a tree.
+/// Rewrites a tree, and orders its joins.
 pub(super) fn rewrite(planner: &mut Planner<'_>, rel: Rel) -> Rel {
-    push(planner, rel, Vec::new())
+    let mut rel = push(planner, rel, Vec::new());
+    join_order::reorder(planner, &mut rel);
+    rel
 }
 
 /// The columns of a tree, as a set.
@@ -59,7 +64,7 @@ fn push_into(planner: &mut Planner<'_>, rel: Rel, conds: Vec<Expr>) -> Rel {
     match rel {
         Rel::Filter { input, conds: own } => {
             let mut all = Vec::new();
-            own.into_iter().chain(conds).flat_map(common_parts).for_each(|c| conjuncts(c, &mut all));
+            own.into_iter().chain(conds).for_each(|c| factor(c, &mut all));
             push(planner, *input, all)
         }
         Rel::Project { input, exprs } => {
@@ -77,7 +82,17 @@ fn push_into(planner: &mut Planner<'_>, rel: Rel, conds: Vec<Expr>) -> Rel {
             filtered(Rel::Project { input, exprs }, up)
         }
         Rel::Apply { input, inner, kind } => apply(planner, *input, *inner, kind, conds),
-        Rel::Join { left, right, kind, on } => join(planner, *left, *right, kind, on, conds),
+        Rel::Join { left, right, kind, on } => {
+            let is_explicit =
+                !on.is_empty() && matches!(kind, JoinKind::Inner | JoinKind::Left | JoinKind::Right);
+            let joined = join(planner, *left, *right, kind, on, conds);
+            // The order of joins is not changed across a barrier.
+            if is_explicit && !planner.settings.reorders_joins {
+                Rel::Barrier { input: Box::new(joined) }
+            } else {
+                joined
+            }
+        }
         Rel::Aggregate { input, group, sets, aggs, grouping } => {
             let plain = sets.len() <= 1 && !group.is_empty();
             let group_of = |id: ColId| group.iter().find(|(to, _)| *to == id).map(|(_, e)| e.clone());
@@ -143,7 +158,12 @@ fn push_into(planner: &mut Planner<'_>, rel: Rel, conds: Vec<Expr>) -> Rel {
                 split(conds, |c| is_leakproof(c) && !expr_cols(c).iter().any(|id| risky.contains(id)));
             let input = boxed(planner, input, down);
             // Without a condition above it, nothing has to be kept apart: joins can look up rows in the input.
-            if up.is_empty() { *input } else { filtered(Rel::Barrier { input }, up) }
+            // But the input's own joins hide rows, so no other table may be joined before them.
+            if up.is_empty() && !join_graph::is_open(&input) {
+                *input
+            } else {
+                filtered(Rel::Barrier { input }, up)
+            }
         }
         Rel::Append { inputs, cols } => {
             let (down, up) = split(conds, |_| true);
@@ -248,7 +268,7 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
             let inner = Box::new(push(planner, inner, into));
             filtered(Rel::Apply { input, inner, kind: ApplyUse::Lateral { outer, on } }, up)
         }
-        ApplyUse::Scalar(out) => match subquery::grouped_join(planner, input, inner, out, &own) {
+        ApplyUse::Scalar(out) => match subquery::grouped_join(planner, input, inner, out, &down) {
             Ok(joined) => {
                 up.extend(down);
                 push(planner, joined, up)
@@ -338,13 +358,13 @@ fn join(
     conds: Vec<Expr>,
 ) -> Rel {
     let mut parts = Vec::new();
-    on.into_iter().for_each(|c| conjuncts(c, &mut parts));
+    on.into_iter().for_each(|c| factor(c, &mut parts));
     let on = parts;
     match kind {
         JoinKind::Inner => {
             let (mut leaves, mut all) = (Vec::new(), Vec::new());
-            flatten(left, &mut leaves, &mut all);
-            flatten(right, &mut leaves, &mut all);
+            flatten(planner, left, &mut leaves, &mut all);
+            flatten(planner, right, &mut leaves, &mut all);
             all.extend(on);
             all.extend(conds);
             match postpone::subqueries(planner, &mut leaves, &all) {
@@ -359,15 +379,16 @@ fn join(
             if conds.iter().any(|c| rejects_nulls(c, &r)) {
                 return join(planner, left, right, JoinKind::Inner, on, conds);
             }
-            let (down, up) = split(conds, |c| !r.touches(c));
+            let (mut down, up) = split(conds, |c| !r.touches(c));
+            down.extend(implied_by_ors(&up, &l));
             let (mut into_right, on) = split(on, |c| !l.touches(c));
-            into_right.extend(implied_on_right(planner, &on, &down, &l, &r));
+            into_right.extend(implied_on_right(&on, &down, &l, &r));
             add_guards(&mut into_right, &on, &down, &l);
             let left = Box::new(push(planner, left, down));
             let right = Box::new(push(planner, right, into_right));
             filtered(Rel::Join { left, right, kind, on }, up)
         }
-        JoinKind::Full => {
+        JoinKind::Full | JoinKind::RightSemi | JoinKind::RightAnti => {
             let left = Box::new(push(planner, left, Vec::new()));
             let right = Box::new(push(planner, right, Vec::new()));
             filtered(Rel::Join { left, right, kind, on }, conds)
@@ -379,7 +400,7 @@ fn join(
                 (Vec::new(), on)
             } else {
                 let (mut into_right, on) = split(on, |c| !l.touches(c));
-                into_right.extend(implied_on_right(planner, &on, &down, &l, &Columns::of(&right)));
+                into_right.extend(implied_on_right(&on, &down, &l, &Columns::of(&right)));
                 add_guards(&mut into_right, &on, &down, &l);
                 (into_right, on)
             };
@@ -399,41 +420,46 @@ fn add_guards(right: &mut Vec<Expr>, on: &[Expr], left: &[Expr], l: &Columns) {
 }
 
 /// What the matching right rows satisfy, if all left rows satisfy `known`.
-fn implied_on_right(
-    planner: &mut Planner<'_>,
-    on: &[Expr],
-    known: &[Expr],
-    l: &Columns,
-    r: &Columns,
-) -> Vec<Expr> {
-    let mut implied = equalities::implied(planner, on, known, &|id| l.contains(id) || r.contains(id));
+fn implied_on_right(on: &[Expr], known: &[Expr], l: &Columns, r: &Columns) -> Vec<Expr> {
+    let mut implied = equalities::implied(on, known, &|id| l.contains(id) || r.contains(id));
     implied.retain(|cond| !l.touches(cond));
+    implied.extend(implied_by_ors(on, r));
     implied
 }
 
+/// What the ORs among these conditions say about one side of a join alone.
+fn implied_by_ors(conds: &[Expr], side: &Columns) -> Vec<Expr> {
+    let ors = conds.iter().filter(|cond| matches!(cond, Expr::Or(_)) && !volatile(cond));
+    ors.filter_map(|cond| own_branches(cond, &|part| side.has_all(part))).collect()
+}
+
 /// Flattens a tree of inner joins, and filters between them, into leaves and conditions.
-pub(super) fn flatten(rel: Rel, leaves: &mut Vec<Rel>, conds: &mut Vec<Expr>) {
+fn flatten(planner: &Planner<'_>, rel: Rel, leaves: &mut Vec<Rel>, conds: &mut Vec<Expr>) {
     with_stack(|| match rel {
-        Rel::Join { left, right, kind: JoinKind::Inner, on } => {
-            flatten(*left, leaves, conds);
-            flatten(*right, leaves, conds);
-            on.into_iter().for_each(|c| conjuncts(c, conds));
+        Rel::Join { left, right, kind: JoinKind::Inner, on }
+            if on.is_empty() || planner.settings.reorders_joins =>
+        {
+            flatten(planner, *left, leaves, conds);
+            flatten(planner, *right, leaves, conds);
+            on.into_iter().for_each(|c| factor(c, conds));
         }
         Rel::Filter { input, conds: own } if matches!(*input, Rel::Join { kind: JoinKind::Inner, .. }) => {
-            flatten(*input, leaves, conds);
-            own.into_iter().for_each(|c| conjuncts(c, conds));
+            flatten(planner, *input, leaves, conds);
+            own.into_iter().for_each(|c| factor(c, conds));
         }
         other => leaves.push(other),
     });
 }
 
-fn inner(planner: &mut Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>) -> Rel {
+/// Joins the leaves from left to right. [`join_order`] finds a better order later.
+fn inner(planner: &mut Planner<'_>, leaves: Vec<Rel>, mut conds: Vec<Expr>) -> Rel {
     let columns: Vec<Columns> = leaves.iter().map(Columns::of).collect();
     let mut own: Vec<Vec<Expr>> = leaves.iter().map(|_| Vec::new()).collect();
-    let (mut between, mut up) = (Vec::new(), Vec::new());
-    let mut conds: Vec<Expr> = conds.into_iter().flat_map(common_parts).collect();
+    // By the last leaf that they read.
+    let mut between: Vec<Vec<Expr>> = leaves.iter().map(|_| Vec::new()).collect();
+    let mut up = Vec::new();
     let is_input = |id: ColId| columns.iter().any(|leaf| leaf.contains(id));
-    conds.extend(equalities::implied(planner, &conds, &conds, &is_input));
+    conds.extend(equalities::implied(&conds, &conds, &is_input));
     let failing: Vec<&Expr> = conds.iter().filter(|cond| !is_leakproof(cond)).collect();
     let guarded: Vec<usize> = (0..columns.len())
         .filter(|at| *at == 0 || failing.iter().any(|cond| columns[*at].touches(cond)))
@@ -447,56 +473,27 @@ fn inner(planner: &mut Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>) -> Rel {
         match &touched[..] {
             [one] => own[*one].push(cond),
             [] => guarded.iter().for_each(|at| own[*at].push(cond.clone())),
-            several => {
+            several @ [.., last] => {
                 for leaf in several {
                     let is_own =
                         |part: &Expr| several.iter().all(|i| columns[*i].touches(part) == (i == leaf));
                     own[*leaf].extend(own_branches(&cond, &is_own));
                 }
-                between.push(cond);
+                between[*last].push(cond);
             }
         }
     }
-    let leaves: Vec<Rel> =
-        leaves.into_iter().zip(own).map(|(leaf, conds)| push(planner, leaf, conds)).collect();
-    filtered(join_order::order(planner, leaves, between), up)
-}
-
-/// `(a.x = 1 AND b.y = 2) OR (a.x = 3 AND b.y = 4)` implies `a.x = 1 OR a.x = 3`.
-fn own_branches(cond: &Expr, is_own: &dyn Fn(&Expr) -> bool) -> Option<Expr> {
-    let Expr::Or(branches) = cond else { return None };
-    let own_part = |branch: &Expr| {
-        let mut parts = Vec::new();
-        conjuncts(branch.clone(), &mut parts);
-        // Another part may be what keeps one from failing.
-        parts.retain(|part| is_own(part) && is_leakproof(part));
-        super::lower_join::conjunction(parts)
-    };
-    branches.iter().map(own_part).collect::<Option<_>>().map(Expr::Or)
-}
-
-/// `(a AND b) OR (a AND c)` implies `a`: gives the conditions that all branches share, then the OR itself.
-fn common_parts(cond: Expr) -> Vec<Expr> {
-    let Expr::Or(branches) = &cond else { return vec![cond] };
-    if volatile(&cond) {
-        return vec![cond];
+    let mut tree: Option<Rel> = None;
+    for ((leaf, conds), on) in leaves.into_iter().zip(own).zip(between) {
+        let right = push(planner, leaf, conds);
+        tree = Some(match tree {
+            Some(left) => {
+                Rel::Join { left: Box::new(left), right: Box::new(right), kind: JoinKind::Inner, on }
+            }
+            None => right,
+        });
     }
-    let parts: Vec<Vec<Expr>> = branches
-        .iter()
-        .map(|b| {
-            let mut out = Vec::new();
-            conjuncts(b.clone(), &mut out);
-            out
-        })
-        .collect();
-    let Some((first, rest)) = parts.split_first() else { return vec![cond] };
-    let mut common: Vec<Expr> = first
-        .iter()
-        .filter(|part| rest.iter().all(|other| other.iter().any(|o| crate::logical::same_expr(o, part))))
-        .cloned()
-        .collect();
-    common.push(cond);
-    common
+    filtered(tree.unwrap_or_else(Rel::unit), up)
 }
 
 /// Whether the condition cannot be true for a row whose columns of that side are all NULL.

@@ -9,7 +9,8 @@ use datum::expr::NoSession;
 use datum::{EvalContext, Expr, Type};
 
 use super::implication::implies;
-use crate::logical::{ColId, SpecialIndex, plain, same_expr, split_and};
+use super::or_conditions::factor;
+use crate::logical::{ColId, SpecialIndex, plain, same_expr};
 
 /// The expressions of a table's indexes, over the columns of one scan.
 #[derive(Default)]
@@ -55,7 +56,7 @@ impl SpecialIndexes {
             };
             let keys = exprs.keys.iter().map(|key| out.add(here(key), key.ty())).collect();
             let mut predicate = Vec::new();
-            exprs.predicate.iter().for_each(|all| split_and(&here(all), &mut predicate));
+            exprs.predicate.iter().for_each(|all| factor(here(all), &mut predicate));
             out.indexes.push(SpecialIndexParts { id: *index, keys, predicate });
         }
         for index in table.indexes.iter().filter(|index| !index.method.collations.keys.is_empty()) {

@@ -7,9 +7,14 @@ use datum::function::Comparison;
 use datum::{Datum, Expr};
 use sql_parser::stack::with_stack;
 
+use super::cardinality::parts;
+use super::or_conditions::factor;
+use super::pull_up::has_join;
+use super::rescan::{RUN_MAX, stored_rows};
 use super::rewrite::Columns;
+use super::sargs::narrow;
 use super::{Planner, filtered};
-use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, strip, varies, volatile};
+use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, varies, volatile};
 use crate::plan::JoinKind;
 
 /// If one of `conds` is the subquery's result or its negation, and nothing else reads the result: gives the inner tree
@@ -79,11 +84,10 @@ fn decorrelated(rel: Rel, outer: &Columns, exists: bool) -> Option<(Rel, Vec<Exp
             Rel::Filter { input, conds } => {
                 // The filter depends on which rows there are, and on their columns.
                 let (input, mut correlated) = decorrelated(*input, outer, false)?;
-                let (theirs, own): (Vec<Expr>, Vec<Expr>) = conds.into_iter().partition(|c| outer.touches(c));
-                if theirs.iter().any(volatile) {
+                if conds.iter().any(|c| outer.touches(c) && volatile(c)) {
                     return None;
                 }
-                theirs.into_iter().for_each(|c| conjuncts(c, &mut correlated));
+                let own = take_correlated(conds, outer, &mut correlated);
                 Some((filtered(input, own), correlated))
             }
             Rel::Project { input, exprs } => {
@@ -111,8 +115,7 @@ fn decorrelated(rel: Rel, outer: &Columns, exists: bool) -> Option<(Rel, Vec<Exp
                 let (left, mut correlated) = decorrelated(*left, outer, false)?;
                 let (right, more) = decorrelated(*right, outer, false)?;
                 correlated.extend(more);
-                let (theirs, own): (Vec<Expr>, Vec<Expr>) = on.into_iter().partition(|c| outer.touches(c));
-                theirs.into_iter().for_each(|c| conjuncts(c, &mut correlated));
+                let own = take_correlated(on, outer, &mut correlated);
                 let joined = Rel::Join {
                     left: Box::new(left),
                     right: Box::new(right),
@@ -127,12 +130,32 @@ fn decorrelated(rel: Rel, outer: &Columns, exists: bool) -> Option<(Rel, Vec<Exp
     })
 }
 
+/// Moves the parts of conditions that read outer columns to `correlated`, and returns the others.
+fn take_correlated(conds: Vec<Expr>, outer: &Columns, correlated: &mut Vec<Expr>) -> Vec<Expr> {
+    let mut own = Vec::new();
+    for cond in conds {
+        if !outer.touches(&cond) {
+            own.push(cond);
+            continue;
+        }
+        let mut parts = Vec::new();
+        factor(cond, &mut parts);
+        // A part that can fail stays behind the correlated ones, which may be its guards.
+        let (theirs, others): (Vec<Expr>, Vec<Expr>) =
+            parts.into_iter().partition(|part| outer.touches(part) || may_fail(part) || volatile(part));
+        correlated.extend(theirs);
+        own.extend(others);
+    }
+    own
+}
+
 /// Whether ordinary data can make the expression fail. A join would compute it for rows that no outer row selects.
-/// An overflow in `+`, `-` or `*` is too rare to give up the join for.
-fn may_fail(expr: &Expr) -> bool {
+/// An overflow in `+`, `-` or `*`, or a broken pattern of LIKE, is too rare to give up the join for.
+pub(super) fn may_fail(expr: &Expr) -> bool {
     expr.any(&|part| match part {
         Expr::Call { function, .. } => {
-            function.comparison.is_none() && !matches!(function.operator, Some("+" | "-" | "*"))
+            function.comparison.is_none()
+                && !matches!(function.operator, Some("+" | "-" | "*" | "~~" | "!~~"))
         }
         Expr::Cast { expr, to, .. } => {
             let (from, to) = (expr.ty(), to.ty);
@@ -163,15 +186,16 @@ fn at_least_one(limit: Option<&Expr>) -> bool {
 }
 
 /// `(SELECT f(agg(x)) FROM t WHERE t.k = outer.k)` as a left join with `SELECT k, agg(x) FROM t GROUP BY k`.
+/// `conds` will filter the input.
 #[allow(clippy::result_large_err)] // The error is what was given.
 pub(super) fn grouped_join(
     planner: &mut Planner<'_>,
     input: Rel,
     inner: Rel,
     out: ColId,
-    outer: &Columns,
+    conds: &[Expr],
 ) -> Result<Rel, (Rel, Rel)> {
-    match grouped(planner, &input, &inner, outer) {
+    match grouped(planner, &input, &inner, conds) {
         Some((groups, on, result)) => {
             let mut exprs: Vec<(ColId, Expr)> =
                 input.cols().into_iter().map(|id| (id, planner.col(id))).collect();
@@ -188,8 +212,9 @@ fn grouped(
     planner: &mut Planner<'_>,
     input: &Rel,
     inner: &Rel,
-    outer: &Columns,
+    conds: &[Expr],
 ) -> Option<(Rel, Vec<Expr>, Expr)> {
+    let outer = &Columns::of(input);
     let (result, aggregate) = match inner {
         Rel::Project { input, exprs } => match &exprs[..] {
             [(_, expr)] => (Some(expr.clone()), &**input),
@@ -229,7 +254,9 @@ fn grouped(
     }
     // Keys that differ only in trailing blanks would make several groups for one outer row.
     let is_padded = keys.iter().any(|(_, key)| super::padding::has_any_length(planner, key));
-    if keys.is_empty() || is_padded || !worth_it(planner, input, &source, &keys) {
+    // One equation may be the guard of another one.
+    let is_guarded = keys.len() > 1 && keys.iter().any(|(_, key)| may_fail(key));
+    if keys.is_empty() || is_padded || is_guarded || !worth_it(planner, input, conds, &source, &keys) {
         return None;
     }
     let mut group = Vec::new();
@@ -265,21 +292,30 @@ fn null_on_empty(name: &str) -> bool {
     !name.starts_with("regr_count")
 }
 
-/// Grouping the whole inner table is worth it if there are many outer rows, or no index to find the matches of each.
-fn worth_it(planner: &Planner<'_>, input: &Rel, source: &Rel, keys: &[(&Expr, Expr)]) -> bool {
-    let outer_rows = planner.rows(input);
-    let inner_rows = planner.rows(source);
-    let indexed = keys.iter().any(|(_, key)| match strip(key) {
-        Expr::Column(id, _) => {
-            planner.cols.get(*id as usize).and_then(|meta| meta.origin).is_some_and(|(table, column)| {
-                planner.catalog.table_by_id(table).is_some_and(|t| {
-                    t.indexes.iter().any(|i| catalog::layout::key_columns(i).first() == Some(&column))
-                })
-            })
-        }
-        _ => false,
-    });
-    if indexed { outer_rows * 10.0 > inner_rows } else { outer_rows > 2.0 }
+/// Whether the join probably costs less than a run of the subquery for each row. `keys` are the equations, each with its
+/// side in `source`.
+fn worth_it(
+    planner: &Planner<'_>,
+    input: &Rel,
+    conds: &[Expr],
+    source: &Rel,
+    keys: &[(&Expr, Expr)],
+) -> bool {
+    let column = |(_, key): &(&Expr, Expr)| match narrow(key) {
+        Expr::Column(id, _) => Some(*id),
+        _ => None,
+    };
+    let own: Vec<ColId> = keys.iter().filter_map(column).collect();
+    // Without an index each run reads everything, which is too much to risk on the estimate of a filter.
+    let Some(keyed) = planner.keyed_cost(source, &own) else { return planner.rows(input) > 2.0 };
+    let read: Vec<ColId> = keys.iter().flat_map(|(cond, _)| expr_cols(cond)).collect();
+    let outer = planner.estimate_where(input, parts(conds), &read);
+    let each = planner.costs.run + keyed;
+    // The join can run the subquery too, and may do so before another join repeats the keys.
+    let distinct = outer.groups(read.iter().filter_map(|id| outer.column(*id)));
+    let runs_less = has_join(input) && distinct * 4.0 < outer.rows && each < RUN_MAX && !planner.has_barriers;
+    let whole = planner.costs.scan(stored_rows(planner, source), planner.rows(source));
+    runs_less || whole + outer.rows < outer.rows * each
 }
 
 /// `cond` with the tree `what` replaced.

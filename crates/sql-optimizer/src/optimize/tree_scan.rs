@@ -69,6 +69,7 @@ impl Planner<'_> {
             let members = self.stored_members(tree).into_iter();
             return members.map(|table| (scanned(table), Expr::bool(true))).collect();
         }
+        let conds = if self.settings.partition_pruning { conds } else { &[] };
         let (mut out, mut pending) = (Vec::new(), vec![(tree.clone(), Expr::bool(true))]);
         while let Some((table, guard)) = pending.pop() {
             if !table.is_partitioned() {

@@ -170,6 +170,9 @@ impl<'p> Shape<'p> {
                 let calls = aggregates.iter().map(|call| self.aggregate(call, &labels));
                 keys.chain(calls).chain(grouping.iter().map(|_| "GROUPING".to_owned())).collect()
             }
+            PlanKind::HashJoin { right, kind: JoinKind::RightSemi | JoinKind::RightAnti, .. } => {
+                self.labels(right)
+            }
             PlanKind::NestedLoopJoin { left, right, kind, .. }
             | PlanKind::HashJoin { left, right, kind, .. } => {
                 let mut labels = self.labels(left);
@@ -828,6 +831,8 @@ fn join_title(shown: &mut ExplainNode<'_>, kind: JoinKind) {
         JoinKind::Full => "Full",
         JoinKind::Semi => "Semi",
         JoinKind::Anti | JoinKind::NullAwareAnti => "Anti",
+        JoinKind::RightSemi => "Right Semi",
+        JoinKind::RightAnti => "Right Anti",
     };
     shown.facts.push(("Join Type", word.to_owned()));
     if kind != JoinKind::Inner {
