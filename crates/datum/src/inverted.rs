@@ -3,9 +3,15 @@
 //! A [`TermQuery`] may match too many values, but never too few. The reader of an index checks the condition again for
 //! each row. So a term may be a hash, or the first bytes of a long value. Terms are stored: their bytes never change.
 
+mod networks;
+mod ranges;
+
+use crate::builtin::jsonpath;
 use crate::extensions::{citext, hstore, trigram};
 use crate::function::{Comparison, Function};
+use crate::functions::get;
 use crate::search::{self, Terms};
+use crate::semantics::legacy;
 use crate::{Datum, Jsonb, Result, key};
 
 /// Longer terms are cut.
@@ -17,6 +23,8 @@ const NO_ELEMENTS: u8 = b'e';
 const JSON_KEY: u8 = b'k';
 const JSON_PATH: u8 = b'p';
 const TEXT: u8 = b't';
+const RANGE: u8 = b'r';
+const NETWORK: u8 = b'n';
 
 /// How a value is divided into terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +43,10 @@ pub enum TermClass {
     Trigrams,
     /// The keys of an hstore.
     Keys,
+    /// The place and the length of a range or multirange.
+    Ranges,
+    /// The network of an inet or a cidr.
+    Networks,
 }
 
 /// A condition on the terms of a value.
@@ -55,11 +67,13 @@ pub enum TermQuery {
 pub enum TermOperator {
     /// `=`, `<` and so on.
     Compare(Comparison),
-    /// `@>`
+    /// `@>`, and `>>` or `>>=` of networks.
     Contains,
-    /// `<@`
+    /// `@>` of a range and an element.
+    HasElement,
+    /// `<@`, and `<<` or `<<=` of networks.
     ContainedIn,
-    /// `&&`
+    /// `&&`, and `-|-` of ranges.
     Overlaps,
     /// `?`
     HasKey,
@@ -69,17 +83,26 @@ pub enum TermOperator {
     HasAllKeys,
     /// `@@`
     Matches,
+    /// `@?`
+    HasPath,
     /// LIKE and ILIKE.
     Like,
+    /// `~` and `~*`.
+    Regex,
     /// `%`, `%>` and `%>>` of pg_trgm. With a threshold of 0 they hold for all texts, which the terms do not say.
     Similar,
 }
 
 impl TermClass {
+    /// Whether an index needs cluster version 6 for it.
+    pub fn is_new(self) -> bool {
+        matches!(self, TermClass::Ranges | TermClass::Networks)
+    }
+
     /// The operator that a function stands for, if this class supports it. `is_left`: the indexed value is the first
     /// argument.
     pub fn operator(self, function: &Function, is_left: bool) -> Option<TermOperator> {
-        use TermClass::{Array, Jsonb, JsonbPath, Keys, Lexemes, Scalar, Trigrams};
+        use TermClass::{Array, Jsonb, JsonbPath, Keys, Lexemes, Networks, Ranges, Scalar, Trigrams};
         Some(match (self, function.name, is_left) {
             (Scalar, ..) => {
                 let comparison = function.comparison.filter(|found| *found != Comparison::Ne)?;
@@ -95,8 +118,14 @@ impl TermClass {
             (Jsonb, "jsonb_exists", true) => TermOperator::HasKey,
             (Jsonb, "jsonb_exists_any", true) => TermOperator::HasAnyKey,
             (Jsonb, "jsonb_exists_all", true) => TermOperator::HasAllKeys,
+            (Jsonb | JsonbPath, "jsonb_path_exists_opr", true) => TermOperator::HasPath,
+            (Jsonb | JsonbPath, "jsonb_path_match_opr", true) => TermOperator::Matches,
             (Lexemes, "ts_match_vq", true) | (Lexemes, "ts_match_qv", false) => TermOperator::Matches,
             (Trigrams, "textlike" | "texticlike", true) => TermOperator::Like,
+            (Trigrams, "textregexeq" | "texticregexeq", true) if legacy::corrected(function).is_none() => {
+                TermOperator::Regex
+            }
+            (Trigrams, "texteq", _) => TermOperator::Compare(Comparison::Eq),
             (Trigrams, ..) if matches!(function.operator, Some("%" | "<%" | "%>" | "<<%" | "%>>")) => {
                 TermOperator::Similar
             }
@@ -104,6 +133,23 @@ impl TermClass {
             (Keys, "exists_any", true) => TermOperator::HasAnyKey,
             (Keys, "exists_all", true) => TermOperator::HasAllKeys,
             (Keys, "hs_contains", true) | (Keys, "hs_contained", false) => TermOperator::Contains,
+            (Ranges, "range_contains_elem" | "multirange_contains_elem", true)
+            | (Ranges, "elem_contained_by_range" | "elem_contained_by_multirange", false) => {
+                TermOperator::HasElement
+            }
+            (Ranges | Networks, ..) => match (self, function.operator?, is_left) {
+                (Ranges, "@>", true)
+                | (Ranges, "<@", false)
+                | (Networks, ">>" | ">>=", true)
+                | (Networks, "<<" | "<<=", false) => TermOperator::Contains,
+                (Ranges, "<@", true)
+                | (Ranges, "@>", false)
+                | (Networks, "<<" | "<<=", true)
+                | (Networks, ">>" | ">>=", false) => TermOperator::ContainedIn,
+                (_, "&&" | "-|-", _) => TermOperator::Overlaps,
+                (_, "=", _) => TermOperator::Compare(Comparison::Eq),
+                _ => return None,
+            },
             _ => return None,
         })
     }
@@ -126,6 +172,8 @@ impl TermClass {
             TermClass::Lexemes => out = terms_of(TEXT, search::vector_terms(value)),
             TermClass::Trigrams => out = terms_of(TEXT, trigram::text_terms(&text_of(value)?)),
             TermClass::Keys => out = terms_of(JSON_KEY, hstore::key_terms(value)),
+            TermClass::Ranges => out.push(ranges::term(value)?),
+            TermClass::Networks => out.push(networks::term(value)?),
             TermClass::JsonbPath => out = path_terms(value)?,
             TermClass::Jsonb => {
                 out = path_terms(value)?;
@@ -160,7 +208,9 @@ impl TermClass {
                     Comparison::Ne => TermQuery::All,
                 }
             }
-            (TermClass::Array, TermOperator::Compare(Comparison::Eq)) => {
+            (TermClass::Ranges, _) => ranges::query(operator, operand)?,
+            (TermClass::Networks, _) => networks::query(operator, operand)?,
+            (TermClass::Array | TermClass::Trigrams, TermOperator::Compare(Comparison::Eq)) => {
                 TermQuery::And(each(self.terms(operand)?))
             }
             (TermClass::Array, TermOperator::Contains) => TermQuery::And(each(element_terms(operand)?)),
@@ -178,7 +228,10 @@ impl TermClass {
             }
             (TermClass::Jsonb | TermClass::Keys, TermOperator::HasAnyKey) => TermQuery::Or(keys()),
             (TermClass::Keys, TermOperator::Contains) => TermQuery::And(each(self.terms(operand)?)),
-            (_, TermOperator::Matches) => search::query_terms(operand).into(),
+            (TermClass::Lexemes, TermOperator::Matches) => search::query_terms(operand).into(),
+            (_, TermOperator::Matches) => jsonpath::terms::of_match(get::packed(operand)?)?,
+            (_, TermOperator::HasPath) => jsonpath::terms::of_exists(get::packed(operand)?)?,
+            (_, TermOperator::Regex) => trigram::regex_terms(&text_of(operand)?).into(),
             (_, TermOperator::Like) => trigram::like_terms(&text_of(operand)?).into(),
             (_, TermOperator::Similar) => trigram::similar_terms(&text_of(operand)?).into(),
             _ => TermQuery::All,
@@ -217,7 +270,7 @@ fn terms_of(kind: u8, texts: Vec<String>) -> Vec<Vec<u8>> {
 fn text_of(value: &Datum) -> Result<std::borrow::Cow<'_, str>> {
     match value {
         Datum::Packed(_, bytes) => citext::spelling(bytes).map(Into::into),
-        other => crate::functions::get::txt(other).map(Into::into),
+        other => get::txt(other).map(Into::into),
     }
 }
 
@@ -258,23 +311,32 @@ fn path_terms(document: &Datum) -> Result<Vec<Vec<u8>>> {
     let mut pending: Vec<(u64, &Jsonb)> =
         document.as_jsonb().map(|top| (FNV_START, top)).into_iter().collect();
     while let Some((path, part)) = pending.pop() {
-        let hash = match part {
+        match part {
             Jsonb::Object(fields) => {
-                pending.extend(fields.iter().map(|(key, value)| (fnv(path, 1, key.as_bytes()), value)));
-                continue;
+                pending.extend(fields.iter().map(|(key, value)| (below_key(path, key), value)));
             }
-            Jsonb::Array(items) => {
-                pending.extend(items.iter().map(|item| (path, item)));
-                continue;
-            }
-            Jsonb::Null => fnv(path, 2, &[]),
-            Jsonb::Bool(value) => fnv(path, 3, &[u8::from(*value)]),
-            Jsonb::String(text) => fnv(path, 4, text.as_bytes()),
-            Jsonb::Number(number) => fnv(path, 5, &value_term(&Datum::Numeric(number.clone()))?),
-        };
-        out.push(term(JSON_PATH, &hash.to_be_bytes()));
+            Jsonb::Array(items) => pending.extend(items.iter().map(|item| (path, item))),
+            scalar => out.extend(scalar_term(path, scalar)?),
+        }
     }
     Ok(out)
+}
+
+/// The hash of a path with one more key.
+pub(crate) fn below_key(path: u64, key: &str) -> u64 {
+    fnv(path, 1, key.as_bytes())
+}
+
+/// The term of a value at the end of a path. Objects and arrays have none.
+pub(crate) fn scalar_term(path: u64, value: &Jsonb) -> Result<Option<Vec<u8>>> {
+    let hash = match value {
+        Jsonb::Object(_) | Jsonb::Array(_) => return Ok(None),
+        Jsonb::Null => fnv(path, 2, &[]),
+        Jsonb::Bool(value) => fnv(path, 3, &[u8::from(*value)]),
+        Jsonb::String(text) => fnv(path, 4, text.as_bytes()),
+        Jsonb::Number(number) => fnv(path, 5, &value_term(&Datum::Numeric(number.clone()))?),
+    };
+    Ok(Some(term(JSON_PATH, &hash.to_be_bytes())))
 }
 
 pub(crate) const FNV_START: u64 = 0xcbf2_9ce4_8422_2325;

@@ -19,6 +19,7 @@ mod escape;
 mod linear;
 mod nfa;
 mod options;
+mod outline;
 mod parse;
 mod plan;
 mod positions;
@@ -51,6 +52,15 @@ const LEVEL_STACK_BYTES: usize = 24 << 10;
 /// The stack that [`Regex::new`] and a search may need for a pattern.
 pub fn stack_bytes(pattern: &str) -> usize {
     (pattern.matches('(').count().min(parse::DEPTH_MAX) + 8) * LEVEL_STACK_BYTES
+}
+
+/// Patterns of LIKE. If a text matches `pattern`, its lower case matches one of them. A space in them may also stand
+/// for the start or the end of a line.
+///
+/// # Errors
+/// If the pattern is malformed or too complex.
+pub fn outlines(pattern: &str, options: Options) -> Result<Vec<String>> {
+    Ok(outline::outlines(&parse::parse(pattern, options)?))
 }
 
 /// A compiled pattern.

@@ -3,7 +3,7 @@
 use datum::Type;
 use datum::inverted::TermClass;
 
-use super::IndexDescriptor;
+use super::{IndexDescriptor, IndexKeyKind, TableDescriptor};
 
 /// The access method of an index. The default is a B-tree with default operator classes.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -28,7 +28,7 @@ pub enum IndexEntries {
     Ordered,
     /// One entry for each term of each row ([`datum::inverted`]).
     Inverted,
-    /// One entry for each row, in the order that the checks of an exclusion constraint need. Queries do not use it.
+    /// One entry for each row, in the order that the checks of an exclusion constraint need.
     Exclusion,
     /// Nothing. Queries do not use the index.
     None,
@@ -79,19 +79,19 @@ pub const OPERATOR_CLASSES: &[OperatorClass] = &[
     class(("gin", "gin_hstore_ops", 10201), ("hstore", 14_598), true, Some("hstore"), Some(TermClass::Keys)),
     class(("gist", "tsvector_ops", 10072), ("tsvector", 3614), true, None, Some(TermClass::Lexemes)),
     class(("gist", "tsquery_ops", 10075), ("tsquery", 3615), true, None, None),
-    class(("gist", "range_ops", 10078), ("anyrange", 3831), true, None, None),
-    class(("gist", "multirange_ops", 10082), ("anymultirange", 4537), true, None, None),
+    class(("gist", "range_ops", 10078), ("anyrange", 3831), true, None, Some(TermClass::Ranges)),
+    class(("gist", "multirange_ops", 10082), ("anymultirange", 4537), true, None, Some(TermClass::Ranges)),
     class(("gist", "box_ops", 10060), ("box", 603), true, None, None),
     class(("gist", "point_ops", 10061), ("point", 600), true, None, None),
     class(("gist", "poly_ops", 10062), ("polygon", 604), true, None, None),
     class(("gist", "circle_ops", 10063), ("circle", 718), true, None, None),
-    class(("gist", "inet_ops", 10019), ("inet", 869), false, None, None),
+    class(("gist", "inet_ops", 10019), ("inet", 869), false, None, Some(TermClass::Networks)),
     class(("gist", "gist_trgm_ops", 10202), ("text", 25), false, Some("pg_trgm"), Some(TermClass::Trigrams)),
     class(("gist", "gist_hstore_ops", 10203), ("hstore", 14_598), true, Some("hstore"), Some(TermClass::Keys)),
     class(("spgist", "text_ops", 10086), ("text", 25), true, None, None),
-    class(("spgist", "range_ops", 10079), ("anyrange", 3831), true, None, None),
-    class(("spgist", "inet_ops", 10020), ("inet", 869), true, None, None),
-    class(("brin", "range_inclusion_ops", 10170), ("anyrange", 3831), true, None, None),
+    class(("spgist", "range_ops", 10079), ("anyrange", 3831), true, None, Some(TermClass::Ranges)),
+    class(("spgist", "inet_ops", 10020), ("inet", 869), true, None, Some(TermClass::Networks)),
+    class(("brin", "range_inclusion_ops", 10170), ("anyrange", 3831), true, None, Some(TermClass::Ranges)),
 ];
 
 /// The names and OIDs of the access methods of indexes.
@@ -164,9 +164,26 @@ impl IndexMethod {
             None => is_scalar_key(ty).then_some(TermClass::Scalar),
         }
     }
+
+    /// Whether all keys of these types have terms, and some of them need cluster version 6.
+    pub fn has_new_terms(&self, types: &[Type]) -> bool {
+        let terms: Option<Vec<TermClass>> =
+            types.iter().enumerate().map(|(at, ty)| self.terms(at, *ty)).collect();
+        terms.is_some_and(|terms| terms.into_iter().any(TermClass::is_new))
+    }
 }
 
 impl IndexDescriptor {
+    /// See [`IndexMethod::has_new_terms`]. Below cluster version 6 such an index stores nothing.
+    pub fn has_new_terms(&self, table: &TableDescriptor) -> bool {
+        let ty = |what: &IndexKeyKind| match what {
+            IndexKeyKind::Column(id) => table.column_ordinal(*id).map(|at| table.columns[at].ty.ty),
+            IndexKeyKind::Expression(_, ty) => Some(ty.ty),
+        };
+        let types: Option<Vec<Type>> = self.keys.iter().map(|key| ty(&key.what)).collect();
+        types.is_some_and(|types| self.method.has_new_terms(&types))
+    }
+
     /// Whether it has one entry for each row, in the order of its keys.
     pub fn is_ordered(&self) -> bool {
         self.method.entries == IndexEntries::Ordered

@@ -22,6 +22,9 @@ pub fn unknown_to_second_release(descriptor: &Descriptor) -> Result<Option<&'sta
     if !types_of(table).all(|ty| released::has_type(ty.ty)) {
         return Ok(Some("a column of this type"));
     }
+    if table.indexes.iter().any(|index| index.is_inverted() && index.has_new_terms(table)) {
+        return Ok(Some("an index with entries for ranges or networks"));
+    }
     let mut sections = Writer::new(VERSION);
     sections.sections(table)?;
     let bytes = sections.done();

@@ -138,11 +138,27 @@ impl Network {
     }
 
     fn bytes(self) -> Vec<u8> {
+        let mut out = self.without_host();
+        self.put(self.address, &mut out);
+        out
+    }
+
+    /// Its stored bytes up to the prefix length.
+    pub(crate) fn without_host(self) -> Vec<u8> {
         let mut out = vec![if self.width == 32 { 4 } else { 6 }];
         self.put(self.address & !self.host_mask(), &mut out);
         out.push(self.prefix);
-        self.put(self.address, &mut out);
         out
+    }
+
+    /// The greatest value in its network.
+    pub(crate) fn last_address(self) -> Network {
+        Network { address: self.address | self.host_mask(), prefix: self.width, ..self }
+    }
+
+    /// The networks that contain or equal it, the largest first.
+    pub(crate) fn prefixes(self) -> impl Iterator<Item = Network> {
+        (0..=self.prefix).map(move |prefix| Network { prefix, ..self })
     }
 
     fn put(self, address: u128, out: &mut Vec<u8>) {

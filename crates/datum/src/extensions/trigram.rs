@@ -9,7 +9,7 @@ use unicode_normalization::char::is_combining_mark;
 
 use crate::error::Result;
 use crate::expr::EvalContext;
-use crate::functions::{gather, invalid, scalars};
+use crate::functions::{gather, invalid, regexp_engine, scalars};
 use crate::search::Terms;
 use crate::search::config::lower;
 use crate::search::matching::Budget;
@@ -74,6 +74,13 @@ pub fn like_terms(pattern: &str) -> Terms {
     let known = padded.windows(3).filter(|three| !three.contains(&'\0') && three[1..] != [' '; 2]);
     let terms: BTreeSet<String> = known.map(String::from_iter).collect();
     if terms.is_empty() { Terms::All } else { Terms::And(terms.into_iter().map(Terms::Term).collect()) }
+}
+
+/// The trigrams that each text has if it matches this regular expression, with or without regard to case.
+pub fn regex_terms(pattern: &str) -> Terms {
+    let Some(outlines) = regexp_engine::outlines(pattern) else { return Terms::All };
+    let each: Vec<Terms> = outlines.iter().map(|outline| like_terms(outline)).collect();
+    if each.contains(&Terms::All) { Terms::All } else { Terms::Or(each) }
 }
 
 type Trigram = [char; 3];

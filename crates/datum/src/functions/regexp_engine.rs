@@ -54,6 +54,13 @@ pub(crate) fn compile(pattern: &str, flags: &str) -> Result<Rc<Regex>> {
     })
 }
 
+/// [`posix_regex::outlines`] of a pattern for `~` or `~*`. `None` if it is malformed or long.
+pub(crate) fn outlines(pattern: &str) -> Option<Vec<String>> {
+    const PATTERN_BYTES_MAX: usize = 1000;
+    let options = Options::of_flags("i").ok().filter(|_| pattern.len() <= PATTERN_BYTES_MAX)?;
+    with_stack(posix_regex::stack_bytes(pattern), || posix_regex::outlines(pattern, options)).ok()
+}
+
 pub(super) fn bad(what: impl std::fmt::Display) -> Error {
     Error::new(sqlstate::INVALID_REGULAR_EXPRESSION, format!("invalid regular expression: {what}"))
 }

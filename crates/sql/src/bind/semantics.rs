@@ -1,6 +1,6 @@
 //! Binding in the legacy meaning ([`datum::semantics`]), and the marks of stored texts.
 
-use catalog::{CatalogView, IndexDescriptor, RoutineDescriptor, TableDescriptor};
+use catalog::{CatalogView, IndexDescriptor, IndexEntries, RoutineDescriptor, TableDescriptor};
 use datum::semantics::{Semantics, corrections, legacy};
 use datum::{Expr, Result, Type, function, released};
 
@@ -9,7 +9,7 @@ use super::table::bind_table_expr;
 use crate::parse::keywords::K;
 use crate::parse::lexer::{self, Tok};
 
-/// Gives the expressions of an index the current meaning. Its entries must be built anew then.
+/// Gives an index the current meaning of its expressions, and the current kind of entries. They must be built anew then.
 ///
 /// # Errors
 /// Those of binding.
@@ -19,6 +19,9 @@ pub fn renew_index(
     catalog: &dyn CatalogView,
 ) -> Result<()> {
     index.method.collations.renew();
+    if index.method.entries == IndexEntries::None && index.has_new_terms(table) {
+        index.method.entries = IndexEntries::Inverted;
+    }
     for text in index.texts_mut() {
         if needs_mark(&bind_table_expr(text, table, catalog)?.without_legacy(), text) {
             *text = Semantics::Current.mark(text);

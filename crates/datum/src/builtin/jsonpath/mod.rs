@@ -8,6 +8,7 @@ pub mod functions;
 mod lexer;
 mod parse;
 mod print;
+pub(crate) mod terms;
 
 use smol_str::SmolStr;
 

@@ -195,6 +195,32 @@ pub(crate) fn spans(value: &Datum) -> Result<Spans> {
     }
 }
 
+/// The values of the lowest and the highest bound of a range or multirange, where it has them. `None` if it is empty.
+pub(crate) fn bounds(value: &Datum) -> Result<Option<(Option<Datum>, Option<Datum>)>> {
+    let all = spans(value)?;
+    Ok(all.lower().zip(all.upper()).map(|(lower, upper)| (lower.value().cloned(), upper.value().cloned())))
+}
+
+/// Two keys of the built-in range type `tag`. Between them lie the ranges that begin within `operand`: a range, a
+/// multirange, or an element. `None` if it is empty. The keys are no valid values.
+///
+/// # Errors
+/// XX000 if the type or the operand is no range.
+pub fn keys_within(tag: Builtin, operand: &Datum, is_element: bool) -> Result<Option<(Datum, Datum)>> {
+    let shape = Shape::built_in(tag)?;
+    let cuts = match is_element {
+        true => Some((Cut::At(operand.clone(), false), Cut::At(operand.clone(), true))),
+        false => {
+            let all = spans(operand)?;
+            all.lower().cloned().zip(all.upper().cloned())
+        }
+    };
+    let Some((first, end)) = cuts else { return Ok(None) };
+    let before_all_from =
+        |lower: Cut| Spans { shape, list: vec![Span { lower, upper: Cut::First }] }.answer();
+    Ok(Some((before_all_from(first)?, before_all_from(end)?)))
+}
+
 impl Cut {
     fn value(&self) -> Option<&Datum> {
         if let Cut::At(value, _) = self { Some(value) } else { None }

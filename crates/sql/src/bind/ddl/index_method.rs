@@ -3,6 +3,7 @@
 use catalog::{INDEX_METHODS, IndexEntries, IndexMethod, OperatorClass, is_scalar_key};
 use datum::error::sqlstate;
 use datum::inverted::TermClass;
+use datum::semantics::Semantics;
 use datum::{Error, Result, Type};
 
 use crate::bind::Binder;
@@ -35,6 +36,10 @@ impl Binder<'_> {
         let terms: Option<Vec<TermClass>> =
             types.iter().enumerate().map(|(at, ty)| method.terms(at, *ty)).collect();
         method.entries = match terms {
+            // Nodes of version 0.2.0 cannot write these terms.
+            _ if self.stored_semantics == Semantics::Legacy && method.has_new_terms(types) => {
+                IndexEntries::None
+            }
             Some(terms) if name == "gin" || terms.iter().any(|class| *class != TermClass::Scalar) => {
                 IndexEntries::Inverted
             }
