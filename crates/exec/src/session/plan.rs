@@ -161,6 +161,7 @@ impl Session {
                 variables,
                 tables: tables.collect(),
                 is_qualified: self.nesting.is_qualified,
+                inlines: true,
             };
             sql::bind_in_routine(parsed, &session.catalog, &context, &names)?
         };

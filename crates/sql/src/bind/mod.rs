@@ -27,6 +27,7 @@ mod expr;
 pub(crate) mod extension;
 mod from;
 mod hypothetical;
+mod inlining;
 mod jobs;
 mod join;
 pub(crate) mod locking;
@@ -189,6 +190,8 @@ pub(crate) struct RoutineState<'a> {
     variables: Option<&'a dyn variables::Variables>,
     /// In the WHEN of a trigger: the first column of OLD and of NEW, each with the column for the whole row.
     whole_rows: Vec<(ColId, ColId)>,
+    /// See [`nested::RoutineNames::inlines`].
+    inlines: bool,
 }
 
 impl<'a> Binder<'a> {

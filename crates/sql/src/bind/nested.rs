@@ -18,6 +18,8 @@ pub struct RoutineNames<'a> {
     pub tables: Vec<(&'a str, &'a [(String, ColumnType)])>,
     /// The text names users' objects with their schemas, so the search path of the session must not matter.
     pub is_qualified: bool,
+    /// The statement is bound to be run, so the bodies of SQL functions may take the place of their calls.
+    pub inlines: bool,
 }
 
 /// The id under which a plan reads the transition table at this position, as it reads the rows of a recursive query.
@@ -41,6 +43,7 @@ pub fn bind_in_routine(
     if let Some(variables) = names.variables {
         binder.routine.variables = Some(variables);
     }
+    binder.routine.inlines = names.inlines;
     if names.is_qualified {
         binder.path = Some(binder.policy_path());
     }

@@ -154,7 +154,8 @@ impl Binder<'_> {
             Ast::Deallocate(name) => Ok(Statement::Deallocate(text(name))),
             Ast::Declare { name, binary, scroll, hold, query } => {
                 let rel = self.query(query)?;
-                let rel = self.with_cursor_keys(rel)?;
+                let mut rel = self.with_cursor_keys(rel)?;
+                self.inline_functions(&mut rel);
                 let (name, binary, scroll, hold) = (name.text.to_string(), *binary, *scroll, *hold);
                 return Ok(Bound::query(self.finish(rel)?, move |plan| Statement::DeclareCursor {
                     name,
@@ -250,7 +251,8 @@ impl Binder<'_> {
         complete.map(Bound::Complete)
     }
 
-    fn finished(&mut self, rel: Rel) -> Result<Bound> {
+    fn finished(&mut self, mut rel: Rel) -> Result<Bound> {
+        self.inline_functions(&mut rel);
         Ok(Bound::query(self.finish(rel)?, |plan| Statement::Query(Box::new(plan))))
     }
 
