@@ -18,12 +18,7 @@ pub(crate) struct Preconditions<'e>(Vec<&'e Expr>);
 impl<'e> Preconditions<'e> {
     /// Those in the filter of a scan with these bounds.
     pub fn of_scan(bounds: &[KeyBounds], filter: Option<&'e Expr>) -> Preconditions<'e> {
-        let can_fail = || {
-            bounds.iter().any(|bound| {
-                let ends = bound.lower.iter().chain(&bound.upper).map(|end| &end.value);
-                !bound.eq.iter().chain(&bound.any).chain(ends).all(sql::is_leakproof)
-            })
-        };
+        let can_fail = || !bounds.iter().flat_map(KeyBounds::exprs).all(sql::is_leakproof);
         let mut found = Preconditions::default();
         found.add(filter, 0, &can_fail);
         found

@@ -4,6 +4,10 @@
 //! left row followed by the right row). A correlated subquery is an [`Apply`](PlanKind::Apply): it puts columns of its
 //! input row into registers, runs the inner plan (whose expressions read `Expr::Register`), and appends the result.
 
+mod key_search;
+mod way_out;
+mod window_flow;
+
 use std::sync::Arc;
 
 use catalog::{DescriptorId, IndexId, TableDescriptor, TriggerEvent};
@@ -11,6 +15,10 @@ use datum::aggregate::AggregateCall;
 pub use datum::window::{FrameExclude, FrameUnit};
 use datum::{ColumnType, Datum, Expr, Type};
 pub use sql_parser::clause::{LockWaitPolicy, RowLock};
+
+pub use self::key_search::{KeySearch, KeySource};
+pub use self::way_out::{EarlyEnd, WayOut};
+pub use self::window_flow::{Lookahead, WindowFlow};
 
 /// A query or a data-modifying statement, ready to be run with parameters.
 #[derive(Clone, Debug)]
@@ -133,6 +141,8 @@ impl Plan {
                 vec![left, right]
             }
             Apply { input, inner, .. } => vec![input, inner],
+            // The other plan reads the same tables, and seldom runs.
+            PlanKind::WayOut(plans) => vec![&plans.early],
             Append(plans) => plans.iter().collect(),
             Recursive { start, step, .. } => vec![start, step],
             With { ctes, input } => ctes.iter().map(|(_, cte)| &cte.plan).chain([&**input]).collect(),
@@ -210,6 +220,10 @@ pub struct Scan {
     /// A node above locks the rows, and skips those that are locked or have changed. Rows that it skips do not count
     /// as read.
     pub skips_locked: bool,
+    /// What is tried before the index and the bounds are read.
+    pub search: Option<Box<KeySearch>>,
+    /// Set if its reader probably stops before its end.
+    pub early_end: Option<EarlyEnd>,
 }
 
 /// How an Apply uses its inner rows.
@@ -384,7 +398,13 @@ pub enum PlanKind {
         presorted: Vec<SortKey>,
     },
     /// Window functions over one PARTITION BY and ORDER BY: input columns, then one column per call.
-    Window { input: Box<Plan>, partition_by: Vec<Expr>, order_by: Vec<SortKey>, calls: Vec<WindowCall> },
+    Window {
+        input: Box<Plan>,
+        partition_by: Vec<Expr>,
+        order_by: Vec<SortKey>,
+        calls: Vec<WindowCall>,
+        flow: WindowFlow,
+    },
     /// Left row then right row, for pairs for which `on` is true. Semi and anti: the left row.
     NestedLoopJoin { left: Box<Plan>, right: Box<Plan>, kind: JoinKind, on: Option<Expr> },
     /// Equal keys, then `residual`.
@@ -418,6 +438,8 @@ pub enum PlanKind {
     },
     /// A subquery for each row: `bind` are (input column, register). With no `bind` the inner plan runs once.
     Apply { input: Box<Plan>, inner: Box<Plan>, kind: ApplyKind, bind: Vec<(usize, u32)> },
+    /// The rows of one of two plans.
+    WayOut(Box<WayOut>),
     /// UNION ALL.
     Append(Vec<Plan>),
     /// INTERSECT, EXCEPT.

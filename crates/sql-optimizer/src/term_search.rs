@@ -3,6 +3,7 @@
 //! The optimiser uses it to decide whether the index helps. The scan derives it again from its filter, when the values
 //! of parameters are known, and checks the whole filter for each row that the index finds.
 
+use datum::builtin::{Builtin, range};
 use datum::function::Volatility;
 use datum::inverted::{TermClass, TermOperator};
 use datum::{Expr, Type};
@@ -31,6 +32,16 @@ pub enum TermSearch {
 }
 
 impl TermSearch {
+    /// Whether an operand reads a column of an outer query.
+    pub(crate) fn is_correlated(&self) -> bool {
+        match self {
+            TermSearch::Test { operand, .. } => operand.has_columns(),
+            TermSearch::And(parts) | TermSearch::Or(parts) => {
+                with_stack(|| parts.iter().any(TermSearch::is_correlated))
+            }
+        }
+    }
+
     /// The search for a condition in an index with these keys; `None` if the index does not help. `reads_row` tells
     /// the columns of the indexed table from those of outer queries.
     pub fn of(
@@ -46,11 +57,15 @@ impl TermSearch {
                 {
                     return None;
                 }
-                let value = plain(value);
+                let value = plain(as_network(value));
                 keys.iter().enumerate().find_map(|(key, (expr, class))| {
-                    let operator =
-                        class.operator(function, is_left).filter(|_| same_expr(&plain(expr), &value))?;
+                    let is_key = || same_expr(&plain(as_network(expr)), &value);
+                    let operator = class.operator(function, is_left).filter(|_| is_key())?;
                     let operand = match class {
+                        TermClass::Ranges => {
+                            let ty = if any { operand.ty().element()? } else { operand.ty() };
+                            fits_range(expr.ty(), operator, ty).then(|| operand.clone())?
+                        }
                         TermClass::Scalar if any => (operand.ty().element() == Some(expr.ty())
                             && expr.ty() != Type::Bpchar)
                             .then(|| operand.clone())?,
@@ -74,4 +89,22 @@ impl TermSearch {
             _ => None,
         }
     }
+}
+
+/// The expression without a cast from cidr to inet. Both types have the same bytes.
+pub(crate) fn as_network(expr: &Expr) -> &Expr {
+    match expr {
+        Expr::Cast { expr: inner, to, .. }
+            if (inner.ty(), to.ty) == (Type::Builtin(Builtin::Cidr), Type::Builtin(Builtin::Inet)) =>
+        {
+            inner
+        }
+        other => other,
+    }
+}
+
+/// Whether the bounds of an operand have the type of the bounds of a key.
+pub(crate) fn fits_range(key: Type, operator: TermOperator, operand: Type) -> bool {
+    let element = |ty: Type| range::family(ty).map(|family| family.element);
+    element(key) == if operator == TermOperator::HasElement { Some(operand) } else { element(operand) }
 }

@@ -15,7 +15,7 @@ use datum::Result;
 
 use crate::plan::{Plan, Query};
 use crate::statement::{Explain, ExplainFormat, StatementKind};
-use shape::{ExplainNode, Value};
+use shape::{Child, ExplainNode, OTHERWISE, Value};
 
 /// Measurements of a node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -160,6 +160,14 @@ impl Output<'_> {
         })
     }
 
+    /// The second plan of a way out is shown with VERBOSE, or if it has run.
+    fn children<'n, 'p>(&self, node: &'n ExplainNode<'p>) -> Vec<&'n Child<'p>> {
+        let is_shown = |child: &&Child<'_>| {
+            child.relationship != OTHERWISE || self.explain.verbose || self.measured(&child.node).is_some()
+        };
+        node.children.iter().filter(is_shown).collect()
+    }
+
     /// Rows that a condition has thrown away, per loop: the first plan's rows are those left.
     fn removed(&self, node: &ExplainNode<'_>) -> Option<f64> {
         let [kept, from, ..] = node.plans.as_slice() else { return None };
@@ -231,7 +239,7 @@ impl Output<'_> {
                 Value::Number(n) => format!("{pad}{name}: {n}"),
             });
         }
-        for child in &node.children {
+        for child in self.children(node) {
             match &child.subplan {
                 Some(name) => {
                     lines.push(format!("{pad}{name}"));
@@ -299,7 +307,7 @@ impl Output<'_> {
         }
         if !node.children.is_empty() {
             let _ = write!(out, ",\n{pad}\"Plans\": [\n");
-            for (i, child) in node.children.iter().enumerate() {
+            for (i, child) in self.children(node).into_iter().enumerate() {
                 out.push_str(if i > 0 { ",\n" } else { "" });
                 let _ = write!(out, "{pad}  ");
                 self.json(&child.node, depth + 2, Some((child.relationship, child.subplan.as_deref())), out);

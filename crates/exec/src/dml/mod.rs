@@ -113,5 +113,5 @@ fn serializable_target<'p>(
 
 /// Whether a scan has bounds. Without them it needs a limit on its locks: see [`target_scan`].
 fn is_narrow(plan: &Scan) -> bool {
-    !plan.bounds.iter().any(KeyBounds::is_whole)
+    !plan.bounds.iter().any(KeyBounds::is_whole) && plan.search.is_none()
 }

@@ -56,6 +56,7 @@ impl<'p> TargetScan<'p> {
         let is_sent =
             |filter| pushdown::fold(filter, &cx.eval()).is_ok_and(|it| pushdown::can_send(&it, cx.node));
         let filters_there = catalog::layout::is_primary_index(table, self.plan.index)
+            && self.plan.search.is_none()
             && self.plan.filter.as_ref().is_none_or(|filter| is_sent(filter) && !cx.txn.has_writes_in(&rows));
         Ok(if filters_there { Locker::Leaseholder } else { Locker::Gateway })
     }

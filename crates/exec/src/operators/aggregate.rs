@@ -203,8 +203,7 @@ impl<'p> PushedAggregate<'p> {
         cx: &Cx<'_>,
     ) -> Result<Option<PushedAggregate<'p>>> {
         let Some((scan, exprs)) = Self::scan(input) else { return Ok(None) };
-        let is_ordered = scan.table.index(scan.index).is_some_and(|index| index.is_ordered());
-        if scan.skips_locked || scan.limit.is_some() || !is_ordered || scan.table.is_unpopulated() {
+        if scan.skips_locked || scan.limit.is_some() || scan.searches() || scan.table.is_unpopulated() {
             return Ok(None);
         }
         let eval = cx.eval();

@@ -226,7 +226,10 @@ impl Operator for Apply<'_> {
                         *at += 1;
                     }
                 }
-                if out.len() >= cx.state.calls.batch_rows() {
+                // After a single input row, such as the result of a subquery, a LIMIT can end the inner scan.
+                let is_single = self.batch.as_ref().is_some_and(|(batch, _)| batch.len() == 1);
+                let has_enough = is_single && out.len() as u64 >= cx.state.rows_wanted.max(1);
+                if has_enough || out.len() >= cx.state.calls.batch_rows() {
                     return Ok(Some(out));
                 }
             }

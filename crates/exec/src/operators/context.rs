@@ -49,6 +49,8 @@ pub(crate) struct StatementState {
     pub may_restart: bool,
     /// READ COMMITTED: set while changed rows are evaluated again.
     pub substitutes: Option<super::recheck::Substitutes>,
+    /// Set while a plan with a way out is tried.
+    pub trial: Option<Box<super::way_out::Trial>>,
 }
 
 impl StatementState {
@@ -77,6 +79,7 @@ impl StatementState {
             rows_wanted: u64::MAX,
             may_restart: false,
             substitutes: None,
+            trial: None,
         }
     }
 }

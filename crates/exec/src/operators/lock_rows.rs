@@ -111,8 +111,8 @@ fn locking<'p>(plan: &'p Plan, target: &LockTarget, wanted: u64, cx: &Cx<'_>) ->
             // A transaction with writes of its own filters rows at the gateway, and would lock rows that the filter
             // then drops.
             let all = wanted == u64::MAX && scan.limit.is_none() && !scan.reverse && !cx.txn.has_writes();
-            // An inverted index also finds rows that the filter drops.
-            let all = all && scan.table.index(scan.index).is_some_and(|index| index.is_ordered());
+            // A search also finds rows that the filter drops.
+            let all = all && !scan.searches();
             if !is_one_row(scan) && !all {
                 return None;
             }

@@ -20,8 +20,9 @@ mod function_scan;
 mod get_rows;
 mod groups;
 mod hash_join;
-mod inverted_scan;
 pub(crate) mod kept_rows;
+mod key_query;
+mod key_search;
 mod limit;
 mod lock_rows;
 mod lookup_join;
@@ -47,6 +48,7 @@ pub(crate) mod spill;
 mod stack;
 mod values;
 mod virtual_scan;
+mod way_out;
 mod window;
 
 use datum::{Batch, Datum, EvalContext, Expr, Result};
@@ -113,9 +115,10 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
         PlanKind::Aggregate { input, group_by, grouping_sets, aggregates, grouping, presorted } => {
             aggregate::build(input, group_by, grouping_sets, aggregates, grouping, presorted)
         }
-        PlanKind::Window { input, partition_by, order_by, calls } => {
-            Box::new(window::Window::new(build(input), input, partition_by, order_by, calls))
+        PlanKind::Window { input, partition_by, order_by, calls, flow } => {
+            Box::new(window::Window::new(input, partition_by, order_by, calls, flow))
         }
+        PlanKind::WayOut(plans) => Box::new(way_out::WayOut::new(plans)),
         PlanKind::NestedLoopJoin { left, right, kind, on } => {
             with_catalog_keys(plan, nested_loop_join::NestedLoopJoin::new(left, right, *kind, on.as_ref()))
         }

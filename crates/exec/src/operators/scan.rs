@@ -23,8 +23,9 @@ use txn::{ScanOptions, ScanStream};
 use super::filter::filter_batch;
 use super::get_rows::get_rows;
 use super::one_by_one::PendingRows;
-use super::{BATCH_ROWS, Cx, Next, Operator, eval_count};
-use crate::bounds::{self, Preconditions};
+use super::way_out::Watch;
+use super::{BATCH_ROWS, Cx, Next, Operator, eval_count, key_search};
+use crate::bounds;
 use crate::counters::ScanTarget;
 use crate::error::not_obtained_in;
 use crate::hot_rows::{AccessPath, Guard};
@@ -145,6 +146,8 @@ pub(super) struct Open {
     target: ScanTarget,
     /// The scans that have begun and are not counted yet.
     uncounted: u64,
+    /// Set if it leads a plan that has a way out.
+    watch: Option<Box<Watch>>,
 }
 
 impl Open {
@@ -175,20 +178,16 @@ impl Open {
         };
         let filter = plan.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
         let (mut index_id, mut candidates, mut target) = (plan.index, None, ScanTarget::of(plan));
-        if let Some(inverted) = layout.inverted.iter().find(|index| index.id == plan.index) {
+        let is_inverted = layout.inverted.iter().any(|index| index.id == plan.index);
+        if is_inverted {
             // Without candidates, the whole table is read.
-            index_id = plan.table.indexes[0].id;
-            if let Some(filter) = &filter
-                && !Preconditions::of_scan(&[], Some(filter)).exclude_all(&[], &cx.eval())?
-            {
-                let search =
-                    super::inverted_scan::candidates(&layout, inverted, filter, plan.skips_locked, cx);
-                candidates = Box::pin(search).await?;
-                cx.counters().scanned(target, 1, candidates.as_ref().map_or(0, Vec::len) as u64);
-            }
-            if candidates.is_none() {
-                target = ScanTarget::Table(plan.table.id);
-            }
+            (index_id, target) = (plan.table.indexes[0].id, ScanTarget::Table(plan.table.id));
+        }
+        if (is_inverted || plan.search.is_some())
+            && let Some((keys, found_by)) =
+                Box::pin(key_search::candidates(plan, &layout, filter.as_ref(), cx)).await?
+        {
+            (candidates, target) = (Some(keys), found_by);
         }
         let primary = catalog::layout::is_primary_index(&plan.table, index_id);
         let index = layout.row_layout(index_id)?;
@@ -219,6 +218,7 @@ impl Open {
                 first_rows: 0,
                 target,
                 uncounted: 0,
+                watch: None,
                 layout,
             });
         }
@@ -235,6 +235,7 @@ impl Open {
         let mut open = Open::of_index(plan, layout, index_id, filter, lock, plan.skips_locked, cx.node)?;
         open.target = target;
         open.restart(spans, limit, first_rows);
+        open.watch = Watch::begin(plan, open.program.as_mut(), &mut open.first_rows, cx);
         Ok(open)
     }
 
@@ -317,6 +318,7 @@ impl Open {
             first_rows: 0,
             target: ScanTarget::lookup(plan),
             uncounted: 0,
+            watch: None,
             layout,
         })
     }
@@ -388,7 +390,7 @@ impl Open {
                 };
                 let rows = fetcher.fetch(&chunk, cx).await?;
                 match self.target {
-                    // An inverted index has found the keys.
+                    // A search has found the keys.
                     ScanTarget::Index(_) => cx.counters().fetched(self.target, rows.len()),
                     target => cx.counters().scanned(target, chunk.len() as u64, rows.len() as u64),
                 }
@@ -398,8 +400,9 @@ impl Open {
                 if stream.is_none() {
                     let Some(span) = left.next() else { return Ok(None) };
                     // With a residual filter, the limit cannot be pushed down.
+                    let is_masked = self.watch.as_ref().is_some_and(|watch| watch.is_masked());
                     let row_limit = match self.limit {
-                        Some(limit) if self.residual.is_none() => limit,
+                        Some(limit) if self.residual.is_none() && !is_masked => limit,
                         _ => 0,
                     };
                     let options = ScanOptions {
@@ -416,6 +419,9 @@ impl Open {
                     *stream = Some(cx.txn.scan(span, options));
                 }
                 let Some(current) = stream.as_mut() else { return Ok(None) };
+                if let Some(watch) = self.watch.as_ref().filter(|_| current.remaining().is_some()) {
+                    watch.check(cx)?;
+                }
                 let page = cx.txn.next_page(current).await?;
                 let Some(page) = page else {
                     *stream = None;
@@ -426,9 +432,12 @@ impl Open {
                     std::mem::take(&mut self.uncounted),
                     current.last_examined(),
                 );
-                let ScanRows::Program(batch) = page else {
+                let ScanRows::Program(mut batch) = page else {
                     return Err(crate::error::corrupt("a scan with a program returned raw rows"));
                 };
+                if let Some(watch) = &mut self.watch {
+                    batch = watch.kept(batch);
+                }
                 if batch.is_empty() {
                     cx.yield_point().await?;
                     continue;

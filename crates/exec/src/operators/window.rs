@@ -1,24 +1,25 @@
 //! Window functions: the input is sorted into partitions, and each call returns one value per row.
 //!
-//! The sort spills, and so does the current partition. None is kept if all calls only count rows ([`Ranks`]).
+//! The sort spills, and so does the current partition. None is kept if all calls only count rows ([`Ranks`]). A row is
+//! returned as soon as the rows that its calls need have been read, so a sorted input is read no further than that.
 
 mod partition;
+mod source;
 mod values;
 
 use datum::window::WindowKind;
 use datum::{Batch, Datum, Expr, Result};
 use partition::{ADDED_COLUMNS, Partition};
-use sql::plan::{FrameBound, Plan, SortKey, WindowCall, WindowFunctionKind};
+use source::Source;
+use sql::plan::{FrameBound, Lookahead, Plan, SortKey, WindowCall, WindowFlow, WindowFunctionKind};
 use values::Values;
 
 use super::arguments::Arguments;
 use super::kept_rows::KeptRows;
-use super::sort::Sort;
-use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, row_bytes};
+use super::{BATCH_BYTES, BATCH_ROWS, Cx, Next, Operator, eval_row, row_bytes};
 
 pub(super) struct Window<'p> {
-    /// Returns the values of PARTITION BY, the values of ORDER BY, and the row.
-    sorted: Sort<'p>,
+    source: Source<'p>,
     /// Its current batch, and the next row in it.
     rest: (Batch, usize),
     width: usize,
@@ -29,6 +30,9 @@ pub(super) struct Window<'p> {
     arguments: Arguments,
     ranks: Option<Ranks>,
     open: Option<Open>,
+    flow: &'p WindowFlow,
+    /// A row has failed the run condition.
+    is_stopped: bool,
 }
 
 /// Computes row_number, rank and dense_rank, which need only the previous row.
@@ -82,17 +86,34 @@ struct Open {
     values: Vec<Values>,
     /// The next row.
     at: usize,
+    /// The values of PARTITION BY and ORDER BY in the last row that was read.
+    last: Vec<Datum>,
+    /// The number of its group of peers, and the position of the first of them.
+    group: i64,
+    first_peer: usize,
+    /// All rows have been read.
+    is_complete: bool,
+}
+
+impl Open {
+    /// Whether the values of the next row can be computed.
+    fn is_ready(&self, lookahead: Option<Lookahead>) -> bool {
+        let has_read = |ahead: Lookahead| {
+            self.rows.len() - self.at > ahead.rows && (!ahead.peers || self.first_peer > self.at)
+        };
+        self.at < self.rows.len() && (self.is_complete || lookahead.is_some_and(has_read))
+    }
 }
 
 impl<'p> Window<'p> {
     pub fn new(
-        input: BoxOperator<'p>,
-        plan: &'p Plan,
+        input: &'p Plan,
         partition_by: &'p [Expr],
         order_by: &'p [SortKey],
         calls: &'p [WindowCall],
+        flow: &'p WindowFlow,
     ) -> Window<'p> {
-        let width = plan.columns.len();
+        let width = input.columns.len();
         let ascending = |expr: &Expr| SortKey { expr: expr.clone(), desc: false, nulls_first: false };
         let keys = partition_by.iter().map(ascending).chain(order_by.iter().cloned()).collect();
         let (mut calls, mut arguments) = (calls.to_vec(), Arguments::new(width));
@@ -104,7 +125,7 @@ impl<'p> Window<'p> {
             }
         }
         Window {
-            sorted: Sort::with_keys(input, width, keys),
+            source: Source::new(input, keys, flow.is_presorted),
             rest: (Batch::default(), 0),
             width,
             partition_width: partition_by.len(),
@@ -113,83 +134,121 @@ impl<'p> Window<'p> {
             calls,
             arguments,
             open: None,
+            flow,
+            is_stopped: false,
         }
     }
 
-    /// The rows of the next partition, as [`Partition`] needs them.
-    async fn read_partition(&mut self, cx: &mut Cx<'_>) -> Result<KeptRows> {
-        let width = self.width + self.arguments.len() + ADDED_COLUMNS;
-        let mut rows = KeptRows::new(width, cx.state);
-        // The values of PARTITION BY and ORDER BY in the last row, and the number of its group of peers.
-        let (mut last, mut group) = (Vec::new(), -1);
+    /// Reads until a row is ready. Returns false at the end, or if that needs another batch and `may_read` is false.
+    async fn prepare_row(&mut self, may_read: bool, cx: &mut Cx<'_>) -> Result<bool> {
         loop {
-            if self.rest.1 >= self.rest.0.len() {
-                let Some(batch) = self.sorted.next(cx).await? else { return Ok(rows) };
-                self.rest = (batch, 0);
-                cx.yield_point().await?;
+            match &self.open {
+                Some(open) if open.is_ready(self.flow.lookahead) => return Ok(true),
+                Some(open) if open.is_complete => self.open = None,
+                _ => {}
             }
-            let (keys, mut row) =
-                self.rest.0.row(self.rest.1).split_at(self.partition_width + self.order_by.len());
-            if group >= 0 && last.get(..self.partition_width) != keys.get(..self.partition_width) {
-                return Ok(rows);
+            if self.rest.1 < self.rest.0.len() {
+                self.take_row(cx).await?;
+                continue;
             }
-            if group < 0 || last != keys {
-                keys.clone_into(&mut last);
-                group += 1;
+            if !may_read {
+                return Ok(false);
             }
-            let extended;
-            if self.arguments.len() > 0 {
-                extended = self.arguments.extend(row, cx).await?;
-                row = &extended;
+            match (self.source.next(cx).await?, &mut self.open) {
+                (Some(batch), _) => self.rest = (batch, 0),
+                (None, Some(open)) => open.is_complete = true,
+                (None, None) => return Ok(false),
             }
-            let added = [keys.get(self.partition_width).cloned().unwrap_or_default(), Datum::Int8(group)];
-            rows.push(row.iter().cloned().chain(added), cx.state.work_mem, cx.node).await?;
-            self.rest.1 += 1;
+            cx.yield_point().await?;
         }
     }
 
-    /// The next partition.
-    async fn partition(&mut self, cx: &mut Cx<'_>) -> Result<Option<Open>> {
-        let rows = self.read_partition(cx).await?;
-        if rows.len() == 0 {
-            return Ok(None);
+    /// Adds the next row to the current partition, as [`Partition`] needs it, unless it belongs to another one.
+    async fn take_row(&mut self, cx: &mut Cx<'_>) -> Result<()> {
+        if self.open.is_none() {
+            self.open = Some(self.new_partition(cx).await?);
         }
+        let Some(open) = &mut self.open else { return Ok(()) };
+        let (keys, mut row) =
+            self.rest.0.row(self.rest.1).split_at(self.partition_width + self.order_by.len());
+        if open.group >= 0 && open.last.get(..self.partition_width) != keys.get(..self.partition_width) {
+            open.is_complete = true;
+            return Ok(());
+        }
+        if open.group < 0 || open.last != keys {
+            keys.clone_into(&mut open.last);
+            (open.group, open.first_peer) = (open.group + 1, open.rows.len());
+        }
+        let extended;
+        if self.arguments.len() > 0 {
+            extended = self.arguments.extend(row, cx).await?;
+            row = &extended;
+        }
+        let added = [keys.get(self.partition_width).cloned().unwrap_or_default(), Datum::Int8(open.group)];
+        open.rows.push(row.iter().cloned().chain(added), cx).await?;
+        self.rest.1 += 1;
+        Ok(())
+    }
+
+    async fn new_partition(&mut self, cx: &mut Cx<'_>) -> Result<Open> {
         let mut values = Vec::with_capacity(self.calls.len());
         for call in &self.calls {
             values.push(Values::new(call, cx).await?);
         }
-        Ok(Some(Open { rows: Partition::new(rows, self.order_by.first()), values, at: 0 }))
+        let rows = KeptRows::new(self.width + self.arguments.len() + ADDED_COLUMNS, cx.state);
+        let rows = Partition::new(rows, self.order_by.first());
+        Ok(Open { rows, values, at: 0, last: Vec::new(), group: -1, first_peer: 0, is_complete: false })
+    }
+
+    /// The next rows with their values; none at the end.
+    async fn next_rows(&mut self, cx: &mut Cx<'_>) -> Result<Batch> {
+        let mut out = Batch::new(self.width + self.calls.len());
+        if let Some(ranks) = &mut self.ranks {
+            let Some(batch) = self.source.next(cx).await? else { return Ok(out) };
+            for keyed in batch.rows() {
+                let (keys, row) = keyed.split_at(keyed.len() - self.width);
+                out.push(row.iter().cloned().chain(ranks.next(keys, self.partition_width)));
+            }
+            return Ok(out);
+        }
+        let (mut row, mut bytes) = (Vec::new(), 0);
+        while out.len() < BATCH_ROWS && bytes <= (cx.state.work_mem / 8).min(BATCH_BYTES as u64) {
+            // The reader may need no more than the rows so far.
+            let may_read = out.is_empty() || !self.flow.is_presorted;
+            if !self.prepare_row(may_read, cx).await? {
+                break;
+            }
+            let Some(open) = &mut self.open else { break };
+            row.extend_from_slice(&open.rows.move_to(open.at, cx).await?[..self.width]);
+            open.at += 1;
+            for (values, call) in open.values.iter_mut().zip(&self.calls) {
+                row.push(values.next(call, &mut open.rows, cx).await?);
+            }
+            bytes += row_bytes(&row);
+            out.push(row.drain(..));
+            // A frame can be as long as the partition, so each row may take long.
+            cx.yield_point().await?;
+        }
+        Ok(out)
     }
 }
 
 impl Operator for Window<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
-            let mut out = Batch::new(self.width + self.calls.len());
-            if let Some(ranks) = &mut self.ranks {
-                let Some(batch) = self.sorted.next(cx).await? else { return Ok(None) };
-                for keyed in batch.rows() {
-                    let (keys, row) = keyed.split_at(keyed.len() - self.width);
-                    out.push(row.iter().cloned().chain(ranks.next(keys, self.partition_width)));
-                }
-                return Ok(Some(out));
+            if self.is_stopped {
+                return Ok(None);
             }
-            let (mut row, mut bytes) = (Vec::new(), 0);
-            while out.len() < BATCH_ROWS && bytes <= (cx.state.work_mem / 8).min(BATCH_BYTES as u64) {
-                if self.open.as_ref().is_none_or(|open| open.at >= open.rows.len()) {
-                    self.open = None;
-                    self.open = self.partition(cx).await?;
+            let mut out = self.next_rows(cx).await?;
+            if let Some(condition) = &self.flow.run_condition {
+                let mut kept = 0;
+                while kept < out.len()
+                    && eval_row(cx, |eval| condition.eval_bool(out.row(kept), eval)).await?
+                {
+                    kept += 1;
                 }
-                let Some(open) = &mut self.open else { break };
-                row.extend_from_slice(&open.rows.move_to(open.at, cx).await?[..self.width]);
-                open.at += 1;
-                for (values, call) in open.values.iter_mut().zip(&self.calls) {
-                    row.push(values.next(call, &mut open.rows, cx).await?);
-                }
-                bytes += row_bytes(&row);
-                out.push(row.drain(..));
-                // A frame can be as long as the partition, so each row may take long.
-                cx.yield_point().await?;
+                self.is_stopped = kept < out.len();
+                out.truncate(kept);
             }
             Ok((!out.is_empty()).then_some(out))
         })

@@ -207,6 +207,7 @@ impl Session {
             };
             if scan.bounds.iter().any(KeyBounds::is_whole)
                 && !scan.skips_locked
+                && scan.search.is_none()
                 && limit.is_none_or(|rows| rows >= LARGE_READ)
                 && !self.shared.keeps_writers_out(scan.table.id)
                 && self.has_many_rows(&scan.table).await?

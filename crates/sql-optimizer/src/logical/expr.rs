@@ -68,6 +68,9 @@ pub fn volatile(expr: &Expr) -> bool {
 /// row except by its result. Even the error of `1 / $1` would tell that a hidden row has met the conditions before it.
 pub fn is_leakproof(expr: &Expr) -> bool {
     !expr.any(&|part| match strip(part) {
+        Expr::Call { function, args, .. } if function.name == datum::builtin::tid::FROM_KEY => {
+            !matches!(&args[..], [Expr::Row(key, _)] if key.iter().all(|own| datum::key::is_indexable(own.ty())))
+        }
         Expr::Call { function, .. } | Expr::AnyAll { function, .. } => {
             function.comparison.is_none()
                 && !matches!(function.name, "current_user" | "session_user" | "now" | "collation_key")
@@ -83,6 +86,21 @@ pub fn is_leakproof(expr: &Expr) -> bool {
         Expr::Subscript { .. } | Expr::Slice { .. } | Expr::Field(..) => true,
         _ => false,
     })
+}
+
+/// Whether an expression is certainly NULL if the parts are for which `is_null` is true.
+pub fn is_null_if(expr: &Expr, is_null: &dyn Fn(&Expr) -> bool) -> bool {
+    is_null(expr)
+        || with_stack(|| match expr {
+            Expr::Call { function, args, .. } => {
+                function.strict && args.iter().any(|arg| is_null_if(arg, is_null))
+            }
+            Expr::Cast { expr: inner, .. } | Expr::Not(inner) | Expr::Field(inner, ..) => {
+                is_null_if(inner, is_null)
+            }
+            Expr::In { left, list } => !list.items.is_empty() && is_null_if(left, is_null),
+            _ => false,
+        })
 }
 
 /// Cuts nested ANDs into their parts.

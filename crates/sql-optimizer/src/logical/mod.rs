@@ -7,7 +7,9 @@
 mod expr;
 mod same;
 
-pub use expr::{SameColumn, expr_cols, is_leakproof, plain, same_expr, same_expr_with, split_and, volatile};
+pub use expr::{
+    SameColumn, expr_cols, is_leakproof, is_null_if, plain, same_expr, same_expr_with, split_and, volatile,
+};
 pub(crate) use expr::{conjuncts, strip};
 pub use same::{same_aggregate, same_subquery, same_window_call};
 

@@ -6,18 +6,17 @@
 use catalog::{IndexDescriptor, IndexId, IndexKeyKind, IndexState, TableDescriptor, layout};
 use datum::{ColumnType, Expr, Type};
 
-use super::Planner;
+use super::cost::penalty;
 use super::estimate::sort_cost;
 use super::key_ranges::{Ranges, Union};
 use super::sargs::{self, Sarg, Test, narrow};
 use super::special_indexes::SpecialIndexes;
-use crate::logical::{ColId, expr_cols, strip};
-use crate::plan::{KeyBounds, SortKey};
+use super::{Planner, inverted};
+use crate::logical::{ColId, expr_cols, strip, volatile};
+use crate::plan::{EarlyEnd, KeyBounds, SortKey};
 
 /// Cost of a seek in an index, in rows scanned.
-const SEEK: f64 = 4.0;
-/// Cost of fetching a row by its primary key, in rows scanned.
-const FETCH: f64 = 5.0;
+pub(super) const SEEK: f64 = 4.0;
 /// Cost of a full row compared with a narrow index entry.
 const NARROW: f64 = 0.8;
 /// An OR with at most so many parts is used whenever it bounds more keys.
@@ -36,14 +35,24 @@ pub(super) struct Path {
     pub(super) enforced: Vec<usize>,
     /// The bounds are one whole key of a unique index.
     pub(super) is_one_row: bool,
+    /// The entries within the bounds.
+    pub(super) matched: f64,
+    /// Set if the rows that are wanted are expected before the last of these entries.
+    pub(super) early_end: Option<EarlyEnd>,
     pub(super) cost: f64,
     /// The cost of the sort that the requested order still needs.
-    sort: f64,
+    pub(super) sort: f64,
 }
 
 impl Path {
-    /// The whole index, in no order.
-    pub(super) fn whole(index: IndexId, cost: f64) -> Path {
+    /// The whole index, in no order. `rows` of it are read.
+    pub(super) fn whole(
+        planner: &Planner<'_>,
+        wanted: &ScanRequest<'_>,
+        index: IndexId,
+        rows: f64,
+        cost: f64,
+    ) -> Path {
         let (used, enforced) = Default::default();
         Path {
             index,
@@ -53,8 +62,10 @@ impl Path {
             used,
             enforced,
             is_one_row: false,
+            matched: rows,
+            early_end: None,
             cost,
-            sort: 0.0,
+            sort: wanted.sort_cost(planner, 0, rows),
         }
     }
 }
@@ -97,6 +108,20 @@ impl ScanRequest<'_> {
         expr_cols(expr).iter().any(|id| self.cols.contains(id))
     }
 
+    /// Whether an expression has one value for the whole scan.
+    pub(super) fn is_known(&self, expr: &Expr) -> bool {
+        !self.reads_table(expr) && !volatile(expr)
+    }
+
+    /// The cost of the order, for rows that are sorted by so many of its keys.
+    pub(super) fn sort_cost(&self, planner: &Planner<'_>, sorted: usize, rows: f64) -> f64 {
+        match sorted {
+            _ if sorted >= self.order.len() => 0.0,
+            0 => sort_cost(rows) + penalty(planner.settings.sort),
+            _ => sort_cost(rows),
+        }
+    }
+
     pub(super) fn is_nullable(&self, column: usize) -> bool {
         let column =
             self.special.collated().iter().find(|own| own.key == column).map_or(column, |own| own.value);
@@ -104,7 +129,7 @@ impl ScanRequest<'_> {
     }
 
     /// The indexes that have all wanted rows, each with the conditions that its WHERE enforces.
-    fn indexes(&self) -> impl Iterator<Item = (&IndexDescriptor, Vec<usize>)> {
+    pub(super) fn indexes(&self) -> impl Iterator<Item = (&IndexDescriptor, Vec<usize>)> {
         let public = self
             .table
             .indexes
@@ -124,14 +149,41 @@ struct Key {
 
 /// The cheapest path.
 pub(super) fn choose(planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Path {
+    let searched = inverted::searches(planner, wanted);
+    // Such a search runs for each outer row. A scan that hopes for a match would read the table for each one without.
+    let is_lookup = wanted.order.is_empty() && searched.iter().any(|search| search.is_correlated);
+    let wanted = &ScanRequest { rows: wanted.rows.filter(|_| !is_lookup), ..*wanted };
+    let inverted = searched.iter().map(|search| search.path(planner, wanted));
+    cheapest(planner, wanted, ordered_paths(planner, wanted).into_iter().chain(inverted))
+        .unwrap_or_else(|| whole_table(planner, wanted))
+}
+
+/// The cheapest path through an ordered index.
+pub(super) fn choose_ordered(planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Path {
+    cheapest(planner, wanted, ordered_paths(planner, wanted).into_iter())
+        .unwrap_or_else(|| whole_table(planner, wanted))
+}
+
+/// The paths through ordered indexes. The first is that of the primary index, if it has one.
+pub(super) fn ordered_paths(planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Vec<Path> {
     let (sargs, unions) = (sargs::of(wanted, wanted.conds, 0), Union::all(wanted));
-    let rows = planner.table_rows(wanted.table);
-    let paths = wanted.indexes().filter_map(|(index, enforced)| match index.is_ordered() {
-        true => path(planner, wanted, index, &sargs, &unions, enforced),
-        false => super::inverted::path(planner, wanted, index, rows),
-    });
-    cheapest(wanted, paths)
-        .unwrap_or_else(|| Path::whole(wanted.table.indexes.first().map_or(1, |i| i.id), rows))
+    let mut paths = Vec::new();
+    for (index, enforced) in wanted.indexes().filter(|(index, _)| index.is_ordered()) {
+        paths.extend(path(planner, wanted, index, &sargs, &unions, enforced));
+        if paths.first().is_some_and(|first| is_point(planner, wanted, first)) {
+            break;
+        }
+    }
+    if !planner.settings.indexscan {
+        paths.push(whole_table(planner, wanted));
+    }
+    paths
+}
+
+fn whole_table(planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Path {
+    let (primary, rows) =
+        (wanted.table.indexes.first().map_or(1, |i| i.id), planner.table_rows(wanted.table));
+    Path::whole(planner, wanted, primary, rows, rows + penalty(planner.settings.seqscan))
 }
 
 /// The cheapest path that has only equalities, one of them among the first `joining` conditions.
@@ -141,15 +193,28 @@ pub(super) fn choose_lookup(planner: &Planner<'_>, wanted: &ScanRequest<'_>, joi
     let ordered = wanted.indexes().filter(|(index, _)| index.is_ordered());
     let paths = ordered.filter_map(|(index, enforced)| path(planner, wanted, index, &sargs, &[], enforced));
     let joins = |cond: &usize| *cond < joining && sargs.iter().any(|sarg| sarg.cond == *cond);
-    cheapest(wanted, paths.filter(|path| path.used.iter().any(joins)))
+    cheapest(planner, wanted, paths.filter(|path| path.used.iter().any(joins)))
 }
 
 /// The first of the paths is that of the primary index, if it has one.
-fn cheapest(wanted: &ScanRequest<'_>, paths: impl Iterator<Item = Path>) -> Option<Path> {
+fn cheapest(
+    planner: &Planner<'_>,
+    wanted: &ScanRequest<'_>,
+    paths: impl Iterator<Item = Path>,
+) -> Option<Path> {
     let mut paths = paths.peekable();
-    // A read of one row by its primary key needs no scan.
-    let is_point = |path: &Path| path.is_one_row && layout::is_primary_index(wanted.table, path.index);
-    paths.next_if(is_point).or_else(|| paths.min_by(|a, b| (a.cost + a.sort).total_cmp(&(b.cost + b.sort))))
+    let point = paths.next_if(|path| is_point(planner, wanted, path));
+    point.or_else(|| paths.min_by(|a, b| (a.cost + a.sort).total_cmp(&(b.cost + b.sort))))
+}
+
+/// A read of one row by its primary key needs no scan.
+fn is_point(planner: &Planner<'_>, wanted: &ScanRequest<'_>, path: &Path) -> bool {
+    path.is_one_row && layout::is_primary_index(wanted.table, path.index) && planner.settings.indexscan
+}
+
+/// The positions of the keys that an index declares.
+pub(super) fn key_positions(wanted: &ScanRequest<'_>, index: &IndexDescriptor) -> Option<Vec<usize>> {
+    Some(keys(wanted, index)?.iter().take(index.keys.len()).map(|key| key.column).collect())
 }
 
 /// The keys by which the entries of an index are sorted. Together they identify a row.
@@ -217,7 +282,7 @@ fn path(
     // Every bucket has its own order.
     let is_sorted = index.buckets.is_none() || (ranges.bounds.len() == 1 && is_complete(&ranges));
     let (mut sorted, reverse) = if is_sorted { sorted(wanted, index, &keys, sargs) } else { (0, false) };
-    if sorted < wanted.order.len() && wanted.rows.is_none() {
+    if sorted < wanted.order.len() && (wanted.rows.is_none() || !planner.settings.incremental_sort) {
         sorted = 0;
     }
     let rest = (0..wanted.conds.len()).filter(|i| !ranges.used.contains(i));
@@ -245,10 +310,12 @@ fn path(
     let per_row = match (primary, covering || finds_counter) {
         (true, _) => 1.0,
         (false, true) => NARROW,
-        (false, false) => 1.0 + FETCH,
+        (false, false) => 1.0 + planner.costs.fetch,
     };
-    let cost = SEEK * seeks(&ranges) + scanned * per_row;
-    let sort = if sorted < wanted.order.len() { sort_cost(scanned * rest) } else { 0.0 };
+    let is_sequential = primary && ranges.depth() == 0 && sorted == 0;
+    let is_enabled = if is_sequential { planner.settings.seqscan } else { planner.settings.indexscan };
+    let cost = SEEK * seeks(&ranges) + scanned * per_row + penalty(is_enabled);
+    let sort = wanted.sort_cost(planner, sorted, scanned * rest);
     let Ranges { bounds, used, enforced } = ranges;
     Some(Path {
         index: index.id,
@@ -258,6 +325,8 @@ fn path(
         used,
         enforced,
         is_one_row,
+        matched,
+        early_end: (scanned < matched).then_some(EarlyEnd { passed: scanned, all: matched }),
         cost,
         sort,
     })

@@ -113,7 +113,7 @@ impl Query {
 fn shape(plan: &Plan) -> impl PartialEq + use<> {
     let access = |scan: &Scan| {
         let depth = scan.bounds.iter().map(KeyBounds::depth).min();
-        (scan.table.id, scan.index, scan.reverse, depth)
+        (scan.table.id, scan.index, scan.reverse, depth, scan.search.is_some())
     };
     let (scan, sort) = match &plan.kind {
         PlanKind::Scan(scan) | PlanKind::LookupJoin { right: scan, .. } => (Some(access(scan)), None),

@@ -1,29 +1,63 @@
 //! The access path through an inverted index. The scan keeps all conditions as its filter.
 
-use catalog::IndexDescriptor;
-use datum::Expr;
+use catalog::{IndexDescriptor, IndexId};
 
 use super::Planner;
 use super::access::{Path, ScanRequest};
+use super::cost::penalty;
 use crate::TermSearch;
 
 /// The fraction of the rows that a search is assumed to find. Statistics do not count terms.
 const FOUND: f64 = 0.01;
-/// Cost of a row that is found: its entries and its fetch, in rows scanned.
-const ROW: f64 = 7.0;
+/// The most rows that it is assumed to find for a value of an outer row.
+const FOUND_FOR_ROW: f64 = 50.0;
+/// Cost of the entries of a row that is found, in rows scanned.
+const ENTRIES: f64 = 2.0;
 /// Cost of the seeks of a search.
 const SEEKS: f64 = 8.0;
 
-/// The path through an inverted index, if it can search for one of the conditions.
-pub(super) fn path(
+/// An inverted index that can search for some of the conditions.
+pub(super) struct InvertedSearch {
+    pub(super) index: IndexId,
+    /// These conditions.
+    pub(super) used: Vec<usize>,
+    /// One of them reads an outer row.
+    pub(super) is_correlated: bool,
+}
+
+impl InvertedSearch {
+    pub(super) fn path(&self, planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Path {
+        let found = guessed_rows(planner, wanted, self.is_correlated);
+        let cost = guessed_cost(planner, found) + penalty(planner.settings.bitmapscan);
+        Path::whole(planner, wanted, self.index, found, cost)
+    }
+}
+
+/// The rows that a search finds, for a condition of which statistics know nothing.
+pub(super) fn guessed_rows(planner: &Planner<'_>, wanted: &ScanRequest<'_>, is_correlated: bool) -> f64 {
+    let found = (planner.table_rows(wanted.table) * FOUND).max(1.0);
+    if is_correlated { found.min(FOUND_FOR_ROW) } else { found }
+}
+
+/// The cost of a search that finds so many rows, and of their fetch.
+pub(super) fn guessed_cost(planner: &Planner<'_>, found: f64) -> f64 {
+    SEEKS + found * (ENTRIES + planner.costs.fetch)
+}
+
+/// The searches of all inverted indexes of the table.
+pub(super) fn searches(planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Vec<InvertedSearch> {
+    if !wanted.table.indexes.iter().any(IndexDescriptor::is_inverted) {
+        return Vec::new();
+    }
+    let inverted = wanted.indexes().filter(|(index, _)| index.is_inverted());
+    inverted.filter_map(|(index, _)| search(planner, wanted, index)).collect()
+}
+
+fn search(
     planner: &Planner<'_>,
     wanted: &ScanRequest<'_>,
     index: &IndexDescriptor,
-    rows: f64,
-) -> Option<Path> {
-    if !index.is_inverted() || wanted.conds.is_empty() {
-        return None;
-    }
+) -> Option<InvertedSearch> {
     let special = planner
         .special_indexes
         .iter()
@@ -34,6 +68,12 @@ pub(super) fn path(
         let folded = key.fold(&datum::EvalContext::none());
         *key = folded.remap_columns(&|at| wanted.cols.get(at as usize).copied().unwrap_or(at));
     }
-    TermSearch::of(&Expr::And(wanted.conds.to_vec()), &keys, &|id| wanted.cols.contains(&id))?;
-    Some(Path::whole(index.id, SEEKS + (rows * FOUND).max(1.0) * ROW))
+    let mut found = InvertedSearch { index: index.id, used: Vec::new(), is_correlated: false };
+    for (at, cond) in wanted.conds.iter().enumerate() {
+        if let Some(search) = TermSearch::of(cond, &keys, &|id| wanted.cols.contains(&id)) {
+            found.used.push(at);
+            found.is_correlated |= search.is_correlated();
+        }
+    }
+    (!found.used.is_empty()).then_some(found)
 }

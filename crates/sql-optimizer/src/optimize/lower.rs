@@ -12,15 +12,13 @@ use datum::aggregate::AggregateCall;
 use datum::{Error, Expr, Result};
 use sql_parser::stack::with_stack;
 
-use super::Planner;
 use super::access::{self, ScanRequest};
-use super::estimate::sort_cost;
 use super::lower_order::{Request, keys_below, one};
 use super::special_indexes::SpecialIndexes;
+use super::{Planner, searches, subquery_bounds};
 use crate::logical::{ApplyUse, ColId, LazyUse, LockSpec, Rel, conjuncts, expr_cols, varies};
 use crate::plan::{
-    ApplyKind, Column, Cte, JoinKind, LockTarget, LockWaitPolicy, Plan, PlanKind, Scan, SortKey, WindowCall,
-    WindowFunctionKind,
+    ApplyKind, Column, Cte, JoinKind, KeyBounds, LockTarget, LockWaitPolicy, Plan, PlanKind, Scan, SortKey,
 };
 
 /// For so many nodes in all, the planning of a statement tries a second plan.
@@ -209,7 +207,10 @@ impl<'p, 'a> Lowering<'p, 'a> {
             }
             Rel::Filter { input, conds } => {
                 let asked = request.times(self.planner.rows(input) / rows);
-                let input = self.lower_for(input, &with_exprs(needed, conds), asked)?;
+                let input = match **input {
+                    Rel::Window { .. } => self.window(input, conds, &with_exprs(needed, conds), asked)?,
+                    _ => self.lower_for(input, &with_exprs(needed, conds), asked)?,
+                };
                 let map = positions(&input.cols);
                 let mut parts = Vec::new();
                 conds.iter().for_each(|c| conjuncts(c.clone(), &mut parts));
@@ -283,13 +284,14 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 self.served_or_whole(rel, needed, request, |own| own.group_in_order(rel, needed, request))
             }
             Rel::Aggregate { .. } => self.group(rel, needed, rows),
-            Rel::Window { input, partition, order, calls } => {
-                self.window(rel, input, partition, order, calls, needed)
-            }
+            Rel::Window { .. } => self.window(rel, &[], needed, request),
             Rel::Join { left, right, kind: JoinKind::Left, on }
                 if self.changes_nothing(right, on, needed) =>
             {
                 self.lower_for(left, needed, request)
+            }
+            Rel::Join { .. } if let Some(bounded) = subquery_bounds::after_one_row(self.planner, rel) => {
+                self.lower_for(&bounded, needed, request)
             }
             Rel::Join { .. } if request.rows.is_some() => {
                 self.served_or_whole(rel, needed, request, |own| own.join_in_order(rel, needed, request))
@@ -427,7 +429,9 @@ impl<'p, 'a> Lowering<'p, 'a> {
         if table.is_tree() {
             return self.tree_scan(rel, &parts, needed, request);
         }
-        let output: Vec<usize> = (0..cols.len()).filter(|i| needed.contains(&cols[*i])).collect();
+        let fetches_rows = !self.planner.settings.indexonlyscan;
+        let output: Vec<usize> =
+            (0..cols.len()).filter(|i| fetches_rows || needed.contains(&cols[*i])).collect();
         let special = self.special(table, cols);
         let (order, rows) = (request.order, request.rows);
         let wanted =
@@ -440,20 +444,16 @@ impl<'p, 'a> Lowering<'p, 'a> {
         {
             return Ok(found);
         }
-        let none = HashMap::default();
+        let found = if *skips_locked { None } else { searches::choose(self.planner, &wanted, &path) };
+        let (mut search, path) = found.map_or((None, path), |(search, path)| (Some(Box::new(search)), path));
+        let (none, map) = (HashMap::default(), positions(cols));
         let mut bounds = path.bounds;
-        for bound in &mut bounds {
-            for expr in &mut bound.eq {
-                *expr = self.expr(expr, &none)?;
-            }
-            if let Some(array) = &mut bound.any {
-                *array = self.expr(array, &none)?;
-            }
-            for end in bound.lower.iter_mut().chain(&mut bound.upper) {
-                end.value = self.expr(&end.value, &none)?;
-            }
+        for expr in bounds.iter_mut().flat_map(KeyBounds::exprs_mut) {
+            *expr = self.expr(expr, &none)?;
         }
-        let map = positions(cols);
+        for expr in search.iter_mut().flat_map(|search| search.source.exprs_mut()) {
+            *expr = self.expr(expr, &map)?;
+        }
         let left: Vec<&Expr> =
             parts.iter().enumerate().filter(|(i, _)| !path.enforced.contains(i)).map(|(_, c)| c).collect();
         let kept = self.planner.selectivity_of_all(parts.iter());
@@ -479,40 +479,10 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 .map(|rows| rows.ceil() as u64),
             ordered: path.sorted > 0,
             skips_locked: *skips_locked,
+            search,
+            early_end: path.early_end,
         };
         Ok(Subplan { sorted: path.sorted, ..self.done(PlanKind::Scan(Box::new(scan)), out, rows, path.cost) })
-    }
-
-    fn window(
-        &mut self,
-        rel: &Rel,
-        input: &Rel,
-        partition: &[Expr],
-        order: &[SortKey],
-        calls: &[(ColId, WindowCall)],
-        needed: &ColumnSet,
-    ) -> Result<Subplan> {
-        let input = self.lower(input, &with_exprs(needed, rel.exprs()))?;
-        let map = positions(&input.cols);
-        let (rows, cost) = (input.plan.rows, input.plan.cost + sort_cost(input.plan.rows) * 1.5);
-        let mut cols = input.cols;
-        cols.extend(calls.iter().map(|c| c.0));
-        let call = |c: &WindowCall| -> Result<WindowCall> {
-            let function = match &c.function {
-                WindowFunctionKind::Aggregate(a) => WindowFunctionKind::Aggregate(self.aggregate(a, &map)?),
-                other => other.clone(),
-            };
-            let frame = c.frame.try_map(|offset| self.expr(offset, &map))?;
-            let (args, filter) = (self.exprs(&c.args, &map)?, self.optional(c.filter.as_ref(), &map)?);
-            Ok(WindowCall { function, args, filter, frame, ty: c.ty })
-        };
-        let kind = PlanKind::Window {
-            partition_by: self.exprs(partition, &map)?,
-            order_by: self.keys(order, &map)?,
-            calls: calls.iter().map(|(_, c)| call(c)).collect::<Result<_>>()?,
-            input: Box::new(input.plan),
-        };
-        Ok(self.done(kind, cols, rows, cost))
     }
 
     fn apply(
@@ -546,6 +516,9 @@ impl<'p, 'a> Lowering<'p, 'a> {
             _ => request,
         };
         let input = self.lower_for(input, &below, asked.within(input, self.planner))?;
+        // After a single row, the inner rows are the result.
+        let is_inner_order =
+            matches!(kind, ApplyUse::Lateral { outer: false, on: None }) && input.plan.is_one_row();
         let map = positions(&input.cols);
         let mut bind = Vec::with_capacity(free.len());
         let mut hidden = Vec::new();
@@ -567,9 +540,15 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let one = one();
         let asked = match kind {
             ApplyUse::Exists(_) | ApplyUse::Lazy { what: LazyUse::Exists, .. } => Request::first(&[], &one),
+            _ if is_inner_order => request.within(inner, self.planner),
             _ => Request::default(),
         };
-        let lowered = self.lower_for(inner, &inner_cols.iter().copied().collect(), asked);
+        let wanted: ColumnSet = inner_cols.iter().copied().collect();
+        let lowered = self.lower_for(inner, &wanted, asked).and_then(|lowered| match is_inner_order {
+            true => Ok(lowered),
+            false => self.with_way_out(lowered, inner, &wanted, asked),
+        });
+        let sorted = lowered.as_ref().ok().filter(|_| is_inner_order).map_or(input.sorted, |own| own.sorted);
         let lowered = lowered.and_then(|lowered| self.shaped(lowered, &inner_cols));
         for (id, before) in hidden {
             match before {
@@ -617,7 +596,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let times = if bind.is_empty() { 1.0 } else { input.plan.rows };
         let cost = input.plan.cost + inner.cost * times;
         let kind = PlanKind::Apply { input: Box::new(input.plan), inner: Box::new(inner), kind, bind };
-        Ok(Subplan { sorted: input.sorted, ..self.done(kind, cols, request.made(rows, input.sorted), cost) })
+        Ok(Subplan { sorted, ..self.done(kind, cols, request.made(rows, sorted), cost) })
     }
 }
 

@@ -179,6 +179,7 @@ impl Lowering<'_, '_> {
             if found.sorted == 0 || (parts.aggs.len() > 1 && found.plan.cost > FIRST_ENTRY) {
                 return Ok(None);
             }
+            let found = self.with_way_out(found, &known, &parts.below, Request::first(&order, &one))?;
             ends.push(self.cut(found, &one)?);
         }
         if ends.len() == 1 {

@@ -251,6 +251,8 @@ impl Lowering<'_, '_> {
             first_rows: None,
             ordered: false,
             skips_locked: *skips_locked,
+            search: None,
+            early_end: None,
         };
         let cols = output(&outer.cols, &inner_cols, kind);
         let cost = outer.plan.cost + outer.plan.rows * lookup.cost.each;

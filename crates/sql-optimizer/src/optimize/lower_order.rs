@@ -6,6 +6,7 @@
 use base::map::HashMap;
 use datum::{Datum, Expr, Result, Type};
 
+use super::cost::penalty;
 use super::estimate::sort_cost;
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::rewrite::Columns;
@@ -14,7 +15,7 @@ use crate::logical::{ColId, Rel, varies, volatile};
 use crate::plan::{PlanKind, SortKey};
 
 /// The rows of a LIMIT or OFFSET that is not a constant.
-const ROWS_GUESSED: f64 = 100.0;
+pub(super) const ROWS_GUESSED: f64 = 100.0;
 /// A plan that costs less is taken without a look at others.
 const CHEAP: f64 = 100.0;
 
@@ -108,7 +109,8 @@ impl Lowering<'_, '_> {
             Some(served) if served.plan.cost < CHEAP => Ok(served),
             Some(served) => {
                 let whole = self.lower(rel, needed)?;
-                let sort = if request.order.is_empty() { 0.0 } else { sort_cost(whole.plan.rows) };
+                let sort = sort_cost(whole.plan.rows) + penalty(self.planner.settings.sort);
+                let sort = if request.order.is_empty() { 0.0 } else { sort };
                 Ok(if served.plan.cost < whole.plan.cost + sort { served } else { whole })
             }
             None => self.lower(rel, needed),
@@ -131,8 +133,9 @@ impl Lowering<'_, '_> {
         let bound = fetched(limit, offset).filter(|_| with_ties.is_none());
         let first = limit.and_then(count).map(|rows| (rows + offset.and_then(count).unwrap_or(0.0)).max(1.0));
         let needed = with_exprs(needed, with_ties.into_iter().flatten().map(|k| &k.expr));
-        let input =
-            self.lower_for(input, &needed, Request { order: &[], limit: bound.as_ref(), rows: first })?;
+        let request = Request { order: &[], limit: bound.as_ref(), rows: first };
+        let early = self.lower_for(input, &needed, request)?;
+        let input = self.with_way_out(early, input, &needed, request)?;
         let (none, cost) = (HashMap::default(), input.plan.cost);
         let kind = PlanKind::Limit {
             limit: self.optional(limit, &none)?,
@@ -156,8 +159,9 @@ impl Lowering<'_, '_> {
         let below = with_exprs(needed, request.order.iter().map(|k| &k.expr));
         let usable = keys_below(request.order, &[]);
         let asked = request.with_order(&usable, self.planner.rows(input), self.planner);
-        let input = self.lower_for(input, &below, asked)?;
-        self.finish_order(input, request)
+        let lowered = self.lower_for(input, &below, asked)?;
+        let sorted = self.finish_order(lowered, request)?;
+        self.with_way_out(sorted, input, &below, request)
     }
 
     /// Adds the sort that a plan still needs for the order of the request.
@@ -166,10 +170,12 @@ impl Lowering<'_, '_> {
         if input.sorted >= sorted {
             return Ok(input);
         }
-        let (rows, cost) = (input.plan.rows, input.plan.cost + sort_cost(input.plan.rows));
+        let (rows, settings) = (input.plan.rows, &self.planner.settings);
+        let presorted = if settings.incremental_sort { input.sorted } else { 0 };
+        let cost = input.plan.cost + sort_cost(rows) + penalty(presorted > 0 || settings.sort);
         let kind = PlanKind::Sort {
             keys: self.keys(request.order, &positions(&input.cols))?,
-            presorted: input.sorted,
+            presorted,
             limit: self.optional(request.limit, &HashMap::default())?,
             input: Box::new(input.plan),
         };

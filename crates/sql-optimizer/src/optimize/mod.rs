@@ -5,7 +5,7 @@
 //!                                                                                                          │
 //!   plan::Query ◄── lower: columns pruned, ids to positions, outer columns to registers ◄──────────────────┘
 //!                     ├─ lower_order: the order and the number of rows that a node is asked for
-//!                     └─ access: which index of a table; key_ranges: which parts of it; alternatives: several indexes
+//!                     └─ access: which index of a table; key_ranges: which parts of it; alternatives, searches: several
 //! ```
 //! No rule changes the result. Trees that no rule applies to are executed as the binder made them. `cardinality`
 //! estimates rows from statistics, and `cost` and `join_cost` have the costs. A wrong estimate makes a query slower,
@@ -33,7 +33,10 @@ mod lower_dml;
 mod lower_group;
 mod lower_join;
 mod lower_order;
+mod lower_window;
+mod negation;
 mod or_conditions;
+mod outer_joins;
 mod padding;
 mod postpone;
 mod prefix;
@@ -41,11 +44,15 @@ mod pruning;
 mod pull_up;
 mod rescan;
 mod rewrite;
+mod row_ids;
 mod sampling;
 mod sargs;
+mod searches;
 mod special_indexes;
 mod subquery;
+mod subquery_bounds;
 mod tree_scan;
+mod way_out;
 
 use std::cell::RefCell;
 
@@ -89,6 +96,8 @@ pub(crate) struct Planner<'a> {
     pub(crate) has_barriers: bool,
     /// The tables that the statement reads with SKIP LOCKED.
     queues: HashSet<catalog::DescriptorId>,
+    /// The statement has a locking clause.
+    locks_rows: bool,
     /// The columns of the partitions and children that scans may read.
     members: tree_scan::Members,
 }
@@ -123,6 +132,7 @@ impl Planner<'_> {
             self.queues.insert(table.id);
         }
         self.has_barriers |= matches!(rel, Rel::Barrier { .. });
+        self.locks_rows |= matches!(rel, Rel::LockRows { .. });
         with_stack(|| {
             for expr in rel.exprs() {
                 expr.walk(&mut |e| {
@@ -177,6 +187,7 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
         next_cte: 0,
         has_barriers: false,
         queues: HashSet::default(),
+        locks_rows: false,
         members: HashMap::default(),
     };
     let eval = EvalContext::of(session);
@@ -186,6 +197,8 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
     }
     inline::ctes(&mut planner, &mut root, &mut ctes)?;
     for rel in ctes.iter_mut().map(|cte| &mut cte.rel).chain([&mut root]) {
+        negation::in_conditions(rel);
+        outer_joins::narrow(rel);
         padding::trim_keys(&mut planner, rel);
         pull_up::projections(&planner, rel);
     }

@@ -8,14 +8,15 @@
 //! that has a condition which can fail. The scans check it before they compute their bounds.
 
 use base::map::{HashMap, HashSet};
+use datum::Expr;
 use datum::function::Comparison;
-use datum::{Datum, Expr};
 use sql_parser::stack::with_stack;
 
 use super::or_conditions::{factor, own_branches};
 use super::rescan::risky_columns;
 use super::{
-    Planner, equalities, filtered, join_graph, join_order, nodes, postpone, pull_up, stays_small, subquery,
+    Planner, equalities, filtered, join_graph, join_order, nodes, outer_joins, postpone, pull_up,
+    stays_small, subquery, subquery_bounds,
 };
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
 use crate::plan::JoinKind;
@@ -284,9 +285,8 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
                 up.extend(down);
                 join(planner, row, input, JoinKind::Inner, Vec::new(), up)
             }
-            Err((input, inner)) if limits_rows(&inner, out, &own, &up) => {
-                up.extend(down);
-                result_first(planner, input, inner, ApplyUse::Scalar(out), up)
+            Err((input, inner)) if limits_rows(planner, &inner, out, &own, &up) => {
+                result_first(planner, input, inner, ApplyUse::Scalar(out), [down, up].concat())
             }
             Err((input, inner)) => {
                 let input = Box::new(push(planner, input, down));
@@ -294,9 +294,8 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
                 filtered(Rel::Apply { input, inner, kind: ApplyUse::Scalar(out) }, up)
             }
         },
-        kind @ ApplyUse::Array(out, _) if limits_rows(&inner, out, &own, &up) => {
-            up.extend(down);
-            result_first(planner, input, inner, kind, up)
+        kind @ ApplyUse::Array(out, _) if limits_rows(planner, &inner, out, &own, &up) => {
+            result_first(planner, input, inner, kind, [down, up].concat())
         }
         kind @ (ApplyUse::Array(..) | ApplyUse::Lazy { .. }) => {
             let input = Box::new(push(planner, input, down));
@@ -312,8 +311,9 @@ fn finds_rows(inner: &Rel, out: ColId, own: &Columns, conds: &[Expr]) -> bool {
 }
 
 /// The same for any comparison that can bound an index scan.
-fn limits_rows(inner: &Rel, out: ColId, own: &Columns, conds: &[Expr]) -> bool {
+fn limits_rows(planner: &Planner<'_>, inner: &Rel, out: ColId, own: &Columns, conds: &[Expr]) -> bool {
     is_compared(inner, out, own, conds, |comparison, _| comparison != Comparison::Ne)
+        || subquery_bounds::helps(planner, inner, out, own, conds)
 }
 
 fn is_compared(
@@ -360,6 +360,7 @@ fn join(
     let mut parts = Vec::new();
     on.into_iter().for_each(|c| factor(c, &mut parts));
     let on = parts;
+    let kind = outer_joins::narrowed(kind, &left, &right, conds.iter());
     match kind {
         JoinKind::Inner => {
             let (mut leaves, mut all) = (Vec::new(), Vec::new());
@@ -376,9 +377,6 @@ fn join(
         JoinKind::Right => join(planner, right, left, JoinKind::Left, on, conds),
         JoinKind::Left => {
             let (l, r) = (Columns::of(&left), Columns::of(&right));
-            if conds.iter().any(|c| rejects_nulls(c, &r)) {
-                return join(planner, left, right, JoinKind::Inner, on, conds);
-            }
             let (mut down, up) = split(conds, |c| !r.touches(c));
             down.extend(implied_by_ors(&up, &l));
             let (mut into_right, on) = split(on, |c| !l.touches(c));
@@ -494,31 +492,4 @@ fn inner(planner: &mut Planner<'_>, leaves: Vec<Rel>, mut conds: Vec<Expr>) -> R
         });
     }
     filtered(tree.unwrap_or_else(Rel::unit), up)
-}
-
-/// Whether the condition cannot be true for a row whose columns of that side are all NULL.
-fn rejects_nulls(cond: &Expr, side: &Columns) -> bool {
-    match cond {
-        Expr::And(parts) => parts.iter().any(|p| rejects_nulls(p, side)),
-        Expr::Or(parts) => !parts.is_empty() && parts.iter().all(|p| rejects_nulls(p, side)),
-        Expr::Not(inner) => match &**inner {
-            Expr::IsNull(e) => null_with(e, side),
-            other => null_with(other, side),
-        },
-        Expr::Const(Datum::Bool(false) | Datum::Null, _) => true,
-        // For an empty array the result is false.
-        Expr::AnyAll { left, all: false, .. } => null_with(left, side),
-        other => null_with(other, side),
-    }
-}
-
-/// Whether the expression is NULL for such a row.
-fn null_with(expr: &Expr, side: &Columns) -> bool {
-    match expr {
-        Expr::Column(id, _) => side.contains(*id),
-        Expr::Call { function, args, .. } => function.strict && args.iter().any(|a| null_with(a, side)),
-        Expr::Cast { expr, .. } => null_with(expr, side),
-        Expr::In { left, .. } => null_with(left, side),
-        _ => false,
-    }
 }

@@ -6,9 +6,10 @@ use datum::{ColumnType, Datum, Expr, Type};
 use sql_parser::stack::with_stack;
 
 use super::access::ScanRequest;
-use super::prefix;
-use crate::logical::{is_leakproof, strip, volatile};
+use super::{prefix, row_ids};
+use crate::logical::{is_leakproof, strip};
 use crate::plan::KeyBound;
+use crate::term_search::as_network;
 
 /// A bound on one column.
 pub(super) struct Sarg {
@@ -63,6 +64,11 @@ pub(super) fn of<'e>(
         if let Some((column, tests, is_exact)) = tests(wanted, expr) {
             let can_fail = !is_leakproof(expr);
             all.extend(tests.into_iter().map(|test| Sarg { cond, column, test, is_exact, can_fail }));
+        } else if let Some(key) = row_ids::key_values(wanted, expr) {
+            let can_fail = !is_leakproof(expr);
+            let equal =
+                |(column, value)| Sarg { cond, column, test: Test::Equal(value), is_exact: false, can_fail };
+            all.extend(key.into_iter().map(equal));
         }
     }
     // Equal bytes have equal collation keys, and the index makes the key of a value itself. Ranges do not carry over.
@@ -83,16 +89,21 @@ pub(super) fn of<'e>(
 
 /// The column that a condition bounds, its tests, and whether they are exact.
 fn tests(wanted: &ScanRequest<'_>, cond: &Expr) -> Option<(usize, Vec<Test>, bool)> {
-    let outside = |e: &Expr| !wanted.reads_table(e) && !volatile(e);
+    let outside = |e: &Expr| wanted.is_known(e);
     let exact = |column, test| Some((column, vec![test], true));
     let called = |comparison: Comparison, args: &[Expr]| {
         let [a, b] = args else { return None };
-        let (column, comparison, value) = match (wanted.position(a), wanted.position(b)) {
+        // Values of cidr are compared as inet.
+        let key = |side: &Expr| match wanted.position(side) {
+            Some(column) => Some((column, wanted.ty(column))),
+            None => wanted.position(as_network(side)).map(|column| (column, side.ty().into())),
+        };
+        let ((column, ty), comparison, value) = match (key(a), key(b)) {
             (Some(column), None) if outside(b) => (column, comparison, b),
             (None, Some(column)) if outside(a) => (column, comparison.commuted(), a),
             _ => return None,
         };
-        let (tests, is_exact) = compared(comparison, value, wanted.ty(column))?;
+        let (tests, is_exact) = compared(comparison, value, ty)?;
         Some((column, tests, is_exact))
     };
     match cond {
@@ -109,6 +120,10 @@ fn tests(wanted: &ScanRequest<'_>, cond: &Expr) -> Option<(usize, Vec<Test>, boo
             };
             let upper = prefix::after_all_with(&prefix).map(|end| Test::Upper(bound(&end, false)));
             Some((column, [Test::Lower(bound(&prefix, true))].into_iter().chain(upper).collect(), false))
+        }
+        _ if let Some((address, network)) = subnet_test(cond) => {
+            let column = wanted.position(as_network(address)).filter(|_| outside(network))?;
+            Some((column, addresses_in(network, wanted.ty(column).ty)?, false))
         }
         // `(a < b) = true` and `IS TRUE`
         Expr::Call { function, args, .. }
@@ -163,6 +178,31 @@ fn tests(wanted: &ScanRequest<'_>, cond: &Expr) -> Option<(usize, Vec<Test>, boo
         },
         _ => None,
     }
+}
+
+/// The two sides of `address << network` or `<<=`, also if it is written from the other side.
+pub(super) fn subnet_test(cond: &Expr) -> Option<(&Expr, &Expr)> {
+    let Expr::Call { function, args, .. } = cond else { return None };
+    match (function.name, &args[..]) {
+        ("network_sub" | "network_subeq", [address, network])
+        | ("network_sup" | "network_supeq", [network, address]) => Some((address, network)),
+        _ => None,
+    }
+}
+
+/// The first and the last value in a network, as bounds of a column of this type.
+fn addresses_in(network: &Expr, ty: Type) -> Option<Vec<Test>> {
+    let call = |name: &str, args: Vec<Expr>| {
+        let types: Vec<Type> = args.iter().map(Expr::ty).collect();
+        datum::function::function(name, &types).map(|function| Expr::call(function, args))
+    };
+    let bound = |value: Expr| {
+        let value = if value.ty() == ty { value } else { implicit(&value, ty) };
+        KeyBound { inclusive: true, value: value.fold(&datum::EvalContext::none()) }
+    };
+    let first = call("network", vec![network.clone()])?;
+    let (last, whole) = (call("broadcast", vec![network.clone()])?, Expr::Const(Datum::Int4(-1), Type::Int4));
+    Some(vec![Test::Lower(bound(first)), Test::Upper(bound(call("set_masklen", vec![last, whole])?))])
 }
 
 /// The tests of `column comparison value`, and whether they are exact.

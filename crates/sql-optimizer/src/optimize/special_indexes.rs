@@ -9,6 +9,7 @@ use datum::expr::NoSession;
 use datum::{EvalContext, Expr, Type};
 
 use super::implication::implies;
+use super::negation;
 use super::or_conditions::factor;
 use crate::logical::{ColId, SpecialIndex, plain, same_expr};
 
@@ -56,7 +57,11 @@ impl SpecialIndexes {
             };
             let keys = exprs.keys.iter().map(|key| out.add(here(key), key.ty())).collect();
             let mut predicate = Vec::new();
-            exprs.predicate.iter().for_each(|all| factor(here(all), &mut predicate));
+            if let Some(all) = &exprs.predicate {
+                let mut all = here(all);
+                negation::move_down(&mut all);
+                factor(all, &mut predicate);
+            }
             out.indexes.push(SpecialIndexParts { id: *index, keys, predicate });
         }
         for index in table.indexes.iter().filter(|index| !index.method.collations.keys.is_empty()) {

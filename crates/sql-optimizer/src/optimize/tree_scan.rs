@@ -10,10 +10,10 @@ use catalog::{DescriptorId, IndexKeyKind, TREE_COLUMNS, TableDescriptor, layout}
 use datum::{Datum, Error, EvalContext, Expr, Result, Type};
 use sql_parser::stack::with_stack;
 
-use super::Planner;
 use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
 use super::pruning::{Pruner, all, known};
+use super::{Planner, filtered};
 use crate::logical::{ColId, ColMeta, Rel, SpecialIndex, expr_cols, is_leakproof};
 use crate::plan::{PlanKind, SortKey};
 
@@ -128,6 +128,9 @@ impl Lowering<'_, '_> {
             let asked = if is_read_whole { Request::default() } else { Request { order: &order, ..request } };
             let scan = Rel::Scan { table: table.clone(), cols: own.clone(), skips_locked: *skips_locked };
             let mut lowered = self.scan(&scan, &conds, &below, asked)?;
+            if asked.limit.is_some() && lowered.sorted == order.len() {
+                lowered = self.with_way_out(lowered, &filtered(scan, conds), &below, asked)?;
+            }
             if let Some(limit) = asked.limit.filter(|_| (1..order.len()).contains(&lowered.sorted)) {
                 lowered = self.cut(self.finish_order(lowered, asked)?, limit)?;
             }

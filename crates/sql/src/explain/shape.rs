@@ -1,5 +1,7 @@
 //! Turns a plan into the tree that EXPLAIN shows.
 
+mod adaptive;
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
@@ -13,6 +15,9 @@ use crate::stack::with_stack;
 
 /// Longer labels are cut. One that names a column twice can double at each level of a query.
 const LABEL_BYTES_MAX: usize = 8 << 10;
+
+/// The relationship of the second plan of a way out.
+pub(super) const OTHERWISE: &str = "Otherwise";
 
 /// A value of a node's property.
 #[derive(Clone, Debug)]
@@ -56,7 +61,7 @@ impl<'p> ExplainNode<'p> {
 
 /// A node below another.
 pub(super) struct Child<'p> {
-    /// Outer, Inner, Member, InitPlan, SubPlan
+    /// Outer, Inner, Member, InitPlan, SubPlan, or [`OTHERWISE`]
     pub relationship: &'static str,
     /// `SubPlan 1`, `CTE name`
     pub subplan: Option<String>,
@@ -160,6 +165,7 @@ impl<'p> Shape<'p> {
             | PlanKind::DistinctOn { input, .. }
             | PlanKind::With { input, .. }
             | PlanKind::LockRows { input, .. } => self.labels(input),
+            PlanKind::WayOut(plans) => self.labels(&plans.early),
             PlanKind::Project { input, exprs } => {
                 let labels = self.labels(input);
                 exprs.iter().map(|expr| self.over(expr, &labels)).collect()
@@ -325,9 +331,10 @@ impl<'p> Shape<'p> {
             PlanKind::Aggregate { input, group_by, grouping_sets, aggregates, presorted, .. } => {
                 self.aggregation(plan, input, group_by, grouping_sets, aggregates, presorted)
             }
-            PlanKind::Window { input, partition_by, order_by, .. } => {
-                self.window(plan, input, partition_by, order_by)
+            PlanKind::Window { input, partition_by, order_by, flow, .. } => {
+                self.window(plan, input, partition_by, order_by, flow)
             }
+            PlanKind::WayOut(plans) => self.way_out(plan, plans),
             PlanKind::NestedLoopJoin { left, right, kind, on } => {
                 let mut shown = self.join(plan, "Nested Loop", *kind, left, right);
                 if let Some(on) = on {
@@ -502,13 +509,18 @@ impl<'p> Shape<'p> {
         input: &'p Plan,
         partition_by: &[Expr],
         order_by: &[SortKey],
+        flow: &WindowFlow,
     ) -> ExplainNode<'p> {
         let mut shown = self.unary(plan, "WindowAgg", input);
         if !partition_by.is_empty() {
             shown.properties.push(("Partition Key", Value::List(self.list(partition_by, input))));
         }
         if !order_by.is_empty() {
-            shown.properties.push(("Sort Key", Value::List(self.sort_keys(order_by, input))));
+            let name = if flow.is_presorted { "Presorted Key" } else { "Sort Key" };
+            shown.properties.push((name, Value::List(self.sort_keys(order_by, input))));
+        }
+        if let Some(condition) = &flow.run_condition {
+            shown.properties.push(("Run Condition", text(self.show(condition, &[plan]))));
         }
         shown
     }
@@ -698,6 +710,9 @@ impl<'p> Shape<'p> {
     }
 
     fn scan(&mut self, plan: &'p Plan, scan: &'p Scan) -> ExplainNode<'p> {
+        if let Some(search) = &scan.search {
+            return self.search(plan, scan, search);
+        }
         let table = &scan.table;
         let index = table.index(scan.index);
         let primary = table.indexes.first().is_some_and(|first| first.id == scan.index);

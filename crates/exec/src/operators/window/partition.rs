@@ -77,6 +77,12 @@ impl Partition {
         self.rows.len()
     }
 
+    /// Appends a row. Frames reach no further than the rows so far.
+    #[inline]
+    pub async fn push(&mut self, row: impl IntoIterator<Item = Datum>, cx: &Cx<'_>) -> Result<()> {
+        self.rows.push(row, cx.state.work_mem, cx.node).await
+    }
+
     #[inline]
     pub async fn row(&mut self, at: usize, cx: &Cx<'_>) -> Result<&[Datum]> {
         self.rows.row(at, &mut self.cache, cx.node).await

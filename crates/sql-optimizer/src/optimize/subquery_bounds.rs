@@ -1,0 +1,84 @@
+//! Values that are the same for all rows of a table, but not known when the query is planned: the result of a
+//! subquery, or the only row of the other side of a join. They are computed first, so that they can bound its scan.
+//!
+//! ```text
+//!   amount > (SELECT max(amount) FROM pay) - 10    ──►    Nested Loop: the subquery, then pay with amount > $0 - 10
+//! ```
+
+use catalog::IndexKeyKind;
+use datum::Expr;
+use datum::function::Comparison;
+use sql_parser::stack::with_stack;
+
+use super::rewrite::Columns;
+use super::tree_scan::scan_and_filter;
+use super::{Planner, filtered};
+use crate::logical::{ApplyUse, ColId, Rel, expr_cols, is_leakproof, strip, volatile};
+use crate::plan::JoinKind;
+
+/// Whether an index may serve a condition on the rows `own`, once the result `out` of this subquery is known.
+pub(super) fn helps(planner: &Planner<'_>, inner: &Rel, out: ColId, own: &Columns, conds: &[Expr]) -> bool {
+    // The results of other subqueries are columns of these rows too.
+    let is_stored = |id: &ColId| own.contains(*id) && planner.cols[*id as usize].origin.is_some();
+    let is_value = |expr: &Expr| {
+        let read = expr_cols(expr);
+        read.contains(&out) && !read.iter().any(is_stored)
+    };
+    conds.iter().any(|cond| !volatile(cond) && tests_key(planner, cond, own, &is_value))
+        && !inner.free_cols().iter().any(|id| own.contains(*id))
+}
+
+/// An inner join without an equality, of one row with a table, as a scan that this row bounds.
+pub(super) fn after_one_row(planner: &Planner<'_>, join: &Rel) -> Option<Rel> {
+    let Rel::Join { left, right, kind: JoinKind::Inner, on } = join else { return None };
+    let is_equality = |cond: &Expr| matches!(cond, Expr::Call { function, .. } if function.comparison == Some(Comparison::Eq));
+    // `on` joins the conditions of the table, which may hide rows.
+    let must_stay = |cond: &Expr| volatile(cond) || (planner.has_barriers && !is_leakproof(cond));
+    if !planner.settings.nestloop || on.iter().any(|cond| is_equality(cond) || must_stay(cond)) {
+        return None;
+    }
+    [(left, right), (right, left)].into_iter().find_map(|(row, table)| {
+        let (scan @ Rel::Scan { .. }, conds) = scan_and_filter(table) else { return None };
+        let (theirs, own) = (Columns::of(row), Columns::of(scan));
+        let is_value = |expr: &Expr| theirs.touches(expr) && !own.touches(expr);
+        let is_bounded = on.iter().any(|cond| tests_key(planner, cond, &own, &is_value));
+        (is_bounded && !conds.iter().any(volatile) && planner.rows(row) <= 1.0).then(|| Rel::Apply {
+            input: row.clone(),
+            inner: Box::new(filtered(scan.clone(), conds.iter().chain(on).cloned().collect())),
+            kind: ApplyUse::Lateral { outer: false, on: None },
+        })
+    })
+}
+
+/// Whether a part of a condition applies an operator to a value and to something that may be the key of an index.
+fn tests_key(planner: &Planner<'_>, cond: &Expr, own: &Columns, is_value: &dyn Fn(&Expr) -> bool) -> bool {
+    let is_test = |key: &Expr, value: &Expr| is_value(value) && may_be_key(planner, key, own);
+    match cond {
+        Expr::And(parts) | Expr::Or(parts) => {
+            with_stack(|| parts.iter().any(|part| tests_key(planner, part, own, is_value)))
+        }
+        Expr::Call { function, args, .. } if function.comparison != Some(Comparison::Ne) => {
+            matches!(&args[..], [a, b] if is_test(a, b) || is_test(b, a))
+        }
+        Expr::AnyAll { left, array, all: false, .. } => is_test(left, array),
+        Expr::In { left, list } => list.items.iter().any(|item| is_test(left, item)),
+        _ => false,
+    }
+}
+
+fn may_be_key(planner: &Planner<'_>, expr: &Expr, own: &Columns) -> bool {
+    let is_computed = !matches!(strip(expr), Expr::Column(..));
+    let is_indexed = |id: ColId| {
+        let Some((table, column)) = planner.cols[id as usize].origin else { return false };
+        planner.catalog.table_by_id(table).is_some_and(|table| {
+            let mut keys = table.indexes.iter().flat_map(|index| &index.keys);
+            // A view has no indexes, but its tables may.
+            table.indexes.is_empty()
+                || keys.any(|key| match key.what {
+                    IndexKeyKind::Column(own) => own == column,
+                    IndexKeyKind::Expression(..) => is_computed,
+                })
+        })
+    };
+    expr_cols(expr).into_iter().any(|id| own.contains(id) && is_indexed(id))
+}

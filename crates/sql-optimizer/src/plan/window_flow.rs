@@ -1,0 +1,66 @@
+//! [`WindowFlow`]: what lets a window return rows before it has read its whole input.
+
+use datum::{Datum, Expr};
+
+use super::{FrameBound, FrameExclude, FrameUnit, WindowCall, WindowFunctionKind};
+
+/// How the rows pass through a window.
+#[derive(Clone, Debug)]
+pub struct WindowFlow {
+    /// The input is sorted by PARTITION BY and ORDER BY. Otherwise the window sorts it.
+    pub is_presorted: bool,
+    /// `None` if a call needs its whole partition.
+    pub lookahead: Option<Lookahead>,
+    /// Over the output row. The window ends before the first row for which it is not true.
+    pub run_condition: Option<Expr>,
+}
+
+/// The rows after the current one that calls need.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Lookahead {
+    /// So many rows.
+    pub rows: usize,
+    /// All peers.
+    pub peers: bool,
+}
+
+impl Lookahead {
+    /// What all of these calls need.
+    pub(crate) fn of<'c>(mut calls: impl Iterator<Item = &'c WindowCall>) -> Option<Lookahead> {
+        calls.try_fold(Lookahead::default(), |all, call| {
+            let own = Lookahead::of_call(call)?;
+            Some(Lookahead { rows: all.rows.max(own.rows), peers: all.peers || own.peers })
+        })
+    }
+
+    fn of_call(call: &WindowCall) -> Option<Lookahead> {
+        let rows = match call.function {
+            WindowFunctionKind::Window("row_number" | "rank" | "dense_rank") => 0,
+            WindowFunctionKind::Window("lead") => call.args.get(1).map_or(Some(1), constant)?,
+            WindowFunctionKind::Window("lag") => call.args.get(1).map_or(Some(1), constant)?.checked_neg()?,
+            WindowFunctionKind::Window("first_value" | "last_value" | "nth_value")
+            | WindowFunctionKind::Aggregate(_) => return Lookahead::of_frame(call),
+            WindowFunctionKind::Window(_) => return None,
+        };
+        Some(Lookahead { rows: usize::try_from(rows).unwrap_or(0), peers: false })
+    }
+
+    fn of_frame(call: &WindowCall) -> Option<Lookahead> {
+        let (rows, peers) = match (call.frame.unit, &call.frame.end) {
+            (FrameUnit::Rows, FrameBound::Following(offset)) => (constant(offset)?, false),
+            (FrameUnit::Rows, FrameBound::CurrentRow | FrameBound::Preceding(_)) => (0, false),
+            (_, FrameBound::CurrentRow) | (FrameUnit::Groups, FrameBound::Preceding(_)) => (0, true),
+            _ => return None,
+        };
+        let excludes_peers = matches!(call.frame.exclude, FrameExclude::Group | FrameExclude::Ties);
+        Some(Lookahead { rows: usize::try_from(rows).unwrap_or(0), peers: peers || excludes_peers })
+    }
+}
+
+fn constant(offset: &Expr) -> Option<i64> {
+    match offset {
+        Expr::Const(Datum::Null, _) => Some(0),
+        Expr::Const(value, _) => value.as_i64(),
+        _ => None,
+    }
+}
