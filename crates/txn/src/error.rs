@@ -7,6 +7,8 @@ use base::{Key, RangeId, Timestamp, TxnId};
 use proto::KvError;
 use proto::error::Class;
 
+use crate::settle::SentCommit;
+
 /// Why a transaction has failed.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum Error {
@@ -28,6 +30,8 @@ pub enum Error {
         txn: TxnId,
         /// The reason, for people.
         why: String,
+        /// For [`crate::Coordinator::settle`].
+        sent: Option<Box<SentCommit>>,
     },
     /// NOWAIT, or the wait for a lock timed out (55P03).
     #[error("another transaction holds a lock on the row")]
@@ -103,6 +107,11 @@ impl From<hybrid_clock::Error> for Error {
 }
 
 impl Error {
+    /// [`Error::Unknown`]. The code that hands it to the client adds what was sent.
+    pub(crate) fn unknown(txn: TxnId, why: impl Into<String>) -> Error {
+        Error::Unknown { txn, why: why.into(), sent: None }
+    }
+
     /// What a caller can do about the error.
     pub fn class(&self) -> Class {
         match self {
@@ -149,9 +158,9 @@ impl Error {
                 Error::Conflict { key: Key::MIN, read_ts, blocker: None }
             }
             KvError::AlreadyCommitted(at) => {
-                Error::Unknown { txn, why: format!("it committed at {at}, but its result is lost") }
+                Error::unknown(txn, format!("it committed at {at}, but its result is lost"))
             }
-            KvError::Unknown(why) => Error::Unknown { txn, why },
+            KvError::Unknown(why) => Error::unknown(txn, why),
             KvError::BelowGcThreshold { read_ts, threshold, .. } => Error::BelowGc { read_ts, threshold },
             KvError::Eval(error) => Error::User(error),
             KvError::TooLarge { bytes, bytes_max } => Error::TooLarge { bytes, bytes_max },

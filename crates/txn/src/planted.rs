@@ -29,6 +29,8 @@ base::planted_bugs! {
     ResolveUnrecorded,
     /// Against A6: an open commit ignores its promises.
     CommitBelowPromise,
+    /// Against G7: the status of a commit is taken from the newest version of its first key.
+    StatusFromNewestVersion,
     /// Against A1: a prepare may have any number of keys.
     UnslicedPrepare,
     /// Against G1: a round leaves out one node.

@@ -13,6 +13,7 @@ use crate::coordinator::Coordinator;
 use crate::error::Error;
 use crate::leased::{CommitLease, LeasedKey};
 use crate::push::Waiter;
+use crate::settle::SentCommit;
 
 /// What an update depends on besides its row.
 #[derive(Clone, Default)]
@@ -76,13 +77,15 @@ impl Coordinator {
             result
         };
         let task = self.env.spawn("update-row", round_trips::inherit(trace::within(Kind::Commit, updating)));
-        match task.await {
-            Ok(result) => result,
-            Err(error) => Err(Error::Unknown {
-                txn: txn.id,
-                why: format!("the task of the update has failed: {error}"),
-            }),
+        let mut result = task.await.unwrap_or_else(|error| {
+            Err(Error::unknown(txn.id, format!("the task of the update has failed: {error}")))
+        });
+        if let Err(Error::Unknown { sent, .. }) = &mut result {
+            let deadline = Some(deadline);
+            *sent =
+                Some(Box::new(SentCommit { txn: txn.id, first_key: key, start_ts, deadline, birth: None }));
         }
+        result
     }
 
     /// `lease`: the read lease that protects the other reads. It is dropped if it ends too early.

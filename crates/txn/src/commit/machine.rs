@@ -13,6 +13,7 @@ use crate::error::Error;
 use crate::intent_resolver::Cleanup;
 use crate::planted::{self, Bug};
 use crate::push::PushError;
+use crate::settle::SentCommit;
 
 /// How often a commit at an exact timestamp is moved before it writes intents instead.
 const EXACT_MOVES_MAX: u32 = 2;
@@ -247,6 +248,23 @@ impl Machine {
     /// The plan.
     pub fn plan(&self) -> &Plan {
         &self.plan
+    }
+
+    /// What finds its outcome later. Call it after [`Event::Start`].
+    pub(crate) fn sent_commit(&self, start_ts: Timestamp) -> SentCommit {
+        let has_command = !matches!(self.plan.form, Form::Staged | Form::Open);
+        SentCommit {
+            txn: self.setup.txn.id,
+            first_key: self.anchor().clone(),
+            start_ts,
+            deadline: has_command.then_some(self.deadline),
+            birth: self.may_stage().then_some(self.birth),
+        }
+    }
+
+    /// Whether it may write a record. A one-range commit may become a staged one after several moves.
+    pub(crate) fn may_stage(&self) -> bool {
+        self.plan.form != Form::OneRange || !self.plan.elsewhere.is_empty()
     }
 
     /// Processes one event and returns the actions to perform.
@@ -796,7 +814,7 @@ impl Machine {
 
     fn finish_unknown(&mut self, why: String) {
         let txn = self.setup.txn.id;
-        self.finish(Outcome::Failed(Error::Unknown { txn, why }));
+        self.finish(Outcome::Failed(Error::unknown(txn, why)));
     }
 
     fn finish_quietly(&mut self) {

@@ -16,6 +16,7 @@
 //! T9 in short: a commit command may be sent again unchanged, any number of times. A negative answer counts only when
 //! no earlier send can still be evaluated. Only then has the transaction failed.
 
+mod answer;
 mod deferred;
 pub mod machine;
 mod prepares;

@@ -17,6 +17,7 @@ use proto::{
 };
 use tokio::sync::oneshot;
 
+use super::answer::{Answer, TASK_ENDED};
 use super::deferred;
 use super::machine::{Setup, number};
 use super::prepares::{Division, ReadAhead};
@@ -49,7 +50,6 @@ const PLANS_MAX: u32 = 8;
 /// since. The deadline then counts from there, so a longer pause would leave too little time.
 const PAUSE_DIVISOR: u32 = 5;
 
-type Answer = oneshot::Sender<Result<Committed, Error>>;
 type Pending = Pin<Box<dyn Future<Output = Event> + Send>>;
 
 /// Commits in a separate task, and waits for the answer.
@@ -57,7 +57,7 @@ pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
     let id = txn.id();
     let coordinator = txn.coordinator.clone();
     let started = tokio::time::Instant::now();
-    let (answer, received) = oneshot::channel();
+    let (answer, received) = Answer::new();
     let busy = coordinator.intent_resolver.busy();
     let span = trace::span(Kind::Commit);
     let committing = async move {
@@ -65,9 +65,7 @@ pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
         drop(busy);
     };
     coordinator.env.spawn("commit", round_trips::inherit(trace::scope(span.context(), committing)));
-    let result = received.await.unwrap_or_else(|_| {
-        Err(Error::Unknown { txn: id, why: "the task of the commit ended without an answer".into() })
-    });
+    let result = received.await.unwrap_or_else(|_| Err(Error::unknown(id, TASK_ENDED)));
     let metrics = &coordinator.metrics;
     match &result {
         Ok(_) => metrics.commit_seconds.observe(started.elapsed()),
@@ -138,10 +136,9 @@ async fn run(mut txn: Transaction, answer: Answer) {
 }
 
 fn tell(answer: &mut Option<Answer>, result: Result<Committed, Error>) {
-    if let Some(answer) = answer.take() {
+    if let Some(mut answer) = answer.take() {
         round_trips::leave();
-        // The client may be gone. The outcome is the same.
-        let _gone = answer.send(result);
+        answer.send(result);
     }
 }
 
@@ -172,10 +169,8 @@ async fn drive(
         window_bytes_max: settings.prepare_window_bytes_max,
     };
     let mut machine = Machine::new(setup, plan);
-    // A transaction that meets the intents waits for this registration until the record is decided. (A one-range
-    // commit may become a staged one after several moves.)
-    let may_stage = form != Form::OneRange || !machine.plan().elsewhere.is_empty();
-    let live = may_stage.then(|| coordinator.live.register(txn.txn.id));
+    // A transaction that meets the intents waits for this registration until the record is decided.
+    let live = machine.may_stage().then(|| coordinator.live.register(txn.txn.id));
     let promiser = (form == Form::Open).then(|| coordinator.promises.open(txn.txn.id));
     // Leaseholders ask for a promise only if the number of an intent says so.
     let promises = promiser.is_some() && settings.version.is_active(Version::RELEASE_0_3);
@@ -189,11 +184,16 @@ async fn drive(
             Ok(now) => now,
             Err(error) => {
                 let why = format!("the clock of the node failed during COMMIT: {error}");
-                tell(answer, Err(Error::Unknown { txn: txn.txn.id, why }));
+                tell(answer, Err(Error::unknown(txn.txn.id, why)));
                 return None;
             }
         };
-        for action in machine.step(now, event) {
+        let is_start = matches!(event, Event::Start);
+        let actions = machine.step(now, event);
+        if let Some(answer) = answer.as_mut().filter(|_| is_start) {
+            answer.sent = Some(machine.sent_commit(start_ts));
+        }
+        for action in actions {
             match action {
                 Action::Send { sent, command, tries } => {
                     match request(txn, start_ts, &machine, &lease, &mut ahead, command) {
@@ -290,7 +290,7 @@ async fn drive(
             None => {
                 // The machine waits for nothing and is not done. That is a bug, and the outcome is unknown.
                 let why = "the commit has stopped because of an internal error".to_string();
-                tell(answer, Err(Error::Unknown { txn: txn.txn.id, why }));
+                tell(answer, Err(Error::unknown(txn.txn.id, why)));
                 return None;
             }
         }

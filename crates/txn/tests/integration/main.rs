@@ -16,4 +16,5 @@ mod lost_answers;
 mod open_commits;
 mod patience;
 mod pushdown;
+mod settle;
 mod small_scope;

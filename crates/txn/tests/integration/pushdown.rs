@@ -122,7 +122,8 @@ async fn an_update_whose_answer_is_lost_takes_effect_once() {
     }
     let with_columns =
         lossy.update_row(row(1, 0).0, increment(vec![column(1)]), UpdateOptions::default()).await;
-    assert!(matches!(with_columns, Err(Error::Unknown { .. })), "its row is lost: {with_columns:?}");
+    let Err(Error::Unknown { sent: Some(sent), .. }) = with_columns else { panic!("its row is lost") };
+    assert_eq!(lossy.settle(&sent).await, Ok(txn::CommitStatus::Committed));
     let mut txn = lossy.begin(TxnOptions::default()).unwrap();
     txn.begin_statement().unwrap();
     assert_eq!(txn.get(&[row(1, 0).0], None).await.unwrap(), [Some(row(1, 4).1)]);

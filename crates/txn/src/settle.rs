@@ -1,0 +1,146 @@
+//! Finds the outcome of a commit after [`Error::Unknown`], at any node (G7, docs/internals/exactly-once.md).
+//!
+//! ```text
+//!   a command in one range ──► look for its version ──► again, when no send can be evaluated any more (T9)
+//!   a record ────────────────► decide it, as recovery does (T5) ── removed long ago ──► look for its version
+//! ```
+//! The commit itself has written nothing for this: each version has the id of its transaction anyway.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::{Key, Span, Timestamp, TxnId};
+use proto::{BoxFuture, Decision};
+use serde::{Deserialize, Serialize};
+
+use crate::coordinator::Coordinator;
+use crate::error::Error;
+use crate::export::ExportOptions;
+use crate::planted::{self, Bug};
+use crate::push::Verdict;
+
+/// What is needed to find the outcome of a commit whose commands may have been sent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SentCommit {
+    pub(crate) txn: TxnId,
+    /// The first write key of its command, which is also the anchor of its record.
+    pub(crate) first_key: Key,
+    /// It writes nothing below this.
+    pub(crate) start_ts: Timestamp,
+    /// The deadline of its command, if one command may commit it.
+    pub(crate) deadline: Option<Timestamp>,
+    /// The birth of its record, if it may have one.
+    pub(crate) birth: Option<Timestamp>,
+}
+
+/// What has become of a commit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CommitStatus {
+    /// It has taken effect.
+    Committed,
+    /// It has not, and never will.
+    NotCommitted,
+    /// What would show that has been removed.
+    Unknown,
+}
+
+impl Coordinator {
+    /// Finds the outcome of a commit, and decides it if nobody has. That may take until its deadline has passed.
+    ///
+    /// This aborts a transaction that is still staging. So `commit` must come from an [`Error::Unknown`], unchanged.
+    ///
+    /// # Errors
+    /// If the cluster cannot tell now, and below cluster version 6.
+    pub fn settle<'a>(
+        self: &'a Arc<Self>,
+        commit: &'a SentCommit,
+    ) -> BoxFuture<'a, Result<CommitStatus, Error>> {
+        Box::pin(async move {
+            if let Some(deadline) = commit.deadline {
+                let status = self.status_by_version(commit, deadline).await?;
+                if status != CommitStatus::NotCommitted {
+                    return Ok(status);
+                }
+            }
+            let Some(birth) = commit.birth else { return Ok(CommitStatus::NotCommitted) };
+            let verdict = self.decide(commit.txn, &commit.first_key, birth).await;
+            match verdict.map_err(|error| error.into_error(commit.start_ts))? {
+                Verdict::Decided(Decision::Committed(_)) => Ok(CommitStatus::Committed),
+                Verdict::Decided(Decision::Aborted) => Ok(CommitStatus::NotCommitted),
+                // T5a: the record of a commit is removed only when all its intents are versions.
+                Verdict::Forgotten => self.status_by_version(commit, birth).await,
+            }
+        })
+    }
+
+    async fn status_by_version(
+        self: &Arc<Self>,
+        commit: &SentCommit,
+        deadline: Timestamp,
+    ) -> Result<CommitStatus, Error> {
+        match self.has_version(commit, deadline).await {
+            Ok(true) => Ok(CommitStatus::Committed),
+            Ok(false) => Ok(CommitStatus::NotCommitted),
+            Err(Error::BelowGc { .. }) => Ok(CommitStatus::Unknown),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether the commit has written its first key, or still will. Each look closes the interval that it covers (B1), so
+    /// the next one begins at its end.
+    async fn has_version(self: &Arc<Self>, commit: &SentCommit, deadline: Timestamp) -> Result<bool, Error> {
+        let max_offset = self.clock.max_offset();
+        let (start, dead_after) = (commit.start_ts.prev(), deadline.add(max_offset));
+        // Most commits that have taken effect are found without a wait.
+        let early = self.clock.wait_now().await?.min(dead_after);
+        if self.has_version_in(commit, start, early).await? {
+            return Ok(true);
+        }
+        let late = self.clock_above(dead_after).await?;
+        if self.has_version_in(commit, early.max(start), late).await? {
+            return Ok(true);
+        }
+        // That look has outlasted each evaluation. But one of them may have chosen a later timestamp, by a faster clock or
+        // because of the look itself.
+        let limit = self.clock.wait_now().await?.add(max_offset);
+        let last = self.clock_above(limit).await?;
+        self.has_version_in(commit, late, last).await
+    }
+
+    /// Whether the first key has a version of the commit in `(after, upto]`.
+    async fn has_version_in(
+        self: &Arc<Self>,
+        commit: &SentCommit,
+        after: Timestamp,
+        upto: Timestamp,
+    ) -> Result<bool, Error> {
+        let span = Span::point(commit.first_key.clone());
+        let all_versions = !planted::on(Bug::StatusFromNewestVersion);
+        let mut export = self.export(ExportOptions { span, after, upto, all_versions });
+        while let Some(versions) = export.next_page().await? {
+            if versions.iter().any(|version| version.txn == commit.txn) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Waits until this node's clock has passed a timestamp, and returns its reading. It never moves the clock there.
+    async fn clock_above(&self, passed: Timestamp) -> Result<Timestamp, Error> {
+        let started = tokio::time::Instant::now();
+        // No deadline lies further ahead, unless a clock was wrong.
+        let wait_max = 2 * (self.settings.commit_deadline + 2 * self.clock.max_offset());
+        loop {
+            let now = self.clock.wait_now().await?;
+            if now > passed {
+                return Ok(now);
+            }
+            let (waited, left) = (started.elapsed(), Duration::from_nanos(passed.wall - now.wall));
+            if waited + left > wait_max {
+                let why = format!("the clock of this node has not reached {passed}");
+                return Err(Error::Unavailable { waited, why });
+            }
+            tokio::time::sleep(left + Duration::from_millis(1)).await;
+        }
+    }
+}
