@@ -31,6 +31,23 @@ def test_everything_returns(single):
         assert holdfast("debug", "check", "--rpc-addr", restored.rpc_addr)[0] == 0
 
 
+def test_idempotency_keys_return_with_their_database(single):
+    node, new = single(), single()
+    run(node, "CREATE DATABASE shop")
+    run(node, "CREATE ROLE ann; SELECT holdfast_once('at home')")
+    run(node, "SELECT holdfast_once('paid'); SET ROLE ann; SELECT holdfast_once('of ann')", database="shop")
+    run(node, f"BACKUP INTO '{URL}'")
+    run(node, "SELECT holdfast_once('later')", database="shop")
+    run(node, f"RESTORE DATABASE shop FROM LATEST IN '{URL}' WITH new_db_name = copy")
+    run(new, f"RESTORE FROM LATEST IN '{URL}'")
+    refused(new, "23H01", "at home", "SELECT holdfast_once('at home')")
+    for restored, database in ((node, "copy"), (new, "shop")):
+        refused(restored, "23H01", "paid", "SELECT holdfast_once('paid')", database=database)
+        refused(restored, "23H01", "of ann", "SET ROLE ann; SELECT holdfast_once('of ann')", database=database)
+        assert f"idempotency keys of {database}" in str(run(restored, "SHOW SCHEDULES"))
+        run(restored, "SELECT holdfast_once('later'), holdfast_once('of ann')", database=database)
+
+
 def test_nothing_is_restored_into_template0(single):
     node = single()
     run(node, "CREATE TABLE t (id int)")

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   02 a d                         the nodes that leave or have left the cluster
+//!   02 a h                         the secret that seals the handles of unknown commits
 //!   02 a i                         the next free id
 //!   02 a j …                       jobs and schedules (`jobs::keys`)
 //!   02 a l <database> <lock>       an advisory lock: the processes that hold it
@@ -25,6 +26,7 @@
 //!   02 c g <number>                a span of dropped rows, to be cleared
 //!   03 <storage> <index> …         rows of a table (its first index) and entries of its other indexes
 //!   03 <storage> <part> <oid> …    the large objects of a database. No table has the same storage
+//!   03 <storage> 4 …               in that storage too: its idempotency keys (`idempotency`)
 //! ```
 //! The keys under `02 a` change outside of the transactions that use them (ids, sequences). They lie below all keys
 //! that transactions read, because a large read set joins neighbouring spans, which must not cover them. Ids have four
@@ -117,6 +119,11 @@ pub fn name_lock(name: &ObjectName, object: &Descriptor) -> Option<Key> {
         routine.inputs().for_each(|param| put_u32(&mut key, param.ty.oid()));
     }
     Some(Key::from(key))
+}
+
+/// The secret that seals the handles of unknown commits.
+pub fn handle_secret() -> Key {
+    Key::from(apart(b'h'))
 }
 
 /// The next free id.

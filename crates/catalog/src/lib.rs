@@ -16,6 +16,7 @@ mod catalog_view;
 mod change;
 mod descriptor;
 pub mod encoding;
+pub mod idempotency;
 mod inverted_layout;
 pub mod keys;
 pub mod layout;

@@ -13,13 +13,15 @@ pub(crate) fn denied(message: impl Into<String>) -> Error {
     Error::new(code::INSUFFICIENT_PRIVILEGE, message)
 }
 
+/// The message of 40003. [`crate::commit_handle`] adds the handle.
+pub(crate) const UNKNOWN_COMMIT: &str = "the outcome of the commit is unknown";
+
 /// The SQL error for an error of the transaction layer. [`crate::conflict::explain`] adds the key of a conflict.
 pub(crate) fn from_txn(error: &txn::Error) -> Error {
     match error {
         txn::Error::Conflict { .. } => crate::conflict::serialization_failure(),
         txn::Error::Unknown { .. } => {
-            Error::new(code::STATEMENT_COMPLETION_UNKNOWN, "the outcome of the commit is unknown")
-                .detail(error.to_string())
+            Error::new(code::STATEMENT_COMPLETION_UNKNOWN, UNKNOWN_COMMIT).detail(error.to_string())
         }
         txn::Error::Locked { .. } => Error::new(code::LOCK_NOT_AVAILABLE, NOT_OBTAINED),
         txn::Error::Deadlock { .. } => Error::new(code::DEADLOCK_DETECTED, "deadlock detected"),
@@ -40,6 +42,17 @@ pub(crate) fn from_txn(error: &txn::Error) -> Error {
         txn::Error::ReadOnly => {
             Error::new(code::READ_ONLY_SQL_TRANSACTION, "cannot write in a read-only transaction")
         }
+    }
+}
+
+/// The same for work outside of the client's transaction that can simply be asked for again. Its conflicts and unknown
+/// commits say nothing about the client's transaction.
+pub(crate) fn from_repeatable(error: &txn::Error) -> Error {
+    match error.class() {
+        txn::Class::Unknown | txn::Class::RetryTransaction => {
+            from_txn(&txn::Error::Unavailable { waited: std::time::Duration::ZERO, why: error.to_string() })
+        }
+        _ => from_txn(error),
     }
 }
 

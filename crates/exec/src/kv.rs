@@ -61,6 +61,8 @@ pub(crate) struct Txn {
     guarded: Option<GuardedKeys>,
     /// A statement has requested a lock.
     locks: bool,
+    /// The value of `writes` when its only locks and writes were those of idempotency keys.
+    only_keys_at: Option<u64>,
     /// The lock mode of a scan that has not started yet.
     scan_lock: Option<LockOptions>,
     /// The session's previous transaction, whose locks are released in the background.
@@ -96,6 +98,7 @@ impl Txn {
             has_queued: false,
             guarded: None,
             locks: false,
+            only_keys_at: None,
             scan_lock: None,
             after: None,
             duplicate: None,
@@ -175,7 +178,7 @@ impl Txn {
 
     /// A statement requests a lock: from now on all locks are kept until the end.
     fn keep(&mut self) {
-        self.locks = true;
+        (self.locks, self.only_keys_at) = (true, None);
         if let Some(guarded) = &self.guarded {
             *guarded.lock() = None;
         }
@@ -301,8 +304,8 @@ impl Txn {
     /// write it.
     pub async fn get_in_turn(&mut self, key: &Key) -> Result<Option<Bytes>> {
         // A transaction that holds anything that others may wait for must not wait, because that could cause a
-        // deadlock.
-        let may_wait = !self.has_queued && !self.locks && !self.seen.is_guarded() && !self.has_writes();
+        // deadlock. Only a repetition of it waits for its idempotency key, and has no turn yet if it names the key first.
+        let may_wait = !self.has_queued && !self.seen.is_guarded() && self.has_only_keys();
         self.has_queued = true;
         let got = self.inner.get_in_turn(key, if may_wait { QUEUE_WAIT_MAX } else { Duration::ZERO }).await;
         self.note(got)
@@ -311,6 +314,16 @@ impl Txn {
     /// See [`Transaction::rows_read`].
     pub fn rows_read(&self) -> u64 {
         self.inner.rows_read()
+    }
+
+    /// Whether it has locked and written nothing, apart from idempotency keys.
+    pub fn has_only_keys(&self) -> bool {
+        self.only_keys_at == Some(self.writes) || !self.locks && !self.has_writes()
+    }
+
+    /// All that it has locked and written so far are idempotency keys.
+    pub fn note_only_keys(&mut self) {
+        self.only_keys_at = Some(self.writes);
     }
 
     /// Whether a statement has requested locks.
@@ -542,13 +555,14 @@ impl Txn {
         self.inner.commit_read_only();
     }
 
-    /// Commits. The error comes with the conflict that a retry should wait for.
+    /// Commits. The error comes with the conflict that a retry should wait for, or with the unknown outcome.
     pub async fn commit(self) -> std::result::Result<Option<Timestamp>, (datum::Error, Option<txn::Error>)> {
         match self.inner.commit().await {
             Ok(committed) => Ok(committed.commit_ts),
             Err(error) => {
                 let sql = from_txn(&error);
-                Err((sql, error.is_retryable().then_some(error)))
+                let is_needed = error.is_retryable() || error.class() == txn::Class::Unknown;
+                Err((sql, is_needed.then_some(error)))
             }
         }
     }

@@ -157,6 +157,9 @@ pub struct Node {
     pub(crate) statement_metrics: StatementMetrics,
     pub(crate) rmw_prediction: RmwPrediction,
     pub(crate) digest_key: DigestKey,
+    /// Seals the handles of unknown commits.
+    pub(crate) handle_secret: OnceLock<security::sealing::Secret>,
+    pub(crate) idempotency: crate::idempotency::Databases,
     pub(crate) garbage: tokio::sync::Notify,
     /// Which tables need new statistics.
     pub(crate) changes: crate::auto_analyze::Changes,
@@ -280,6 +283,8 @@ impl Node {
             statement_metrics,
             rmw_prediction: RmwPrediction::default(),
             digest_key,
+            handle_secret: OnceLock::new(),
+            idempotency: Default::default(),
             garbage: tokio::sync::Notify::new(),
             changes: Default::default(),
             catalog_due: Mutex::default(),
@@ -299,6 +304,13 @@ impl Node {
     pub fn bootstrap(self: &Arc<Self>) -> BoxFuture<'_, datum::Result<()>> {
         Box::pin(async move {
             self.catalog.bootstrap().await?;
+            if self.version.is_active(Version::RELEASE_0_3) {
+                match self.load_handle_secret().await {
+                    // A node must start on a full disk too. `await_handle_secret` tries again.
+                    Err(error) if error.code() != datum::error::sqlstate::DISK_FULL => return Err(error),
+                    _ => {}
+                }
+            }
             self.table_locks.learn_gates().await;
             self.advisory.sweep().await
         })

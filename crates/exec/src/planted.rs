@@ -33,4 +33,8 @@ base::planted_bugs! {
     TokenNotAwaited,
     /// Against G2: the follower reads of a session stay at their usual time, although that is before its token.
     FollowerIgnoresToken,
+    /// Against G3: holdfast_once only looks for the entry of its key.
+    OnceWithoutClaim,
+    /// Against G3: holdfast_outcome answers "not committed", and leaves the key open.
+    OutcomeWithoutClosing,
 }

@@ -1,9 +1,11 @@
 //! The schedule of a table with row TTL. The crate `row-ttl` has its planner and its jobs.
 //!
 //! The transaction that publishes a descriptor also writes the schedule (L3). So every way to drop, rename or restore a
-//! table is covered, and a rollback leaves nothing.
+//! table is covered, and a rollback leaves nothing. A database gets a schedule with its first idempotency key
+//! ([`crate::idempotency`]), and loses it here.
 
 use ::jobs::{OwnedSchedule, Recurrence};
+use base::version::Version;
 use catalog::{Descriptor, DescriptorId, Snapshot, TableDescriptor};
 use sql::deparse::{quote_identifier, quote_string};
 
@@ -13,7 +15,7 @@ use crate::state::Tx;
 /// The kind of its schedules and jobs, as SHOW JOBS names it.
 pub const KIND: &str = "ROW LEVEL TTL";
 
-/// Before a commit with DDL, which has locked the catalog: writes the schedules of the tables that it has changed.
+/// Before a commit with DDL, which has locked the catalog: writes the schedules of the objects that it has changed.
 /// Returns whether there were any.
 pub(crate) async fn write_schedules(tx: &mut Tx, node: &Node) -> txn::Result<bool> {
     let mut changes = Vec::new();
@@ -22,10 +24,15 @@ pub(crate) async fn write_schedules(tx: &mut Tx, node: &Node) -> txn::Result<boo
         if old.map(definition) != new.map(definition) {
             changes.push((id, new.map(|new| schedule(new, old)).transpose().map_err(txn::Error::User)?));
         }
+        let is_dropped_database =
+            tx.committed_catalog().database_by_id(id).is_some() && tx.catalog.get(id).is_none();
+        if is_dropped_database && node.version.is_active(Version::RELEASE_0_3) {
+            changes.push((id, None));
+        }
     }
-    let has_changes = !changes.is_empty();
+    let mut has_changes = false;
     for (id, schedule) in changes {
-        node.durable_jobs.set_owned_schedule(tx.txn.inner(), id.0, schedule).await?;
+        has_changes |= node.durable_jobs.set_owned_schedule(tx.txn.inner(), id.0, schedule).await?;
     }
     Ok(has_changes)
 }

@@ -153,6 +153,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("geqo_threshold", "12", Kind::Int(2, i32::MAX as i64), "Accepted and ignored."),
     s("gin_pending_list_limit", "4MB", Kind::Kilobytes, "Accepted and ignored."),
     s("hash_mem_multiplier", "2", Kind::Real, "Accepted and ignored."),
+    s("idempotency_key_ttl", "1d", Kind::Millis(1000), "Sets how long a key of holdfast_once or holdfast_outcome is kept."),
     s("idle_in_transaction_session_timeout", "0", Kind::Millis(0), "Sets the maximum allowed idle time between queries, when in a transaction."),
     s("idle_replication_slot_timeout", "1d", Kind::Millis(1), "Sets the time after which a replication slot expires that has not advanced."),
     s("idle_session_timeout", "0", Kind::Millis(0), "Sets the maximum allowed idle time between queries, when not in a transaction."),

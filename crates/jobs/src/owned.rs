@@ -20,6 +20,7 @@ const FIRST_ID: u64 = 1_000_000_000_000;
 const LOCK_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// What an object says about its schedule.
+#[derive(Clone, PartialEq, Eq)]
 pub struct OwnedSchedule {
     /// Its name.
     pub name: String,
@@ -60,14 +61,14 @@ impl Schedule {
 }
 
 impl Jobs {
-    /// Creates, changes or (`None`) drops the schedule of an object. Its running jobs go on. Call [`Jobs::announce`]
-    /// after the commit.
+    /// Creates, changes or (`None`) drops the schedule of an object. Its running jobs go on. Returns whether it has
+    /// written anything. Then call [`Jobs::announce`] after the commit.
     pub fn set_owned_schedule<'a>(
         &'a self,
         txn: &'a mut Transaction,
         owner: u32,
         wanted: Option<OwnedSchedule>,
-    ) -> BoxFuture<'a, txn::Result<()>> {
+    ) -> BoxFuture<'a, txn::Result<bool>> {
         Box::pin(async move {
             let id = ScheduleId(FIRST_ID + u64::from(owner));
             // With a lock it reads the newest version: the schedule may have advanced since the transaction began.
@@ -75,14 +76,15 @@ impl Jobs {
             let stored = txn.get(&[keys::schedule(id)], Some(lock)).await?.pop().flatten();
             let old = stored.map(|bytes| decode::<Schedule>(&bytes)).transpose().map_err(txn::Error::User)?;
             let Some(OwnedSchedule { name, kind, description, user, recurrence, pause }) = wanted else {
-                for job in old.iter().flat_map(|old| &old.history) {
+                let Some(old) = old else { return Ok(false) };
+                for job in &old.history {
                     txn.delete(keys::ended(*job))?;
                 }
-                return txn.delete(keys::schedule(id));
+                return txn.delete(keys::schedule(id)).map(|()| true);
             };
             let now = self.now().await?;
             let next_run = recurrence.next(now);
-            let mut schedule = match old {
+            let mut schedule = match old.clone() {
                 Some(old) => {
                     let next_run = if old.recurrence == recurrence { old.next_run } else { next_run };
                     Schedule { name, description, user, recurrence, next_run, ..old }
@@ -94,7 +96,10 @@ impl Jobs {
                 }
             };
             schedule.is_paused = pause.unwrap_or(schedule.is_paused);
-            txn.put(keys::schedule(id), encode(&schedule))
+            if old.as_ref() == Some(&schedule) {
+                return Ok(false);
+            }
+            txn.put(keys::schedule(id), encode(&schedule)).map(|()| true)
         })
     }
 

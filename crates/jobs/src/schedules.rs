@@ -185,9 +185,9 @@ async fn change(txn: &mut Transaction, wanted: &ScheduleRef, action: Action) -> 
     txn.put(keys::schedule(schedule.id), encode(&schedule))
 }
 
-/// The error for a statement that would drop or replace the schedule of a table.
+/// The error for a statement that would drop or replace the schedule of an object.
 fn owned(schedule: &Schedule) -> txn::Error {
-    let message = format!("schedule \"{}\" belongs to a table", schedule.name);
+    let message = format!("schedule \"{}\" belongs to a table or a database", schedule.name);
     let error = datum::Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message);
-    txn::Error::User(error.hint("ALTER TABLE ... RESET (ttl) drops it."))
+    txn::Error::User(error.hint("ALTER TABLE ... RESET (ttl) drops that of a table."))
 }

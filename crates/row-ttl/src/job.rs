@@ -1,9 +1,10 @@
-//! The job that deletes the expired rows of one table: one pass of the search, from its checkpoint on.
+//! The job that deletes the expired rows of one table, or the keys of one database: one pass of the search, from its
+//! checkpoint on.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::Timestamp;
+use base::{Key, Timestamp};
 use bytes::Bytes;
 use catalog::DescriptorId;
 use datum::Error;
@@ -15,6 +16,7 @@ use tokio::time::Instant;
 
 use crate::Service;
 use crate::deleter::Deleter;
+use crate::idempotency_keys::KeyEntries;
 use crate::plan::{Plan, Position};
 
 /// How often a search that deletes nothing saves its position.
@@ -23,6 +25,7 @@ const SAVE_EVERY: Duration = Duration::from_secs(5);
 /// The stored details of a job.
 #[derive(Serialize, Deserialize)]
 pub struct Details {
+    /// The table, or the database of the idempotency keys.
     pub table: u32,
     /// It deletes the rows that had expired by then. So it ends, however fast rows expire.
     pub cutoff: Timestamp,
@@ -93,6 +96,9 @@ async fn run(service: &Service, job: &Run) -> jobs::Result<Outcome> {
         Some(bytes) => decode(bytes)?,
         None => Progress::default(),
     };
+    if let Some(entries) = KeyEntries::of(service, DescriptorId(table)).await? {
+        return run_on_keys(service, job, entries, cutoff, progress).await;
+    }
     let (mut last_plan, mut saved) = (None, Instant::now());
     let has_searched_all = loop {
         last_plan = Plan::current(service, DescriptorId(table), last_plan).await?;
@@ -124,4 +130,27 @@ async fn run(service: &Service, job: &Run) -> jobs::Result<Outcome> {
     let warning = first_error
         .map(|error| Error::new(sqlstate::WARNING, format!("could not delete {failed} row(s): {error}")));
     Ok(Outcome { result: encode(&summary), warnings: warning.into_iter().collect() })
+}
+
+async fn run_on_keys(
+    service: &Service,
+    job: &Run,
+    entries: KeyEntries,
+    cutoff: Timestamp,
+    mut progress: Progress,
+) -> jobs::Result<Outcome> {
+    let mut saved = Instant::now();
+    while let Some(page) = entries.read(service, &progress.position).await? {
+        let expired = page.entries.into_iter().filter(|(_, expires)| *expires <= cutoff);
+        let expired: Vec<Key> = expired.map(|(key, _)| key).collect();
+        let count = expired.len() as u64;
+        (progress.position, progress.deleted) = (page.next, progress.deleted + count);
+        if count > 0 || saved.elapsed() >= SAVE_EVERY {
+            entries.delete(service, expired, cutoff, (job.saver(), encode(&progress))).await?;
+            service.metrics.deleted.add(count);
+            saved = Instant::now();
+        }
+    }
+    let summary = Summary { deleted: progress.deleted, is_complete: true };
+    Ok(Outcome { result: encode(&summary), warnings: Vec::new() })
 }

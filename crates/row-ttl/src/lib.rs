@@ -5,9 +5,10 @@
 //!                                ▲  └──► metrics                 │
 //!                                └─── oldest: when the first row expires
 //! ```
-//! A node reads nothing for this while no table has a TTL.
+//! A database with idempotency keys has such a schedule too. A node reads nothing for this while there is no schedule.
 
 mod deleter;
+mod idempotency_keys;
 mod job;
 mod metrics;
 mod oldest;

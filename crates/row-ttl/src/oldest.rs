@@ -14,6 +14,7 @@ use proto::BoxFuture;
 use tokio::time::Instant;
 
 use crate::Service;
+use crate::idempotency_keys::KeyEntries;
 use crate::plan::{Plan, Position};
 use crate::schedule::{State, between};
 
@@ -83,17 +84,29 @@ impl Service {
 
         let (mut last_plan, mut position, mut renewed) = (None, Position::Start, Instant::now());
         let (mut oldest, mut rows_read) = (None::<i64>, 0_u64);
+        let entries = KeyEntries::of(self, DescriptorId(table)).await?;
         let period = loop {
-            last_plan = Plan::current(self, DescriptorId(table), last_plan).await?;
-            let Some(plan) = &last_plan else { return Ok(false) };
-            // Only an earlier row matters. The greatest value is `infinity`.
-            let until = oldest.unwrap_or(i64::MAX).saturating_sub(1);
-            let Some(page) = plan.read(self, &position, until).await? else {
-                break poll_interval(&plan.table.ttl).unwrap_or(known.recurrence.interval(began).min(PERIOD));
-            };
-            oldest = page.earliest.or(oldest);
-            rows_read += page.rows_read;
-            position = page.next;
+            if let Some(entries) = entries {
+                let Some(page) = entries.read(self, &position).await? else {
+                    break known.recurrence.interval(began);
+                };
+                let times = page.entries.iter().map(|(_, expires)| exec::to_postgres(expires.wall));
+                oldest = times.chain(oldest).min();
+                rows_read += page.entries.len() as u64;
+                position = page.next;
+            } else {
+                last_plan = Plan::current(self, DescriptorId(table), last_plan).await?;
+                let Some(plan) = &last_plan else { return Ok(false) };
+                // Only an earlier row matters. The greatest value is `infinity`.
+                let until = oldest.unwrap_or(i64::MAX).saturating_sub(1);
+                let Some(page) = plan.read(self, &position, until).await? else {
+                    let period = known.recurrence.interval(began).min(PERIOD);
+                    break poll_interval(&plan.table.ttl).unwrap_or(period);
+                };
+                oldest = page.earliest.or(oldest);
+                rows_read += page.rows_read;
+                position = page.next;
+            }
             if renewed.elapsed() >= RENEW_EVERY {
                 let claimed_until = self.wall().add(CLAIM);
                 let renew = |state: &mut State, _: &Schedule| {

@@ -41,6 +41,7 @@ use sql_parser::{stack, to_characters};
 
 pub use crate::bind::collation::{fits_parent, key_collation, stored_collation_name, yields_to_parent};
 pub use crate::bind::current_of::CURRENT_OF;
+pub use crate::bind::exactly_once::{COMMIT_STATUS, EXACTLY_ONCE_FUNCTIONS};
 pub use crate::bind::exclusion_operator;
 pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};
 pub use crate::bind::index_key_name;
@@ -78,7 +79,10 @@ pub const SESSION_FUNCTIONS: &[&str] = &[
     "holdfast_last_read",
     "holdfast_round_trips",
     "pg_get_publication_tables",
+    catalog::idempotency::ONCE,
+    catalog::idempotency::OUTCOME,
     catalog::streams::notes::EMIT_MESSAGE,
+    COMMIT_STATUS,
     CURRENT_OF,
     IDENTITY_NEXTVAL,
     MAY_RESET_STATEMENTS,

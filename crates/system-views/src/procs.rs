@@ -177,6 +177,7 @@ fn arguments(args: &[ArgType], variadic: bool) -> Vec<u32> {
 pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
     let scalar = all_functions()
         .iter()
+        .chain(&sql::EXACTLY_ONCE_FUNCTIONS)
         .chain(&sql::EXTENSION_FUNCTIONS)
         .chain(&sql::MESSAGE_FUNCTIONS)
         .chain(sql::COUNTER_FUNCTIONS)

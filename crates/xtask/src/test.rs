@@ -19,6 +19,7 @@ const QUICK_FOLDERS: &[&str] = &[
     "locks",
     "psql/test_psql.py",
     "features/test_consistency.py",
+    "features/test_exactly_once.py",
     "backup/test_restore.py",
     "backup/test_released.py",
     "streams/test_changefeeds.py::test_envelopes",

@@ -65,10 +65,12 @@ pub struct Message {
     pub content: Vec<u8>,
 }
 
-/// Whether an expression may write in its transaction: see [`Expr::may_write`]. A message is such a write too.
+/// Whether an expression may write in its transaction: see [`Expr::may_write`]. Messages and idempotency keys are such
+/// writes too.
 pub fn may_write_or_emit(expr: &Expr) -> bool {
+    let names = [EMIT_MESSAGE, crate::idempotency::ONCE];
     expr.may_write()
-        || expr.any(&|part| matches!(part, Expr::Call { function, .. } if function.name == EMIT_MESSAGE))
+        || expr.any(&|part| matches!(part, Expr::Call { function, .. } if names.contains(&function.name)))
 }
 
 fn head(database: DescriptorId) -> Vec<u8> {

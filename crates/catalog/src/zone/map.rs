@@ -59,6 +59,10 @@ impl ZoneMap {
                     starts.push((span.start, zone(DEFAULT).with(Some(config))));
                 }
             }
+            // A database's own storage has its large objects and idempotency keys.
+            for database in catalog.databases() {
+                starts.push((keys::storage_span(database.large_objects).start, zone(database.id)));
+            }
             for (_, descriptor) in catalog.descriptors() {
                 let Descriptor::Table(table) = descriptor else { continue };
                 if table.kind != RelationKind::Table {
@@ -173,6 +177,17 @@ mod tests {
         let map = ZoneMap::new(&catalog, &Zone::default(), 3);
         let start = |storage| keys::storage_span(storage).start;
         assert_eq!(replicas(&map), [(Key::MIN, 3), (start(51), 5), (start(100), 3)]);
+    }
+
+    #[test]
+    fn the_storage_of_a_database_has_its_zone() {
+        let mut catalog = catalog(&[(101, "num_replicas", "1")]);
+        let (id, name, owner) = (DescriptorId(8), "later".to_owned(), "root".to_owned());
+        let database = crate::DatabaseDescriptor { id, name, owner, collation: None, large_objects: 102 };
+        catalog.remove(DescriptorId(102));
+        catalog.put(id, Descriptor::Database(database.into()));
+        let map = ZoneMap::new(&catalog, &Zone::default(), 3);
+        assert_eq!([101, 102].map(|storage| map.at(&keys::storage_span(storage)).num_replicas), [1, 3]);
     }
 
     #[test]

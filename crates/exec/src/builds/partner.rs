@@ -16,6 +16,7 @@ use tokio::time::timeout;
 
 use super::rounds::{Follower, Round, checkpoint_of};
 use super::stages::{COMPARING, COPY_PERCENT};
+use crate::commit_handle::Subject;
 use crate::conflict::serialization_failure;
 use crate::error::from_txn;
 use crate::node::Node;
@@ -370,12 +371,15 @@ pub(crate) async fn give_up(
     job.end_with_session();
     shared.builds.remove(job);
     match timeout(STOP_WAIT_MAX, node.durable_jobs.abandon(job.id, error)).await {
-        Ok(Ok(Standing::Committed)) => Err(committed_elsewhere(job.id)),
+        Ok(Ok(Standing::Committed)) => {
+            Err(node.with_handle(committed_elsewhere(job.id), Some(&Subject::Committed)))
+        }
         Ok(Err(_)) | Err(_) if job.details.origin.is_alone => {
             let message = format!("could not stop job {}, which may still change the schema", job.id.0);
             let unknown = Error::new(sqlstate::STATEMENT_COMPLETION_UNKNOWN, message);
             let cause = error.map_or("The statement was stopped.", |error| error.fields().message.as_str());
-            Err(unknown.detail(cause).hint(format!("SHOW JOB WHEN COMPLETE {} waits for it.", job.id.0)))
+            let hint = format!("SHOW JOB WHEN COMPLETE {} waits for it.", job.id.0);
+            Err(node.with_handle(unknown.detail(cause).hint(hint), Some(&Subject::Job(job.id))))
         }
         _ => Ok(()),
     }

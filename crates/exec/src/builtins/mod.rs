@@ -7,6 +7,7 @@
 mod compatibility;
 mod counters;
 mod current_session;
+mod exactly_once;
 mod large_objects;
 mod messages;
 mod sequences;
@@ -31,6 +32,7 @@ static FUNCTIONS: &[&[SessionFunction]] = &[
     compatibility::FUNCTIONS,
     counters::FUNCTIONS,
     current_session::FUNCTIONS,
+    exactly_once::FUNCTIONS,
     large_objects::FUNCTIONS,
     messages::FUNCTIONS,
     sequences::FUNCTIONS,

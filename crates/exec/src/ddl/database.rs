@@ -127,9 +127,10 @@ impl Ddl<'_> {
 
     /// A node of version 0.2.0 refuses a login or a call that has a setting or a value which it does not know.
     pub(super) fn check_stored_setting(&self, name: &str, value: &str) -> Result<()> {
-        const NEW: [&str; 9] = [
+        const NEW: &[&str] = &[
             "change_stream_delay",
             "default_statistics_target",
+            "idempotency_key_ttl",
             "idle_replication_slot_timeout",
             "logical_decoding_work_mem",
             "read_after",

@@ -29,9 +29,10 @@ impl Ddl<'_> {
             && !self.large_objects(database).is_empty().await?)
     }
 
-    /// For DROP DATABASE.
+    /// For DROP DATABASE. Its idempotency keys lie in the same storage.
     pub(super) async fn discard_large_objects(&mut self, database: DescriptorId) -> Result<()> {
-        if self.has_large_objects(database).await? {
+        let storage = self.tx.catalog.large_object_storage(database);
+        if self.has_large_objects(database).await? || self.tx.has_idempotency_keys(storage).await? {
             let span = self.large_objects(database).span();
             self.discard(span);
         }

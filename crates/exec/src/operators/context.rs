@@ -202,6 +202,7 @@ impl Cx<'_> {
                 crate::large_objects::call(self).await?;
             }
             AsyncOperation::Message => super::messages::emit(self).await?,
+            AsyncOperation::ExactlyOnce => super::exactly_once::call(self).await?,
             operation => {
                 if let AsyncOperation::Look(sequence) | AsyncOperation::Set(sequence, ..) = operation
                     && self.txn.tx().online.is_open()

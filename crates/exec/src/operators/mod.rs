@@ -15,6 +15,7 @@ mod chunks;
 mod context;
 mod cte;
 mod distinct;
+mod exactly_once;
 mod filter;
 mod function_scan;
 mod get_rows;

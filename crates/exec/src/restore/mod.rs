@@ -13,6 +13,7 @@ mod descriptors;
 mod draft;
 mod foreign_keys;
 mod id_map;
+mod idempotency_keys;
 mod left_out;
 mod names;
 mod occupied;

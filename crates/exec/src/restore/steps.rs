@@ -205,6 +205,7 @@ async fn publish(
     warnings.splice(..0, std::mem::take(&mut draft.warnings));
     contents::check_large_objects(&mut tx, &restore, &draft).await?;
     warnings.extend(contents::settle_large_objects(&mut tx, &restore, plan, &draft).await?);
+    super::idempotency_keys::settle(node, &mut tx, plan, &draft).await?;
     warnings.extend(contents::lagging_sequences(&mut tx, &restore, &draft).await?);
     contents::write(node, &mut tx, &restore, plan, draft)?;
     commit(node, tx, within, &warnings).await?;

@@ -253,7 +253,7 @@ impl Session {
                 self.audit_transaction(Some(&error), true);
                 // After a failed deferred check the transaction is still there, and no caller at Sync or COPY ends it.
                 self.rollback();
-                return Err(error);
+                return Err(self.node.explain_other_commit(error));
             }
         }
     }
@@ -348,7 +348,7 @@ impl Session {
                     Err(failure) => {
                         self.first_attempt = Some(first_attempt);
                         self.log.seen = seen;
-                        Err(failure)
+                        Err(self.node.commit_failure(failure))
                     }
                 }
             }

@@ -107,8 +107,8 @@ impl Session {
     /// The error of one of these statements, with what goes on although the statement has ended.
     pub(super) fn job_error(&mut self, mut error: Error) -> Error {
         match self.outstanding.take() {
-            None => error,
-            Some(Outstanding::Request) => error
+            None if error.code() != sqlstate::STATEMENT_COMPLETION_UNKNOWN => error,
+            None | Some(Outstanding::Request) => error
                 .detail("The statement may have taken effect.")
                 .hint("See SHOW JOBS, SHOW SCHEDULES or SHOW EXTERNAL CONNECTIONS."),
             Some(Outstanding::Job(JobId(id))) => {

@@ -174,10 +174,7 @@ impl Session {
         let done = self.node.coordinator.update_row(pushed.key, pushed.update, options).await;
         let answer = match done {
             Ok(answer) => answer,
-            Err(error) => {
-                let sql = from_txn(&error);
-                return Err((sql, error.is_retryable().then_some(error)));
-            }
+            Err(error) => return Err(self.node.commit_failure((from_txn(&error), Some(error)))),
         };
         if let Some(query) = &pushed.bound.query {
             self.count_pushed(&query.root.kind, &answer);
@@ -293,7 +290,7 @@ async fn insert(
         PlanKind::Values(rows) if rows.len() == 1 => rows,
         _ => return Ok(None),
     };
-    // The leaseholder would commit the row without its large objects and messages.
+    // The leaseholder would commit the row without its large objects, messages and idempotency keys.
     if values[0].iter().chain(row).chain(checks.iter().map(|(_, check)| check)).any(may_write_or_emit) {
         return Ok(None);
     }

@@ -32,6 +32,9 @@ impl StatementSession {
             }
             AsyncOperation::LargeObject => Err(datum::Error::unsupported("a large object in this place")),
             AsyncOperation::Message => Err(datum::Error::unsupported("a message in this place")),
+            AsyncOperation::ExactlyOnce => {
+                Err(datum::Error::unsupported("an idempotency key or a handle in this place"))
+            }
             AsyncOperation::Publisher => Box::pin(self.call_publisher()).await,
             AsyncOperation::Advisory(call) => self.do_advisory(call).await,
             AsyncOperation::Signal(pid, signal) => {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use catalog::TableDescriptor;
+use catalog::{DescriptorId, TableDescriptor};
 
 use super::{SessionShared, StatementSession};
 use crate::settings::Identity;
@@ -21,8 +21,11 @@ pub(crate) struct FixedRole {
 impl FixedRole {
     /// Keeps the current role.
     pub fn current(shared: &Arc<SessionShared>) -> FixedRole {
-        shared.fixed_roles.fetch_add(1, Ordering::Relaxed);
-        FixedRole { shared: shared.clone(), before: shared.identity() }
+        let before = shared.identity();
+        if shared.fixed_roles.fetch_add(1, Ordering::Relaxed) == 0 {
+            shared.outer_role.store(before.current().id.0, Ordering::Relaxed);
+        }
+        FixedRole { shared: shared.clone(), before }
     }
 
     /// Takes the role of a table's owner. A table of the first release can have an owner that is not a role. Then the
@@ -36,6 +39,16 @@ impl FixedRole {
             fixed.shared.change_settings(|settings| settings.set_identity(identity));
         }
         fixed
+    }
+}
+
+impl SessionShared {
+    /// The role that the client has chosen, also while code runs as its owner.
+    pub(crate) fn outer_role(&self) -> DescriptorId {
+        match self.fixed_roles.load(Ordering::Relaxed) {
+            0 => self.identity().current().id,
+            _ => DescriptorId(self.outer_role.load(Ordering::Relaxed)),
+        }
     }
 }
 

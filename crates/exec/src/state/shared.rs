@@ -120,6 +120,8 @@ pub struct SessionShared {
     pub(crate) trigger_depth: std::sync::atomic::AtomicI32,
     /// The number of [`FixedRole`](super::FixedRole)s that exist.
     pub(super) fixed_roles: std::sync::atomic::AtomicU32,
+    /// The id of the current role before the first of them.
+    pub(super) outer_role: std::sync::atomic::AtomicU32,
     /// The class of an audited change that a nested session has made in the current transaction.
     pub(crate) nested_change: Mutex<Option<crate::audit::Class>>,
 }
@@ -182,6 +184,7 @@ impl SessionShared {
             on_commit: AtomicBool::new(false),
             trigger_depth: Default::default(),
             fixed_roles: Default::default(),
+            outer_role: Default::default(),
             nested_change: Mutex::default(),
         }
     }

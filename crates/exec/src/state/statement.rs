@@ -72,6 +72,8 @@ pub(crate) enum AsyncOperation {
     LargeObject,
     /// A call of pg_logical_emit_message, recorded in the same way.
     Message,
+    /// A call about an idempotency key or the handle of a commit, recorded in the same way.
+    ExactlyOnce,
 }
 
 /// The session as the expressions of one statement see it.

@@ -389,7 +389,7 @@ impl Tx {
     }
 
     /// COMMIT, after deferred constraints have been checked. Returns the commit timestamp, or `None` if
-    /// nothing was written. An error comes with the conflict that a retry should wait for.
+    /// nothing was written. An error comes with its cause, as from [`Txn::commit`].
     pub async fn commit(
         mut self,
         node: &Arc<Node>,

@@ -718,6 +718,7 @@ impl Start {
             "analyze",
             async move { admission.paced(std::pin::Pin::new(&mut analyzing)).await },
         );
+        self.spawn_until_stop("secret for handles", node.clone().await_handle_secret());
         let (saving, stopping) = (node.clone(), stop.clone());
         self.spawn("counters", async move {
             stopping.run_until_cancelled(saving.save_counters_in_background()).await;

@@ -106,6 +106,9 @@ impl Binder<'_> {
             all = super::replication::functions(name);
         }
         if all.is_empty() {
+            all = super::exactly_once::functions(name);
+        }
+        if all.is_empty() {
             return Ok(None);
         }
         let types: Vec<Type> = args.iter().map(|(e, _)| e.ty()).collect();

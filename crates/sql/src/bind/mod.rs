@@ -22,6 +22,7 @@ pub(crate) mod current_of;
 mod ddl;
 mod dml;
 mod errors;
+pub(crate) mod exactly_once;
 mod explain;
 mod expr;
 pub(crate) mod extension;

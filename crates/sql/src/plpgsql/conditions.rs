@@ -23,7 +23,7 @@ pub fn is_code(text: &str) -> bool {
     text.len() == 5 && text.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase())
 }
 
-/// The error codes that PostgreSQL 15 defines, with their names.
+/// The error codes that PostgreSQL 15 defines, with their names, and then Holdfast's own.
 #[rustfmt::skip]
 static CONDITIONS: &[(&str, &str)] = &[
     ("03000", "sql_statement_not_yet_complete"),
@@ -145,4 +145,5 @@ static CONDITIONS: &[(&str, &str)] = &[
     ("P0000", "plpgsql_error"), ("P0001", "raise_exception"), ("P0002", "no_data_found"), ("P0003", "too_many_rows"),
     ("P0004", "assert_failure"),
     ("XX000", "internal_error"), ("XX001", "data_corrupted"), ("XX002", "index_corrupted"),
+    ("23H01", "idempotency_key_committed"), ("55H01", "idempotency_key_closed"), ("55H02", "idempotency_key_too_old"),
 ];

@@ -36,7 +36,10 @@ impl Session {
     /// The error for the client after a replay has failed with `error`.
     pub(in crate::session) fn doom(&mut self, error: Error, duplicate: Option<Box<Duplicate>>) -> Error {
         // PostgreSQL reports 40001 at SERIALIZABLE too, and clients that ask for that level retry it.
-        let is_told = is_retryable(&error) && self.asked_isolation() != Some(IsolationLevel::Serializable);
+        // But no retry helps against a used idempotency key.
+        let is_key = duplicate.as_ref().is_some_and(|it| crate::idempotency::is_refusal(&it.error));
+        let is_told =
+            is_retryable(&error) && (is_key || self.asked_isolation() != Some(IsolationLevel::Serializable));
         let Some(duplicate) = duplicate.filter(|_| is_told) else { return error };
         base::sometimes!("a transaction was doomed by a duplicate key");
         if self.log.replay_state == ReplayState::Complete {

@@ -386,7 +386,7 @@ impl Session {
                 let catalog = self.session_catalog();
                 explain(error, &conflict, &catalog, self.shared.settings().format())
             }
-            (error, _) => self.error_at_level(error, &None),
+            (error, _) => self.error_at_level(self.node.explain_other_commit(error), &None),
         }
     }
 
@@ -490,7 +490,11 @@ impl Session {
         }
         let same = recorder.finish(&result) == step.said;
         if !same && !planted::on(Bug::ReplayWithoutComparing) {
-            return Err(Stop::Differs);
+            // Another attempt has taken its idempotency key meanwhile. That would have failed the whole transaction at
+            // this step, unless the client could return to a savepoint.
+            let is_final = self.tx.as_ref().is_none_or(|tx| tx.savepoints.is_empty());
+            let refusal = result.err().filter(|error| is_final && crate::idempotency::is_refusal(error));
+            return Err(refusal.map_or(Stop::Differs, |error| Stop::Failed((error, None))));
         }
         if result.is_err() {
             self.fail_block();

@@ -1,0 +1,36 @@
+//! What the publication of a restore does for idempotency keys. Their entries are moved like rows.
+
+use catalog::idempotency::Scopes;
+use catalog::keys;
+use datum::Result;
+
+use super::Plan;
+use super::draft::Draft;
+use crate::error::from_txn;
+use crate::node::Node;
+use crate::state::Tx;
+
+/// Gives the restored keys to the roles of this cluster, and has them expire. Drops the keys of a replaced database.
+pub(super) async fn settle(node: &Node, tx: &mut Tx, plan: &Plan, draft: &Draft) -> Result<()> {
+    for old in &draft.emptied {
+        let storage = old.large_objects;
+        if draft.catalog.large_object_storage(old.id) != storage && tx.has_idempotency_keys(storage).await? {
+            tx.discarded.push(keys::storage_span(storage));
+        }
+    }
+    let storages = plan.large_object_storages()?;
+    let mut restored: Vec<_> = draft.catalog.databases().map(|it| (it.id, it.large_objects)).collect();
+    restored.retain(|(_, storage)| storages.contains(storage));
+    for (database, storage) in restored {
+        if !tx.has_idempotency_keys(storage).await? {
+            continue;
+        }
+        let stored = tx.txn.get_now(&[Scopes::key(storage)]).await?.pop().flatten();
+        let scopes = Scopes::decode(stored.as_deref())?.after_restore(&draft.roles.known);
+        tx.txn.put(Scopes::key(storage), scopes.encode())?;
+        let schedule = crate::idempotency::schedule(&draft.catalog, database)?;
+        let written = node.durable_jobs.set_owned_schedule(tx.txn.inner(), database.0, schedule).await;
+        tx.wakes_jobs |= written.map_err(|error| from_txn(&error))?;
+    }
+    Ok(())
+}
