@@ -64,6 +64,8 @@ pub struct Shared {
     pub clocks_right_since: Rc<Cell<Duration>>,
     /// The `--max-offset` of the nodes.
     pub max_offset: Duration,
+    /// Whether the cluster has begun at the oldest cluster version.
+    pub upgrades: bool,
     /// The number of clients whose last transaction has not ended.
     working: Cell<usize>,
     splits: Splits,
@@ -90,6 +92,7 @@ impl Shared {
             had_full_disk: cluster.had_full_disk.clone(),
             clocks_right_since: cluster.clocks_right_since.clone(),
             max_offset: cluster.settings.max_offset,
+            upgrades: cluster.settings.upgrades,
             working: Cell::new(0),
             splits,
             splits_done: Cell::new(0),

@@ -188,6 +188,15 @@ const BUGS: &[(&str, &str, fn())] = &[
         txn(txn::planted::Bug::TokenMovesClock)
     }),
     ("claim-not-read", "--faults kill --workloads claims", || txn(txn::planted::Bug::ClaimNotRead)),
+    ("once-without-claim", "--faults hand-over --workloads payments", || {
+        exec(exec::planted::Bug::OnceWithoutClaim)
+    }),
+    ("outcome-without-closing", "--faults hand-over --workloads payments", || {
+        exec(exec::planted::Bug::OutcomeWithoutClosing)
+    }),
+    ("status-from-newest-version", "--faults kill,one-way --workloads payments", || {
+        txn(txn::planted::Bug::StatusFromNewestVersion)
+    }),
     ("doomed-commits", "--workloads claims", || exec(exec::planted::Bug::DoomedCommits)),
     ("late-unlock-frees", "--faults slow-disk --workloads claims", || {
         range(range::planted::Bug::LateUnlockFrees)

@@ -1,5 +1,6 @@
 //! [`Session`]: a client's connection to a node. Adds all statements and results to the journal.
 
+use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -68,6 +69,8 @@ pub struct Session {
     network: Network,
     node: Host,
     journal: Rc<Journal>,
+    /// The DETAIL of the last error from the server.
+    detail: RefCell<String>,
 }
 
 impl Session {
@@ -119,6 +122,7 @@ impl Session {
                 network,
                 node,
                 journal,
+                detail: RefCell::default(),
             })
         };
         timeout(ANSWER_TIMEOUT, connecting).await.ok()?
@@ -144,6 +148,11 @@ impl Session {
         (0..NODES.len()).filter(|other| self.network.is_blocked(self.node, *other)).count() > 1
     }
 
+    /// The DETAIL of the last error from the server.
+    pub fn last_detail(&self) -> String {
+        self.detail.borrow().clone()
+    }
+
     /// Runs a statement.
     ///
     /// # Errors
@@ -152,7 +161,11 @@ impl Session {
         let asked = time::now();
         let answer = match timeout(self.answer_timeout, self.connection.simple_query(sql)).await {
             Ok(Ok(answer)) => Ok(rows(answer)),
-            Ok(Err(error)) => Err(failure(&error)),
+            Ok(Err(error)) => {
+                let detail = error.as_db_error().and_then(|error| error.detail());
+                self.detail.replace(detail.unwrap_or_default().to_owned());
+                Err(failure(&error))
+            }
             Err(_) => Err((Failure::Silence, "no answer".to_owned())),
         };
         let text = match &answer {

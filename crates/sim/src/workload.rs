@@ -18,6 +18,7 @@ mod history;
 mod levels;
 mod on_call;
 mod online_ddl;
+mod payments;
 mod queue;
 mod register;
 mod sequence;
@@ -113,6 +114,7 @@ const BACKUP: &str = "backup";
 const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("causality", |seed| seed % 19 % 5 == 2, || Box::new(causality::Causality::default())),
     ("commutative", |seed| seed % 23 % 6 == 4, || Box::new(commutative::Commutative::default())),
+    ("payments", |seed| seed % 29 % 7 == 1, || Box::new(payments::Payments::default())),
 ];
 
 /// The workloads of release 0.2.0, in their order then.
