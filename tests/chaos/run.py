@@ -17,6 +17,7 @@ from .cluster import Broken, Cluster
 from .faults import FAULTS, Fault
 from .lists import Lists
 from .load import Load
+from .payments import Payments
 
 # Seconds of processor time per second that an idle cluster's node may take.
 IDLE = 0.5
@@ -56,7 +57,9 @@ def run(
     cluster = Cluster(folder, binary, nodes, secure)
     load, usage = Load(cluster, seed, clients), Usage(cluster)
     lists = Lists(load, seed, began, all_wait) if with_lists else None
+    payments = Payments(load, seed)
     try:
+        payments.create()
         if lists:
             lists.create()
         load.begin()
@@ -79,6 +82,7 @@ def run(
         took, missing = cluster.wait_until_whole()
         findings += [f"not whole {took:.0f} s after the last fault: {what}" for what in missing]
         load.end()
+        findings += payments.finish()
         findings += look(cluster, load)
         findings += lists.read_all() if lists else []
         findings += idle(cluster)
@@ -104,12 +108,14 @@ def run(
         findings.append("rows have passed between the nodes in clear text")
     if not secure and nodes > 1 and good and not readable:
         findings.append("the proxy sees no rows even without TLS, so it cannot tell whether they are encrypted")
-    has_read = any(not read.code for read in load.reads) and (not lists or lists.proves_enough())
+    has_read = any(not read.code for read in load.reads) and payments.proves_enough() and (not lists or lists.proves_enough())
     result = verdict.verdict(findings, good, has_read)
     for row in rows:
         tell(row)
     tell(f"{good} transactions acknowledged, {Counter(a.outcome for a in load.attempts)['unknown']} unknown, "
          f"{len(load.reads)} snapshots read")
+    if payments.is_active:
+        tell(payments.summary())
     if lists:
         tell(f"on lists: {lists.count('ok')} transactions acknowledged, {lists.count('fail')} refused, {lists.count('info')} unknown")
     tell(f"{passed / 1e6:.1f} MB between the nodes, rows readable {readable} times")

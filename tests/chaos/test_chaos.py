@@ -9,6 +9,7 @@ def test_nothing_is_lost(tmp_path):
     """A fault of each kind of world: a crash, a cut cable, a dead disk. With TLS; the other test is without."""
     assert run(tmp_path, os.environ["HOLDFAST_BIN"], 1, 13, ["kill-leader", "isolate", "disk-fails"], patience=5, every=4,
                secure=True) == "pass"
+    assert "payments committed" in (tmp_path / "report.txt").read_text()
 
 
 def test_a_loss_is_seen(tmp_path):

@@ -6,6 +6,7 @@ import pytest
 
 from . import verdict
 from .load import Attempt, Read
+from .payments import COMMITTED, NOT_COMMITTED, Doubt, of_doubts, of_payments
 
 
 def history():
@@ -99,3 +100,19 @@ def test_too_little_is_no_pass():
     assert verdict.verdict([], verdict.ENOUGH - 1, True) == "unknown"
     assert verdict.verdict([], verdict.ENOUGH, False) == "unknown"
     assert verdict.verdict(["a loss"], 0, False) == "fail"
+
+
+def test_payments_apply_exactly_once_and_as_clients_were_told():
+    told = {"a": {COMMITTED}, "b": {NOT_COMMITTED}}
+    assert of_payments(told, ["a"], 1) == []
+    assert "several times" in of_payments(told, ["a", "a"], 2)[0]
+    assert "the purses have 2" in of_payments(told, ["a"], 2)[0]
+    for applied, answers in (([], {}), (["a", "b"], {}), (["a"], {"a": {COMMITTED, NOT_COMMITTED}}), (["a"], {"b": {"unknown"}})):
+        assert "differ from what clients were told" in of_payments(told | answers, applied, len(applied))[0]
+
+
+def test_each_unknown_commit_needs_one_true_answer():
+    assert Doubt((1,), "it is not known\nDETAIL:  why\nHandle: 0a1b\nHINT:  ask").handle() == "0a1b"
+    assert of_doubts([Doubt((1,), "", {COMMITTED}), Doubt((1, 2), "", {NOT_COMMITTED})], {(1,)}) == []
+    for answers in (set(), {NOT_COMMITTED}, {"unknown"}, {COMMITTED, NOT_COMMITTED}):
+        assert of_doubts([Doubt((1,), "", answers)], {(1,)})
