@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection
 
 import psycopg
 
-from . import backups, comparison, counters, queries, scaling, schema_changes, streams
+from . import backups, comparison, counters, keys, queries, scaling, schema_changes, streams
 from .report import Report
 from .servers import Failed, postgres_programs
 from .workloads import WORKLOADS
@@ -62,6 +62,7 @@ def parse() -> argparse.Namespace:
         help=f"instead of workloads: online schema changes; of {', '.join(schema_changes.PARTS)} (all)")
     add("--rate", type=positive, default=30, help="transactions a second during --schema-changes (30)")
     add("--streams", action="store_true", help="instead of workloads: the delay of a change stream, and what it costs")
+    add("--keys", action="store_true", help="instead of workloads: a block with and without an idempotency key, with 64 clients")
     add("--idle-ranges", type=positive, default=100, metavar="N", help="that the idle stream of --streams watches (100)")
     add("--clients", type=numbers, metavar="N,M", help="connections (1,16,64; with --scaling or --streams 16)")
     add("--seconds", type=positive, default=3, help="of one run (3)")
@@ -83,7 +84,7 @@ def parse() -> argparse.Namespace:
         options.clients = options.clients or [64]
         if any((options.backups, options.schema_changes, options.streams, options.queries, options.scaling, options.workloads, options.tls_cost)):
             parser.error("--counters takes none of --backups, --schema-changes, --streams, --queries, --scaling, --workloads and --tls-cost")
-    options.clients = options.clients or ([16] if options.scaling or options.streams else [1, 16, 64])
+    options.clients = options.clients or ([16] if options.scaling or options.streams else [64] if options.keys else [1, 16, 64])
     options.rows = options.rows or (10_000_000 if options.schema_changes else 1_000_000)
     if options.follower and options.nodes == 1:
         parser.error("--follower needs --nodes 3")
@@ -99,9 +100,12 @@ def parse() -> argparse.Namespace:
     if options.streams and (options.backups or options.schema_changes or options.queries or options.scaling or options.workloads
                             or options.against or options.tls or options.tls_cost):
         parser.error("--streams takes none of --backups, --schema-changes, --queries, --scaling, --workloads, --against and the options for TLS")
+    if options.keys and (options.backups or options.schema_changes or options.streams or options.queries or options.scaling
+                         or options.workloads or options.counters or options.against or options.tls or options.tls_cost):
+        parser.error("--keys takes only --clients, --seconds, --pairs, --rows, --nodes and --follower")
     if not shutil.which("pgbench"):
         parser.error("pgbench is not installed")
-    if not (options.scaling or options.against) and "postgres" in (options.schema_changes or ["postgres"]):
+    if not (options.scaling or options.against or options.keys) and "postgres" in (options.schema_changes or ["postgres"]):
         if not (options.postgres and (options.postgres / "initdb").exists()):
             parser.error("PostgreSQL's server is not installed, or --postgres does not name its programs")
         options.postgres = options.postgres.resolve()
@@ -133,6 +137,8 @@ def main() -> int:
             scaling.run(dimension, options, report)
         if options.counters:
             counters.run(options, report)
+        elif options.keys:
+            keys.run(options, report)
         elif not options.scaling:
             comparison.run(options, report)
     except (Failed, psycopg.Error) as error:

@@ -52,6 +52,11 @@ def test_streams():
     assert idle[0] == "an idle stream on 4 ranges"
 
 
+def test_keys():
+    assert [row[:4] for row in bench("--keys --clients 4")] == [
+        ["payment", "4", "with a key", other] for other in ("without", "SELECT 1 instead")]
+
+
 class Database(Server):
     """A database of the tests' shared node."""
 
