@@ -108,10 +108,11 @@ pub(super) fn choose(
     if !is_tried_anyway && cost + sort >= path.cost + path.sort {
         return None;
     }
+    let entries_expected: f64 = parts.iter().map(|part| part.entries).sum();
     let entries_max = match expected < fallback.cost {
-        true => (fallback.cost / 2.0)
-            .max(2.0 * parts.iter().map(|part| part.entries).sum::<f64>())
-            .max(ENTRIES_MIN),
+        // Another index bounds the scan, so a guess must not find far more rows than that has.
+        true if is_guess && !fallback.used.is_empty() => fallback.cost / 4.0 + 2.0 * entries_expected,
+        true => (fallback.cost / 2.0).max(2.0 * entries_expected).max(ENTRIES_MIN),
         false => fallback.cost / 8.0,
     };
     let source = all_of(parts.into_iter().map(|part| part.source).collect());
