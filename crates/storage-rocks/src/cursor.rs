@@ -122,7 +122,7 @@ impl Drop for RocksCursor {
 
 impl RocksCursor {
     /// Updates `entry` after a move. Returns whether the cursor is on an entry.
-    #[inline]
+    #[inline(always)]
     fn landed(&mut self) -> Result<bool> {
         self.entry = match self.iterator.item() {
             // SAFETY: RocksDB keeps both slices unchanged until the iterator moves or is dropped. Every move calls
@@ -130,15 +130,21 @@ impl RocksCursor {
             Some((key, value)) => Some(unsafe { (&*std::ptr::from_ref(key), &*std::ptr::from_ref(value)) }),
             None => {
                 self.entry = None;
-                // This is the end of the data, or an error.
-                if let Err(error) = self.iterator.status() {
-                    self.is_reusable = false;
-                    return Err(self.snapshot.0.shared.error(&error));
-                }
+                self.check_status()?;
                 None
             }
         };
         Ok(self.entry.is_some())
+    }
+
+    /// Without an entry, the iterator is at the end of the data or has failed.
+    #[inline(never)]
+    fn check_status(&mut self) -> Result<()> {
+        if let Err(error) = self.iterator.status() {
+            self.is_reusable = false;
+            return Err(self.snapshot.0.shared.error(&error));
+        }
+        Ok(())
     }
 }
 
@@ -192,5 +198,11 @@ impl Cursor for RocksCursor {
     #[inline]
     fn value(&self) -> &[u8] {
         self.entry.map_or(&[], |(_, value)| value)
+    }
+
+    fn next_entry(&mut self) -> Result<Option<(&[u8], &[u8])>> {
+        self.iterator.next();
+        self.landed()?;
+        Ok(self.entry)
     }
 }

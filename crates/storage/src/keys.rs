@@ -79,21 +79,39 @@ pub fn put_user_key(out: &mut Vec<u8>, key: &[u8]) {
 
 /// Decodes a user key from the start of `input`, and appends it to `out`.
 pub fn take_user_key(input: &mut &[u8], out: &mut Vec<u8>) -> Result<()> {
+    // A key has several short runs. They are written into zeros, and so a usual key needs only one copy.
+    let (mut piece, mut len) = ([0; 64], 0);
+    let mut rest = *input;
     loop {
-        let at = input.iter().position(|b| *b == 0).ok_or(DecodeError("a user key has no end"))?;
-        out.extend_from_slice(&input[..at]);
-        let code = *input.get(at + 1).ok_or(DecodeError("a user key has no end"))?;
-        *input = &input[at + 2..];
-        let (zeros, ends) = match code {
-            0..MORE_ZEROS => (usize::from(code), true),
-            MORE_ZEROS => (RUN_MAX, false),
-            0x80..0xff => (usize::from(0xff - code), false),
-            0xff => return Err(DecodeError("a user key has an unknown escape")),
-        };
-        out.resize(out.len() + zeros, 0);
-        if ends {
-            return Ok(());
+        match *rest {
+            [byte @ 1..=0xff, ref more @ ..] => {
+                if len >= piece.len() {
+                    put_padded(out, &piece, len);
+                    (piece, len) = ([0; 64], 0);
+                }
+                piece[len] = byte;
+                (len, rest) = (len + 1, more);
+            }
+            [0, code @ 0x80..0xff, ref more @ ..] => (len, rest) = (len + usize::from(0xff - code), more),
+            [0, code @ 0..MORE_ZEROS, ref more @ ..] => {
+                put_padded(out, &piece, len + usize::from(code));
+                *input = more;
+                return Ok(());
+            }
+            [0, MORE_ZEROS, ref more @ ..] => (len, rest) = (len + RUN_MAX, more),
+            [0, 0xff, ..] => return Err(DecodeError("a user key has an unknown escape")),
+            _ => return Err(DecodeError("a user key has no end")),
         }
+    }
+}
+
+/// Appends `len` bytes: those of the piece, and zeros behind them.
+#[inline(always)]
+fn put_padded(out: &mut Vec<u8>, piece: &[u8; 64], len: usize) {
+    let end = out.len() + len;
+    out.extend_from_slice(&piece[..len.min(piece.len())]);
+    if len > piece.len() {
+        out.resize(end, 0);
     }
 }
 
@@ -154,6 +172,13 @@ pub fn read_suffix(suffix: &[u8; SUFFIX_LEN]) -> Suffix {
     }
     let inverted = Timestamp::from_bytes(*suffix);
     Suffix::Version(Timestamp::new(!inverted.wall, !inverted.logical))
+}
+
+/// A suffix as a number with the same order: 0 for an intent, and the greater the older a version is.
+#[inline(always)]
+pub(crate) fn suffix_rank(suffix: &[u8; SUFFIX_LEN]) -> u128 {
+    let [a, b, c, d, low @ ..] = *suffix;
+    (u128::from(u32::from_be_bytes([a, b, c, d])) << 64) | u128::from(u64::from_be_bytes(low))
 }
 
 /// Decodes the user key from a prefix, and appends it to `out`.
@@ -503,6 +528,7 @@ mod tests {
             prop_assume!(t < Timestamp::MAX && u < Timestamp::MAX);
             prop_assert_eq!(version_key(&a, t).cmp(&version_key(&a, u)), u.cmp(&t));
             prop_assert!(intent_key(&a) < version_key(&a, t));
+            prop_assert_eq!(suffix_rank(&version_suffix(t)).cmp(&suffix_rank(&version_suffix(u))), u.cmp(&t));
             let span = Span::new(Key::from(a.clone()), Key::from(b.clone()));
             let (start, end) = mvcc_span(&span);
             for key in [&a, &b] {

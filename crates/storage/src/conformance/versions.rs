@@ -382,7 +382,11 @@ fn scanned(reader: &Reader, span: &Span, reverse: bool, at: ReadAt) -> Scanned {
         let visited = loop {
             let stopped = scan.visit(with_keys, budget, |key, value| {
                 assert_eq!(value, rows[seen].1);
-                assert!(!with_keys || key == rows[seen].0.as_bytes());
+                let expected = rows[seen].0.as_bytes();
+                assert_eq!(
+                    key,
+                    if with_keys { expected.to_vec() } else { crate::keys::mvcc_prefix(expected) }
+                );
                 seen += 1;
                 seen % turn != 0
             });

@@ -122,7 +122,8 @@ impl Scanner {
     }
 
     /// Calls `each` with the key and the value of the next rows, as long as it returns true. The rows and errors are
-    /// those of [`Scanner::next`], at a lower cost. Without `with_keys`, the keys may be empty.
+    /// those of [`Scanner::next`], at a lower cost. Without `with_keys`, the keys stay encoded:
+    /// [`decode_mvcc_prefix`] decodes those that the caller needs.
     ///
     /// It stops after about `budget` keys. Keys without a visible row count too, and a large value counts as several.
     ///
@@ -138,11 +139,11 @@ impl Scanner {
             if self.place == Place::InKey && self.walk.in_key() {
                 let key = &mut self.key;
                 let visited = self.walk.visit_newest(self.at.read_ts, &mut budget, |prefix, value| {
-                    key.clear();
                     if with_keys {
+                        key.clear();
                         decode_mvcc_prefix(prefix, key)?;
                     }
-                    Ok(each(key, value))
+                    Ok(each(if with_keys { &key[..] } else { prefix }, value))
                 });
                 if !visited.inspect_err(|_| self.place = Place::End)? {
                     return Ok(true);
@@ -153,7 +154,7 @@ impl Scanner {
                 ScanStop::Pause => return Ok(true),
                 ScanStop::End => return Ok(false),
             };
-            if !each(row.key, row.value) || budget == 0 {
+            if !each(if with_keys { row.key } else { self.walk.prefix() }, row.value) || budget == 0 {
                 return Ok(true);
             }
         }

@@ -28,15 +28,27 @@ pub(super) fn header(txn: TxnId, tombstone: bool) -> [u8; HEADER_LEN] {
 /// The writer and the value of a version; `None` for a tombstone.
 #[inline]
 pub fn decode_version(stored: &[u8]) -> Result<(TxnId, Option<&[u8]>)> {
-    let Some((header, value)) = stored.split_first_chunk::<HEADER_LEN>() else {
-        return Err(Error::Corrupt("a version is too short".into()));
+    let Some(([_, id @ ..], _)) = stored.split_first_chunk::<HEADER_LEN>() else {
+        return Err(invalid(stored));
     };
-    let (&kind, id) = header.split_first().expect("a header is not empty");
-    let txn = TxnId::from_bytes(id.try_into().expect("sixteen of seventeen bytes"));
-    match kind {
-        VALUE => Ok((txn, Some(value))),
-        TOMBSTONE if value.is_empty() => Ok((txn, None)),
-        TOMBSTONE => Err(Error::Corrupt("a tombstone has a value".into())),
-        _ => Err(Error::Corrupt(format!("a version has the unknown format {kind:#04x}"))),
+    Ok((TxnId::from_bytes(*id), version_value(stored)?))
+}
+
+/// The value alone.
+#[inline(always)]
+pub(super) fn version_value(stored: &[u8]) -> Result<Option<&[u8]>> {
+    match stored.split_first_chunk::<HEADER_LEN>() {
+        Some(([VALUE, ..], value)) => Ok(Some(value)),
+        Some(([TOMBSTONE, ..], [])) => Ok(None),
+        _ => Err(invalid(stored)),
     }
+}
+
+#[cold]
+fn invalid(stored: &[u8]) -> Error {
+    Error::Corrupt(match stored.first_chunk::<HEADER_LEN>() {
+        None => "a version is too short".into(),
+        Some([TOMBSTONE, ..]) => "a tombstone has a value".into(),
+        Some([kind, ..]) => format!("a version has the unknown format {kind:#04x}"),
+    })
 }

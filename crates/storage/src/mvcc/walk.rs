@@ -5,19 +5,29 @@ use base::{Key, Span, Timestamp};
 use proto::Intent;
 use proto::wire::{Durable as _, IntentDecoder};
 
-use super::version::decode_version;
+use super::version::version_value;
 use crate::engine::{Cursor, CursorOptions, Snapshot, Space};
 use crate::error::Result;
 use crate::keys::{
-    INTENT_SUFFIX, SUFFIX_LEN, Suffix, decode_mvcc_prefix, mvcc_span, split_mvcc, version_suffix,
+    INTENT_SUFFIX, SUFFIX_LEN, Suffix, decode_mvcc_prefix, mvcc_span, split_mvcc, suffix_rank, version_suffix,
 };
 
 /// A seek costs about as much as this many steps.
 const STEPS_BEFORE_SEEK: usize = 6;
 
 /// How many keys a key with this stored value counts for, when work is limited: one more for each KiB.
+#[inline(always)]
 fn weight(stored: &[u8]) -> usize {
     1 + stored.len() / 1024
+}
+
+/// The last eight bytes of an encoded user key, or 0 if it is shorter.
+#[inline(always)]
+fn last_word(prefix: &[u8]) -> u64 {
+    match prefix.last_chunk::<8>() {
+        Some(word) => u64::from_ne_bytes(*word),
+        None => 0,
+    }
 }
 
 /// A cursor over all entries of the keys in the span.
@@ -192,27 +202,30 @@ impl Walk {
         budget: &mut usize,
         mut each: impl FnMut(&[u8], &[u8]) -> Result<bool>,
     ) -> Result<bool> {
+        // At least 1, which excludes intents.
+        let newest = suffix_rank(&version_suffix(ts)).max(1);
         let mut older = 0;
         while let Some((entry, stored)) = self.cursor.next_entry()? {
-            let (prefix, suffix) = split_mvcc(entry)?;
+            let Some((prefix, suffix)) = entry.split_last_chunk::<SUFFIX_LEN>() else { break };
+            let has_same_len = prefix.len() == self.prefix.len();
             // Neighbours mostly differ at their ends, and that comparison needs no call.
-            if prefix.last_chunk::<4>() == self.prefix.last_chunk() && prefix == self.prefix {
+            if has_same_len && last_word(prefix) == last_word(&self.prefix) && prefix == self.prefix {
                 older += 1;
                 if older < STEPS_BEFORE_SEEK {
                     continue;
                 }
                 break;
             }
-            if !matches!(suffix, Suffix::Version(at) if at <= ts) {
+            if suffix_rank(suffix) < newest {
                 break;
             }
             older = 0;
             // Neighbours mostly have the same length.
-            if self.prefix.len() != prefix.len() {
+            if !has_same_len {
                 self.prefix.resize(prefix.len(), 0);
             }
             self.prefix.copy_from_slice(prefix);
-            let (_, value) = decode_version(stored)?;
+            let value = version_value(stored)?;
             self.keys += 1;
             self.dead_run.note(value.is_none());
             if let Some(value) = value
@@ -226,6 +239,11 @@ impl Walk {
             }
         }
         Ok(true)
+    }
+
+    /// The current user key, encoded.
+    pub fn prefix(&self) -> &[u8] {
+        &self.prefix
     }
 
     /// Appends the current user key to `out`.
