@@ -23,7 +23,7 @@ use crate::functions::arithmetic::{add8, overflow};
 use crate::functions::json_build::{key_text, push_json, to_jsonb_value};
 use crate::functions::{get, invalid, out_of_range, too_large, value_bytes_max};
 use crate::json::Jsonb;
-use crate::numeric::Numeric;
+use crate::numeric::{Decimal, Numeric, Sum};
 use crate::types::Type;
 use crate::value::Datum;
 use crate::window::WindowKind;
@@ -253,6 +253,12 @@ enum State {
         n: i64,
         sum: i128,
     },
+    /// sum and avg of numeric.
+    Decimal {
+        n: i64,
+        sum: Sum,
+    },
+    /// Variance and standard deviation.
     Numeric {
         n: i64,
         sum: Numeric,
@@ -295,7 +301,8 @@ enum State {
 pub struct Accumulator {
     kind: AggregateKind,
     state: State,
-    types: Vec<Type>,
+    /// Of the first two arguments, if the state needs them. The others allocate nothing for a group.
+    types: Option<Box<[Type; 2]>>,
     kept: Option<Box<KeptRows>>,
     bytes: usize,
 }
@@ -308,9 +315,8 @@ impl Accumulator {
         let state = match kind {
             CountStar | Count => State::Count(0),
             SumInt | SumInt8 | AvgInt => State::Int { n: 0, sum: 0 },
-            SumNumeric | AvgNumeric | SpreadNumeric(_) => {
-                State::Numeric { n: 0, sum: Numeric::ZERO, squares: Numeric::ZERO }
-            }
+            SumNumeric | AvgNumeric => State::Decimal { n: 0, sum: Sum::ZERO },
+            SpreadNumeric(_) => State::Numeric { n: 0, sum: Numeric::ZERO, squares: Numeric::ZERO },
             SumFloat8 | AvgFloat | SpreadFloat(_) => State::Float { n: 0, sum: 0.0, squares: 0.0 },
             SumFloat4 => State::Float4 { n: 0, sum: 0.0 },
             SumInterval | AvgInterval => State::Interval { n: 0, sum: Interval::default() },
@@ -325,10 +331,15 @@ impl Accumulator {
             JsonbAgg => State::JsonItems(Vec::new()),
             JsonbObjectAgg => State::JsonFields(Vec::new()),
         };
+        let needs_types = matches!(
+            state,
+            State::Items(_) | State::JsonText { .. } | State::JsonItems(_) | State::JsonFields(_)
+        );
+        let ty = |at: usize| call.args.get(at).map_or(Type::Unknown, Expr::ty);
         Accumulator {
             kind,
             state,
-            types: call.args.iter().map(Expr::ty).collect(),
+            types: needs_types.then(|| Box::new([ty(0), ty(1)])),
             kept: call.keeps_rows().then(Box::default),
             bytes: 0,
         }
@@ -364,8 +375,8 @@ impl Accumulator {
         }
     }
 
-    /// [`Accumulator::update`] for `count`, `sum` and `avg` of plain columns, where it cannot fail and needs no memory.
-    /// In all other cases it does nothing, and returns false.
+    /// [`Accumulator::update`] for `count`, `sum` and `avg` of integers and short decimals, where it cannot fail and
+    /// needs no memory. In all other cases it does nothing, and returns false.
     #[inline(always)]
     pub(crate) fn update_plain(&mut self, call: &AggregateCall, row: &[Datum]) -> bool {
         if call.filter.is_some() || self.kept.is_some() {
@@ -373,6 +384,10 @@ impl Accumulator {
         }
         match (&mut self.state, call.args.as_slice()) {
             (State::Count(n), []) => *n += 1,
+            (State::Decimal { n, sum }, [arg]) => match arg.eval_decimal(row) {
+                Some(term) if sum.add_short(term) => *n += 1,
+                _ => return false,
+            },
             (state, [Expr::Column(column, _)]) => match (state, row.get(*column as usize)) {
                 (State::Int { n, sum }, Some(Datum::Int4(int))) => {
                     (*n, *sum) = (*n + 1, *sum + i128::from(*int))
@@ -383,6 +398,24 @@ impl Accumulator {
                 (State::Count(n), Some(value)) if !value.is_null() => *n += 1,
                 _ => return false,
             },
+            _ => return false,
+        }
+        true
+    }
+
+    /// The same for an argument that is not NULL. `sum` and `avg` take it as a number of their type, and `count` only
+    /// counts it.
+    #[inline(always)]
+    pub(crate) fn add_plain(&mut self, mantissa: i64, scale: u16) -> bool {
+        match &mut self.state {
+            State::Decimal { n, sum } => {
+                if !sum.add_short(Decimal::new(mantissa, scale)) {
+                    return false;
+                }
+                *n += 1;
+            }
+            State::Int { n, sum } => (*n, *sum) = (*n + 1, *sum + i128::from(mantissa)),
+            State::Count(n) => *n += 1,
             _ => return false,
         }
         true
@@ -410,6 +443,10 @@ impl Accumulator {
                 *sum += i128::from(value);
                 Ok(())
             }
+            (State::Decimal { n, sum }, [Datum::Numeric(value)]) => {
+                *n += 1;
+                sum.add(value)
+            }
             (State::Best(best), [value]) => {
                 if value.is_null() {
                     return Ok(());
@@ -422,9 +459,14 @@ impl Accumulator {
 
     fn add_other(&mut self, args: &[Datum], ctx: &EvalContext<'_>) -> Result<()> {
         let (kind, types) = (self.kind, &self.types);
-        let ty = |i: usize| types.get(i).copied().unwrap_or(Type::Unknown);
+        let ty = |i: usize| types.as_ref().map_or(Type::Unknown, |types| types[i]);
         let first = args.first().unwrap_or(&Datum::Null);
         match &mut self.state {
+            State::Decimal { .. } if first.is_null() => {}
+            State::Decimal { n, sum } => {
+                sum.add(&Numeric::from_i64(get::int(first)?))?;
+                *n += 1;
+            }
             State::Numeric { n, sum, squares } => {
                 let owned;
                 let value = match first {
@@ -437,9 +479,7 @@ impl Accumulator {
                 };
                 *n += 1;
                 *sum = sum.add(value)?;
-                if matches!(kind, AggregateKind::SpreadNumeric(_)) {
-                    *squares = squares.add(&value.mul(value)?)?;
-                }
+                *squares = squares.add(&value.mul(value)?)?;
             }
             State::Float { n, sum, squares } => {
                 let Some(value) = first.as_f64() else { return Ok(()) };
@@ -588,34 +628,31 @@ impl Accumulator {
 
     /// The partial state, in the shape of [`AggregateCall::partial_types`].
     pub fn partial(&self) -> Result<Vec<Datum>> {
-        Ok(match &self.state {
-            State::Count(n) => vec![Datum::Int8(*n)],
-            State::Int { n, sum } => vec![Datum::Int8(*n), Datum::Numeric(Numeric::from_i128(*sum))],
+        let mut state = Vec::new();
+        self.append_partial(&mut state).map(|()| state)
+    }
+
+    /// Appends [`Accumulator::partial`].
+    pub(crate) fn append_partial(&self, out: &mut Vec<Datum>) -> Result<()> {
+        use Datum::{Float8, Int8};
+        match &self.state {
+            State::Count(n) => out.push(Int8(*n)),
+            State::Int { n, sum } => out.extend([Int8(*n), Datum::Numeric(Numeric::from_i128(*sum))]),
+            State::Decimal { n, sum } => out.extend([Int8(*n), Datum::Numeric(sum.value())]),
             State::Numeric { n, sum, squares } => {
-                let mut state = vec![Datum::Int8(*n), Datum::Numeric(sum.clone())];
-                if matches!(self.kind, AggregateKind::SpreadNumeric(_)) {
-                    state.push(Datum::Numeric(squares.clone()));
-                }
-                state
+                out.extend([Int8(*n), Datum::Numeric(sum.clone()), Datum::Numeric(squares.clone())]);
             }
-            State::Float { n, sum, squares } => {
-                vec![Datum::Int8(*n), Datum::Float8(*sum), Datum::Float8(*squares)]
+            State::Float { n, sum, squares } => out.extend([Int8(*n), Float8(*sum), Float8(*squares)]),
+            State::Float4 { n, sum } => out.extend([Int8(*n), Float8(f64::from(*sum)), Float8(0.0)]),
+            State::Interval { n, sum } => out.extend([Int8(*n), Datum::Interval(*sum)]),
+            State::Best(best) => out.push(best.clone()),
+            State::Moments(m) => {
+                out.push(Int8(m.n));
+                out.extend([m.sx, m.sxx, m.sy, m.syy, m.sxy].map(Float8));
             }
-            State::Float4 { n, sum } => {
-                vec![Datum::Int8(*n), Datum::Float8(f64::from(*sum)), Datum::Float8(0.0)]
-            }
-            State::Interval { n, sum } => vec![Datum::Int8(*n), Datum::Interval(*sum)],
-            State::Best(best) => vec![best.clone()],
-            State::Moments(m) => vec![
-                Datum::Int8(m.n),
-                Datum::Float8(m.sx),
-                Datum::Float8(m.sxx),
-                Datum::Float8(m.sy),
-                Datum::Float8(m.syy),
-                Datum::Float8(m.sxy),
-            ],
             _ => return Err(Error::internal("this aggregate has no partial state")),
-        })
+        }
+        Ok(())
     }
 
     /// Merges a partial state.
@@ -627,12 +664,17 @@ impl Accumulator {
                 *n += more;
                 *sum += to_i128(value).ok_or_else(wrong)?;
             }
-            (State::Numeric { n, sum, squares }, [Datum::Int8(more), Datum::Numeric(value), rest @ ..]) => {
+            (State::Decimal { n, sum }, [Datum::Int8(more), Datum::Numeric(value)]) => {
                 *n += more;
-                *sum = sum.add(value)?;
-                if let [Datum::Numeric(value)] = rest {
-                    *squares = squares.add(value)?;
-                }
+                sum.add(value)?;
+            }
+            (
+                State::Numeric { n, sum, squares },
+                [Datum::Int8(more), Datum::Numeric(s), Datum::Numeric(q)],
+            ) => {
+                *n += more;
+                *sum = sum.add(s)?;
+                *squares = squares.add(q)?;
             }
             (State::Float { n, sum, squares }, [Datum::Int8(more), Datum::Float8(s), Datum::Float8(q)]) => {
                 if *more == 0 {
@@ -696,11 +738,14 @@ impl Accumulator {
                 AvgInt => Datum::Numeric(Numeric::from_i128(*sum).div(&Numeric::from_i64(*n))?),
                 _ => Datum::Numeric(Numeric::from_i128(*sum)),
             },
-            State::Numeric { n, sum, squares } => match self.kind {
+            State::Decimal { n, sum } => match self.kind {
                 _ if *n == 0 => Datum::Null,
-                AvgNumeric => Datum::Numeric(sum.div(&Numeric::from_i64(*n))?),
-                SpreadNumeric(spread) => numeric_spread(spread, *n, sum, squares)?,
-                _ => Datum::Numeric(sum.clone()),
+                AvgNumeric => Datum::Numeric(sum.value().div(&Numeric::from_i64(*n))?),
+                _ => Datum::Numeric(sum.value()),
+            },
+            State::Numeric { n, sum, squares } => match self.kind {
+                SpreadNumeric(spread) if *n > 0 => numeric_spread(spread, *n, sum, squares)?,
+                _ => Datum::Null,
             },
             State::Float { n: 0, .. } | State::Float4 { n: 0, .. } | State::Interval { n: 0, .. } => {
                 Datum::Null
@@ -735,7 +780,7 @@ impl Accumulator {
             State::Items(items) if self.kind == Collect => crate::builtin::aggregate::collect(items)?,
             State::Items(items) if items.is_empty() => Datum::Null,
             State::Items(items) => crate::value::Array::collected(
-                self.types.first().copied().unwrap_or(Type::Text),
+                self.types.as_ref().map_or(Type::Text, |types| types[0]),
                 items.clone(),
             )?
             .into(),
@@ -760,11 +805,13 @@ impl Accumulator {
     }
 
     /// Approximate memory use in bytes.
+    #[inline]
     pub fn memory_size(&self) -> usize {
         let own = match &self.state {
             State::Text { text, .. } | State::JsonText { text } => text.capacity(),
             State::Bytes { bytes, .. } => bytes.capacity(),
             State::Best(best) => best.memory_size(),
+            State::Decimal { sum, .. } => sum.heap_size(),
             State::Numeric { sum, squares, .. } => sum.heap_size() + squares.heap_size(),
             _ => self.bytes,
         };

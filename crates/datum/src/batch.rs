@@ -32,11 +32,13 @@ impl Batch {
     }
 
     /// Columns of each row.
+    #[inline]
     pub fn width(&self) -> usize {
         self.width
     }
 
     /// How many rows.
+    #[inline]
     pub fn len(&self) -> usize {
         self.len
     }
@@ -47,6 +49,7 @@ impl Batch {
     }
 
     /// The `i`-th row.
+    #[inline]
     pub fn row(&self, i: usize) -> &[Datum] {
         &self.data[i * self.width..(i + 1) * self.width]
     }
@@ -78,6 +81,48 @@ impl Batch {
         self.len += 1;
     }
 
+    /// Appends a row of NULLs, and returns it.
+    #[inline]
+    pub(crate) fn push_nulls(&mut self) -> &mut [Datum] {
+        let start = self.data.len();
+        for _ in 0..self.width {
+            self.data.push(Datum::Null);
+        }
+        self.len += 1;
+        &mut self.data[start..]
+    }
+
+    /// Keeps the rows whose numbers pass the test. No value is cloned.
+    pub fn retain(&mut self, mut keeps: impl FnMut(usize) -> bool) {
+        let (width, mut kept) = (self.width, 0);
+        for row in 0..self.len {
+            if keeps(row) {
+                if kept < row {
+                    (0..width).for_each(|column| self.data.swap(kept * width + column, row * width + column));
+                }
+                kept += 1;
+            }
+        }
+        self.truncate(kept);
+    }
+
+    /// These columns of each row. A value is cloned only for a column that is picked again.
+    pub fn pick(mut self, ordinals: &[usize]) -> Batch {
+        if ordinals.iter().copied().eq(0..self.width) {
+            return self;
+        }
+        let has_repeats = (1..ordinals.len()).any(|at| ordinals[..at].contains(&ordinals[at]));
+        let mut data = Vec::with_capacity(ordinals.len() * self.len);
+        for row in 0..self.len {
+            let row = self.row_mut(row);
+            for ordinal in ordinals {
+                let value = &mut row[*ordinal];
+                data.push(if has_repeats { value.clone() } else { std::mem::take(value) });
+            }
+        }
+        Batch { width: ordinals.len(), len: self.len, data }
+    }
+
     /// Keeps the first `len` rows.
     pub fn truncate(&mut self, len: usize) {
         if len < self.len {
@@ -105,5 +150,21 @@ impl Batch {
         base::invariant!(other.width == self.width, "batches have one width");
         self.len += other.len;
         self.data.extend(other.data);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rows_are_retained_and_columns_are_picked() {
+        let ints = |batch: &Batch| batch.values().iter().filter_map(Datum::as_i64).collect::<Vec<i64>>();
+        let mut batch = Batch::from_values(2, 4, (0..8).map(Datum::Int4).collect()).unwrap();
+        batch.retain(|row| row % 2 == 1);
+        assert_eq!((batch.len(), ints(&batch)), (2, vec![2, 3, 6, 7]));
+        assert_eq!(ints(&batch.clone().pick(&[1, 0])), [3, 2, 7, 6]);
+        assert_eq!(ints(&batch.clone().pick(&[1, 1, 0])), [3, 3, 2, 7, 7, 6]);
+        assert_eq!(batch.pick(&[]).len(), 2);
     }
 }

@@ -25,12 +25,15 @@ use crate::{Datum, Interval, Jsonb, Numeric, Type};
 
 type Decoded<T> = std::result::Result<T, DecodeError>;
 
-const NULL: u64 = 0;
-const VARINT: u64 = 1;
-const EIGHT: u64 = 2;
-const BYTES: u64 = 3;
-const SIXTEEN: u64 = 4;
-const DECIMAL: u64 = 5;
+pub(crate) const NULL: u64 = 0;
+pub(crate) const VARINT: u64 = 1;
+pub(crate) const EIGHT: u64 = 2;
+pub(crate) const BYTES: u64 = 3;
+pub(crate) const SIXTEEN: u64 = 4;
+pub(crate) const DECIMAL: u64 = 5;
+
+/// In eight bytes of varints, the bits that say that another byte follows.
+const CONTINUES: u64 = 0x8080_8080_8080_8080;
 
 /// A bit in the lower bound of an array: more dimensions follow the elements. The first release finds the bound out of
 /// range, so it fails and does not read the array as one dimension.
@@ -55,14 +58,55 @@ pub fn take_varint(input: &mut &[u8]) -> Decoded<u64> {
     let value;
     (value, *input) = match *input {
         [first @ ..0x80, rest @ ..] => (u64::from(*first), rest),
-        [first, second @ ..0x80, rest @ ..] => (u64::from(first & 0x7f) | u64::from(*second) << 7, rest),
         long => split_varint(long)?,
     };
     Ok(value)
 }
 
-/// A varint of any length, and the bytes after it.
+/// A varint, and the bytes after it. No branch depends on its length, which the processor could not predict.
+#[inline(always)]
 fn split_varint(input: &[u8]) -> Decoded<(u64, &[u8])> {
+    let word = word_at(input, 0);
+    let ends = !word & CONTINUES;
+    match input.get(ends.trailing_zeros() as usize / 8 + 1..) {
+        Some(rest) if ends != 0 => {
+            // Joins groups of 7 bits to groups of 14, 28 and 56.
+            let bits = word & (ends ^ (ends - 1));
+            let bits = (bits & 0x007f_007f_007f_007f) | ((bits & 0x7f00_7f00_7f00_7f00) >> 1);
+            let bits = (bits & 0x0000_3fff_0000_3fff) | ((bits & 0x3fff_0000_3fff_0000) >> 2);
+            Ok(((bits & 0x0fff_ffff) | ((bits & 0x0fff_ffff_0000_0000) >> 4), rest))
+        }
+        _ => split_long_varint(input),
+    }
+}
+
+/// The eight bytes from `at` on, little endian. Zeros stand for those beyond the end.
+#[inline(always)]
+pub(crate) fn word_at(bytes: &[u8], at: usize) -> u64 {
+    let rest = bytes.get(at..).unwrap_or(&[]);
+    match rest.first_chunk() {
+        Some(word) => u64::from_le_bytes(*word),
+        None => short_word(rest),
+    }
+}
+
+/// Up to seven bytes as a number. The parts that it reads may overlap.
+#[inline]
+fn short_word(bytes: &[u8]) -> u64 {
+    let len = bytes.len();
+    match (bytes.first_chunk(), bytes.last_chunk()) {
+        (Some(low), Some(high)) => {
+            u64::from(u32::from_le_bytes(*low)) | (u64::from(u32::from_le_bytes(*high)) << (8 * (len - 4)))
+        }
+        _ if len == 0 => 0,
+        _ => {
+            let byte = |at: usize| u64::from(bytes[at]) << (8 * at);
+            byte(0) | byte(len / 2) | byte(len - 1)
+        }
+    }
+}
+
+fn split_long_varint(input: &[u8]) -> Decoded<(u64, &[u8])> {
     let mut value = 0u64;
     for (i, byte) in input.iter().enumerate().take(10) {
         value |= u64::from(byte & 0x7f) << (7 * i);
@@ -213,11 +257,12 @@ fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
 }
 
 #[inline(always)]
-fn take_slice<'a>(input: &mut &'a [u8]) -> Decoded<&'a [u8]> {
+pub(crate) fn take_slice<'a>(input: &mut &'a [u8]) -> Decoded<&'a [u8]> {
     let len = usize::try_from(take_varint(input)?).map_err(|_| DecodeError("too long"))?;
     take(input, len)
 }
 
+#[inline(always)]
 fn take_array<const N: usize>(input: &mut &[u8]) -> Decoded<[u8; N]> {
     take(input, N)?.try_into().map_err(|_| DecodeError("too short"))
 }
@@ -246,6 +291,35 @@ pub(crate) fn skip_body(input: &mut &[u8], kind: u64) -> Decoded<()> {
         _ => return Err(DecodeError("unknown kind of value")),
     }
     Ok(())
+}
+
+/// The header and the length of the entry at `at`. The length may reach beyond the bytes.
+#[inline(always)]
+pub(crate) fn measure_entry(bytes: &[u8], at: usize) -> Decoded<(u64, usize)> {
+    // Mostly the header is one byte, and the first eight bytes show where the entry ends.
+    let word = word_at(bytes, at);
+    let (header, kind) = (word & 0x7f, word & 0x87);
+    if kind & !4 == VARINT {
+        let ends = !word & (CONTINUES << 8);
+        // A decimal ends with its second varint.
+        let ends = ends & ends.wrapping_sub(u64::from(kind == DECIMAL));
+        if ends != 0 {
+            return Ok((header, ends.trailing_zeros() as usize / 8 + 1));
+        }
+    } else if word & 0x8087 == BYTES {
+        return Ok((header, 2 + usize::from((word >> 8) as u8)));
+    } else if matches!(kind, NULL | EIGHT | SIXTEEN) {
+        return Ok((header, 1 + 4 * kind as usize));
+    }
+    measure_long_entry(bytes.get(at..).unwrap_or(&[]))
+}
+
+#[inline(never)]
+fn measure_long_entry(entry: &[u8]) -> Decoded<(u64, usize)> {
+    let mut rest = entry;
+    let header = take_varint(&mut rest)?;
+    skip_body(&mut rest, header & 7)?;
+    Ok((header, entry.len() - rest.len()))
 }
 
 /// A time of day with its zone. Fails if the zone is out of range.
@@ -288,31 +362,49 @@ pub(crate) fn take_body(input: &mut &[u8], kind: u64, ty: Type, depth: usize) ->
             })
         }
         DECIMAL if ty == Type::Numeric => {
-            let scale = take_varint(input)?;
-            let mantissa = unzigzag(take_varint(input)?);
-            let scale = u16::try_from(scale).ok().filter(|scale| u32::from(*scale) <= SCALE_MAX);
-            let scale = scale.ok_or(DecodeError("scale out of range"))?;
+            let (mantissa, scale) = take_decimal(input)?;
             Ok(Datum::Numeric(Numeric::Small { mantissa, scale }))
         }
         _ => Err(mismatch()),
     }
 }
 
-/// [`take_body`] into a value that exists. A scan decodes each row over the last one, so the value mostly has the right
-/// variant already, and only its number changes.
+/// The mantissa and the scale of a small numeric.
 #[inline(always)]
-pub(crate) fn take_body_over(input: &mut &[u8], kind: u64, ty: Type, value: &mut Datum) -> Decoded<()> {
-    match (kind, value) {
-        (VARINT, Datum::Int4(number)) if matches!(ty, Type::Int4) => {
-            let wide = unzigzag(take_varint(input)?);
-            *number = i32::try_from(wide).map_err(|_| DecodeError("integer out of range"))?;
+pub(crate) fn take_decimal(input: &mut &[u8]) -> Decoded<(i64, u16)> {
+    let scale = take_varint(input)?;
+    let mantissa = unzigzag(take_varint(input)?);
+    if scale > u64::from(SCALE_MAX) {
+        return Err(DecodeError("scale out of range"));
+    }
+    Ok((mantissa, scale as u16))
+}
+
+/// An integer or a date.
+#[inline(always)]
+pub(crate) fn take_i32(input: &mut &[u8]) -> Decoded<i32> {
+    i32::try_from(unzigzag(take_varint(input)?)).or(Err(DecodeError("integer out of range")))
+}
+
+/// Reads the entry at the start of the bytes into a value that exists. The most common types need no call.
+#[inline(always)]
+pub(crate) fn read_entry_over(mut entry: &[u8], ty: Type, value: &mut Datum) -> Decoded<()> {
+    let input = &mut entry;
+    match (take_varint(input)? & 7, ty) {
+        (VARINT, Type::Int8) => value.set(Datum::Int8(unzigzag(take_varint(input)?))),
+        (VARINT, Type::Int4) => value.set(Datum::Int4(take_i32(input)?)),
+        (VARINT, Type::Date) => value.set(Datum::Date(take_i32(input)?)),
+        (DECIMAL, Type::Numeric) => {
+            let (mantissa, scale) = take_decimal(input)?;
+            value.set(Datum::Numeric(Numeric::Small { mantissa, scale }));
         }
-        (VARINT, Datum::Int8(number)) if matches!(ty, Type::Int8) => *number = unzigzag(take_varint(input)?),
-        (_, value) => {
-            // The call gets a copy, so that the caller can keep `input` in registers.
+        (BYTES, Type::Text | Type::Varchar | Type::Bpchar) => {
+            value.set(Datum::Text(SmolStr::new(text(take_slice(input)?)?)));
+        }
+        (kind, _) => {
+            // The call gets a copy, so that the other cases can keep `input` in registers.
             let mut rest = *input;
-            *value = take_body(&mut rest, kind, ty, 0)?;
-            *input = rest;
+            value.set(take_body(&mut rest, kind, ty, 0)?);
         }
     }
     Ok(())
@@ -343,6 +435,7 @@ fn from_varint(raw: u64, ty: Type) -> Decoded<Datum> {
     })
 }
 
+#[inline]
 fn text(bytes: &[u8]) -> Decoded<&str> {
     std::str::from_utf8(bytes).map_err(|_| DecodeError("text is not valid UTF-8"))
 }
@@ -504,4 +597,35 @@ fn take_jsonb(input: &mut &[u8], depth: usize) -> Decoded<Jsonb> {
         }
         _ => return Err(DecodeError("unknown class of jsonb")),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn varints_and_entries_of_any_length_are_read_at_any_distance_from_the_end() {
+        let values = (0..64).flat_map(|bit| [(1_u64 << bit) - 1, 1 << bit, u64::MAX >> bit]);
+        for (value, tail) in values.flat_map(|value| (0..10).map(move |tail| (value, vec![0xff; tail]))) {
+            let mut bytes = Vec::new();
+            put_varint(&mut bytes, value);
+            assert!(take_varint(&mut &bytes[..bytes.len() - 1]).is_err(), "{value}");
+            bytes.extend(&tail);
+            let mut input = &bytes[..];
+            assert_eq!((take_varint(&mut input), input), (Ok(value), &tail[..]));
+
+            let decimal = Numeric::Small { mantissa: value as i64, scale: (value % 300) as u16 };
+            let text = Datum::text("x".repeat((value % 300) as usize));
+            let others = [Datum::Null, Datum::Float8(0.5), Datum::Uuid([0xff; 16])];
+            for datum in others.into_iter().chain([Datum::Int8(value as i64), Datum::Numeric(decimal), text])
+            {
+                for distance in [1, 15, 16] {
+                    let mut entry = Vec::new();
+                    put_entry(&mut entry, distance, &datum);
+                    let (header, len) = measure_entry(&[&entry[..], &tail].concat(), 0).unwrap();
+                    assert_eq!((header >> 3, len), (distance, entry.len()), "{datum:?}");
+                }
+            }
+        }
+    }
 }

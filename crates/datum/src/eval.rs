@@ -1,8 +1,8 @@
 //! Evaluation of [`Expr`] over a row.
 //!
-//! `eval_ref` returns references to columns, constants and parameters instead of copies. Comparisons of integers and
-//! text use these references and do not call the function. All other calls collect their arguments on the stack and
-//! run the function's code.
+//! `eval_ref` returns references to columns, constants and parameters instead of copies. Comparisons of the common
+//! types use these references and do not call the function, and sums and products of decimals make no value for their
+//! parts. All other calls collect their arguments on the stack and run the function's code.
 //!
 //! Recursion grows the stack if necessary: a sum of thousands of terms is a deep tree.
 
@@ -15,12 +15,20 @@ use smol_str::SmolStr;
 use crate::error::{Error, Result, sqlstate};
 use crate::expr::{EvalContext, Expr, with_stack};
 use crate::function::{Comparison, Function};
+use crate::numeric::Decimal;
 use crate::types::Type;
-use crate::value::{Array, Datum};
+use crate::value::{Array, Datum, compare_f64};
 use crate::value_limit::{too_large, value_bytes_max};
 
 /// Arguments of a call, on the stack where they are few.
 type Args = SmallVec<[Datum; 4]>;
+
+/// The OIDs of `numeric_add`, `numeric_sub` and `numeric_mul`.
+const NUMERIC_ADD: u32 = 1724;
+const NUMERIC_SUB: u32 = 1725;
+const NUMERIC_MUL: u32 = 1726;
+/// [`Expr::eval_decimal`] gives up below so many operators. Each level tries again, so this bounds the wasted work.
+const DECIMAL_DEPTH_MAX: u32 = 6;
 
 /// Evaluates a list. What its members compute may together be as large as one value.
 fn eval_all<List: FromIterator<Datum>>(exprs: &[Expr], row: &[Datum], ctx: &EvalContext<'_>) -> Result<List> {
@@ -91,17 +99,83 @@ impl Expr {
             Expr::Column(i, _) => column(row, *i),
             Expr::Param(i, _) => param(ctx, *i),
             Expr::Register(i, _) => register(ctx, *i),
+            Expr::Cast { .. } if let Some(value) = self.stored(row) => Ok(value),
             inner => {
-                *scratch = with_stack(|| inner.eval_inner(row, ctx))?;
+                scratch.set(with_stack(|| inner.eval_inner(row, ctx))?);
                 Ok(scratch)
             }
+        }
+    }
+
+    /// Its value, if that is a constant or a column of the row.
+    #[inline(always)]
+    fn stored<'v>(&'v self, row: &'v [Datum]) -> Option<&'v Datum> {
+        match self.relabelled().unwrap_or(self) {
+            Expr::Const(value, _) => Some(value),
+            Expr::Column(i, _) => row.get(*i as usize),
+            _ => None,
+        }
+    }
+
+    /// The operand, if this is a cast between text types that changes no value.
+    #[inline(always)]
+    pub(crate) fn relabelled(&self) -> Option<&Expr> {
+        let Expr::Cast { expr, to, .. } = self else { return None };
+        let keeps = to.typmod < 0
+            && matches!(to.ty, Type::Text | Type::Varchar | Type::Bpchar)
+            && matches!(expr.ty(), Type::Text | Type::Varchar);
+        keeps.then_some(expr)
+    }
+
+    /// Its value, if it only adds, subtracts and multiplies columns and constants, and all steps fit 128 bits. `None`
+    /// in all other cases, also for NULL.
+    #[inline(always)]
+    pub(crate) fn eval_decimal(&self, row: &[Datum]) -> Option<Decimal> {
+        self.decimal_within(DECIMAL_DEPTH_MAX, row)
+    }
+
+    #[inline(always)]
+    fn decimal_within(&self, depth: u32, row: &[Datum]) -> Option<Decimal> {
+        let value = match self {
+            Expr::Column(i, _) => row.get(*i as usize)?,
+            Expr::Const(value, _) => value,
+            inner => return inner.computed_decimal(depth.checked_sub(1)?, row),
+        };
+        if let Datum::Numeric(value) = value { Decimal::of(value) } else { None }
+    }
+
+    fn computed_decimal(&self, depth: u32, row: &[Datum]) -> Option<Decimal> {
+        match self {
+            Expr::Call { function, args, .. } => {
+                let (NUMERIC_ADD..=NUMERIC_MUL, [a, b]) = (function.oid, args.as_slice()) else {
+                    return None;
+                };
+                let (a, b) = (a.decimal_within(depth, row)?, b.decimal_within(depth, row)?);
+                match function.oid {
+                    NUMERIC_ADD => a.checked_add(b),
+                    NUMERIC_SUB => a.checked_sub(b),
+                    _ => a.checked_mul(b),
+                }
+            }
+            Expr::Cast { expr, to, .. } if matches!(to.ty, Type::Numeric) && to.typmod < 0 => match **expr {
+                Expr::Column(i, Type::Int2 | Type::Int4 | Type::Int8) => {
+                    Some(Decimal::new(as_int(row.get(i as usize)?)?, 0))
+                }
+                _ => None,
+            },
+            _ => None,
         }
     }
 
     fn eval_inner(&self, row: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
         match self {
             Expr::Const(..) | Expr::Column(..) | Expr::Param(..) | Expr::Register(..) => self.eval(row, ctx),
-            Expr::Call { function, args, .. } => call(function, args, row, ctx),
+            Expr::Call { function, args, .. } => match function.oid {
+                NUMERIC_ADD..=NUMERIC_MUL if let Some(value) = self.eval_decimal(row) => {
+                    Ok(Datum::Numeric(value.to_numeric()))
+                }
+                _ => call(function, args, row, ctx),
+            },
             Expr::And(parts) => junction(parts, false, row, ctx),
             Expr::Or(parts) => junction(parts, true, row, ctx),
             Expr::Not(inner) => Ok(truth_value(inner.truth(row, ctx)?.map(|b| !b))),
@@ -160,6 +234,9 @@ impl Expr {
             }
             Expr::Cast { expr, to, explicit } => {
                 let value = expr.eval(row, ctx)?;
+                if self.relabelled().is_some() {
+                    return Ok(value);
+                }
                 crate::functions::cast_value(value, expr.ty(), *to, *explicit, ctx)
             }
             Expr::AnyAll { left, function, array, all } => any_all(left, function, array, *all, row, ctx),
@@ -277,8 +354,7 @@ fn junction(parts: &[Expr], decisive: bool, row: &[Datum], ctx: &EvalContext<'_>
     Ok(if unknown { Datum::Null } else { Datum::Bool(!decisive) })
 }
 
-/// A comparison of references. The function is called only if the values alone do not determine how they compare.
-#[inline]
+/// A comparison of references.
 fn compare_exprs(
     function: &'static Function,
     comparison: Comparison,
@@ -287,15 +363,32 @@ fn compare_exprs(
     row: &[Datum],
     ctx: &EvalContext<'_>,
 ) -> Result<Option<bool>> {
+    if let (Some(a), Some(b)) = (left.stored(row), right.stored(row)) {
+        return compare_values(function, comparison, a, b, ctx);
+    }
     let (mut s, mut t) = (Datum::Null, Datum::Null);
     let a = left.eval_ref(row, ctx, &mut s)?;
     let b = right.eval_ref(row, ctx, &mut t)?;
+    compare_values(function, comparison, a, b, ctx)
+}
+
+/// The function is called only if the values alone do not determine how they compare.
+#[inline(always)]
+fn compare_values(
+    function: &'static Function,
+    comparison: Comparison,
+    a: &Datum,
+    b: &Datum,
+    ctx: &EvalContext<'_>,
+) -> Result<Option<bool>> {
     let order = match (a, b) {
         (Datum::Null, _) | (_, Datum::Null) => return Ok(None),
         (Datum::Int4(a), Datum::Int4(b)) => a.cmp(b),
         (Datum::Int8(a), Datum::Int8(b)) => a.cmp(b),
         (Datum::Int4(a), Datum::Int8(b)) => i64::from(*a).cmp(b),
         (Datum::Int8(a), Datum::Int4(b)) => a.cmp(&i64::from(*b)),
+        (Datum::Numeric(a), Datum::Numeric(b)) => a.cmp(b),
+        (Datum::Float8(a), Datum::Float8(b)) => compare_f64(*a, *b),
         (Datum::Date(a), Datum::Date(b)) => a.cmp(b),
         (Datum::Timestamp(a), Datum::Timestamp(b)) => a.cmp(b),
         (Datum::TimestampTz(a), Datum::TimestampTz(b)) => a.cmp(b),
@@ -313,8 +406,8 @@ fn compare_exprs(
 
 /// Whether it compares character(n).
 #[inline]
-fn is_padded(function: &Function) -> bool {
-    function.args.first() == Some(&crate::function::ArgType::Exact(Type::Bpchar))
+pub(crate) fn is_padded(function: &Function) -> bool {
+    matches!(function.args, [crate::function::ArgType::Exact(Type::Bpchar), ..])
 }
 
 fn call(function: &'static Function, args: &[Expr], row: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
@@ -420,6 +513,7 @@ enum Members {
     Sorted(Vec<Datum>),
 }
 
+#[inline]
 fn as_int(value: &Datum) -> Option<i64> {
     match value {
         Datum::Int2(i) => Some(i64::from(*i)),
@@ -461,21 +555,36 @@ impl ConstantSet {
         Some(ConstantSet { members: Members::Sorted(values), null })
     }
 
+    /// Its members, if it has at most so many. A NULL of the list is one of them.
+    pub(crate) fn members_up_to(&self, count: usize) -> Option<Vec<Datum>> {
+        let mut members: Vec<Datum> = match &self.members {
+            Members::Ints(set) if set.len() <= count => set.iter().copied().map(Datum::Int8).collect(),
+            Members::Texts(set) if set.len() <= count => set.iter().cloned().map(Datum::Text).collect(),
+            Members::Sorted(sorted) if sorted.len() <= count => sorted.clone(),
+            _ => return None,
+        };
+        members.extend(self.null.then_some(Datum::Null));
+        Some(members)
+    }
+
     /// Whether a non-NULL value is in the set. Unknown if it is not, but the list has a NULL.
-    fn contains(&self, value: &Datum, padded: bool) -> Option<bool> {
-        let found = match (&self.members, value) {
+    pub(crate) fn contains(&self, value: &Datum, padded: bool) -> Option<bool> {
+        self.truth(match (&self.members, value) {
             (Members::Ints(set), value) => as_int(value).is_some_and(|i| set.contains(&i)),
-            (Members::Texts(set), Datum::Text(s)) if padded => set.contains(s.trim_end_matches(' ')),
-            (Members::Texts(set), Datum::Text(s)) => set.contains(s),
+            (Members::Texts(_), Datum::Text(text)) => return self.contains_text(text, padded),
             (Members::Texts(_), _) => false,
             (Members::Sorted(sorted), value) => sorted.binary_search(value).is_ok(),
-        };
-        if found {
-            Some(true)
-        } else if self.null {
-            None
-        } else {
-            Some(false)
-        }
+        })
+    }
+
+    /// The same for a text.
+    pub(crate) fn contains_text(&self, text: &str, padded: bool) -> Option<bool> {
+        let Members::Texts(set) = &self.members else { return self.contains(&Datum::text(text), padded) };
+        self.truth(set.contains(if padded { text.trim_end_matches(' ') } else { text }))
+    }
+
+    #[inline]
+    fn truth(&self, is_found: bool) -> Option<bool> {
+        (is_found || !self.null).then_some(is_found)
     }
 }

@@ -391,6 +391,7 @@ impl Expr {
     }
 
     /// The type of its value.
+    #[inline]
     pub fn ty(&self) -> Type {
         match self {
             Expr::Const(_, ty)

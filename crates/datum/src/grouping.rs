@@ -3,15 +3,20 @@
 //! ```text
 //!   group values ── hash ──► number of the group ──► keys[n·width ..]     states[n·aggregates ..]
 //! ```
-//! Groups are returned in the order in which they first appeared. A single integer key is not hashed as a datum.
+//! Groups are returned in the order in which they first appeared. A group needs no allocation of its own.
 
-use base::map::HashMap;
+mod index;
 
+use self::index::GroupIndex;
 use crate::aggregate::{Accumulator, AggregateCall};
 use crate::batch::Batch;
 use crate::error::{Error, Result, sqlstate};
 use crate::expr::EvalContext;
+use crate::hash::hash_key;
 use crate::value::Datum;
+
+/// The share of a group in the index, at most.
+const INDEX_BYTES: usize = 32;
 
 /// Groups with their aggregates' states.
 #[derive(Debug)]
@@ -20,10 +25,7 @@ pub struct Grouping {
     /// How many datums of a partial row belong to each aggregate.
     widths: Vec<usize>,
     key_width: usize,
-    ints: HashMap<i64, u32>,
-    /// The last integer key and its group. Rows of one group often follow each other.
-    last_int: Option<(i64, usize)>,
-    others: HashMap<Box<[Datum]>, u32>,
+    index: GroupIndex,
     keys: Vec<Datum>,
     states: Vec<Accumulator>,
     groups: usize,
@@ -42,9 +44,7 @@ impl Grouping {
             calls,
             widths,
             key_width,
-            ints: HashMap::default(),
-            last_int: None,
-            others: HashMap::default(),
+            index: GroupIndex::default(),
             keys: Vec::new(),
             states: Vec::new(),
             groups: 0,
@@ -53,7 +53,7 @@ impl Grouping {
             grown_bytes: 0,
         };
         if key_width == 0 {
-            grouping.insert(&[]);
+            grouping.insert(0, &[]);
         }
         grouping
     }
@@ -68,61 +68,47 @@ impl Grouping {
         self.groups == 0
     }
 
-    fn insert(&mut self, key: &[Datum]) -> usize {
-        self.keys.extend_from_slice(key);
-        self.key_bytes += 64 + 2 * key.iter().map(Datum::memory_size).sum::<usize>();
-        self.states.extend(self.calls.iter().map(Accumulator::new));
+    /// Adds a group that does not exist. `hash` is the [`hash_key`] of its key.
+    pub(crate) fn insert(&mut self, hash: u64, key: &[Datum]) -> usize {
+        if !key.is_empty() {
+            self.index.insert(hash, self.groups);
+        }
+        self.key_bytes += INDEX_BYTES;
+        for value in key {
+            self.key_bytes += value.memory_size();
+            self.keys.push(value.clone());
+        }
+        for call in &self.calls {
+            self.states.push(Accumulator::new(call));
+        }
         self.groups += 1;
         self.groups - 1
+    }
+
+    /// The group with this hash whose key passes the test, for a caller that has the key in another form.
+    #[inline(always)]
+    pub(crate) fn find(&self, hash: u64, mut is_key: impl FnMut(&[Datum]) -> bool) -> Option<usize> {
+        let width = self.key_width;
+        self.index.find(hash, |group| is_key(&self.keys[group * width..(group + 1) * width]))
     }
 
     /// The group of a key. It is created if it does not exist.
     #[inline(always)]
     fn group(&mut self, key: &[Datum]) -> usize {
-        match (key, self.last_int) {
-            ([], _) => 0,
-            ([Datum::Int4(int)], Some((last, group))) if i64::from(*int) == last => group,
-            ([Datum::Int8(int)], Some((last, group))) if *int == last => group,
-            _ => self.look_up(key),
-        }
+        if key.is_empty() { 0 } else { self.look_up(key) }
     }
 
     fn look_up(&mut self, key: &[Datum]) -> usize {
-        match key {
-            [Datum::Int4(_) | Datum::Int8(_) | Datum::Int2(_)] => {
-                // One column has one type, so that widths do not mix.
-                let int = key[0].as_i64().unwrap_or_default();
-                let group = match self.ints.get(&int) {
-                    Some(group) => *group as usize,
-                    None => {
-                        let group = self.insert(key);
-                        self.ints.insert(int, group as u32);
-                        group
-                    }
-                };
-                self.last_int = Some((int, group));
-                group
-            }
-            key => {
-                if let Some(group) = self.others.get(key) {
-                    return *group as usize;
-                }
-                let group = self.insert(key);
-                self.others.insert(key.into(), group as u32);
-                group
-            }
+        let hash = hash_key(key);
+        match self.find(hash, |known| is_same(known, key)) {
+            Some(group) => group,
+            None => self.insert(hash, key),
         }
     }
 
     /// Whether there is a group with this key.
     pub fn contains(&self, key: &[Datum]) -> bool {
-        match key {
-            [] => true,
-            [int @ (Datum::Int4(_) | Datum::Int8(_) | Datum::Int2(_))] => {
-                self.ints.contains_key(&int.as_i64().unwrap_or_default())
-            }
-            key => self.others.contains_key(key),
-        }
+        key.is_empty() || self.find(hash_key(key), |known| is_same(known, key)).is_some()
     }
 
     /// Adds a row to the group of its key.
@@ -130,18 +116,34 @@ impl Grouping {
     pub fn update(&mut self, key: &[Datum], row: &[Datum], ctx: &EvalContext<'_>) -> Result<()> {
         let group = self.group(key);
         let count = self.calls.len();
-        let states = &mut self.states[group * count..(group + 1) * count];
-        for (i, (state, call)) in states.iter_mut().zip(&self.calls).enumerate() {
-            if state.update_plain(call, row) {
-                continue;
+        for at in 0..count {
+            if !self.states[group * count + at].update_plain(&self.calls[at], row) {
+                self.change(group, at, |state, call| state.update(call, row, ctx))?;
             }
-            if self.growing[i] {
-                let before = state.memory_size();
-                state.update(call, row, ctx)?;
-                self.grown_bytes = (self.grown_bytes + state.memory_size()).saturating_sub(before);
-            } else {
-                state.update(call, row, ctx)?;
-            }
+        }
+        Ok(())
+    }
+
+    /// The accumulator of an aggregate in a group, for a change that needs no memory.
+    #[inline(always)]
+    pub(crate) fn state_mut(&mut self, group: usize, aggregate: usize) -> &mut Accumulator {
+        &mut self.states[group * self.calls.len() + aggregate]
+    }
+
+    /// Changes the accumulator of an aggregate in a group, and counts its memory.
+    #[inline(always)]
+    pub(crate) fn change(
+        &mut self,
+        group: usize,
+        aggregate: usize,
+        change: impl FnOnce(&mut Accumulator, &AggregateCall) -> Result<()>,
+    ) -> Result<()> {
+        let (state, is_growing) =
+            (&mut self.states[group * self.calls.len() + aggregate], self.growing[aggregate]);
+        let before = if is_growing { state.memory_size() } else { 0 };
+        change(state, &self.calls[aggregate])?;
+        if is_growing {
+            self.grown_bytes = (self.grown_bytes + state.memory_size()).saturating_sub(before);
         }
         Ok(())
     }
@@ -156,15 +158,9 @@ impl Grouping {
         }
         let (key, mut rest) = row.split_at(self.key_width);
         let group = self.group(key);
-        let count = self.calls.len();
-        for (i, width) in self.widths.iter().enumerate() {
-            let (state, more) = rest.split_at(*width);
-            let own = &mut self.states[group * count + i];
-            let before = if self.growing[i] { own.memory_size() } else { 0 };
-            own.merge(state)?;
-            if self.growing[i] {
-                self.grown_bytes = (self.grown_bytes + own.memory_size()).saturating_sub(before);
-            }
+        for at in 0..self.calls.len() {
+            let (partial, more) = rest.split_at(self.widths[at]);
+            self.change(group, at, |state, _| state.merge(partial))?;
             rest = more;
         }
         Ok(())
@@ -172,35 +168,35 @@ impl Grouping {
 
     /// One row for each group: its values, then the aggregates' results.
     pub fn finish(self, ctx: &EvalContext<'_>) -> Result<Batch> {
-        let count = self.calls.len();
-        let mut out = Batch::with_capacity(self.key_width + count, self.groups);
-        let mut keys = self.keys.into_iter();
-        for group in 0..self.groups {
-            let states = &self.states[group * count..(group + 1) * count];
-            let results = states
-                .iter()
-                .zip(&self.calls)
-                .map(|(s, c)| s.finish(c, ctx))
-                .collect::<Result<Vec<Datum>>>()?;
-            out.push(keys.by_ref().take(self.key_width).chain(results));
-        }
-        Ok(out)
+        let width = self.calls.len();
+        self.into_rows(width, |state, call, out| state.finish(call, ctx).map(|result| out.push(result)))
     }
 
     /// One row for each group: its values, then the aggregates' partial states.
     pub fn finish_partial(self) -> Result<Batch> {
-        let count = self.calls.len();
-        let width = self.key_width + self.widths.iter().sum::<usize>();
-        let mut out = Batch::with_capacity(width, self.groups);
+        let width = self.widths.iter().sum();
+        self.into_rows(width, |state, _, out| state.append_partial(out))
+    }
+
+    /// One row for each group: its values, then `width` more, which `append` makes from its accumulators.
+    fn into_rows(
+        self,
+        width: usize,
+        append: impl Fn(&Accumulator, &AggregateCall, &mut Vec<Datum>) -> Result<()>,
+    ) -> Result<Batch> {
+        let (width, count) = (self.key_width + width, self.calls.len());
+        let mut values = Vec::with_capacity(width * self.groups);
         let mut keys = self.keys.into_iter();
         for group in 0..self.groups {
-            let mut row: Vec<Datum> = keys.by_ref().take(self.key_width).collect();
-            for state in &self.states[group * count..(group + 1) * count] {
-                row.extend(state.partial()?);
+            for value in keys.by_ref().take(self.key_width) {
+                values.push(value);
             }
-            out.push(row);
+            for (at, call) in self.calls.iter().enumerate() {
+                append(&self.states[group * count + at], call, &mut values)?;
+            }
         }
-        Ok(out)
+        Batch::from_values(width, self.groups, values)
+            .ok_or_else(|| Error::internal("a group has another width"))
     }
 
     /// The key of a group and its accumulators. Groups are numbered in the order in which they appeared.
@@ -230,4 +226,10 @@ impl Grouping {
     pub fn memory_estimate(&self) -> usize {
         self.key_bytes + self.grown_bytes + self.states.len() * std::mem::size_of::<Accumulator>()
     }
+}
+
+/// `a == b`, in a form that is inlined.
+#[inline(always)]
+fn is_same(a: &[Datum], b: &[Datum]) -> bool {
+    a.len() == b.len() && (0..a.len()).all(|at| a[at] == b[at])
 }

@@ -146,6 +146,35 @@ pub fn decode(input: &mut &[u8], ty: Type, desc: bool, nulls_first: bool) -> Res
     decode_tagged(input, ty, desc, nulls_first).map_err(corrupt)
 }
 
+/// [`decode`] into a value that exists, for an ascending integer that is not NULL. For all else it does nothing, and
+/// returns false.
+#[inline(always)]
+pub(crate) fn decode_int_over(input: &mut &[u8], ty: Type, value: &mut Datum) -> bool {
+    let [VALUE, body @ ..] = *input else { return false };
+    match ty {
+        Type::Int8 if let Some((bytes, rest)) = body.split_first_chunk() => {
+            value.set(Datum::Int8(i64_of(*bytes)));
+            *input = rest;
+        }
+        Type::Int4 if let Some((bytes, rest)) = body.split_first_chunk() => {
+            value.set(Datum::Int4(i32_of(*bytes)));
+            *input = rest;
+        }
+        _ => return false,
+    }
+    true
+}
+
+#[inline(always)]
+fn i64_of(bytes: [u8; 8]) -> i64 {
+    (u64::from_be_bytes(bytes) ^ (1 << 63)) as i64
+}
+
+#[inline(always)]
+fn i32_of(bytes: [u8; 4]) -> i32 {
+    (u32::from_be_bytes(bytes) ^ (1 << 31)) as i32
+}
+
 /// Skips a value without decoding it. Returns whether it is NULL.
 pub fn skip(input: &mut &[u8], ty: Type, desc: bool) -> Result<bool> {
     let mut pass = || -> Decoded<bool> {
@@ -246,8 +275,6 @@ fn decode_text(input: &mut &[u8], desc: bool) -> Decoded<SmolStr> {
 }
 
 fn decode_body(input: &mut &[u8], ty: Type, desc: bool) -> Decoded<Datum> {
-    let i64_of = |bytes: [u8; 8]| (u64::from_be_bytes(bytes) ^ (1 << 63)) as i64;
-    let i32_of = |bytes: [u8; 4]| (u32::from_be_bytes(bytes) ^ (1 << 31)) as i32;
     Ok(match ty {
         Type::Bool => match fixed::<1>(input, desc)? {
             [0] => Datum::Bool(false),

@@ -1,14 +1,18 @@
 //! Work that is pushed down to a leaseholder: [`Program`] for scans, [`RowUpdate`] for the read-modify-write of one
 //! row. All their expressions are immutable, without parameters or registers.
 
+mod batches;
+mod runner;
+
 use std::sync::Arc;
 
+pub use self::batches::{BatchRunner, KeyUnpacker, Limits};
+pub use self::runner::ProgramRunner;
 use crate::aggregate::AggregateCall;
-use crate::batch::Batch;
 use crate::error::{Error, Result};
 use crate::expr::{EvalContext, Expr};
 use crate::grouping::Grouping;
-use crate::row::{Decoder, RowLayout};
+use crate::row::RowLayout;
 use crate::value::Datum;
 
 /// A scan's filter and projection, or its filter and partial aggregation.
@@ -84,122 +88,6 @@ pub struct RowCheck {
 
 /// Merges the rows of [`Output::Partial`] from all leaseholders at the gateway, and returns the results of the groups.
 pub type PartialMerger = Grouping;
-
-/// A program at work on the rows of one scan, in any order.
-#[derive(Debug)]
-pub struct ProgramRunner {
-    program: Arc<Program>,
-    /// Decodes the columns of the filter, if there is one.
-    for_filter: Option<Decoder>,
-    /// Decodes the other columns, for rows that pass the filter.
-    for_output: Decoder,
-    /// Each row is decoded over the last one.
-    row: Vec<Datum>,
-    key: Vec<Datum>,
-    out: Out,
-    bytes: usize,
-}
-
-#[derive(Debug)]
-enum Out {
-    Rows(Batch),
-    Groups(Grouping),
-}
-
-impl ProgramRunner {
-    /// Starts a program. XX000 if one of its aggregates has no partial state.
-    pub fn new(program: Arc<Program>) -> Result<ProgramRunner> {
-        let mut columns = std::collections::BTreeSet::new();
-        let mut need = |expr: &Expr| expr.collect_columns(&mut columns);
-        let out = match &program.output {
-            Output::Rows(exprs) => {
-                exprs.iter().for_each(&mut need);
-                Out::Rows(Batch::new(exprs.len()))
-            }
-            Output::Partial { group_by, aggregates } => {
-                group_by.iter().for_each(&mut need);
-                for call in aggregates {
-                    if !call.has_partial() {
-                        return Err(Error::internal(format!("{} cannot be pushed down", call.function.name)));
-                    }
-                    call.args.iter().chain(&call.filter).for_each(&mut need);
-                }
-                Out::Groups(Grouping::new(group_by.len(), aggregates.clone()))
-            }
-        };
-        let layout = &program.layout;
-        let decoder = |needs: &dyn Fn(u32) -> bool| {
-            layout.decoder(Some(&(0..layout.width).map(needs).collect::<Vec<bool>>()))
-        };
-        let mut filtered = std::collections::BTreeSet::new();
-        program.filter.iter().for_each(|filter| filter.collect_columns(&mut filtered));
-        let for_filter = program.filter.as_ref().map(|_| decoder(&|column| filtered.contains(&column)));
-        let for_output = decoder(&|column| columns.contains(&column) && !filtered.contains(&column));
-        let row = vec![Datum::Null; layout.width as usize];
-        Ok(ProgramRunner { program, for_filter, for_output, row, key: Vec::new(), out, bytes: 0 })
-    }
-
-    /// Whether [`ProgramRunner::push`] reads the key of a row.
-    pub fn needs_keys(&self) -> bool {
-        self.for_output.needs_key() || self.for_filter.as_ref().is_some_and(Decoder::needs_key)
-    }
-
-    /// Adds a row. Returns whether it passed the filter, and so is part of the output or of a group.
-    pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<bool> {
-        let ctx = EvalContext::none();
-        if let (Some(filter), Some(decoder)) = (&self.program.filter, &self.for_filter) {
-            decoder.decode_over(key, value, &mut self.row)?;
-            if !filter.eval_bool(&self.row, &ctx)? {
-                return Ok(false);
-            }
-        }
-        self.for_output.decode_over(key, value, &mut self.row)?;
-        match (&mut self.out, &self.program.output) {
-            (Out::Rows(batch), Output::Rows(exprs)) => {
-                self.key.clear();
-                for expr in exprs {
-                    let value = expr.eval(&self.row, &ctx)?;
-                    self.bytes += value.memory_size();
-                    self.key.push(value);
-                }
-                batch.push(self.key.drain(..));
-            }
-            (Out::Groups(groups), Output::Partial { group_by, .. }) => {
-                let key = match group_by.as_slice() {
-                    [] => &[],
-                    [Expr::Column(column, _)] if (*column as usize) < self.row.len() => {
-                        std::slice::from_ref(&self.row[*column as usize])
-                    }
-                    exprs => {
-                        self.key.clear();
-                        for expr in exprs {
-                            self.key.push(expr.eval(&self.row, &ctx)?);
-                        }
-                        self.key.as_slice()
-                    }
-                };
-                groups.update(key, &self.row, &ctx)?;
-                self.bytes = groups.memory_estimate();
-            }
-            _ => return Err(Error::internal("the output of a program does not match its rows")),
-        }
-        Ok(true)
-    }
-
-    /// Approximate size of the output in bytes.
-    #[inline]
-    pub fn bytes(&self) -> usize {
-        self.bytes
-    }
-
-    /// The output.
-    pub fn finish(self) -> Result<Batch> {
-        match self.out {
-            Out::Rows(batch) => Ok(batch),
-            Out::Groups(groups) => groups.finish_partial(),
-        }
-    }
-}
 
 /// The result of a [`RowUpdate`].
 #[derive(Clone, Debug, Default)]

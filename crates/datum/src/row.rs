@@ -16,6 +16,7 @@
 use base::encoding::DecodeError;
 use bytes::Bytes;
 
+use crate::batch::Batch;
 use crate::collation::{self, Rules};
 use crate::error::{Error, Result, sqlstate};
 use crate::types::Type;
@@ -276,12 +277,19 @@ impl RowLayout {
     /// NULL.
     pub fn decoder(&self, needed: Option<&[bool]>) -> Decoder {
         let needs = |ordinal: u32| needed.is_none_or(|n| n.get(ordinal as usize).copied().unwrap_or(false));
-        let key: Vec<KeyStep> = self
-            .key
-            .iter()
-            .map(|column| KeyStep { column: column.clone(), needed: needs(column.ordinal) })
-            .collect();
-        let mut value: Vec<ValueColumn> = self.value.iter().filter(|c| needs(c.ordinal)).cloned().collect();
+        self.decoder_into(self.width as usize, |ordinal| needs(ordinal).then_some(ordinal))
+    }
+
+    /// A decoder for rows of another width. `place` gives the position of each needed column in them.
+    pub(crate) fn decoder_into(&self, width: usize, place: impl Fn(u32) -> Option<u32>) -> Decoder {
+        let step = |column: &KeyColumn| match place(column.ordinal) {
+            Some(ordinal) => KeyStep { column: KeyColumn { ordinal, ..*column }, needed: true },
+            None => KeyStep { column: column.clone(), needed: false },
+        };
+        let key: Vec<KeyStep> = self.key.iter().map(step).collect();
+        let placed =
+            |column: &ValueColumn| Some(ValueColumn { ordinal: place(column.ordinal)?, ..column.clone() });
+        let mut value: Vec<ValueColumn> = self.value.iter().filter_map(placed).collect();
         value.sort_by_key(|column| column.id);
         let last_key = key.iter().rposition(|step| step.needed).map_or(0, |at| at + 1);
         Decoder {
@@ -290,7 +298,7 @@ impl RowLayout {
             last_key,
             unique_prefix: self.unique_prefix.map(|n| n as usize),
             value,
-            width: self.width as usize,
+            width,
         }
     }
 
@@ -397,7 +405,7 @@ impl Decoder {
     /// Appends the row's columns to `out`. XX001 if the bytes are invalid; then `out` is unchanged.
     pub fn decode(&self, key: &[u8], value: &[u8], out: &mut Vec<Datum>) -> Result<()> {
         let start = out.len();
-        out.resize(start + self.width, Datum::Null);
+        out.resize_with(start + self.width, Datum::default);
         let result = self.decode_over(key, value, &mut out[start..]);
         if result.is_err() {
             out.truncate(start);
@@ -405,8 +413,19 @@ impl Decoder {
         result
     }
 
+    /// Appends the row to a batch of [`Decoder::width`] columns, and returns it. Fails as [`Decoder::decode`] does.
+    #[inline]
+    pub fn push_to<'b>(&self, key: &[u8], value: &[u8], batch: &'b mut Batch) -> Result<&'b [Datum]> {
+        base::invariant!(batch.width() == self.width, "a row fits its batch");
+        let at = batch.len();
+        if let Err(error) = self.decode_over(key, value, batch.push_nulls()) {
+            batch.truncate(at);
+            return Err(error);
+        }
+        Ok(batch.row(at))
+    }
+
     /// Overwrites the needed columns in a row of [`Decoder::width`] columns. The others stay as they are.
-    #[inline(always)]
     pub(crate) fn decode_over(&self, key: &[u8], value: &[u8], row: &mut [Datum]) -> Result<()> {
         if self.needs_key() {
             self.decode_key(key, row).map_err(with_repair_hint)?;
@@ -420,6 +439,7 @@ impl Decoder {
         self.last_key > 0
     }
 
+    #[inline]
     fn decode_key(&self, key: &[u8], row: &mut [Datum]) -> Result<()> {
         let mut rest = key
             .get(self.prefix..)
@@ -430,12 +450,14 @@ impl Decoder {
                 // The rest is in the value.
                 break;
             }
-            if *needed {
-                let datum = column.decode(&mut rest)?;
-                has_null |= datum.is_null();
-                row[column.ordinal as usize] = datum;
-            } else {
+            if !*needed {
                 has_null |= key::skip(&mut rest, column.stored_type(), column.desc)?;
+                continue;
+            }
+            let datum = &mut row[column.ordinal as usize];
+            if column.desc || !key::decode_int_over(&mut rest, column.ty, datum) {
+                datum.set(column.decode(&mut rest)?);
+                has_null |= datum.is_null();
             }
         }
         if self.last_key == self.key.len() && !rest.is_empty() {
@@ -476,41 +498,63 @@ impl Decoder {
         if self.value.is_empty() && self.last_key == 0 {
             return Ok(());
         }
-        let mut input = match value {
+        let columns = match value {
             [FORMAT_VERSION, 0, columns @ ..] => columns,
             _ => self.decode_key_columns(value, row)?,
         };
-        let mut id = 0u64;
-        let mut wanted = self.value.iter();
-        let mut next = wanted.next();
-        while let Some(column) = next {
-            if input.is_empty() {
-                row[column.ordinal as usize] = column.missing.clone();
-                next = wanted.next();
-                continue;
-            }
-            let header = codec::take_varint(&mut input)?;
-            id += header >> 3;
-            // Columns that are not there were added after the row was written.
-            while let Some(column) = next
-                && u64::from(column.id) < id
-            {
-                row[column.ordinal as usize] = column.missing.clone();
-                next = wanted.next();
-            }
-            match next {
-                Some(column) if u64::from(column.id) == id => {
-                    codec::take_body_over(
-                        &mut input,
-                        header & 7,
-                        column.ty,
-                        &mut row[column.ordinal as usize],
-                    )?;
-                    next = wanted.next();
-                }
-                _ => codec::skip_body(&mut input, header & 7)?,
+        let mut entries = EntryCursor { at: 0, end: columns.len(), id: 0 };
+        for column in &self.value {
+            let datum = &mut row[column.ordinal as usize];
+            match entries.find(columns, column.id)? {
+                Some(at) => codec::read_entry_over(&columns[at..], column.ty, datum)?,
+                None => *datum = column.missing.clone(),
             }
         }
         Ok(())
+    }
+}
+
+/// A position among the entries of the value columns of one row. The row is a part of some bytes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct EntryCursor {
+    /// The next entry.
+    at: usize,
+    end: usize,
+    /// The column of the entry before it.
+    id: u64,
+}
+
+impl EntryCursor {
+    /// At the first value column of the value `bytes[at..end]`. `None` if that is invalid.
+    #[inline(always)]
+    pub fn new(bytes: &[u8], at: usize, end: usize) -> Option<EntryCursor> {
+        let [FORMAT_VERSION, rest @ ..] = bytes.get(at..end)? else { return None };
+        let mut rest = rest;
+        for _ in 0..codec::take_varint(&mut rest).ok()? {
+            rest = rest.get(codec::measure_entry(rest, 0).ok()?.1..)?;
+        }
+        Some(EntryCursor { at: end - rest.len(), end, id: 0 })
+    }
+
+    /// Moves past the entry of a column, and returns where it begins. `None`: the column was added after the row was
+    /// written. The ids of the calls must ascend.
+    #[inline(always)]
+    pub fn find(&mut self, bytes: &[u8], id: u32) -> std::result::Result<Option<usize>, DecodeError> {
+        while self.at < self.end {
+            let at = self.at;
+            let (header, len) = codec::measure_entry(bytes, at)?;
+            let found = self.id + (header >> 3);
+            if len > self.end - at {
+                return Err(DecodeError("too short"));
+            }
+            if found > u64::from(id) {
+                break;
+            }
+            (self.at, self.id) = (at + len, found);
+            if found == u64::from(id) {
+                return Ok(Some(at));
+            }
+        }
+        Ok(None)
     }
 }

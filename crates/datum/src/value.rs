@@ -226,8 +226,22 @@ impl Datum {
     }
 
     /// Whether it is NULL.
+    #[inline]
     pub fn is_null(&self) -> bool {
         matches!(self, Datum::Null)
+    }
+
+    /// An assignment for loops over rows. It saves the call of the destructor where the old value owns nothing.
+    #[inline(always)]
+    pub(crate) fn set(&mut self, value: Datum) {
+        match self {
+            Datum::Null
+            | Datum::Int4(_)
+            | Datum::Int8(_)
+            | Datum::Date(_)
+            | Datum::Numeric(Numeric::Small { .. }) => std::mem::forget(std::mem::replace(self, value)),
+            _ => *self = value,
+        }
     }
 
     /// The boolean; `None` of NULL and everything else.
@@ -379,7 +393,16 @@ impl Datum {
     }
 
     /// Approximate size in memory: the datum and everything it points to. Shared parts are counted in full.
+    #[inline]
     pub fn memory_size(&self) -> usize {
+        use Datum::*;
+        match self {
+            Null | Int4(_) | Int8(_) | Date(_) | Numeric(crate::Numeric::Small { .. }) => size_of::<Datum>(),
+            other => other.memory_size_with_parts(),
+        }
+    }
+
+    fn memory_size_with_parts(&self) -> usize {
         use Datum::*;
         const ARC: usize = 16;
         std::mem::size_of::<Datum>()
@@ -463,6 +486,7 @@ impl Datum {
 }
 
 /// PostgreSQL's order of floats: -0 equals 0, NaN equals NaN and is greater than all other values.
+#[inline]
 pub fn compare_f64(a: f64, b: f64) -> Ordering {
     match a.partial_cmp(&b) {
         Some(order) => order,
@@ -512,8 +536,14 @@ pub fn compare_slices(a: &[Datum], b: &[Datum]) -> Ordering {
 }
 
 impl PartialEq for Datum {
+    #[inline]
     fn eq(&self, other: &Datum) -> bool {
-        self.compare(other) == Ordering::Equal
+        match (self, other) {
+            (Datum::Int8(a), Datum::Int8(b)) => a == b,
+            (Datum::Int4(a), Datum::Int4(b)) => a == b,
+            (Datum::Text(a), Datum::Text(b)) => a.as_bytes() == b.as_bytes(),
+            _ => self.compare(other) == Ordering::Equal,
+        }
     }
 }
 

@@ -131,6 +131,7 @@ fn compare_as(expr: Option<&Expr>, a: &Datum, b: &Datum) -> Ordering {
 
 impl Accumulator {
     /// The memory that [`Accumulator::take_kept`] would free.
+    #[inline]
     pub fn kept_bytes(&self) -> usize {
         self.kept.as_ref().map_or(0, |kept| kept.bytes)
     }

@@ -1,5 +1,7 @@
 //! extract, date_trunc, date_bin.
 
+use std::borrow::Cow;
+
 use num_bigint::BigInt;
 
 use super::calendar::{
@@ -49,8 +51,9 @@ fn not_supported(name: &str, ty: &str) -> Error {
     Error::new(sqlstate::FEATURE_NOT_SUPPORTED, format!("unit \"{name}\" not supported for type {ty}"))
 }
 
-fn find(name: &str, ty: &str) -> Result<(String, Field)> {
-    let lower = name.to_lowercase();
+fn find<'n>(name: &'n str, ty: &str) -> Result<(Cow<'n, str>, Field)> {
+    let is_lower = name.bytes().all(|byte| byte.is_ascii_lowercase());
+    let lower = if is_lower { Cow::Borrowed(name) } else { Cow::Owned(name.to_lowercase()) };
     match field(&lower) {
         Some(found) => Ok((lower, found)),
         None => Err(not_recognized(&lower, ty)),
@@ -85,23 +88,23 @@ fn shown_year(year: i32) -> i64 {
 
 /// The fields that a date has.
 fn date_field(field: Field, civil: &Civil) -> Option<Numeric> {
-    let days = civil.days();
+    let days = || civil.days();
     Some(int(match field {
         Field::Unit(Unit::Day) => civil.day.into(),
-        Field::Unit(Unit::Week) => iso_week(days).1.into(),
+        Field::Unit(Unit::Week) => iso_week(days()).1.into(),
         Field::Unit(Unit::Month) => civil.month.into(),
         Field::Unit(Unit::Quarter) => ((civil.month - 1) / 3 + 1).into(),
         Field::Unit(Unit::Year) => shown_year(civil.year),
         Field::Unit(Unit::Decade) => decade(civil.year).into(),
         Field::Unit(Unit::Century) => century(civil.year).into(),
         Field::Unit(Unit::Millennium) => millennium(civil.year).into(),
-        Field::IsoYear => shown_year(iso_week(days).0),
-        Field::Dow => day_of_week(days).into(),
-        Field::IsoDow => match day_of_week(days) {
+        Field::IsoYear => shown_year(iso_week(days()).0),
+        Field::Dow => day_of_week(days()).into(),
+        Field::IsoDow => match day_of_week(days()) {
             0 => 7,
             day => day.into(),
         },
-        Field::Doy => day_of_year(days).into(),
+        Field::Doy => day_of_year(days()).into(),
         _ => return None,
     }))
 }
@@ -134,6 +137,23 @@ fn infinite_field(field: Field, negative: bool) -> Option<Numeric> {
     }
 }
 
+/// A field that depends on the day alone, such as the year: `extract` for many values.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DayField(Field);
+
+impl DayField {
+    pub fn named(name: &str) -> Option<DayField> {
+        let (_, field) = find(name, "date").ok()?;
+        date_field(field, &civil_from_timestamp(0)).map(|_| DayField(field))
+    }
+
+    /// Its value on a finite date.
+    pub fn of(self, date: i32) -> Option<Numeric> {
+        let (year, month, day) = civil_from_days(date);
+        date_field(self.0, &Civil { year, month, day, ..Civil::default() })
+    }
+}
+
 /// extract(field from date). `None` is NULL.
 pub fn extract_date(name: &str, date: i32) -> Result<Option<Numeric>> {
     let ty = "date";
@@ -149,10 +169,7 @@ pub fn extract_date(name: &str, date: i32) -> Result<Option<Numeric>> {
     Ok(match field {
         Field::Julian => Some(int(i64::from(date) + i64::from(JULIAN_2000))),
         Field::Epoch => Some(int(i64::from(date) * 86_400 + UNIX_TO_PG_SECONDS)),
-        _ => {
-            let (year, month, day) = civil_from_days(date);
-            date_field(field, &Civil { year, month, day, ..Civil::default() })
-        }
+        _ => DayField(field).of(date),
     })
 }
 

@@ -7,8 +7,8 @@ use num_integer::Integer;
 use num_traits::{Signed, Zero};
 
 use super::{
-    INTEGER_DIGITS_MAX, Numeric, POW10, PRECISION_MAX, SCALE_MAX, division_by_zero, overflow, pow10_big,
-    trim_small,
+    Decimal, INTEGER_DIGITS_MAX, Numeric, POW10, PRECISION_MAX, SCALE_MAX, division_by_zero, overflow,
+    pow10_big, trim_small,
 };
 use crate::error::Result;
 
@@ -29,21 +29,14 @@ fn align<'a>(a: &'a Numeric, b: &'a Numeric) -> Option<(Cow<'a, BigInt>, Cow<'a,
     })
 }
 
-/// Small mantissas brought to the greater scale, if that fits.
-fn align_small(a: &Numeric, b: &Numeric) -> Option<(i128, i128, u16)> {
-    let (Numeric::Small { mantissa: a, scale: sa }, Numeric::Small { mantissa: b, scale: sb }) = (a, b)
-    else {
-        return None;
-    };
-    let (a, b) = (i128::from(*a), i128::from(*b));
-    if sa == sb {
-        return Some((a, b, *sa));
-    }
-    let shift = usize::from(sa.abs_diff(*sb));
-    if shift > 18 {
-        return None;
-    }
-    Some(if sa < sb { (a * POW10[shift], b, *sb) } else { (a, b * POW10[shift], *sa) })
+/// The result of an operation in 128 bits, if it fits.
+#[inline(always)]
+fn in_128_bits(
+    a: &Numeric,
+    b: &Numeric,
+    operation: impl FnOnce(Decimal, Decimal) -> Option<Decimal>,
+) -> Option<Numeric> {
+    Some(operation(Decimal::of(a)?, Decimal::of(b)?)?.to_numeric())
 }
 
 /// a / b, half away from zero.
@@ -95,8 +88,8 @@ impl Numeric {
 
     /// a + b
     pub fn add(&self, other: &Numeric) -> Result<Numeric> {
-        if let Some((a, b, scale)) = align_small(self, other) {
-            return Ok(Numeric::from_i128_scaled(a + b, scale));
+        if let Some(sum) = in_128_bits(self, other, Decimal::checked_add) {
+            return Ok(sum);
         }
         match align(self, other) {
             Some((a, b, scale)) => Numeric::checked(a.as_ref() + b.as_ref(), scale.into()),
@@ -113,21 +106,16 @@ impl Numeric {
 
     /// a - b
     pub fn sub(&self, other: &Numeric) -> Result<Numeric> {
-        if let Some((a, b, scale)) = align_small(self, other) {
-            return Ok(Numeric::from_i128_scaled(a - b, scale));
+        if let Some(difference) = in_128_bits(self, other, Decimal::checked_sub) {
+            return Ok(difference);
         }
         self.add(&other.neg())
     }
 
     /// a * b: the scales add up.
     pub fn mul(&self, other: &Numeric) -> Result<Numeric> {
-        if let (Numeric::Small { mantissa: a, scale: sa }, Numeric::Small { mantissa: b, scale: sb }) =
-            (self, other)
-        {
-            let scale = u32::from(*sa) + u32::from(*sb);
-            if scale <= SCALE_MAX {
-                return Ok(Numeric::from_i128_scaled(i128::from(*a) * i128::from(*b), scale as u16));
-            }
+        if let Some(product) = in_128_bits(self, other, Decimal::checked_mul) {
+            return Ok(product);
         }
         let (Some((a, sa)), Some((b, sb))) = (self.parts(), other.parts()) else {
             return Ok(if self.is_nan() || other.is_nan() || self.is_zero() || other.is_zero() {
@@ -210,8 +198,12 @@ impl Numeric {
         if other.is_zero() {
             return Err(division_by_zero());
         }
-        if let Some((a, b, scale)) = align_small(self, other) {
-            return Ok(Numeric::from_i128_scaled(a % b, scale));
+        let remainder = |a: Decimal, b| {
+            let (a, b, scale) = a.align(b)?;
+            Some(Decimal { mantissa: a.checked_rem(b)?, scale })
+        };
+        if let Some(rest) = in_128_bits(self, other, remainder) {
+            return Ok(rest);
         }
         match align(self, other) {
             Some((a, b, scale)) => Numeric::checked(a.as_ref() % b.as_ref(), scale.into()),

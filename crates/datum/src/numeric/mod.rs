@@ -10,12 +10,15 @@
 //!
 //! - `parse.rs`: text in and out, modifiers; `convert.rs`: integers, floats, groups of four (the binary format)
 //! - `arith.rs`: the four operations, remainder, rounding; `functions.rs`: roots, powers, logarithms
+//! - `decimal.rs`: sums, products and comparisons in 128 bits
 
 mod arith;
 mod convert;
+mod decimal;
 mod functions;
 mod parse;
 pub use convert::Groups;
+pub(crate) use decimal::{Decimal, Sum};
 pub(crate) use parse::write_u64;
 #[cfg(test)]
 mod tests;
@@ -73,10 +76,11 @@ impl Numeric {
     }
 
     /// mantissa / 10^scale.
+    #[inline]
     pub fn from_i128_scaled(mantissa: i128, scale: u16) -> Numeric {
         match i64::try_from(mantissa) {
             Ok(mantissa) => Numeric::Small { mantissa, scale },
-            Err(_) => Numeric::Big(Arc::new((BigInt::from(mantissa), scale))),
+            Err(_) => Numeric::from_parts(BigInt::from(mantissa), scale),
         }
     }
 
@@ -139,6 +143,7 @@ impl Numeric {
     }
 
     /// Bytes on the heap, about.
+    #[inline]
     pub fn heap_size(&self) -> usize {
         if let Numeric::Big(big) = self { 56 + big.0.bits() as usize / 8 } else { 0 }
     }
@@ -241,6 +246,7 @@ fn integer_digits(mantissa: &BigInt, scale: u32) -> i64 {
     decimal_digits(mantissa) - i64::from(scale)
 }
 
+#[inline]
 fn trim_small(mut mantissa: i64, mut scale: u16) -> (i64, u16) {
     if mantissa == 0 {
         return (0, 0);
@@ -263,6 +269,7 @@ fn trailing_zeros(value: &BigInt) -> u32 {
 }
 
 impl PartialEq for Numeric {
+    #[inline]
     fn eq(&self, other: &Numeric) -> bool {
         self.cmp(other) == Ordering::Equal
     }
@@ -277,23 +284,19 @@ impl PartialOrd for Numeric {
 }
 
 impl Ord for Numeric {
+    #[inline]
     fn cmp(&self, other: &Numeric) -> Ordering {
-        if let (Numeric::Small { mantissa: a, scale: sa }, Numeric::Small { mantissa: b, scale: sb }) =
-            (self, other)
+        if let (Some(a), Some(b)) = (Decimal::of(self), Decimal::of(other))
+            && let Some(order) = a.checked_cmp(b)
         {
-            if sa == sb {
-                return a.cmp(b);
-            }
-            let shift = usize::from(sa.abs_diff(*sb));
-            // 10^18 times 64 bits fits 128.
-            if shift <= 18 {
-                return if sa < sb {
-                    (i128::from(*a) * POW10[shift]).cmp(&i128::from(*b))
-                } else {
-                    i128::from(*a).cmp(&(i128::from(*b) * POW10[shift]))
-                };
-            }
+            return order;
         }
+        self.cmp_long(other)
+    }
+}
+
+impl Numeric {
+    fn cmp_long(&self, other: &Numeric) -> Ordering {
         let (Some((a, sa)), Some((b, sb))) = (self.parts(), other.parts()) else {
             return self.class().cmp(&other.class());
         };
@@ -320,12 +323,21 @@ impl Hash for Numeric {
             let (mantissa, scale) = trim_small(*mantissa, *scale);
             state.write_i64(mantissa);
             state.write_u16(scale);
+        } else if let Some(short) = Decimal::of(self) {
+            hash_trimmed(short.trimmed(), state);
         } else if let Some((mantissa, scale)) = self.canonical() {
-            match mantissa.to_i64() {
-                Some(small) => state.write_i64(small),
-                None => mantissa.hash(state),
+            match mantissa.to_i128() {
+                Some(mantissa) => hash_trimmed(Decimal { mantissa, scale }, state),
+                None => (mantissa, scale).hash(state),
             }
-            state.write_u16(scale);
         }
     }
+}
+
+fn hash_trimmed<H: Hasher>(value: Decimal, state: &mut H) {
+    match i64::try_from(value.mantissa) {
+        Ok(small) => state.write_i64(small),
+        Err(_) => state.write_i128(value.mantissa),
+    }
+    state.write_u16(value.scale);
 }

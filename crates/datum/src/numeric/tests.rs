@@ -72,3 +72,46 @@ proptest! {
         }
     }
 }
+
+/// Mantissas around the limits of 64 and 128 bits, and scales whose difference may exceed the table of powers.
+fn near_a_limit(rng: &base::env::Rng) -> (BigInt, u16) {
+    let pick = |among: &[u32]| among[rng.below(among.len() as u64) as usize];
+    let size = match rng.below(3) {
+        0 => BigInt::from(rng.next_u128() >> rng.below(128)),
+        1 => pow10_big(pick(&[0, 2, 18, 19, 37, 38, 39])),
+        _ => BigInt::from(1) << pick(&[0, 62, 63, 64, 126, 127, 128]),
+    } + (rng.below(3) as i32 - 1);
+    (if rng.below(2) == 0 { -size } else { size }, pick(&[0, 0, 2, 2, 3, 18, 20, 38, 39, 60]) as u16)
+}
+
+#[test]
+fn the_path_in_128_bits_gives_the_digits_of_big_integers() {
+    use std::hash::BuildHasher;
+    let rng = base::env::Rng::new(60);
+    let at = |(mantissa, scale): &(BigInt, u16), to: u16| mantissa * pow10_big((to - scale).into());
+    // The same variant, mantissa and scale.
+    let same = |found: Numeric, mantissa: BigInt, scale: u16| {
+        assert_eq!(format!("{found:?}"), format!("{:?}", Numeric::from_parts(mantissa, scale)));
+    };
+    for _ in 0..5_000 {
+        let (x, y) = (near_a_limit(&rng), near_a_limit(&rng));
+        let (a, b) = (Numeric::from_parts(x.0.clone(), x.1), Numeric::from_parts(y.0.clone(), y.1));
+        let scale = x.1.max(y.1);
+        let (left, right) = (at(&x, scale), at(&y, scale));
+        same(a.add(&b).unwrap(), &left + &right, scale);
+        same(a.sub(&b).unwrap(), &left - &right, scale);
+        same(a.mul(&b).unwrap(), &x.0 * &y.0, x.1 + y.1);
+        if !b.is_zero() {
+            same(a.rem(&b).unwrap(), &left % &right, scale);
+        }
+        assert_eq!(a.cmp(&b), left.cmp(&right), "{a} {b}");
+        let padded = Numeric::from_parts(left.clone(), scale);
+        assert_eq!(foldhash_state().hash_one(&a), foldhash_state().hash_one(&padded), "{a} {padded}");
+        let mut sum = Sum::ZERO;
+        [&a, &b, &a].into_iter().for_each(|term| sum.add(term).unwrap());
+        same(sum.value(), &left * 2 + &right, scale);
+    }
+    let mut sum = Sum::ZERO;
+    [Numeric::ONE, Numeric::Infinity, Numeric::ONE].iter().for_each(|term| sum.add(term).unwrap());
+    assert_eq!(sum.value(), Numeric::Infinity);
+}
