@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use base::{Key, Span, Timestamp, TxnId};
+use datum::program::ProgramRunner;
 use proto::{Guard, GuardKind, KvError};
 use storage::mvcc::ValidationConflict;
 use storage::{ReadAt, Reader};
@@ -10,7 +11,6 @@ use storage::{ReadAt, Reader};
 use super::evaluation::{Intents, too_long};
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
-use crate::pushdown::Runner;
 use crate::watches::LongRead;
 
 /// Checks guards in one step, as a command must. Returns a read that needs a watch first, if there is one.
@@ -181,7 +181,7 @@ fn breaks(guard: &Guard, key: &Key, value: Option<&[u8]>) -> Result<bool, KvErro
         (GuardKind::Unmatched(_), None) => false,
         // The row of a newer definition of the table may be unreadable.
         (GuardKind::Unmatched(program), Some(value)) => {
-            Runner::new(program.clone())?.push(key.as_bytes(), value).unwrap_or(true)
+            ProgramRunner::new(program.clone())?.push(key.as_bytes(), value).unwrap_or(true)
         }
         (GuardKind::Unchanged | GuardKind::Locked, _) => true,
     })

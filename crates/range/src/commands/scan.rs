@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use base::{Key, RangeId, Span};
 use bytes::Bytes;
+use datum::program::{BatchRunner, Limits};
 use proto::{KvError, Response, ScanRequest, ScanResponse, ScanRows};
+use storage::keys::decode_mvcc_prefix;
 use storage::{Engine, ReadAt, Reader, Scanner};
 
 use self::parallel::Team;
 use crate::leaseholder::Core;
 use crate::promises::Promises;
-use crate::pushdown::Runner;
 use crate::read::{Extent, ReadSpec, read_at};
 use crate::settings::Settings;
 
@@ -145,12 +146,19 @@ impl Pass {
         let &ScanRequest { reverse, row_limit, byte_limit, ref program, ref read, .. } = request;
         let scanner = source.reader.scan(span, reverse, at).map_err(|e| e.into_kv(range))?;
         let bytes_max = settings.answer_bytes_max;
+        let sink = match program {
+            Some(program) => {
+                let mut runner = BatchRunner::new(program.clone(), Some(decode_mvcc_prefix))?;
+                if read.lock.is_some() {
+                    runner.collect_keys();
+                }
+                Sink::Program(runner)
+            }
+            None => Sink::Raw(RawRows::default()),
+        };
         Ok(Pass {
             scanner: scanner.with_intents_max(settings.intents_max),
-            sink: match program {
-                Some(program) => Sink::Program(Runner::new(program.clone())?),
-                None => Sink::Raw(RawRows::default()),
-            },
+            sink,
             leaseholder: source.leaseholder.clone(),
             span: span.clone(),
             reverse,
@@ -166,30 +174,44 @@ impl Pass {
     /// Reads the next rows.
     fn turn(&mut self) -> Result<Progress, KvError> {
         let Pass { scanner, sink, rows_left, byte_limit, locked, rows_per_turn, examined, .. } = self;
-        let with_keys = locked.is_some() || sink.needs_keys();
-        let (mut is_full, mut failure) = (false, None);
-        let visited = scanner.visit(with_keys, *rows_per_turn as usize, |key, value| {
-            *examined += 1;
-            match sink.push(key, value) {
-                Ok(false) => {}
-                Ok(true) => {
-                    *rows_left -= 1;
-                    if let Some(locked) = locked {
-                        locked.push(Key::from(key));
-                    }
-                    is_full = *rows_left == 0 || sink.bytes() >= *byte_limit;
+        let budget = *rows_per_turn as usize;
+        // The key of the row that has reached a limit.
+        let mut full_at = None;
+        let visited = match sink {
+            Sink::Raw(rows) => scanner.visit(true, budget, |key, value| {
+                rows.push(key, value);
+                (*examined, *rows_left) = (*examined + 1, *rows_left - 1);
+                if let Some(locked) = locked {
+                    locked.push(Key::from(key));
                 }
-                Err(error) => {
-                    failure = Some(error);
-                    return false;
+                if *rows_left == 0 || rows.size() >= *byte_limit {
+                    full_at = Some(Key::from(key));
                 }
+                full_at.is_none()
+            }),
+            Sink::Program(runner) => {
+                let (examined_before, passed_before) = (runner.examined(), runner.passed());
+                let bytes = usize::try_from(*byte_limit).unwrap_or(usize::MAX);
+                runner.set_limits(Limits { rows: *rows_left, bytes });
+                let visited = scanner.visit(false, budget, |key, value| runner.push(key, value));
+                let flushed = runner.flush();
+                *examined += runner.examined() - examined_before;
+                *rows_left -= runner.passed() - passed_before;
+                if let Some(locked) = locked {
+                    locked.append(&mut runner.take_keys());
+                }
+                full_at = flushed?;
+                visited
             }
-            !is_full
-        });
-        let rest = match (visited.map_err(|e| e.into_kv(self.range))?, failure) {
-            (_, Some(error)) => return Err(error.into()),
-            (false, None) => None,
-            (true, None) => self.rest()?,
+        };
+        let is_full = full_at.is_some();
+        let rest = match full_at {
+            // The scanner may be ahead of that row. What it has met there, such as an intent, is for the next page.
+            Some(last) => self.rest_behind(last),
+            None => match visited.map_err(|e| e.into_kv(self.range))? {
+                true => self.rest()?,
+                false => None,
+            },
         };
         self.survey_up_to(rest.as_ref())?;
         Ok(match rest {
@@ -220,13 +242,16 @@ impl Pass {
 
     /// The part of the span behind the last key that was handled.
     fn rest(&self) -> Result<Option<Span>, KvError> {
-        let last = self.scanner.last_key().map_err(|e| e.into_kv(self.range))?;
+        Ok(self.rest_behind(self.scanner.last_key().map_err(|e| e.into_kv(self.range))?))
+    }
+
+    fn rest_behind(&self, last: Key) -> Option<Span> {
         let rest = if self.reverse {
             Span::new(self.span.start.clone(), last)
         } else {
             Span::new(last.next(), self.span.end.clone())
         };
-        Ok((!rest.is_empty()).then_some(rest))
+        (!rest.is_empty()).then_some(rest)
     }
 }
 
@@ -246,6 +271,10 @@ impl RawRows {
         self.ends.push((key_end, self.bytes.len()));
     }
 
+    fn size(&self) -> u64 {
+        self.bytes.len() as u64 + self.ends.len() as u64 * ROW_OVERHEAD
+    }
+
     fn finish(self) -> Vec<(Key, Bytes)> {
         let bytes = Bytes::from(self.bytes);
         let mut at = 0;
@@ -260,34 +289,14 @@ impl RawRows {
 
 enum Sink {
     Raw(RawRows),
-    Program(Runner),
+    Program(BatchRunner),
 }
 
 impl Sink {
-    fn needs_keys(&self) -> bool {
-        match self {
-            Sink::Raw(_) => true,
-            Sink::Program(runner) => runner.needs_keys(),
-        }
-    }
-
-    /// Adds a row. Returns whether it has passed the filter.
-    #[inline]
-    fn push(&mut self, key: &[u8], value: &[u8]) -> datum::Result<bool> {
-        match self {
-            Sink::Raw(rows) => {
-                rows.push(key, value);
-                Ok(true)
-            }
-            Sink::Program(runner) => runner.push(key, value),
-        }
-    }
-
-    #[inline]
     fn bytes(&self) -> u64 {
         match self {
-            Sink::Raw(rows) => rows.bytes.len() as u64 + rows.ends.len() as u64 * ROW_OVERHEAD,
-            Sink::Program(runner) => runner.bytes(),
+            Sink::Raw(rows) => rows.size(),
+            Sink::Program(runner) => runner.bytes() as u64,
         }
     }
 
@@ -307,10 +316,9 @@ fn retain(rows: ScanRows, kept: &[bool]) -> ScanRows {
             rows.retain(|_| kept.next().unwrap_or(true));
             ScanRows::Raw(rows)
         }
-        ScanRows::Program(batch) => {
-            let mut out = datum::Batch::new(batch.width());
-            batch.into_rows().filter(|_| kept.next().unwrap_or(true)).for_each(|row| out.push(row));
-            ScanRows::Program(out)
+        ScanRows::Program(mut batch) => {
+            batch.retain(|_| kept.next().unwrap_or(true));
+            ScanRows::Program(batch)
         }
     }
 }

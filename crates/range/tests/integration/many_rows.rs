@@ -193,7 +193,8 @@ async fn programs_give_the_same_with_any_number_of_helpers() {
         let settings = Settings {
             scan_helpers: Some(ScanHelpers::new(env, (seed % 3) as usize)),
             scan_rows_alone: 20,
-            scan_rows_per_turn: 7,
+            // Only a long turn compiles its program.
+            scan_rows_per_turn: if seed % 4 == 3 { 400 } else { 7 },
             answer_bytes_max: [4 << 20, 12_000][rng.below(2) as usize],
             ..settings()
         };
@@ -210,6 +211,36 @@ async fn programs_give_the_same_with_any_number_of_helpers() {
         }
     }
     assert!(divided > 5 && failed > 5, "{divided} divided, {failed} failed");
+}
+
+#[tokio::test]
+async fn a_page_ends_at_its_limit_though_its_batch_has_met_an_intent() {
+    let w = world_with(&[], Settings { scan_rows_per_turn: 1_024, ..settings() });
+    let (table, mut batch) = (layout(false), WriteBatch::new());
+    let row = |id: i64| [Datum::Int8(id), Datum::Null, Datum::Int8(id), Datum::Null, Datum::Null];
+    let key_of = |id: i64| table.encode_key(&row(id)).unwrap();
+    for id in 0..1_000 {
+        let value = table.encode_value(&row(id)).unwrap();
+        write::put_version(&mut batch, &key_of(id), ts(10), TxnId(1), Some(&value[..]));
+    }
+    let (txn, anchor) = (txn(PENDING), key("a"));
+    let intent = Intent { txn, number: 1, prepare_ts: ts(40), anchor, birth: ts(40), value: None };
+    write::put_intent(&mut batch, &key_of(512), &intent);
+    w.kv.engine().write(&batch).unwrap();
+    let (filter, output) = (Some(operator(">", column(2), 499)), Output::Rows(vec![column(0)]));
+    let program = Arc::new(Program { layout: table.clone(), filter, output });
+    let page = |row_limit: u64, byte_limit: u64| {
+        let (span, program) = (Span::prefix(key("t/")), Some(program.clone()));
+        let read = read(Some(9), ts(READ_TS), ts(UNCERTAIN_UP_TO));
+        Request::Scan(ScanRequest { span, row_limit, byte_limit, program, read, ..scan("a", 0) })
+    };
+    for (row_limit, byte_limit) in [(10, 0), (0, 10 * size_of::<Datum>() as u64)] {
+        let Response::Scan(found) = w.send(page(row_limit, byte_limit)).await.unwrap() else { panic!() };
+        let ScanRows::Program(rows) = found.rows else { panic!() };
+        assert!(rows.into_rows().eq((500..510).map(|id| vec![Datum::Int8(id)])));
+        assert_eq!((found.examined, found.resume.unwrap().start), (510, base::Key::from(key_of(509)).next()));
+    }
+    assert!(matches!(w.send(page(13, 0)).await, Err(KvError::Intents(_))));
 }
 
 #[tokio::test]
