@@ -31,20 +31,15 @@ impl Operator for Filter<'_> {
 }
 
 /// The rows of a batch for which a condition is true.
-pub(crate) async fn filter_batch(batch: Batch, condition: &Expr, cx: &mut Cx<'_>) -> datum::Result<Batch> {
+pub(crate) async fn filter_batch(
+    mut batch: Batch,
+    condition: &Expr,
+    cx: &mut Cx<'_>,
+) -> datum::Result<Batch> {
     let mut keep = Vec::with_capacity(batch.len());
     for row in batch.rows() {
         keep.push(eval_row(cx, |eval| condition.eval_bool(row, eval)).await?);
     }
-    let count = keep.iter().filter(|k| **k).count();
-    if count == batch.len() {
-        return Ok(batch);
-    }
-    let mut out = Batch::with_capacity(batch.width(), count);
-    for (row, keep) in batch.into_rows().zip(keep) {
-        if keep {
-            out.push(row);
-        }
-    }
-    Ok(out)
+    batch.retain(|row| keep[row]);
+    Ok(batch)
 }

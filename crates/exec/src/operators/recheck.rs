@@ -18,7 +18,6 @@ use proto::LockOptions;
 use sql::plan::{ApplyKind, JoinKind, Plan, PlanKind, Scan};
 
 use super::filter::filter_batch;
-use super::scan::pick;
 use super::{BoxOperator, Cx, Next, Operator, build, eval_rows};
 use crate::dml::RowWriter;
 use crate::error::not_obtained_in;
@@ -213,7 +212,7 @@ pub(super) async fn substituted(plan: &Scan, cx: &mut Cx<'_>) -> Result<Option<B
     if let Some(filter) = &filter {
         rows = filter_batch(rows, filter, cx).await?;
     }
-    Ok(Some(pick(rows, &plan.output)).filter(|rows| !rows.is_empty()))
+    Ok(Some(rows.pick(&plan.output)).filter(|rows| !rows.is_empty()))
 }
 
 /// Whether each row of a plan comes from one row of a scan. Adds these scans.

@@ -15,7 +15,7 @@ use base::{Key, Span};
 use catalog::TableLayout;
 use datum::program::Output;
 use datum::row::Decoder;
-use datum::{Batch, Datum, Expr, Program, Result};
+use datum::{Batch, Expr, Program, Result};
 use proto::{LockOptions, LockStrength, LockWait, ScanRows};
 use sql::plan::{self, LockWaitPolicy, RowLock};
 use txn::{ScanOptions, ScanStream};
@@ -366,7 +366,7 @@ impl Open {
                 None => batch,
             };
             let mut batch = match &self.projection {
-                Some(ordinals) => pick(batch, ordinals),
+                Some(ordinals) => batch.pick(ordinals),
                 None => batch,
             };
             if let Some(limit) = &mut self.limit {
@@ -454,18 +454,6 @@ impl Open {
     }
 }
 
-/// Selects columns of a batch.
-pub(crate) fn pick(batch: Batch, ordinals: &[usize]) -> Batch {
-    if ordinals.len() == batch.width() && ordinals.iter().enumerate().all(|(i, o)| i == *o) {
-        return batch;
-    }
-    let mut out = Batch::with_capacity(ordinals.len(), batch.len());
-    for row in batch.rows() {
-        out.push(ordinals.iter().map(|o| row[*o].clone()));
-    }
-    out
-}
-
 /// Reads rows by primary key.
 pub(crate) struct Fetcher {
     decoder: Decoder,
@@ -507,12 +495,9 @@ impl Fetcher {
             None => get_rows(self.path, keys, cx).await?,
         };
         let mut out = Batch::with_capacity(self.width, keys.len());
-        let mut row: Vec<Datum> = Vec::with_capacity(self.width);
         for (key, value) in keys.iter().zip(&values) {
             if let Some(value) = value {
-                row.clear();
-                self.decoder.decode(key.as_bytes(), value, &mut row)?;
-                out.push(row.drain(..));
+                self.decoder.push_to(key.as_bytes(), value, &mut out)?;
             }
         }
         Ok(out)
