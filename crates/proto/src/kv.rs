@@ -9,6 +9,7 @@ use datum::{Batch, Program, RowUpdate};
 use hybrid_clock::ClockId;
 use serde::{Deserialize, Serialize};
 
+use crate::batch::{BatchRequest, BatchResponse};
 use crate::deferred::DeferredCommitRequest;
 use crate::export::{ExportRequest, ExportResponse};
 use crate::guard::Guard;
@@ -65,6 +66,8 @@ pub enum Request {
     Export(ExportRequest),
     /// A commit that updates rows at their newest versions. Since cluster version 6.
     DeferredCommit(Box<DeferredCommitRequest>),
+    /// Many small reads in one range. Since cluster version 6.
+    Batch(BatchRequest),
 }
 
 /// Options of a read.
@@ -465,6 +468,8 @@ pub enum Response {
     Announced(Vec<Key>),
     /// For [`Request::Export`].
     Export(ExportResponse),
+    /// For [`Request::Batch`].
+    Batch(BatchResponse),
 }
 
 impl Response {
@@ -528,7 +533,14 @@ pub struct UpdateResponse {
 impl Request {
     /// Whether it only reads, so that it may be split by range.
     pub fn is_read(&self) -> bool {
-        matches!(self, Request::Get(_) | Request::Scan(_) | Request::Validate(_) | Request::Export(_))
+        matches!(
+            self,
+            Request::Get(_)
+                | Request::Scan(_)
+                | Request::Validate(_)
+                | Request::Export(_)
+                | Request::Batch(_)
+        )
     }
 
     /// The timestamp of a read that any replica may serve if the timestamp is closed there.
@@ -536,6 +548,7 @@ impl Request {
         let read = match self {
             Request::Get(request) => &request.read,
             Request::Scan(request) => &request.read,
+            Request::Batch(request) => &request.read,
             _ => return None,
         };
         (read.stale_ok && read.lock.is_none()).then_some(read.read_ts)
@@ -596,6 +609,7 @@ impl Request {
             Request::UnlockNumbers(r) => r.keys.first(),
             Request::Announce(r) => Some(&r.key),
             Request::Export(r) => Some(&r.from.key),
+            Request::Batch(r) => r.first_key(),
         }
     }
 }

@@ -3,6 +3,7 @@
 //! Within one process, messages are the Rust values of [`kv`]. Durable records are generated from the `.proto` files
 //! in the top-level `proto` folder ([`wire`]), and every conversion handles all inputs. This crate has no behaviour.
 
+mod batch;
 mod deferred;
 pub mod error;
 mod export;
@@ -14,6 +15,7 @@ pub mod records;
 pub mod traits;
 pub mod wire;
 
+pub use batch::{BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, row_keys};
 pub use deferred::{CommitRecord, DeferredCommitRequest, DeferredUpdate};
 pub use error::KvError;
 pub use export::{ExportPosition, ExportRequest, ExportResponse, ExportedVersion};

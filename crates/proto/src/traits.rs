@@ -7,6 +7,7 @@ use std::time::Duration;
 use base::{Key, NodeId, RangeId, Span, Timestamp, TxnId};
 use serde::{Deserialize, Serialize};
 
+use crate::batch::{BatchRequest, BatchResponse};
 use crate::error::KvError;
 use crate::kv::{LockStrength, Request, Response};
 use crate::records::RangeDescriptor;
@@ -35,6 +36,22 @@ pub trait KvSender: Send + Sync + 'static {
     ) -> BoxFuture<'a, Option<Timestamp>> {
         Box::pin(std::future::ready(None))
     }
+
+    /// Answers as much of a batch as is possible at once, in any number of ranges. Needs cluster version 6.
+    fn read_batch(&self, _batch: BatchRequest) -> BoxFuture<'_, BatchResponse> {
+        Box::pin(std::future::ready(BatchResponse::default()))
+    }
+
+    /// Whether any request has gone to another node. If not, [`KvSender::far_ranges`] is 0.
+    fn is_spread(&self) -> bool {
+        false
+    }
+
+    /// About how many ranges other nodes would be asked for: that of `first`, and those that follow it below `end`.
+    /// `is_stale`: the read lies so far in the past that any replica can serve it.
+    fn far_ranges(&self, _first: &Key, _end: &Key, _is_stale: bool) -> usize {
+        0
+    }
 }
 
 /// The piece that a key lies in. It is opaque: one command can write all keys of a piece.
@@ -61,6 +78,16 @@ pub trait RangeSender: Send + Sync + 'static {
         range: RangeId,
         request: Request,
     ) -> BoxFuture<'_, Result<Response, KvError>>;
+
+    /// Sends a batch to `node`'s replica of each of some ranges, in one message. The answers have the same order. There
+    /// are none if the node does not answer.
+    fn send_batches(
+        &self,
+        _node: NodeId,
+        _batches: Vec<(RangeId, BatchRequest)>,
+    ) -> BoxFuture<'_, Vec<Result<BatchResponse, KvError>>> {
+        Box::pin(std::future::ready(Vec::new()))
+    }
 
     /// The newest timestamp at which the replicas on this node can serve reads of all these spans, leaseholder or
     /// not. `None` if there is none.

@@ -22,7 +22,7 @@ use crate::served_span::ServedSpan;
 use crate::settings::Settings;
 use crate::state::Thresholds;
 
-/// Answers a [`Request::Get`], [`Request::Scan`] or [`Request::Export`] from what is applied here.
+/// Answers a [`Request::Get`], [`Request::Scan`], [`Request::Batch`] or [`Request::Export`] from what is applied here.
 ///
 /// # Errors
 /// - `RangeChanged` if some of the keys are not in the range as applied here, or if a snapshot is still being
@@ -70,6 +70,15 @@ pub async fn read_closed(
             let source = scan::Source { reader, leaseholder: None };
             let scanning = pin!(scan::answer(data, source, &request, at, settings, range));
             Ok(Response::Scan(settings.admission.paced(scanning).await?.0))
+        }
+        Request::Batch(request) => {
+            if !served_span.covers(&request.keys, request.spans()) {
+                return Err(served_span.changed());
+            }
+            let first = || Span::point(request.first_key().cloned().unwrap_or_default());
+            thresholds.check_gc(first, request.read.read_ts)?;
+            let reading = Box::pin(scan::batch::answer_closed(reader, request, settings, range));
+            Ok(settings.admission.paced(pin!(reading)).await)
         }
         Request::Export(request) => {
             let request = export::within(request, &served_span)?;

@@ -192,6 +192,11 @@ impl Leaseholder {
             Request::Scan(request) => {
                 Box::pin(async move { admission.paced(pin!(commands::scan::execute(core, request))).await })
             }
+            Request::Batch(request) => {
+                Box::pin(
+                    async move { admission.paced(pin!(commands::scan::batch::execute(core, request))).await },
+                )
+            }
             Request::Validate(request) => {
                 Box::pin(
                     async move { admission.paced(pin!(commands::validate::execute(core, request))).await },

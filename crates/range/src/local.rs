@@ -22,8 +22,8 @@ use parking_lot::RwLock;
 use proto::wire::Durable as _;
 use proto::wire::replication::Split;
 use proto::{
-    BoxFuture, KvError, KvSender, MergeRequest, Partition, Piece, RangeAdmin, RangeDescriptor, RangeEvent,
-    RangeMode, RangeStatus, Request, Response, SpanSizes, SplitRequest,
+    BatchRequest, BatchResponse, BoxFuture, KvError, KvSender, MergeRequest, Partition, Piece, RangeAdmin,
+    RangeDescriptor, RangeEvent, RangeMode, RangeStatus, Request, Response, SpanSizes, SplitRequest,
 };
 use storage::keys::{RangeState, range_state_key};
 use storage::mvcc::Decided;
@@ -263,6 +263,17 @@ impl KvSender for LocalKv {
             match request.route_key().cloned() {
                 Some(key) => self.send_one(&key, request).await,
                 None => Ok(nothing(&request)),
+            }
+        })
+    }
+
+    /// Answers only batches that lie in one range.
+    fn read_batch(&self, batch: BatchRequest) -> BoxFuture<'_, BatchResponse> {
+        Box::pin(async move {
+            let key = batch.first_key().cloned().unwrap_or_default();
+            match self.send_one(&key, Request::Batch(batch)).await {
+                Ok(Response::Batch(response)) => response,
+                _ => BatchResponse::default(),
             }
         })
     }

@@ -210,7 +210,7 @@ impl Points {
 
 impl Spans {
     fn add(&mut self, span: &Span, read_ts: Timestamp, owner: Option<TxnId>) {
-        if read_ts <= self.low_water {
+        if read_ts <= self.low_water || self.has(span, read_ts, owner) {
             return;
         }
         let entry = Entry::new(read_ts, owner);
@@ -244,6 +244,14 @@ impl Spans {
         if self.segments.len() > self.max {
             self.shrink();
         }
+    }
+
+    /// Whether one segment says all that this read would add.
+    fn has(&self, span: &Span, read_ts: Timestamp, owner: Option<TxnId>) -> bool {
+        self.segments.range::<Key, _>(..=&span.start).next_back().is_some_and(|(_, (end, entry))| {
+            let known = if owner.is_some() && owner == entry.owner { entry.top } else { entry.others };
+            span.end <= *end && read_ts <= known
+        })
     }
 
     /// Removes and returns every segment that overlaps the span.

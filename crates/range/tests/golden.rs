@@ -117,6 +117,7 @@ fn show_response(response: Response) -> String {
         Response::Done | Response::Unlocked { .. } => "done".into(),
         Response::Committed(at) => format!("committed @{}", time(at)),
         Response::Updated(_) => "updated".into(),
+        Response::Batch(_) => "answers of a batch".into(),
         Response::Announced(keys) => format!("{} announced by others", keys.len()),
         Response::Prepared(at) => format!("prepared @{}", time(at)),
         Response::Record { record, threshold } => {

@@ -72,6 +72,7 @@ impl Need {
         match request {
             Request::Get(_)
             | Request::Scan(_)
+            | Request::Batch(_)
             | Request::Validate(_)
             | Request::Lock(_)
             | Request::Unlock(_)

@@ -95,7 +95,7 @@ impl LoadRecorder {
     /// Records a request from this node. Background work does not count.
     pub fn record(&self, request: &Request, gateway: NodeId, metrics: &Metrics) {
         let is_write = match request {
-            Request::Get(_) | Request::Scan(_) => false,
+            Request::Get(_) | Request::Scan(_) | Request::Batch(_) => false,
             Request::Commit(_) | Request::DeferredCommit(_) | Request::Update(_) | Request::Prepare(_) => {
                 true
             }
@@ -167,6 +167,7 @@ fn extent(request: &Request) -> Option<(&Key, &Key)> {
     match request {
         Request::Get(request) => Some((request.keys.iter().min()?, request.keys.iter().max()?)),
         Request::Scan(request) => Some((&request.span.start, &request.span.end)),
+        Request::Batch(request) => request.extent(),
         Request::Commit(request) => Some((&request.writes.first()?.key, &request.writes.last()?.key)),
         Request::DeferredCommit(request) => {
             Some((&request.commit.writes.first()?.key, &request.commit.writes.last()?.key))

@@ -12,6 +12,9 @@ use proto::RangeDescriptor;
 
 use crate::source::Seek;
 
+/// [`DescriptorCache::count`] looks at no more ranges than this.
+const COUNTED_MAX: usize = 64;
+
 /// Descriptors by end key, and the last known leaseholders.
 #[derive(Default)]
 pub struct DescriptorCache {
@@ -89,6 +92,22 @@ impl DescriptorCache {
             Some(node) => inner.leaseholders.insert(range, node),
             None => inner.leaseholders.remove(&range),
         };
+    }
+
+    /// How many known ranges pass a test, which also gets the leaseholder: that of `first`, and the next ones below `end`.
+    pub fn count(
+        &self,
+        first: &Key,
+        end: &Key,
+        test: impl Fn(&RangeDescriptor, Option<NodeId>) -> bool,
+    ) -> usize {
+        let inner = self.inner.read();
+        let after = (std::ops::Bound::Excluded(first), std::ops::Bound::Unbounded);
+        let ranges = inner.by_end.range::<Key, _>(after).map(|(_, range)| range).take(COUNTED_MAX);
+        ranges
+            .take_while(|range| range.span.start <= *first || range.span.start < *end)
+            .filter(|range| test(range, inner.leaseholders.get(&range.id).copied()))
+            .count()
     }
 
     /// All known descriptors, in key order.

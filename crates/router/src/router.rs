@@ -1,6 +1,9 @@
 //! [`Router`]: splits requests by range, finds leaseholders, joins answers.
 
+mod batch;
+
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::env::Env;
@@ -14,9 +17,9 @@ use datum::program::Output;
 use futures::StreamExt as _;
 use futures::stream;
 use proto::{
-    BoxFuture, ClearSpanRequest, ClusterView, GcRequest, GetRequest, KvError, KvSender, LockRequest,
-    Partition, Piece, RangeDescriptor, RangeSender, Request, ResolveRequest, Response, ScanRequest,
-    ScanResponse, ScanRows, UnlockNumbersRequest, UnlockRequest, ValidateRequest,
+    BatchRequest, BatchResponse, BoxFuture, ClearSpanRequest, ClusterView, GcRequest, GetRequest, KvError,
+    KvSender, LockRequest, Partition, Piece, RangeDescriptor, RangeSender, Request, ResolveRequest, Response,
+    ScanRequest, ScanResponse, ScanRows, UnlockNumbersRequest, UnlockRequest, ValidateRequest,
 };
 
 use crate::cache::DescriptorCache;
@@ -39,6 +42,8 @@ struct Inner {
     settings: Settings,
     env: Env,
     given_up: GivenUp,
+    /// See [`KvSender::is_spread`].
+    is_spread: AtomicBool,
 }
 
 impl Router {
@@ -53,7 +58,8 @@ impl Router {
     ) -> Router {
         let cache = DescriptorCache::default();
         let (env, given_up) = (env.child(), GivenUp::default());
-        Router(Arc::new(Inner { here, cache, source, sender, view, settings, env, given_up }))
+        let is_spread = AtomicBool::new(false);
+        Router(Arc::new(Inner { here, cache, source, sender, view, settings, env, given_up, is_spread }))
     }
 
     /// The known ranges.
@@ -133,6 +139,7 @@ impl Router {
             | Request::ReadLease(_)
             | Request::Announce(_)
             | Request::Export(_)
+            | Request::Batch(_)
             | Request::Merge(_)) => self.whole(whole).await,
         }
     }
@@ -483,6 +490,7 @@ impl Router {
             let count = tried.entry(node).or_insert(0);
             *count += 1;
             let again = *count;
+            self.note_destination(node);
             match self.0.sender.send_to(node, range.id, request.clone()).await {
                 Err(KvError::NotLeader { hint, .. }) => {
                     self.0.cache.set_leaseholder(range.id, hint);
@@ -514,6 +522,13 @@ impl Router {
                     return answer;
                 }
             }
+        }
+    }
+
+    /// A request is about to go to this node.
+    fn note_destination(&self, node: NodeId) {
+        if node != self.0.here && !self.is_spread() {
+            self.0.is_spread.store(true, Ordering::Relaxed);
         }
     }
 
@@ -609,6 +624,25 @@ impl KvSender for Router {
     fn closed_over<'a>(&'a self, spans: &'a [Span], at_least: Timestamp) -> BoxFuture<'a, Option<Timestamp>> {
         let closed = self.0.sender.closed_here(spans).filter(|ts| *ts >= at_least);
         Box::pin(std::future::ready(closed))
+    }
+
+    fn read_batch(&self, batch: BatchRequest) -> BoxFuture<'_, BatchResponse> {
+        Box::pin(self.batch(batch))
+    }
+
+    fn is_spread(&self) -> bool {
+        self.0.is_spread.load(Ordering::Relaxed)
+    }
+
+    fn far_ranges(&self, first: &Key, end: &Key, is_stale: bool) -> usize {
+        let here = self.0.here;
+        self.0.cache.count(first, end, |range, leaseholder| {
+            let is_here = || range.voters().any(|node| node == here);
+            match leaseholder {
+                Some(node) if !is_stale => node != here,
+                _ => !is_here() && range.voters().next().is_some(),
+            }
+        })
     }
 }
 

@@ -18,6 +18,8 @@ pub struct Settings {
     pub cuts_max: u32,
     /// Parts of one request that are sent at once.
     pub parallel_max: usize,
+    /// How long a batch waits for a node. Its work is small, and nobody may need its answers.
+    pub batch_wait_max: Duration,
 }
 
 impl Default for Settings {
@@ -29,6 +31,7 @@ impl Default for Settings {
             backoff_max: Duration::from_millis(100),
             cuts_max: 32,
             parallel_max: 16,
+            batch_wait_max: Duration::from_secs(2),
         }
     }
 }

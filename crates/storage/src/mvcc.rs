@@ -26,6 +26,7 @@ mod gc;
 mod intent_index;
 mod reader;
 mod scanner;
+mod shared_cursor;
 mod version;
 mod walk;
 pub mod write;

@@ -1,5 +1,6 @@
 //! Scan: the rows of a span at one snapshot, raw or through a program that runs here.
 
+pub(crate) mod batch;
 pub(crate) mod parallel;
 
 use std::sync::Arc;

@@ -12,6 +12,7 @@ use proto::{BoxFuture, Reading, Response};
 use range::WaitGraph;
 use replica::Message;
 
+use super::batches::BatchService;
 use super::calls::Call;
 use super::gateways::OtherGateways;
 use super::inspection::Inspected;
@@ -28,6 +29,8 @@ use crate::repair::Repair;
 pub struct Handlers {
     /// The replicas of this node and their status.
     pub ranges: RangeStatuses,
+    /// Answers batches of reads.
+    pub batches: BatchService,
     /// The waits for row locks in ranges that this node leads.
     pub waits: Arc<WaitGraph>,
     /// The transactions and sessions of this node.
@@ -118,6 +121,9 @@ impl Handlers {
                     *there = Some(guards);
                 }
                 self.serve(from, range, request, is_traced).await
+            }
+            Call::Batches { batches, begun, is_traced } => {
+                encode(&Box::pin(self.batches.answer(from, batches, begun, is_traced)).await)
             }
             Call::Raft { range, message } => {
                 let reply = match Message::decode(&message) {

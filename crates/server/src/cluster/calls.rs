@@ -9,6 +9,7 @@ use proto::{Merge, Request, SessionSignal, TxnRef};
 use replica::Closed;
 use serde::{Deserialize, Serialize};
 
+use super::batches::Batches;
 use super::gateways::Notices;
 use super::inspection::Inspection;
 use super::measurement::Measurement;
@@ -133,6 +134,15 @@ pub enum Call {
     WakeJobs,
     /// `Option<txn::KnownRuns>`: the nodes that it knows. The packets of call and answer carry the clocks (G1).
     ExchangeClocks,
+    /// `(Vec<Result<BatchResponse, KvError>>, Vec<SpanRecord>)`: sends a batch of reads to each of some replicas.
+    Batches {
+        /// The ranges and their batches, all at one snapshot.
+        batches: Batches,
+        /// As in [`Call::Range`].
+        begun: Option<Timestamp>,
+        /// Whether the statement is recorded.
+        is_traced: bool,
+    },
 }
 
 impl Call {
@@ -185,6 +195,7 @@ impl Call {
             | Call::ExchangeClocks
             | Call::Measure(_)
             | Call::TableLocks(_)
+            | Call::Batches { .. }
             | Call::Guarded { .. } => Version::RELEASE_0_3,
         }
     }

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use base::{NodeId, RangeId, Span, Timestamp, trace};
 use bytes::Bytes;
-use proto::{BoxFuture, KvError, RangeDescriptor, RangeSender, Request, Response};
+use proto::{BatchResponse, BoxFuture, KvError, RangeDescriptor, RangeSender, Request, Response};
 use replica::{Closed, Message, Reply, Store, Transport, TransportError};
 use router::{DescriptorSource, Seek};
 use rpc::CallError;
 
+use super::batches::{self, Batches};
 use super::calls::Call;
 use super::peers::Peers;
 use super::traced_requests;
@@ -58,6 +59,17 @@ impl RangeSender for RangeTransport {
                 Err(error) => Err(KvError::Unknown(error.to_string())),
             }
         })
+    }
+
+    fn send_batches(
+        &self,
+        node: NodeId,
+        sent: Batches,
+    ) -> BoxFuture<'_, Vec<Result<BatchResponse, KvError>>> {
+        if node == self.store.node() {
+            return Box::pin(batches::send_here(&self.store, sent));
+        }
+        Box::pin(batches::call(&self.peers, node, sent))
     }
 
     fn closed_here(&self, spans: &[Span]) -> Option<Timestamp> {

@@ -63,6 +63,7 @@ fn name(request: &Request) -> &'static str {
     match request {
         Request::Get(_) => "Get",
         Request::Scan(_) => "Scan",
+        Request::Batch(_) => "Batch",
         Request::Validate(_) => "Validate",
         Request::Lock(_) => "Lock",
         Request::Unlock(_) | Request::UnlockNumbers(_) => "Unlock",

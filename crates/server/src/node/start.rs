@@ -429,6 +429,7 @@ impl Start {
         self.join_service.set_repair(repair.clone());
         let stores = Arc::new(NodeStores::new(self.env.clone(), &self.config, peers.clone()));
         self.running.calls.open(Handlers {
+            batches: crate::cluster::batches::BatchService::new(store.clone()),
             stores: stores.clone(),
             stopping: self.stopping.clone(),
             engines: self.engines.clone(),

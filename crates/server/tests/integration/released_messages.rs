@@ -42,6 +42,7 @@ fn calls_of_version_4_keep_their_bytes() {
         "LockFree",
         "Export",
         "DeferredCommit",
+        "Batch",
     ]);
     recorded.has_variants::<Response>(&[
         "Frozen",
@@ -50,6 +51,7 @@ fn calls_of_version_4_keep_their_bytes() {
         "UpdatedExisting",
         "Announced",
         "Export",
+        "Batch",
     ]);
     recorded.has_variants::<KvError>(&["Waited"]);
     recorded.has_variants::<proto::Decision>(&[]);

@@ -10,6 +10,7 @@ use proto::{Intent, TxnRecord};
 use super::dead_spans::{DeadSpans, SparseCursor};
 use super::decided::{Decided, IntentView, view_intent};
 use super::scanner::Scanner;
+use super::shared_cursor::SharingSnapshot;
 use super::version::{VersionMeta, decode_version};
 use super::walk::{Walk, span_cursor};
 use super::{ReadAt, ReadError};
@@ -100,6 +101,11 @@ impl Reader {
     pub fn fork(&self) -> Reader {
         let (decided, dead_spans) = (self.decided.clone(), self.dead_spans.clone());
         Reader { decided, dead_spans, ..Reader::new(self.snapshot.clone()) }
+    }
+
+    /// Another reader of the same snapshot, for many short scans within this span, best in ascending order.
+    pub fn sharing_cursor(&self, hull: &Span) -> Reader {
+        Reader { snapshot: Arc::new(SharingSnapshot::new(self.snapshot.clone(), hull)), ..self.fork() }
     }
 
     /// The snapshot.
