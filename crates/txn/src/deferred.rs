@@ -18,6 +18,7 @@ use bytes::Bytes;
 use datum::RowUpdate;
 use proto::{BoxFuture, DeferredUpdate, LockOptions, LockStrength, LockWait};
 
+use crate::ahead::end_of_dry_run;
 use crate::buffer::{self, OwnWrites, Savepoint, Sequence};
 use crate::error::Error;
 use crate::planted::{self, Bug};
@@ -194,6 +195,9 @@ impl Transaction {
         Box::pin(async move {
             let row = keys.first().and_then(|key| self.deferred.rows.get(key));
             let Some(wait) = row.map(|row| row.wait) else { return Ok(()) };
+            if self.is_dry_run() {
+                return Err(end_of_dry_run());
+            }
             if planted::on(Bug::DeltaReadUnlocked) {
                 return Ok(());
             }

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   exec ── begin ──► Transaction ── get, scan, lock ──► KvSender (splits reads by range, finds leaseholders)
-//!                        │  reads see the write buffer, then the snapshot at read_ts
+//!                        │  reads see the write buffer, then the snapshot at read_ts, or the memory of it
 //!                        │  uncertainty, newer locked rows: refresh, else Conflict
 //!                        ▼
 //!                     commit: runs in a separate task, so that it ends even if the client is gone
@@ -14,6 +14,7 @@
 //!
 //! A transaction knows keys and opaque pieces of the keyspace. It knows nothing of ranges, nodes, leases and SQL.
 
+mod ahead;
 mod as_of;
 pub mod buffer;
 mod claim;
@@ -25,8 +26,10 @@ mod error;
 mod export;
 mod guards;
 mod intent_resolver;
+mod known;
 mod leased;
 mod lock_numbers;
+mod memory;
 mod metrics;
 pub mod planted;
 mod present;

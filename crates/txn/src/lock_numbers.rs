@@ -72,6 +72,7 @@ impl Transaction {
         let numbers = LockNumbers { first, last: self.locks.numbering.last };
         self.locks.numbering.enter(savepoint);
         self.locks.claims.forget_last();
+        self.forget_locks();
         if self.locks.numbering.last_used < first || !self.states_locks() {
             return false;
         }
@@ -84,7 +85,7 @@ impl Transaction {
     pub(crate) fn unlock_numbers(&self, keys: Vec<Key>, numbers: LockNumbers) {
         let (coordinator, txn) = (self.coordinator.clone(), self.txn.id);
         let unlocking = coordinator.unlocking.register(txn);
-        self.coordinator.env.spawn("unlock", async move {
+        let releasing = async move {
             let pieces = crate::transaction::by_piece(&coordinator, keys).await;
             let unlocks = pieces.into_values().map(async |keys| {
                 let request = Request::UnlockNumbers(UnlockNumbersRequest { txn, keys, numbers });
@@ -94,6 +95,7 @@ impl Transaction {
             });
             futures::future::join_all(unlocks).await;
             drop(unlocking);
-        });
+        };
+        self.coordinator.env.spawn("unlock", base::round_trips::inherit(releasing));
     }
 }

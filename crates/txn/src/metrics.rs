@@ -14,6 +14,7 @@ pub(crate) struct Metrics {
     pub refreshes: Counter,
     pub refreshes_failed: Counter,
     pub statement_restarts: Counter,
+    pub batches: Counter,
     pub pushes: Counter,
     pub promises: Counter,
     pub recovered_committed: Counter,
@@ -63,6 +64,7 @@ impl Metrics {
                 &[],
                 "Statements that ran again at a new snapshot under READ COMMITTED.",
             ),
+            batches: registry.counter("txn_read_batch_total", &[], "Batches of reads that were sent ahead."),
             pushes: registry.counter(
                 "txn_push_total",
                 &[],

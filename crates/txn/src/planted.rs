@@ -25,6 +25,14 @@ base::planted_bugs! {
     DeltaReadUnlocked,
     /// Against K1: a claimed key does not go into the read set.
     ClaimNotRead,
+    /// Against RA1: a refresh keeps answers in memory that it has not validated.
+    MemorySurvivesRefresh,
+    /// Against RA2: values from memory do not go into the read set.
+    MemoryNotRead,
+    /// Against RA3: a read ahead has no uncertainty interval.
+    AheadIgnoresUncertainty,
+    /// Against RA3: a key that a batch has refused counts as absent.
+    RefusedIsAbsent,
     /// Against T3: intents are resolved before the record says COMMITTED.
     ResolveUnrecorded,
     /// Against A6: an open commit ignores its promises.

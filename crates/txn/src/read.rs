@@ -18,6 +18,7 @@ use proto::{
     Response, ValidateRequest,
 };
 
+use crate::ahead::end_of_dry_run;
 use crate::buffer::OwnWrites;
 use crate::coordinator::Coordinator;
 use crate::error::Error;
@@ -83,10 +84,15 @@ impl Transaction {
         match options.lock {
             _ if ask.is_empty() => {}
             None => {
-                for (i, value) in self.ask(keys, &ask, None).await? {
+                let untracked = options.untracked || (planted::on(Bug::MemoryNotRead) && self.knows(keys));
+                let found = match self.needs_memory(keys) {
+                    true => Box::pin(self.ask_unless_known(keys, &ask)).await?,
+                    false => self.ask(keys, &ask, None).await?,
+                };
+                for (i, value) in found {
                     values[i] = value;
                 }
-                if !options.untracked {
+                if !untracked {
                     // A load of consecutive numbers then adds one span, and not one for each row.
                     for run in ask.chunk_by(|a, b| is_successor(&keys[*a], &keys[*b])) {
                         let span = Span::new(keys[run[0]].clone(), keys[run[run.len() - 1]].next());
@@ -118,7 +124,15 @@ impl Transaction {
         let mut found = Vec::with_capacity(ask.len());
         loop {
             let mut absent = Vec::new();
-            for (i, value) in self.ask(keys, &ask, Some(lock)).await? {
+            let locked = match self.known_locked(keys, &ask, lock) {
+                Some(known) => known,
+                None => {
+                    let locked = self.ask(keys, &ask, Some(lock)).await?;
+                    self.remember(keys, &locked, Some(lock));
+                    locked
+                }
+            };
+            for (i, value) in locked {
                 match value {
                     Some(value) => {
                         self.track_locked(&keys[i], lock.strength);
@@ -135,7 +149,7 @@ impl Transaction {
             // The leaseholder checks only existing rows for newer versions, since it locks only these. Keys without a
             // row are read again with their uncertainty interval.
             ask.clear();
-            for (i, value) in self.ask(keys, &absent, None).await? {
+            for (i, value) in self.ask_unless_known(keys, &absent).await? {
                 match value {
                     None => {
                         self.track_absent(&keys[i]);
@@ -193,6 +207,7 @@ impl Transaction {
         let keys = std::slice::from_ref(key);
         let plain = async |txn: &mut Transaction| Ok(txn.get(keys, None).await?.pop().flatten());
         if self.fixed
+            || (self.reads.contains(key) && self.knows(keys))
             || !self.buffer.is_empty()
                 && self.buffer.get(key, self.buffer.read_sequence(OwnWrites::default()))?.is_some()
         {
@@ -214,8 +229,10 @@ impl Transaction {
         match got {
             Ok(Response::Get(mut found)) if found.len() == 1 => {
                 self.add_read(Span::point(key.clone()));
-                self.rows_read += found.iter().flatten().count() as u64;
-                Ok(found.pop().flatten())
+                let value = found.pop().flatten();
+                self.rows_read += u64::from(value.is_some());
+                self.remember(keys, &[(0, value.clone())], None);
+                Ok(value)
             }
             Ok(_) => Err(unexpected("get")),
             // An earlier read is not valid any more. The transaction keeps its snapshot, and may fail later.
@@ -264,7 +281,9 @@ impl Transaction {
             Ok(()) => {
                 base::sometimes!("a snapshot moved");
                 self.coordinator.metrics.refreshes.inc();
-                self.snapshot = Some(Snapshot { read_ts: to, limit: limit.max(to) });
+                let snapshot = Snapshot { read_ts: to, limit: limit.max(to) };
+                self.carry_memory_to(snapshot);
+                self.snapshot = Some(snapshot);
             }
             Err(_) => self.coordinator.metrics.refreshes_failed.inc(),
         }
@@ -346,25 +365,22 @@ impl Transaction {
         newest: bool,
         request: impl Fn(ReadOptions) -> Request,
     ) -> Result<Response, Error> {
+        if self.is_dry_run() {
+            return Err(end_of_dry_run());
+        }
         let mut tries = Tries::start();
         let mut refreshes = 0;
         let mut met_intents = false;
         loop {
-            let Snapshot { read_ts, limit } = self.snapshot()?;
-            let uncertainty_limit = if newest { read_ts } else { limit };
-            // A fixed snapshot lies in the past, so any replica that has caught up can serve it. But after an intent,
-            // ask the leaseholder: other replicas learn later that it was resolved, or never.
-            let stale_ok = self.fixed && lock.is_none() && !met_intents;
-            let begun = self.stays.then_some(read_ts).or(self.statement_began());
-            let read = ReadOptions {
-                txn: Some(self.txn.clone()),
-                read_ts,
-                uncertainty_limit,
-                lock: lock.map(|lock| self.stated(lock)),
-                stale_ok,
-                turn: None,
-                begun: begun.map(|ts| Reading { clock: self.coordinator.clock.id(), ts }),
-            };
+            let snapshot = self.snapshot()?;
+            let (read_ts, mut read) = (snapshot.read_ts, self.read_options(snapshot));
+            if newest {
+                read.uncertainty_limit = read_ts;
+            }
+            // After an intent, ask the leaseholder: other replicas learn later that it was resolved, or never.
+            read.stale_ok &= lock.is_none() && !met_intents;
+            read.lock = lock.map(|lock| self.stated(lock));
+            let has_begun = read.begun.is_some();
             match self.coordinator.send(request(read)).await {
                 // The read may have ignored versions that are uncertain now.
                 Ok(_) if self.follow_clock_step() => {}
@@ -378,7 +394,7 @@ impl Transaction {
                     self.coordinator.update_clock(at).await;
                     let now = self.coordinator.clock.wait_now().await?.max(at);
                     // But few versions are uncertain for a READ COMMITTED statement, and a short move seldom fails.
-                    let is_short = begun.is_some() && lock.is_none() && !self.reads.is_empty();
+                    let is_short = has_begun && lock.is_none() && !self.reads.is_empty();
                     let to = if is_short { at } else { now };
                     Box::pin(self.refresh(to)).await?;
                 }
@@ -400,6 +416,21 @@ impl Transaction {
                     Box::pin(self.absorb(error, read_ts, &mut tries)).await?;
                 }
             }
+        }
+    }
+
+    /// The options of a read without a lock at this snapshot.
+    pub(crate) fn read_options(&self, Snapshot { read_ts, limit }: Snapshot) -> ReadOptions {
+        let begun = self.stays.then_some(read_ts).or(self.statement_began());
+        ReadOptions {
+            txn: Some(self.txn.clone()),
+            read_ts,
+            uncertainty_limit: limit,
+            lock: None,
+            // A fixed snapshot lies in the past, so any replica that has caught up can serve it.
+            stale_ok: self.fixed,
+            turn: None,
+            begun: begun.map(|ts| Reading { clock: self.coordinator.clock.id(), ts }),
         }
     }
 

@@ -17,6 +17,7 @@ use proto::{GetRequest, GuardKind, LockOptions, LockStrength, Request, Response}
 
 use crate::buffer;
 use crate::error::Error;
+use crate::memory::Memory;
 use crate::read_set::ReadSet;
 use crate::transaction::{Snapshot, Transaction};
 
@@ -52,6 +53,8 @@ struct Statement {
     marks: u32,
     /// See [`Transaction::guard_all_reads`].
     guards_all: bool,
+    /// Its memory, while it is suspended.
+    memory: Option<Box<Memory>>,
 }
 
 /// A snapshot, with what is needed to keep its uncertainty interval right.
@@ -161,7 +164,8 @@ impl Transaction {
     fn replace_statement(&mut self, next: Statement, view: View, reads: ReadSet) {
         let (view, reads) = (self.replace_view(view), std::mem::replace(&mut self.reads, reads));
         let Some(statements) = &mut self.statements else { return };
-        let last = std::mem::replace(&mut statements.current, next);
+        let mut last = std::mem::replace(&mut statements.current, next);
+        last.memory = std::mem::replace(&mut self.memory, statements.current.memory.take());
         if last.marks > 0 {
             statements.suspended.insert(last.number, (last, view, reads));
         }
@@ -214,7 +218,7 @@ impl Transaction {
 
     /// Records a read, with the guard that it needs under READ COMMITTED.
     pub(crate) fn track(&mut self, span: Span, guard: Option<GuardKind>) {
-        if self.fixed {
+        if self.fixed || self.is_dry_run() {
             return;
         }
         if self.is_read_committed() {

@@ -79,6 +79,11 @@ impl ReadSet {
         self.spans.range(..=key.clone()).next_back().is_some_and(|(_, end)| key < end)
     }
 
+    /// Whether all keys of the span were read.
+    pub fn covers(&self, span: &Span) -> bool {
+        self.spans.range(..=span.start.clone()).next_back().is_some_and(|(_, end)| span.end <= *end)
+    }
+
     /// Joins neighbours until about half of the limit is left. Keys with the longest common prefix are joined first,
     /// so that a large read of one table does not come to cover another table or the catalog.
     fn coarsen(&mut self) {

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use base::{Key, Span};
 use bytes::Bytes;
-use datum::program::ProgramRunner;
-use datum::{Batch, Program};
-use proto::{GuardKind, LockOptions, Request, Response, ScanRequest, ScanRows};
+use datum::program::{Output, ProgramRunner};
+use datum::{Batch, Program, RowLayout};
+use proto::{GuardKind, LockOptions, ScanRows};
 
 use crate::buffer::{OwnWrites, Sequence};
 use crate::error::Error;
@@ -47,6 +47,43 @@ pub struct ScanOptions {
     /// In a check under READ COMMITTED: only writes of rows that pass this filter fail the commit. The default is that
     /// of `program`.
     pub unmatched: Option<Arc<Program>>,
+    /// The program returns primary keys of a table with this layout, and the reader will get their rows without a lock.
+    /// They are read ahead with each page.
+    pub table: Option<Arc<RowLayout>>,
+}
+
+/// The request for one page of a scan, without its snapshot.
+#[derive(Clone)]
+pub(crate) struct PageRead {
+    pub span: Span,
+    pub reverse: bool,
+    pub row_limit: u64,
+    pub byte_limit: u64,
+    pub program: Option<Arc<Program>>,
+    /// See [`ScanOptions::table`].
+    pub table: Option<Arc<RowLayout>>,
+    /// The transaction has written into the span, so the program runs here.
+    pub is_raw: bool,
+    /// It is the first page of its scan.
+    pub is_first: bool,
+}
+
+impl PageRead {
+    /// The program for the leaseholder.
+    pub fn sent_program(&self) -> Option<&Arc<Program>> {
+        self.program.as_ref().filter(|_| !self.is_raw)
+    }
+
+    /// Whether a batch with this page alone saves round trips, if so many of its ranges are far: it brings the rows of
+    /// index entries, and asks several ranges at once. The router does the latter for aggregates in any case.
+    pub fn gains_from_batch(&self, far_ranges: usize) -> bool {
+        let is_whole = self.is_first && self.row_limit == 0 && !is_aggregate(self.sent_program());
+        (far_ranges > 0 && self.table.is_some() && !self.is_raw) || (far_ranges > 1 && is_whole)
+    }
+}
+
+fn is_aggregate(program: Option<&Arc<Program>>) -> bool {
+    program.is_some_and(|program| matches!(program.output, Output::Partial { .. }))
 }
 
 /// One page.
@@ -62,20 +99,57 @@ pub struct ScanStream {
     upto: Sequence,
     /// See [`ScanStream::last_examined`].
     last_examined: u64,
+    has_begun: bool,
 }
 
 impl Transaction {
     /// Starts a scan. It sees the transaction's writes as of now, even if it is read later (a portal).
     pub fn scan(&mut self, span: Span, options: ScanOptions) -> ScanStream {
         let upto = self.buffer.read_sequence(options.own_writes);
-        self.buffer.pin(upto);
+        // A dry run writes nothing, and abandons most of its scans.
+        if !self.is_dry_run() {
+            self.buffer.pin(upto);
+        }
         ScanStream {
             left: (!span.is_empty()).then_some(span),
             rows_left: (options.row_limit > 0).then_some(options.row_limit),
             page_rows: (options.first_rows > 0).then_some(options.first_rows),
             upto,
             last_examined: 0,
+            has_begun: false,
             options,
+        }
+    }
+
+    /// What a scan with these arguments asks for first.
+    pub(crate) fn first_page(&self, span: &Span, options: &ScanOptions) -> PageRead {
+        let limit = |rows: u64| (rows > 0).then_some(rows);
+        self.page_of(span, options, limit(options.row_limit), limit(options.first_rows))
+    }
+
+    fn page_of(
+        &self,
+        span: &Span,
+        options: &ScanOptions,
+        rows_left: Option<u64>,
+        page_rows: Option<u64>,
+    ) -> PageRead {
+        let is_raw = self.buffer.touches(span);
+        // Own deletions may hide stored rows, and a filter that runs here drops some. So the row limit does not go
+        // with the request, and the size of a page bounds it.
+        let limits = [rows_left.filter(|_| !is_raw), page_rows];
+        PageRead {
+            span: span.clone(),
+            reverse: options.reverse,
+            row_limit: limits.into_iter().flatten().min().unwrap_or(0),
+            byte_limit: match options.byte_limit {
+                0 => self.coordinator.settings.page_bytes,
+                bytes => bytes,
+            },
+            program: options.program.clone(),
+            table: options.table.clone(),
+            is_raw,
+            is_first: true,
         }
     }
 
@@ -131,36 +205,17 @@ impl ScanStream {
         if !txn.deferred.is_empty() {
             txn.settle_span(&span, self.upto).await?;
         }
-        let own = txn.buffer.touches(&span);
-        let program = if own { None } else { self.options.program.clone() };
-        let byte_limit = match self.options.byte_limit {
-            0 => txn.coordinator.settings.page_bytes,
-            bytes => bytes,
-        };
-        // Own deletions may hide stored rows, and a filter that runs here drops some. So the row limit does not go
-        // with the request, and the size of a page bounds it.
-        let limits = [self.rows_left.filter(|_| !own), self.page_rows];
-        let row_limit = limits.into_iter().flatten().min().unwrap_or(0);
+        let mut page = txn.page_of(&span, &self.options, self.rows_left, self.page_rows);
+        page.is_first = !std::mem::replace(&mut self.has_begun, true);
+        let PageRead { reverse, byte_limit, is_raw: own, .. } = page;
+        let has_program = page.sent_program().is_some();
         self.page_rows = self.page_rows.and_then(|rows| rows.checked_mul(PAGE_GROWTH));
         let lock = self.options.lock;
         if lock.is_some() {
             txn.check_lockable()?;
             txn.note_locks([span.start.clone()]).await;
         }
-        let reverse = self.options.reverse;
-        let response = txn
-            .read(lock, false, |read| {
-                Request::Scan(ScanRequest {
-                    span: span.clone(),
-                    reverse,
-                    row_limit,
-                    byte_limit,
-                    program: program.clone(),
-                    read,
-                })
-            })
-            .await?;
-        let Response::Scan(found) = response else { return Err(unexpected("scan")) };
+        let found = txn.read_page(page, lock).await?;
         self.last_examined = found.examined;
         let mut resume = found.resume.filter(|left| !left.is_empty());
         if resume.as_ref().is_some_and(|left| !span.contains_span(left)) {
@@ -182,7 +237,7 @@ impl ScanStream {
                     ScanRows::Raw(stored)
                 }
             }
-            ScanRows::Program(batch) if program.is_some() => ScanRows::Program(batch),
+            ScanRows::Program(batch) if has_program => ScanRows::Program(batch),
             ScanRows::Program(_) => return Err(unexpected("scan without a program")),
         };
         if !self.options.untracked {
@@ -200,7 +255,7 @@ impl ScanStream {
         }
         let got = match &rows {
             ScanRows::Raw(rows) => rows.len() as u64,
-            ScanRows::Program(_) if self.is_aggregate() => 0,
+            ScanRows::Program(_) if is_aggregate(self.options.program.as_ref()) => 0,
             ScanRows::Program(batch) => batch.len() as u64,
         };
         // An older leaseholder does not count.
@@ -213,15 +268,10 @@ impl ScanStream {
             }
         }
         self.left = resume;
-        if self.left.is_none() {
+        if self.left.is_none() && !txn.is_dry_run() {
             txn.buffer.unpin(self.upto);
         }
         Ok(Some(rows))
-    }
-
-    fn is_aggregate(&self) -> bool {
-        use datum::program::Output;
-        self.options.program.as_ref().is_some_and(|p| matches!(p.output, Output::Partial { .. }))
     }
 
     /// Applies the row limit and the program to merged rows. If rows are left over, `resume` moves back to just after
@@ -266,7 +316,7 @@ fn rest(span: &Span, last: &Key, reverse: bool) -> Span {
 }
 
 /// The part of a span that was read, if `resume` is left.
-fn examined(span: &Span, resume: Option<&Span>, reverse: bool) -> Span {
+pub(crate) fn examined(span: &Span, resume: Option<&Span>, reverse: bool) -> Span {
     match resume {
         None => span.clone(),
         Some(left) if reverse => Span::new(left.end.clone(), span.end.clone()),
@@ -327,7 +377,11 @@ fn merge(
 
 /// Runs a program over merged rows, with the code that leaseholders use. Returns the output, and how many rows were
 /// used. `limit` bounds the rows of the output (0 = no limit; for aggregates: the rows of the input).
-fn run_program(program: &Arc<Program>, rows: &[(Key, Bytes)], limit: u64) -> Result<(Batch, usize), Error> {
+pub(crate) fn run_program(
+    program: &Arc<Program>,
+    rows: &[(Key, Bytes)],
+    limit: u64,
+) -> Result<(Batch, usize), Error> {
     let mut runner = ProgramRunner::new(program.clone()).map_err(Error::User)?;
     let (mut used, mut taken) = (0, 0);
     for (key, value) in rows {

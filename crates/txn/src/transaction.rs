@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::memory::Account;
-use base::{Key, Span, Timestamp, TxnId};
+use base::{Key, Span, Timestamp, TxnId, round_trips};
 use bytes::Bytes;
 use proto::{GuardKind, Piece, Response, TxnRef, UnlockRequest};
 
+use crate::ahead::{DryRun, Wanted};
 use crate::buffer::{OwnWrites, Savepoint, WriteBuffer};
 use crate::claim::Claims;
 use crate::commit::shell;
@@ -18,6 +19,7 @@ use crate::error::Error;
 use crate::guards::Guards;
 use crate::leased::{CommitLease, LeasedKey};
 use crate::lock_numbers::Numbering;
+use crate::memory::Memory;
 use crate::planted::{self, Bug};
 use crate::read_committed::{ReadMode, StatementMark, Statements};
 use crate::read_set::ReadSet;
@@ -88,10 +90,15 @@ pub struct Transaction {
     /// See [`Transaction::note_pause`].
     pub(crate) paused_at: Option<Timestamp>,
     pub(crate) rows_read: u64,
+    /// Answers that need no request: at the snapshot of the statement, and at that of a check.
+    pub(crate) memory: Option<Box<Memory>>,
+    pub(crate) check_memory: Option<Box<Memory>>,
+    pub(crate) wanted: Option<Box<Wanted>>,
+    pub(crate) dry_run: Option<DryRun>,
 }
 
 /// The snapshot that a transaction reads.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Snapshot {
     pub read_ts: Timestamp,
     /// The end of the uncertainty interval. It stays when read_ts moves: everything committed before the transaction
@@ -130,6 +137,10 @@ impl Transaction {
             locks: Locks::default(),
             paused_at: None,
             rows_read: 0,
+            memory: None,
+            check_memory: None,
+            wanted: None,
+            dry_run: None,
             coordinator,
         }
     }
@@ -458,9 +469,13 @@ impl Transaction {
         let Ok(_runtime) = tokio::runtime::Handle::try_current() else { return };
         let busy = coordinator.intent_resolver.busy();
         let env = coordinator.env.clone();
-        env.spawn("unlock", async move {
+        let releasing = async move {
+            if unlocking.is_none() {
+                round_trips::leave();
+            }
             let pieces = by_piece(&coordinator, keys.into_keys().collect()).await;
-            let left = pieces.into_iter().filter(|(piece, _)| Some(*piece) != except || *piece == UNKNOWN_PIECE);
+            let left =
+                pieces.into_iter().filter(|(piece, _)| Some(*piece) != except || *piece == UNKNOWN_PIECE);
             // Send all requests at once: a transaction may be waiting in each piece.
             let unlocks = left.map(async |(_, keys)| {
                 let request = UnlockRequest { txn, keys, committed };
@@ -477,7 +492,8 @@ impl Transaction {
             drop(live);
             drop(unlocking);
             drop(busy);
-        });
+        };
+        env.spawn("unlock", round_trips::inherit(releasing));
     }
 
     /// Remembers that locks may be held on these keys. Called before the locks are requested.

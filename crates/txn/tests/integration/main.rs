@@ -3,6 +3,8 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+#[cfg(debug_assertions)]
+mod ahead;
 mod as_of;
 mod claims;
 mod clock_step;

@@ -1,0 +1,210 @@
+//! The memory of reads, and reads ahead (RA1 to RA5).
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use base::{Key, Span};
+use bytes::Bytes;
+use proto::{BatchRequest, BatchResponse, BoxFuture, KvError, KvSender, Request, Response};
+use range::{LocalKv, ManualClock};
+use txn::planted::{Bug, plant};
+use txn::{Coordinator, Error, ScanOptions, Settings, Transaction, TxnOptions};
+
+use crate::support::coordinator;
+
+/// Ranges at another node. It counts gets, scans and batches.
+struct Far(LocalKv, AtomicUsize);
+
+impl KvSender for Far {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
+        self.1
+            .fetch_add(usize::from(matches!(request, Request::Get(_) | Request::Scan(_))), Ordering::Relaxed);
+        self.0.send(request)
+    }
+
+    fn read_batch(&self, batch: BatchRequest) -> BoxFuture<'_, BatchResponse> {
+        self.1.fetch_add(1, Ordering::Relaxed);
+        Box::pin(async move { BatchResponse { is_far: true, ..self.0.read_batch(batch).await } })
+    }
+
+    fn is_spread(&self) -> bool {
+        true
+    }
+
+    fn far_ranges(&self, _: &Key, _: &Key, _: bool) -> usize {
+        1
+    }
+}
+
+struct World {
+    far: Arc<Far>,
+    coordinator: Arc<Coordinator>,
+}
+
+impl World {
+    /// The keys `a` and `b` have the value `old`.
+    async fn new(max_offset: Duration) -> World {
+        let clock = ManualClock::at(1_000_000_000_000).hybrid(max_offset);
+        let kv = LocalKv::new(clock.clone(), &[], range::Settings::default());
+        let far = Arc::new(Far(kv.clone(), AtomicUsize::new(0)));
+        let world = World {
+            coordinator: coordinator(1, far.clone(), Arc::new(kv), clock, Settings::default(), None),
+            far,
+        };
+        world.write(&["a", "b"], "old").await;
+        world
+    }
+
+    fn begin(&self) -> Transaction {
+        let mut txn = self.coordinator.begin(TxnOptions::default()).unwrap();
+        txn.begin_statement().unwrap();
+        txn
+    }
+
+    async fn write(&self, names: &[&str], value: &'static str) {
+        let mut txn = self.begin();
+        names.iter().for_each(|name| txn.put(key(name), Bytes::from(value)).unwrap());
+        txn.commit().await.unwrap();
+    }
+
+    /// The number of reads that were sent since the last call.
+    fn reads(&self) -> usize {
+        self.far.1.swap(0, Ordering::Relaxed)
+    }
+}
+
+fn key(name: &str) -> Key {
+    Key::from(name.as_bytes())
+}
+
+async fn get(txn: &mut Transaction, name: &str) -> String {
+    let value = txn.get(&[key(name)], None).await.unwrap().remove(0).unwrap_or_default();
+    String::from_utf8(value.to_vec()).unwrap()
+}
+
+async fn read_ahead(txn: &mut Transaction, names: &[&str]) {
+    names.iter().for_each(|name| txn.want_row(&key(name)));
+    assert!(txn.read_ahead().await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_was_read_is_not_asked_again_within_its_snapshot() {
+    let world = World::new(Duration::ZERO).await;
+    for (is_read_committed, reads) in [(false, 2), (true, 4)] {
+        let mut txn = world.begin();
+        txn.set_read_committed(is_read_committed);
+        for _ in 0..2 {
+            txn.begin_statement().unwrap();
+            assert_eq!([get(&mut txn, "a").await, get(&mut txn, "a").await], ["old", "old"]);
+            assert_eq!(
+                txn.scan_all(Span::new(key("a"), key("z")), ScanOptions::default()).await.unwrap().len(),
+                2
+            );
+        }
+        assert_eq!(world.reads(), reads);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lock_is_asked_for_until_it_is_held_and_again_after_its_savepoint() {
+    let world = World::new(Duration::ZERO).await;
+    let (mut txn, keys) = (world.begin(), [key("a")]);
+    get(&mut txn, "a").await;
+    let savepoint = txn.savepoint();
+    txn.get_for_update(&keys).await.unwrap();
+    txn.get_for_update(&keys).await.unwrap();
+    assert_eq!(world.reads(), 2);
+    txn.rollback_to(savepoint);
+    txn.unlock_since(savepoint);
+    txn.get_for_update(&keys).await.unwrap();
+    assert_eq!(world.reads(), 1);
+}
+
+/// RA2.
+#[tokio::test(start_paused = true)]
+async fn a_read_ahead_counts_only_when_it_is_used() {
+    for (used, bug, commits) in [("a", None, true), ("b", None, false), ("b", Some(Bug::MemoryNotRead), true)]
+    {
+        let (world, _planted) = (World::new(Duration::ZERO).await, bug.map(plant));
+        let mut txn = world.begin();
+        read_ahead(&mut txn, &["a", "b"]).await;
+        world.write(&["b"], "new").await;
+        assert_eq!((get(&mut txn, used).await.as_str(), world.reads()), ("old", 1));
+        txn.put(key("c"), Bytes::from("any")).unwrap();
+        let committed = txn.commit().await;
+        assert_eq!(!matches!(committed, Err(Error::Conflict { .. })), commits, "{used}: {committed:?}");
+    }
+}
+
+/// RA1.
+#[tokio::test(start_paused = true)]
+async fn a_refresh_keeps_only_what_it_has_validated() {
+    for (bug, expected) in [(None, ("new", 1)), (Some(Bug::MemorySurvivesRefresh), ("old", 0))] {
+        let (world, _planted) = (World::new(Duration::ZERO).await, bug.map(plant));
+        let mut txn = world.begin();
+        read_ahead(&mut txn, &["a", "b"]).await;
+        get(&mut txn, "a").await;
+        world.write(&["b"], "new").await;
+        txn.catch_up().await.unwrap();
+        world.reads();
+        assert_eq!((get(&mut txn, "a").await.as_str(), world.reads()), ("old", 0));
+        assert_eq!((get(&mut txn, "b").await.as_str(), world.reads()), expected);
+    }
+}
+
+/// RA3.
+#[tokio::test(start_paused = true)]
+async fn an_uncertain_version_is_left_to_the_ordinary_read() {
+    let bugs = [(None, "new"), (Some(Bug::AheadIgnoresUncertainty), "old"), (Some(Bug::RefusedIsAbsent), "")];
+    for (bug, expected) in bugs {
+        let (world, _planted) = (World::new(Duration::from_millis(250)).await, bug.map(plant));
+        let mut txn = world.begin();
+        let read_ts = txn.read_ts();
+        world.write(&["b"], "new").await;
+        read_ahead(&mut txn, &["a", "b"]).await;
+        assert_eq!(txn.read_ts(), read_ts);
+        assert_eq!(get(&mut txn, "b").await, expected);
+    }
+}
+
+/// RA1.
+#[tokio::test(start_paused = true)]
+async fn known_values_are_read_again_if_the_others_move_the_snapshot() {
+    let world = World::new(Duration::from_millis(250)).await;
+    let mut txn = world.begin();
+    read_ahead(&mut txn, &["a"]).await;
+    world.write(&["a", "b"], "new").await;
+    let new = Some(Bytes::from("new"));
+    assert_eq!(txn.get(&[key("a"), key("b")], None).await.unwrap(), [new.clone(), new]);
+}
+
+/// RA2, RA5.
+#[tokio::test(start_paused = true)]
+async fn scans_that_a_dry_run_has_wanted_read_what_ordinary_ones_do() {
+    let world = World::new(Duration::ZERO).await;
+    let names: Vec<String> =
+        (0..60).flat_map(|group| (0..group % 4).map(move |n| format!("k{group:02}.{n}"))).collect();
+    world.write(&names.iter().map(String::as_str).collect::<Vec<_>>(), "row").await;
+    let spans: Vec<Span> = (0..50).map(|n| Span::prefix(key(&format!("k{:02}", n * 7 % 60)))).collect();
+    for (reverse, row_limit) in [(false, 0), (false, 2), (true, 1)] {
+        let options = ScanOptions { reverse, row_limit, ..ScanOptions::default() };
+        let (mut ahead, mut ordinary) = (world.begin(), world.begin());
+        let mut expected = Vec::new();
+        for span in &spans {
+            expected.push(ordinary.scan_all(span.clone(), options.clone()).await.unwrap());
+        }
+        assert_eq!(world.reads(), spans.len());
+        ahead.begin_dry_run();
+        for span in &spans {
+            assert!(ahead.scan_all(span.clone(), options.clone()).await.is_err());
+        }
+        ahead.end_dry_run();
+        assert!(ahead.read_ahead().await && ahead.read_set().is_empty());
+        for (span, expected) in spans.iter().zip(expected) {
+            assert_eq!(ahead.scan_all(span.clone(), options.clone()).await.unwrap(), expected);
+        }
+        assert_eq!(world.reads(), 1);
+        assert!(ahead.read_set().spans().eq(ordinary.read_set().spans()));
+    }
+}
