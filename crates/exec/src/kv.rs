@@ -3,6 +3,7 @@
 //! All errors of the transaction layer become SQL errors here. A conflict is also kept, so that a retry can first wait
 //! for the other transaction.
 
+mod ahead;
 mod deferred;
 mod read_committed;
 
@@ -153,6 +154,7 @@ impl Txn {
         if self.locks {
             return;
         }
+        self.inner.forget_locks();
         let (txn, coordinator) = (self.inner.id(), self.inner.coordinator());
         let guarded = self.guarded.get_or_insert_with(|| {
             let guarded: GuardedKeys = Arc::new(Mutex::new(Some(Vec::new())));

@@ -42,6 +42,18 @@ static FUNCTIONS: &[&[SessionFunction]] = &[
     waiting::FUNCTIONS,
 ];
 
+/// The functions of a session that a dry run may call. Any other one ends it.
+const WITHOUT_EFFECT: &[&str] = &[
+    "current_database",
+    "current_schema",
+    "current_schemas",
+    "current_user",
+    "getpgusername",
+    "pg_backend_pid",
+    "session_user",
+    datum::domains::SESSION_FUNCTION,
+];
+
 /// An entry of the table.
 #[derive(Clone, Copy)]
 enum Builtin {
@@ -60,6 +72,9 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
     static BY_NAME: LazyLock<HashMap<&str, Builtin>> = LazyLock::new(|| entries().collect());
     match BY_NAME.get(name) {
         Some(_) if large_objects::is_description(name, args) => session.large_object(name, args),
+        Some(Builtin::Session(_)) if session.is_dry_run && !WITHOUT_EFFECT.contains(&name) => {
+            Err(unsupported(name))
+        }
         Some(Builtin::Session(function)) => (function.body)(&Call { session, name, args }),
         Some(Builtin::Catalog(function)) => {
             session.note_catalog_query(|| CatalogQuery::Call(function, args.to_vec()));
@@ -130,8 +145,8 @@ impl datum::expr::Session for StatementSession {
 
     fn random(&self) -> f64 {
         self.recorded.random(|| match &mut *self.shared.seeded.lock() {
-            Some(seeded) => seeded.draw(),
-            None => self.node.env.rng().next_f64(),
+            Some(seeded) if !self.is_dry_run => seeded.draw(),
+            _ => self.node.env.rng().next_f64(),
         })
     }
 
@@ -154,6 +169,9 @@ impl datum::expr::Session for StatementSession {
     }
 
     fn set_setting(&self, name: &str, value: &str, local: bool) -> Result<String> {
+        if self.is_dry_run {
+            return Err(unsupported("set_config"));
+        }
         self.set(name, Some(value), local)?;
         Ok(self.setting(name).unwrap_or_default())
     }

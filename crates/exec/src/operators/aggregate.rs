@@ -11,6 +11,7 @@ use proto::ScanRows;
 use sql::plan::{KeyBounds, Plan, PlanKind, Scan, SortKey};
 use txn::ScanOptions;
 
+use super::ahead::{Window, want_spans};
 use super::arguments::Arguments;
 use super::chunks::Chunks;
 use super::cte::piece;
@@ -268,9 +269,13 @@ impl<'p> PushedAggregate<'p> {
         let spans =
             cx.waiting(|cx| crate::bounds::spans(layout, self.bounds, filter.as_ref(), &cx.eval())).await?;
         cx.counters().scanned(self.target, u64::from(!spans.is_empty()), 0);
-        for span in spans {
+        let (mut spans, mut window) = (spans.into_iter(), Window::default());
+        while let Some(span) = spans.next() {
             let options =
                 ScanOptions { program: Some(self.program.clone()), plain: true, ..ScanOptions::default() };
+            if want_spans(&mut window, &span, spans.as_slice(), &options, cx) {
+                cx.txn.read_ahead().await;
+            }
             let mut stream = cx.txn.scan(span, options);
             while let Some(page) = cx.txn.next_page(&mut stream).await? {
                 cx.counters().scanned(self.target, 0, stream.last_examined());

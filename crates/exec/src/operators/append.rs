@@ -2,16 +2,24 @@
 
 use sql::plan::Plan;
 
+use super::ahead::Scout;
+use super::dry_run::Tasks;
 use super::{BoxOperator, Cx, Next, Operator, build};
 
+/// So few inputs have mostly begun together with their statement.
+const FEW_INPUTS: usize = 4;
+
 pub(super) struct Append<'p> {
-    left: std::slice::Iter<'p, Plan>,
+    inputs: &'p [Plan],
+    /// How many of them have begun.
+    begun: usize,
     current: Option<BoxOperator<'p>>,
+    scout: Scout,
 }
 
 impl<'p> Append<'p> {
     pub fn new(inputs: &'p [Plan]) -> Append<'p> {
-        Append { left: inputs.iter(), current: None }
+        Append { inputs, begun: 0, current: None, scout: Scout::default() }
     }
 }
 
@@ -25,10 +33,13 @@ impl Operator for Append<'_> {
                     }
                     self.current = None;
                 }
-                match self.left.next() {
-                    Some(plan) => self.current = Some(build(plan)),
-                    None => return Ok(None),
+                let Some(plan) = self.inputs.get(self.begun) else { return Ok(None) };
+                let tasks = Tasks::Plans(self.inputs);
+                if self.inputs.len() > FEW_INPUTS && self.scout.is_needed(tasks, cx) {
+                    Box::pin(self.scout.prepare(tasks, self.begun, cx)).await?;
                 }
+                self.begun += 1;
+                self.current = Some(build(plan));
             }
         })
     }

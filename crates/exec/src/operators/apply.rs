@@ -1,14 +1,22 @@
 //! Subqueries: executed for each input row, with its columns in registers. Executed only once if they use no columns.
+//!
+//! If they read at other nodes, a [`Scout`] reads ahead for many input rows at once.
 
 use std::sync::Arc;
 
 use base::memory::Reservation;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Expr, Result};
-use sql::plan::{ApplyKind, Plan};
+use sql::plan::{ApplyKind, Plan, PlanKind};
 
+use super::ahead::{Scout, is_limited};
+use super::context::Monitor;
+use super::dry_run::{Subquery, Tasks};
 use super::{BoxOperator, Cx, Next, Operator, batch_bytes, build};
 use crate::error::out_of_memory;
+
+/// The most subqueries of one row that are read ahead together.
+const SUBQUERIES_MAX: usize = 16;
 
 pub(super) struct Apply<'p> {
     input: BoxOperator<'p>,
@@ -23,6 +31,9 @@ pub(super) struct Apply<'p> {
     member: Option<Option<Expr>>,
     /// LATERAL: the inner rows for the current input row.
     partners: Option<Partners<'p>>,
+    /// Its own subquery if that is correlated, and those directly above it that need only its input.
+    subqueries: Vec<Subquery<'p>>,
+    scout: Scout,
 }
 
 /// The inner rows for one input row.
@@ -38,9 +49,25 @@ struct Partners<'p> {
 
 impl<'p> Apply<'p> {
     pub fn new(input: &'p Plan, inner: &'p Plan, kind: &'p ApplyKind, bind: &'p [(usize, u32)]) -> Apply<'p> {
+        Apply::below(&[], input, Subquery { plan: inner, kind, bind })
+    }
+
+    /// `above`: the subqueries that will run for its output.
+    fn below(above: &[Subquery<'p>], input: &'p Plan, own: Subquery<'p>) -> Apply<'p> {
+        let (Subquery { plan: inner, kind, bind }, input_width) = (own, input.columns.len());
+        let above = above.iter().copied().filter(|above| above.needs_only(input_width));
+        let subqueries: Vec<Subquery<'p>> =
+            (!bind.is_empty()).then_some(own).into_iter().chain(above).take(SUBQUERIES_MAX).collect();
+        let input: BoxOperator<'p> = match &input.kind {
+            PlanKind::Apply { input: rows, inner, kind, bind } => {
+                let below = Apply::below(&subqueries, rows, Subquery { plan: inner, kind, bind });
+                Box::new(Monitor::new(input, Box::new(below)))
+            }
+            _ => build(input),
+        };
         Apply {
-            input: build(input),
-            input_width: input.columns.len(),
+            input,
+            input_width,
             inner,
             kind,
             bind,
@@ -48,6 +75,8 @@ impl<'p> Apply<'p> {
             cached: None,
             member: None,
             partners: None,
+            subqueries,
+            scout: Scout::default(),
         }
     }
 
@@ -181,6 +210,16 @@ impl Operator for Apply<'_> {
                     }
                 }
                 let Some((batch, at)) = &mut self.batch else { continue };
+                if !self.bind.is_empty() && self.partners.is_none() {
+                    // The reader may have enough rows before the next window is read.
+                    if self.scout.window.is_ending() && is_limited(cx) && !out.is_empty() {
+                        return Ok(Some(out));
+                    }
+                    let tasks = Tasks::Rows(&self.subqueries, batch);
+                    if self.scout.is_needed(tasks, cx) {
+                        Box::pin(self.scout.prepare(tasks, *at, cx)).await?;
+                    }
+                }
                 let row = batch.row(*at).to_vec();
                 let ApplyKind::Lateral { outer, on } = self.kind else {
                     *at += 1;

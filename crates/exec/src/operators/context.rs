@@ -9,6 +9,7 @@ use datum::{Batch, Datum, EvalContext, Result};
 use sql::explain::ReadCounts;
 use sql::plan::{ApplyKind, Plan, PlanKind};
 
+use super::dry_run::{self, DryRun, STEP_WORK};
 use super::{BoxOperator, Calls, Next, Operator, TxHandle};
 use crate::node::Node;
 use crate::state::{AsyncOperation, StatementSession};
@@ -39,6 +40,10 @@ pub(crate) struct StatementState {
     pub triggers: crate::dml::Triggers,
     /// The measurements of EXPLAIN ANALYZE by plan node; `None` for other statements.
     pub profile: Option<HashMap<usize, Profile>>,
+    /// Set in the state of [dry runs](dry_run).
+    pub dry_run: Option<Box<DryRun>>,
+    /// It has read ahead for several outer rows. So a row that it reads by key is one of many, and needs no queue.
+    pub reads_in_batches: bool,
     /// The sum of [`Profile::reads`].
     pub profiled_reads: ReadCounts,
     /// Memory that sorts and hashes may use before they write to disk, in bytes.
@@ -74,6 +79,8 @@ impl StatementState {
             affected: 0,
             triggers: Default::default(),
             profile: None,
+            dry_run: None,
+            reads_in_batches: false,
             profiled_reads: ReadCounts::default(),
             work_mem,
             rows_wanted: u64::MAX,
@@ -135,7 +142,7 @@ impl<'e> Cx<'e> {
 
     /// The session's counters of tables and indexes.
     pub fn counters(&self) -> &crate::counters::SessionCounters {
-        &self.state.session.shared.counters
+        self.state.dry_run.as_ref().map_or(&self.state.session.shared.counters, |run| &run.counters)
     }
 
     /// The reads so far that EXPLAIN ANALYZE has not counted for a node.
@@ -147,6 +154,9 @@ impl<'e> Cx<'e> {
     /// Returns an error if the statement was cancelled, and yields to other tasks from time to time.
     pub async fn yield_point(&self) -> Result<()> {
         self.state.session.cancel.check()?;
+        if let Some(run) = &self.state.dry_run {
+            run.spend(STEP_WORK)?;
+        }
         admission::yield_point().await;
         Ok(())
     }
@@ -196,6 +206,7 @@ impl Cx<'_> {
     /// Does what an evaluation was stopped for. Returns its error if it has failed for another reason.
     async fn wait(&mut self, error: datum::Error) -> Result<()> {
         match self.state.session.take_operation().ok_or(error)? {
+            _ if self.state.dry_run.is_some() => return Err(dry_run::stopped()),
             AsyncOperation::Routine => self.state.calls.runner.call_function(self).await?,
             AsyncOperation::LargeObject => {
                 self.txn.tx().has_used_large_objects = true;
@@ -237,7 +248,7 @@ pub(crate) async fn eval_row<T>(
     Box::pin(eval_rows(cx, f)).await
 }
 
-/// Wraps every operator: checks for cancellation at each batch, and measures for EXPLAIN ANALYZE.
+/// Wraps every operator: checks for cancellation at each batch, limits dry runs, and measures for EXPLAIN ANALYZE.
 pub(crate) struct Monitor<'p> {
     plan: &'p Plan,
     inner: BoxOperator<'p>,
@@ -271,6 +282,19 @@ fn shown_node(plan: &Plan) -> &Plan {
 
 impl Operator for Monitor<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
+        if cx.state.dry_run.is_some() {
+            return Box::pin(async move {
+                if dry_run::has_effects(self.plan) {
+                    return Err(dry_run::stopped());
+                }
+                cx.yield_point().await?;
+                let out = self.inner.next(cx).await?;
+                if let (Some(run), Some(batch)) = (&cx.state.dry_run, &out) {
+                    run.spend(batch.len() as u64)?;
+                }
+                Ok(out)
+            });
+        }
         if cx.state.profile.is_none() {
             return match cx.state.session.cancel.check() {
                 Ok(()) => self.inner.next(cx),

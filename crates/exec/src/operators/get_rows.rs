@@ -9,7 +9,7 @@ use datum::Result;
 use datum::error::sqlstate;
 use proto::{LockOptions, LockStrength, LockWait};
 
-use super::Cx;
+use super::{Cx, dry_run};
 use crate::hot_rows::{AccessPath, Guard, GuardPlan, KEYS_MAX};
 use crate::planted::{self, Bug};
 
@@ -30,6 +30,12 @@ fn is_lock_failure(error: &datum::Error) -> bool {
 /// Reads rows by key. Locks them first if that prevents conflicts.
 pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<Option<Bytes>>> {
     let node = cx.node;
+    let may_queue = keys.len() == 1 && !cx.state.reads_in_batches && !planted::on(Bug::TakeNoTurns);
+    if cx.state.dry_run.is_some() {
+        // The real run would ask for its place in the queue, whatever is in memory.
+        let queues = may_queue && cx.session().guard == Guard::Hot && node.rmw_prediction.writes_back(path);
+        return if queues { Err(dry_run::stopped()) } else { cx.txn.get_plain(keys).await };
+    }
     let plan = match cx.session().guard {
         Guard::Nothing => return cx.txn.get_plain(keys).await,
         Guard::All => GuardPlan { rows: true, gate: false },
@@ -39,11 +45,8 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
                 true => GuardPlan { rows: false, gate: false },
                 false => node.hot_rows.guard_plan(path, keys, node.env.clock().monotonic()),
             };
-            if let ([key], false) = (keys, plan.rows)
-                && node.rmw_prediction.writes_back(path)
-                && !planted::on(Bug::TakeNoTurns)
-            {
-                return Ok(vec![cx.txn.get_in_turn(key).await?]);
+            if may_queue && !plan.rows && node.rmw_prediction.writes_back(path) {
+                return Ok(vec![cx.txn.get_in_turn(&keys[0]).await?]);
             }
             plan
         }

@@ -93,12 +93,36 @@ impl Search<'_> {
         for limit in LIMITS {
             (self.limit, self.is_cut) = (limit.min(self.keys_max), false);
             self.memory.clear();
+            if limit == LIMITS[0] && cx.txn.may_batch_far_reads() && self.want(query, cx) {
+                cx.txn.read_ahead().await;
+            }
             let found = self.rows(query, None, cx).await?;
             if found.is_some() || !self.is_cut || self.limit == self.keys_max {
                 return Ok(found.filter(|found| found.len() <= self.keys_max));
             }
         }
         Ok(None)
+    }
+
+    /// Adds the parts that lie at other nodes to the next read ahead. Returns whether there are any.
+    fn want(&self, query: &KeyQuery, cx: &mut Cx<'_>) -> bool {
+        let mut is_wanted = false;
+        match query {
+            KeyQuery::Keys(_) => {}
+            KeyQuery::Entries(entries) => {
+                let limit = self.limit.max(2 * entries.expected).min(self.entries_left);
+                let options = ScanOptions { row_limit: limit as u64 + 1, ..ScanOptions::default() };
+                for span in entries.spans.iter().take(PARTS_MAX) {
+                    is_wanted |= cx.txn.is_far(&span.start, &span.end) && cx.txn.want_scan(span, &options);
+                }
+            }
+            KeyQuery::And(parts) | KeyQuery::Or(parts) => {
+                for part in parts.iter().take(PARTS_MAX) {
+                    is_wanted |= self.want(part, cx);
+                }
+            }
+        }
+        is_wanted
     }
 
     /// Earlier parts of an AND have left `known` rows.

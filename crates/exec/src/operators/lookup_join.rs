@@ -1,16 +1,18 @@
 //! Lookup joins: for each left row, reads the rows of an index whose first columns equal the join keys.
 //!
 //! Whole primary keys are read for a batch of left rows at once. Other keys are scanned page by page, so one key may
-//! have any number of rows.
+//! have any number of rows. Their first pages are read ahead, for many left rows at once.
 
 use std::sync::Arc;
 
 use base::map::HashMap;
 use base::{Key, Span};
 use catalog::TableLayout;
-use datum::{Batch, Datum, Expr, Result};
+use datum::{Batch, Datum, Expr, Result, RowLayout};
 use sql::plan::{JoinKind, Plan, Scan};
+use txn::ScanOptions;
 
+use super::ahead::{Window, is_limited};
 use super::filter::filter_batch;
 use super::scan::{self, Fetcher};
 use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes, build};
@@ -48,13 +50,14 @@ struct Open {
     found_bytes: u64,
     /// The scan has more rows for the current left row.
     has_more: bool,
+    window: Window,
 }
 
 enum Source {
     /// The keys are complete primary keys.
     Points { fetcher: Fetcher, filter: Option<Expr> },
-    /// It is restarted for each key, and returns at most `limit` rows.
-    Index { scan: scan::Open, limit: Option<u64> },
+    /// It is restarted for each key, and returns at most `limit` rows. Its spans begin with these options.
+    Index { scan: scan::Open, limit: Option<u64>, options: ScanOptions },
 }
 
 impl<'p> LookupJoin<'p> {
@@ -94,7 +97,7 @@ impl<'p> LookupJoin<'p> {
             let needed: Vec<usize> = self.right.output.iter().chain(&layout.key_ordinals).copied().collect();
             Source::Points { fetcher: Fetcher::new(&layout, &needed, filter.as_ref(), None), filter }
         } else {
-            let scan = scan::Open::of_index(
+            let mut scan = scan::Open::of_index(
                 self.right,
                 layout.clone(),
                 self.right.index,
@@ -104,9 +107,18 @@ impl<'p> LookupJoin<'p> {
                 cx.node,
             )?;
             let one_decides = self.is_semi() && self.residual.is_none();
-            Source::Index { scan, limit: one_decides.then_some(1) }
+            let limit = one_decides.then_some(1);
+            scan.restart(Vec::new(), limit, limit.unwrap_or(0));
+            Source::Index { options: scan.options(), scan, limit }
         };
-        Ok(Open { layout, source, found: HashMap::default(), found_bytes: 0, has_more: false })
+        Ok(Open {
+            layout,
+            source,
+            found: HashMap::default(),
+            found_bytes: 0,
+            has_more: false,
+            window: Window::default(),
+        })
     }
 }
 
@@ -134,15 +146,31 @@ impl Open {
         Ok(())
     }
 
-    /// The first rows of a key, or with [`Open::has_more`] its next ones.
-    async fn rows(&mut self, plan: &Scan, key: &[Datum], cx: &mut Cx<'_>) -> Result<Option<Arc<Batch>>> {
+    /// The first rows of a key, or with [`Open::has_more`] its next ones. `later` are the keys of the next left rows.
+    async fn rows(
+        &mut self,
+        plan: &Scan,
+        key: &[Datum],
+        later: &[Option<Vec<Datum>>],
+        cx: &mut Cx<'_>,
+    ) -> Result<Option<Arc<Batch>>> {
         let (is_first, known) = (!self.has_more, self.found.get(key));
-        let (Source::Index { scan, limit }, None) = (&mut self.source, known) else {
+        let (Source::Index { scan, limit, options }, None) = (&mut self.source, known) else {
             return Ok(known.cloned());
         };
         if is_first {
-            let prefixes = self.layout.row_layout(plan.index)?.key_prefixes(key)?;
-            let spans = prefixes.into_iter().map(|prefix| Span::prefix(Key::from(prefix))).collect();
+            let index = self.layout.row_layout(plan.index)?;
+            let spans = spans_of(index, key)?;
+            if !later.is_empty() && want_scans(&spans, options, cx) {
+                let count = self.window.miss(later.len() + 1, cx.state.rows_wanted);
+                for key in later[..count - 1].iter().flatten() {
+                    if !self.found.contains_key(key) {
+                        want_scans(&spans_of(index, key).unwrap_or_default(), options, cx);
+                    }
+                }
+                cx.state.reads_in_batches = true;
+                cx.txn.read_ahead().await;
+            }
             scan.restart(spans, *limit, limit.unwrap_or(0));
         }
         let rows = Arc::new(scan.next(cx).await?.unwrap_or_default());
@@ -153,6 +181,20 @@ impl Open {
         }
         Ok(Some(rows))
     }
+}
+
+/// The spans of an index that have the entries with these first columns.
+fn spans_of(index: &RowLayout, key: &[Datum]) -> Result<Vec<Span>> {
+    Ok(index.key_prefixes(key)?.into_iter().map(|prefix| Span::prefix(Key::from(prefix))).collect())
+}
+
+/// Adds the first pages of these spans to the next read ahead. Returns whether any is not in memory.
+fn want_scans(spans: &[Span], options: &ScanOptions, cx: &mut Cx<'_>) -> bool {
+    let mut is_wanted = false;
+    for span in spans {
+        is_wanted |= cx.txn.want_scan(span, options);
+    }
+    is_wanted
 }
 
 impl LookupJoin<'_> {
@@ -180,7 +222,7 @@ impl LookupJoin<'_> {
         while current.at < current.batch.len() && out.len() < BATCH_ROWS {
             let left = current.batch.row(current.at);
             let rows = match &current.keys[current.at] {
-                Some(key) => open.rows(self.right, key, cx).await?,
+                Some(key) => open.rows(self.right, key, &current.keys[current.at + 1..], cx).await?,
                 None => None,
             };
             for right in rows.iter().flat_map(|rows| rows.rows()) {
@@ -211,6 +253,12 @@ impl LookupJoin<'_> {
                 _ => {}
             }
             current.at += 1;
+            // The reader may have enough rows before the next window is read.
+            let pauses = open.window.is_ending() && is_limited(cx) && !out.is_empty();
+            open.window.advance();
+            if pauses {
+                break;
+            }
         }
         Ok(out)
     }

@@ -5,6 +5,7 @@
 //! the whole statement is in [`Cx`].
 
 mod aggregate;
+mod ahead;
 mod append;
 mod apply;
 mod arguments;
@@ -15,6 +16,7 @@ mod chunks;
 mod context;
 mod cte;
 mod distinct;
+mod dry_run;
 mod exactly_once;
 mod filter;
 mod function_scan;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datum::{Batch, Result};
 use sql::plan::Query;
 
-use super::{BoxOperator, Cx, build};
+use super::{BoxOperator, Cx, ahead, build};
 
 /// A running query.
 pub(crate) struct Running {
@@ -71,6 +71,9 @@ impl Running {
         if query.writes && !query.ctes.is_empty() {
             cx.state.triggers.written = Some(Default::default());
             cx.state.triggers.with_gives_way = crate::dml::changed::gives_way(&query);
+        }
+        if let Some(sources) = ahead::far_sources(&query, cx) {
+            Box::pin(ahead::begin_together(sources, cx)).await;
         }
         for (name, cte) in query.ctes.iter().enumerate() {
             Box::pin(super::cte::compute(cx, name, cte, &mut self.reservation)).await?;

@@ -20,6 +20,7 @@ use proto::{LockOptions, LockStrength, LockWait, ScanRows};
 use sql::plan::{self, LockWaitPolicy, RowLock};
 use txn::{ScanOptions, ScanStream};
 
+use super::ahead::{Window, gathers, want_spans};
 use super::filter::filter_batch;
 use super::get_rows::get_rows;
 use super::one_by_one::PendingRows;
@@ -148,6 +149,8 @@ pub(super) struct Open {
     uncounted: u64,
     /// Set if it leads a plan that has a way out.
     watch: Option<Box<Watch>>,
+    /// For how many spans it reads ahead.
+    window: Window,
 }
 
 impl Open {
@@ -219,6 +222,7 @@ impl Open {
                 target,
                 uncounted: 0,
                 watch: None,
+                window: Window::default(),
                 layout,
             });
         }
@@ -247,6 +251,26 @@ impl Open {
         self.source = Source::Spans { left: spans.into_iter(), stream: None };
         (self.limit, self.first_rows) = (limit, first_rows);
         self.unfiltered = PendingRows::default();
+        self.window = Window::default();
+    }
+
+    /// The options for its next span.
+    pub(super) fn options(&self) -> ScanOptions {
+        let is_masked = self.watch.as_ref().is_some_and(|watch| watch.is_masked());
+        let fetches = self.fetcher.is_some() && self.program.is_some() && self.lock.is_none() && !is_masked;
+        ScanOptions {
+            reverse: self.reverse,
+            // With a residual filter, the limit cannot be pushed down.
+            row_limit: self.limit.filter(|_| self.residual.is_none() && !is_masked).unwrap_or(0),
+            byte_limit: PAGE_BYTES,
+            first_rows: self.first_rows,
+            program: self.program.clone(),
+            lock: self.lock.filter(|_| self.fetcher.is_none()),
+            untracked: self.untracked,
+            plain: self.lock.is_none(),
+            table: fetches.then(|| self.layout.primary.clone()),
+            ..ScanOptions::default()
+        }
     }
 
     /// A scan of an index that has no spans yet. `filter` is that of the plan, after [`pushdown::fold`].
@@ -319,6 +343,7 @@ impl Open {
             target: ScanTarget::lookup(plan),
             uncounted: 0,
             watch: None,
+            window: Window::default(),
             layout,
         })
     }
@@ -382,6 +407,7 @@ impl Open {
 
     /// The next rows before the residual filter, possibly none; `None` at the end.
     async fn fetch(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        let (mut options, mut gathered) = (self.options(), None::<Batch>);
         match &mut self.source {
             Source::Points(keys) => {
                 let chunk: Vec<Key> = keys.by_ref().take(BATCH_ROWS).collect();
@@ -399,24 +425,10 @@ impl Open {
             Source::Spans { left, stream } => loop {
                 if stream.is_none() {
                     let Some(span) = left.next() else { return Ok(None) };
-                    // With a residual filter, the limit cannot be pushed down.
-                    let is_masked = self.watch.as_ref().is_some_and(|watch| watch.is_masked());
-                    let row_limit = match self.limit {
-                        Some(limit) if self.residual.is_none() && !is_masked => limit,
-                        _ => 0,
-                    };
-                    let options = ScanOptions {
-                        reverse: self.reverse,
-                        row_limit,
-                        byte_limit: PAGE_BYTES,
-                        first_rows: self.first_rows,
-                        program: self.program.clone(),
-                        lock: self.lock.filter(|_| self.fetcher.is_none()),
-                        untracked: self.untracked,
-                        plain: self.lock.is_none(),
-                        ..ScanOptions::default()
-                    };
-                    *stream = Some(cx.txn.scan(span, options));
+                    if want_spans(&mut self.window, &span, left.as_slice(), &options, cx) {
+                        cx.txn.read_ahead().await;
+                    }
+                    *stream = Some(cx.txn.scan(span, options.clone()));
                 }
                 let Some(current) = stream.as_mut() else { return Ok(None) };
                 if let Some(watch) = self.watch.as_ref().filter(|_| current.remaining().is_some()) {
@@ -437,6 +449,19 @@ impl Open {
                 };
                 if let Some(watch) = &mut self.watch {
                     batch = watch.kept(batch);
+                }
+                if let Some(mut earlier) = gathered.take() {
+                    earlier.append(batch);
+                    batch = earlier;
+                }
+                if let Some(next) = left.as_slice().first()
+                    && current.remaining().is_none()
+                    && self.lock.is_none()
+                    && self.watch.is_none()
+                    && gathers(batch.len(), self.limit, next, &mut options, cx)
+                {
+                    (gathered, *stream) = (Some(batch), None);
+                    continue;
                 }
                 if batch.is_empty() {
                     cx.yield_point().await?;

@@ -115,6 +115,8 @@ pub(crate) struct StatementSession {
     pub portals: Mutex<Vec<OpenPortal>>,
     /// What it has gathered from the nodes.
     pub(super) measured: Mutex<Option<Box<Measurements>>>,
+    /// It serves dry runs, whose expressions must have no effect.
+    pub is_dry_run: bool,
     /// The operation that an expression waits for.
     operation: Mutex<Option<AsyncOperation>>,
 }
@@ -159,8 +161,26 @@ impl StatementSession {
             recorded,
             portals: Mutex::default(),
             measured: Mutex::default(),
+            is_dry_run: false,
             operation: Mutex::default(),
         }
+    }
+
+    /// A copy for dry runs of the statement. What it records is not part of the statement.
+    pub fn for_dry_run(&self) -> StatementSession {
+        let copy = StatementSession::new(
+            &self.node,
+            &self.shared,
+            self.catalog.clone(),
+            self.rights.clone(),
+            &self.deferred,
+            self.format.clone(),
+            self.transaction_ts,
+            self.statement_ts,
+            self.guard,
+            Arc::default(),
+        );
+        StatementSession { semantics: self.semantics, is_as_of: self.is_as_of, is_dry_run: true, ..copy }
     }
 
     /// The context for binding statements and expressions. `params`: the parameter types that are known.

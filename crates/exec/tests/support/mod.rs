@@ -220,6 +220,17 @@ impl KvSender for OverWire {
             answer.map(Response::received)
         })
     }
+
+    fn read_batch(&self, batch: proto::BatchRequest) -> BoxFuture<'_, proto::BatchResponse> {
+        use proto::wire::message::{decode, encode};
+        Box::pin(async move {
+            let mut sent: proto::BatchRequest = decode(&encode(&batch)).expect("a batch can be decoded");
+            sent.read.begun = batch.read.begun;
+            let response = self.0.read_batch(sent).await;
+            let received = decode(&encode(&response)).expect("its answers can be decoded");
+            proto::BatchResponse { is_far: response.is_far, ..received }
+        })
+    }
 }
 
 fn make_node(
