@@ -187,6 +187,13 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("token-moves-clock", "--faults clock-jump --workloads causality", || {
         txn(txn::planted::Bug::TokenMovesClock)
     }),
+    ("memory-survives-refresh", "--faults hand-over --workloads batches", || {
+        txn(txn::planted::Bug::MemorySurvivesRefresh)
+    }),
+    ("memory-not-read", "--faults hand-over --workloads batches", || txn(txn::planted::Bug::MemoryNotRead)),
+    ("refused-is-absent", "--faults hand-over --workloads batches", || {
+        txn(txn::planted::Bug::RefusedIsAbsent)
+    }),
     ("claim-not-read", "--faults kill --workloads claims", || txn(txn::planted::Bug::ClaimNotRead)),
     ("once-without-claim", "--faults hand-over --workloads payments", || {
         exec(exec::planted::Bug::OnceWithoutClaim)

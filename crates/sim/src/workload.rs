@@ -4,6 +4,7 @@ mod append;
 mod backfill;
 mod backup;
 mod bank;
+mod batches;
 mod bulk;
 mod causality;
 mod claims;
@@ -112,6 +113,7 @@ const BACKUP: &str = "backup";
 /// Workloads that are not drawn either, so that each seed keeps those that it draws. Each runs beside them if its function
 /// accepts the seed.
 const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
+    ("batches", |seed| seed % 29 % 7 == 3, || Box::new(batches::Batches)),
     ("causality", |seed| seed % 19 % 5 == 2, || Box::new(causality::Causality::default())),
     ("commutative", |seed| seed % 23 % 6 == 4, || Box::new(commutative::Commutative::default())),
     ("payments", |seed| seed % 29 % 7 == 1, || Box::new(payments::Payments::default())),
