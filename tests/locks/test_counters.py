@@ -170,6 +170,16 @@ def test_an_update_that_no_longer_holds_fails_its_commit(db, connect, update, ot
     assert one(db, "SELECT count(*) FROM readers") == 1
 
 
+@LEVELS
+def test_an_update_after_the_last_item_has_gone_is_told_so_although_its_block_is_older(db, connect):
+    first, second = (begin(connect(), f"INSERT INTO likes VALUES ({at}, 1, 1)") for at in (1, 2))
+    take = "UPDATE posts SET stock = stock - 1 WHERE id = 1"
+    db.execute(take)
+    assert first.execute(f"{take} AND stock >= 1").rowcount == 0
+    first.execute("COMMIT")
+    refused(second, "23514", "posts_stock_check", take)
+
+
 def test_errors_that_are_known_come_with_their_statement(db):
     for code, text, change in [("23514", "posts_stock_check", "stock = stock - 2"), ("23502", '"likes"', "likes = likes + NULL"),
                                ("22003", "out of range", "stock = stock + 2147483647")]:

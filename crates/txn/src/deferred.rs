@@ -2,7 +2,7 @@
 //! lock, and the row is not in the read set. docs/internals/counters.md has the invariants G4 to G6.
 //!
 //! ```text
-//!   UPDATE ── tried on the snapshot ──► a provisional value in the write buffer, and the update in `Deferred`
+//!   UPDATE ── tried on the row now ───► a provisional value in the write buffer, and the update in `Deferred`
 //!      ├─ COMMIT ───────────► the update travels with the command, and the provisional value is ignored      (G4)
 //!      └─ a read of the row ► settle: lock, read the newest version, compute the values in the buffer again  (G5)
 //! ```
@@ -48,7 +48,7 @@ struct DeferredRow {
     updates: Vec<(Sequence, Arc<RowUpdate>)>,
     /// How many of them count. The others were rolled back, but the client has seen that they held.
     live: usize,
-    /// The provisional values come from the version at this timestamp.
+    /// The provisional values come from the version at this timestamp, or from a later one.
     read_ts: Timestamp,
     /// How long the last statement would have waited for the lock.
     wait: LockWait,
@@ -144,8 +144,7 @@ impl Transaction {
                 _ => return Ok(false),
             }
         }
-        // The commit finds what the uncertainty interval hides, and a caller that gets `false` reads again.
-        let stored = if unknown.is_empty() { Vec::new() } else { self.read_exactly(&unknown, None).await? };
+        let stored = if unknown.is_empty() { Vec::new() } else { self.read_for_trial(&unknown).await? };
         let (mut stored, mut values) = (stored.into_iter(), Vec::with_capacity(keys.len()));
         for (key, own) in keys.iter().zip(provisional) {
             let row = own.or_else(|| stored.next().flatten());
@@ -168,6 +167,18 @@ impl Transaction {
             self.coordinator.metrics.deferred_updates.inc();
         }
         Ok(true)
+    }
+
+    /// The rows as they are now. In an older snapshot an update could hold that its commit is sure to refuse. The commit
+    /// finds what an uncertainty interval would, and a caller of [`Transaction::defer_update`] that gets `false` reads again.
+    async fn read_for_trial(&mut self, keys: &[Key]) -> Result<Vec<Option<Bytes>>, Error> {
+        // Under READ COMMITTED the statement has just taken its snapshot.
+        if !self.is_read_committed() {
+            self.read_latest(false)?;
+        }
+        let stored = self.read_exactly(keys, None).await;
+        self.end_check();
+        stored
     }
 
     /// Whether a deferred update has failed on the newest version of its row. A new snapshot does not settle that
