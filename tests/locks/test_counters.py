@@ -211,6 +211,14 @@ def test_a_later_read_locks_the_row_and_sees_all_increments(db, connect, read):
 
 
 @LEVELS
+def test_skip_locked_through_an_index_locks_an_incremented_row(db, connect):
+    session = begin(connect(), LIKE, "SELECT id FROM posts WHERE slug >= 'a' ORDER BY slug LIMIT 1 FOR UPDATE SKIP LOCKED")
+    assert is_locked(db)
+    session.execute("COMMIT")
+    assert one(db, LIKES) == 1
+
+
+@LEVELS
 def test_savepoints_and_cursors_see_the_increments_before_them(db, connect):
     session = begin(connect(), LIKE)
     session.execute(f"DECLARE early CURSOR FOR {LIKES}; SAVEPOINT s; UPDATE posts SET likes = likes + 100 WHERE id = 1")

@@ -40,7 +40,8 @@ impl Transaction {
         for (i, key) in keys.iter().enumerate() {
             // A row that this transaction has written belongs to it already. The leaseholder does not count it, so a
             // list with such rows must not be longer than wanted.
-            let own = self.buffer.get(key, upto)?;
+            // A deferred update has taken no lock, and a scan of an index alone has not settled its row.
+            let own = self.buffer.get(key, upto)?.filter(|_| !self.deferred.contains(key));
             if i >= wanted && (own.is_some() || ask.len() < i) {
                 break;
             }
