@@ -16,6 +16,7 @@ use crate::buffer::run::SpillDir;
 use crate::clock_wait::Rounds;
 use crate::commit::promises::Promises;
 use crate::error::Error;
+use crate::footprint::{FootprintSample, Footprints};
 use crate::intent_resolver::IntentResolver;
 use crate::metrics::Metrics;
 use crate::planted::{self, Bug};
@@ -63,6 +64,7 @@ pub struct Coordinator {
     pub(crate) live: Registry,
     pub(crate) promises: Promises,
     pub(crate) rounds: Rounds,
+    pub(crate) footprints: Footprints,
     /// Transactions that have ended without writing, and are still releasing their locks.
     pub(crate) unlocking: Registry,
     pub(crate) peers: Option<Arc<dyn Peers>>,
@@ -96,6 +98,7 @@ impl Coordinator {
             live: Registry::default(),
             promises: Promises::default(),
             rounds: Rounds::default(),
+            footprints: Footprints::default(),
             unlocking: Registry::default(),
             peers: parts.peers,
             spill_dir,
@@ -160,6 +163,16 @@ impl Coordinator {
     /// Sends requests to the KV layer, for work outside of transactions.
     pub fn sender(&self) -> &Arc<dyn KvSender> {
         &self.sender
+    }
+
+    /// Tells which piece a key lies in.
+    pub fn partition(&self) -> &Arc<dyn Partition> {
+        &self.partition
+    }
+
+    /// The keys that some transactions have used together since the last call.
+    pub fn take_footprints(&self) -> FootprintSample {
+        self.footprints.take()
     }
 
     /// Waits until all background clean-up of this coordinator is done (for tests and drains).

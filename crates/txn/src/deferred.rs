@@ -163,6 +163,7 @@ impl Transaction {
             let row = self.deferred.rows.entry(key.clone()).or_insert(new);
             row.updates.push((sequence, update.clone()));
             (row.live, row.wait) = (row.updates.len(), wait);
+            self.footprint.note(key);
             self.buffer.put(key.clone(), Some(value))?;
             self.coordinator.metrics.deferred_updates.inc();
         }

@@ -221,6 +221,7 @@ impl Transaction {
         if self.fixed || self.is_dry_run() {
             return;
         }
+        self.footprint.note(&span.start);
         if self.is_read_committed() {
             let guard = if self.is_relaxed() { guard } else { Some(GuardKind::Unchanged) };
             if let Some(kind) = guard {

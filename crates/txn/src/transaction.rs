@@ -16,6 +16,7 @@ use crate::commit::shell;
 use crate::coordinator::Coordinator;
 use crate::deferred::Deferred;
 use crate::error::Error;
+use crate::footprint::Footprint;
 use crate::guards::Guards;
 use crate::leased::{CommitLease, LeasedKey};
 use crate::lock_numbers::Numbering;
@@ -87,6 +88,7 @@ pub struct Transaction {
     /// See [`Transaction::set_counted`].
     is_counted: bool,
     pub(crate) locks: Locks,
+    pub(crate) footprint: Footprint,
     /// See [`Transaction::note_pause`].
     pub(crate) paused_at: Option<Timestamp>,
     pub(crate) rows_read: u64,
@@ -117,8 +119,10 @@ impl Transaction {
         let limit = options.first_attempt.and_then(|first| first.limit);
         let end = |at: Timestamp| limit.unwrap_or_else(|| at.add(coordinator.clock.max_offset())).max(at);
         let stays = options.stay_at.map(|at| Snapshot { read_ts: at, limit: end(at) });
+        let txn = coordinator.fresh_ref(options.first_attempt.map_or(start_ts, |first| first.age));
         Transaction {
-            txn: coordinator.fresh_ref(options.first_attempt.map_or(start_ts, |first| first.age)),
+            footprint: Footprint::new(txn.id),
+            txn,
             limit,
             boot_time: options.first_attempt.and_then(|first| first.boot_time),
             start_ts,
@@ -242,6 +246,7 @@ impl Transaction {
     pub fn put(&mut self, key: Key, value: Bytes) -> Result<(), Error> {
         self.check_writable()?;
         self.overwrite_deferred(&key);
+        self.footprint.note(&key);
         self.buffer.put(key, Some(value))
     }
 
@@ -252,6 +257,7 @@ impl Transaction {
     pub fn delete(&mut self, key: Key) -> Result<(), Error> {
         self.check_writable()?;
         self.overwrite_deferred(&key);
+        self.footprint.note(&key);
         self.buffer.put(key, None)
     }
 
@@ -383,6 +389,7 @@ impl Transaction {
             self.settle_undone().await?;
         }
         self.seal_guards()?;
+        self.coordinator.footprints.add(&mut self.footprint);
         shell::commit(self).await
     }
 
@@ -392,6 +399,7 @@ impl Transaction {
         if !self.is_counted {
             self.coordinator.metrics.read_only.inc();
         }
+        self.coordinator.footprints.add(&mut self.footprint);
         self.release_locks();
     }
 
