@@ -2,10 +2,11 @@
 //!
 //! ```text
 //!   every node            zones        reads the zone configurations from the catalog
+//!                         ties         samples which ranges its transactions use together
 //!   every leaseholder     splitter     splits its ranges that are large or busy, or lie in two zones
 //!                         mover        moves a replica or a leadership, or merges two ranges, as the planner asks
 //!                         frozen       ends merges that were interrupted
-//!   the planner           balancer     survey of all nodes ──► plan ──► sends moves to the leaseholders
+//!   the planner           balancer     survey of all nodes ──► groups ──► plan ──► sends moves to the leaseholders
 //! ```
 //! The planner is the leaseholder of the first range. So there is one at a time, and another node takes over when it
 //! fails. Each leaseholder keeps the number of its replicas itself, without a planner (`cluster::replication`).
@@ -14,6 +15,7 @@ pub mod balancer;
 pub mod departures;
 pub mod fit;
 pub mod frozen;
+pub mod groups;
 pub mod locality;
 pub mod mover;
 pub mod overview;
@@ -21,6 +23,7 @@ pub mod plan;
 pub mod range_log;
 pub mod splitter;
 pub mod survey;
+pub mod ties;
 pub mod zones;
 
 use std::time::Duration;
@@ -56,7 +59,12 @@ impl Default for Limits {
 impl Limits {
     /// A range with fewer requests per second may be merged. Two of them are far from a split.
     fn quiet_below(&self) -> f64 {
+        self.range_load() / 20.0
+    }
+
+    /// The requests per second of a range that is about to be split, also if ranges are never split by load.
+    fn range_load(&self) -> f64 {
         let limit = if self.requests == 0 { Limits::default().requests } else { self.requests };
-        limit as f64 / 20.0
+        limit as f64
     }
 }

@@ -214,6 +214,10 @@ impl Handlers {
                 encode(&true)
             }
             Call::ExchangeClocks => encode(&txn::Peers::known_runs(&*self.txns)),
+            Call::Ties => match self.txns.sql.get() {
+                Some(sql) => encode(&Box::pin(self.mover.overview.ties().report(&sql.coordinator)).await),
+                None => Vec::new(),
+            },
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

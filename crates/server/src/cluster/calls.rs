@@ -143,6 +143,8 @@ pub enum Call {
         /// Whether the statement is recorded.
         is_traced: bool,
     },
+    /// `Ties`: which ranges the transactions of the node use together. The caller is the planner.
+    Ties,
 }
 
 impl Call {
@@ -193,6 +195,7 @@ impl Call {
             | Call::Folder(..)
             | Call::WakeJobs
             | Call::ExchangeClocks
+            | Call::Ties
             | Call::Measure(_)
             | Call::TableLocks(_)
             | Call::Batches { .. }

@@ -15,11 +15,13 @@ use txn::Coordinator;
 
 use super::Limits;
 use super::departures::{self, Departure, Departures};
+use super::groups;
 use super::mover::Mover;
 use super::overview::{NodeSummary, Summary};
 use super::plan::{Change, Move, View, plan};
 use super::range_log::Action;
 use super::survey::{History, Survey};
+use super::ties::Ties;
 use crate::cluster::calls::Call;
 use crate::ranges::FIRST_RANGE;
 
@@ -168,6 +170,7 @@ impl Balancer {
             // Older nodes neither report their ranges nor carry out moves.
             return Ok(());
         }
+        self.assign_groups(&mut view, &mut memory.history).await;
         memory.failed.retain(|(_, at)| at.elapsed() < PLAN_EVERY);
         for step in plan(&view) {
             let Some(range) = view.ranges.get(&step.range) else { continue };
@@ -175,7 +178,7 @@ impl Balancer {
                 continue;
             }
             tracing::info!(range = %step.range, change = %step.change, why = step.reason.text(), "begins");
-            if matches!(step.change, Change::Leader { .. }) && range.is_busy() {
+            if matches!(step.change, Change::Leader { .. }) && (range.is_busy() || range.group.is_some()) {
                 memory.history.transferred.insert(step.range, (Instant::now(), range.load.clone()));
             }
             memory.moving.push(step.clone());
@@ -187,6 +190,37 @@ impl Balancer {
             memory.delay = (DELAY_PER_RANGE * ranges).min(DELAY_MAX);
         }
         Ok(())
+    }
+
+    /// Notes the group of each range. While a range or an answer is missing, the groups stay as they were (W2).
+    async fn assign_groups(&self, view: &mut View, history: &mut History) {
+        let is_active = self.here.peers.network().version().is_active(Version::RELEASE_0_3);
+        if is_active
+            && view.complete
+            && view.nodes.len() > 1
+            && view.ranges.len() > 1
+            && let Some(ties) = self.ties(view).await
+        {
+            history.groups = Some(groups::assign(view, &ties, history.groups.as_ref()));
+        }
+        for (id, group) in history.groups.iter().flatten() {
+            view.ranges.entry(*id).and_modify(|range| range.group = Some(*group));
+        }
+    }
+
+    /// The ties of all live nodes; `None` if one does not answer.
+    async fn ties(&self, view: &View) -> Option<Ties> {
+        let Mover { store, peers, overview } = &self.here;
+        let mut others: Vec<NodeId> = view.nodes.keys().copied().collect();
+        others.retain(|node| *node != store.node() && view.nodes[node].live);
+        let call = &Call::Ties;
+        let asking = others.into_iter().map(|node| async move { peers.look_up::<Ties>(node, call).await });
+        let answers = futures::future::join_all(asking).await;
+        let mut all = overview.ties().report(&self.coordinator).await;
+        for answer in answers {
+            all.add(answer?);
+        }
+        Some(all)
     }
 
     /// Removes nodes from the cluster that were leaving and have no replicas any more. Returns the new record.

@@ -15,6 +15,7 @@ use tokio::sync::watch;
 
 use super::locality::Locality;
 use super::range_log::RangeLog;
+use super::ties::TieRecorder;
 
 /// What the planner tells all nodes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -94,6 +95,7 @@ struct Inner {
     draining: AtomicBool,
     moving: Mutex<BTreeSet<RangeId>>,
     log: RangeLog,
+    ties: TieRecorder,
 }
 
 /// While this exists, nothing else changes the replicas of the range.
@@ -120,7 +122,13 @@ impl Overview {
             draining: AtomicBool::new(false),
             moving: Mutex::default(),
             log: RangeLog::default(),
+            ties: TieRecorder::default(),
         }))
+    }
+
+    /// Which ranges the transactions of this node use together.
+    pub fn ties(&self) -> &TieRecorder {
+        &self.0.ties
     }
 
     /// Where this node is.

@@ -5,10 +5,12 @@
 //! 1. Nodes that are leaving have no replicas.
 //! 2. The replicas of a range fit its zone, and are in different areas ([`super::fit::Misfit`]).
 //! 3. A range is led where its zone prefers, and where its requests come from.
-//! 4. All nodes lead about the same load.
-//! 5. Small and quiet neighbours are one range.
-//! 6. All nodes store about the same amount of data.
-//! 7. All nodes lead about the same number of ranges.
+//! 4. No node is overloaded ([`Capacity`]).
+//! 5. One node leads the ranges that transactions use together ([`super::groups`]).
+//! 6. All nodes lead about the same load.
+//! 7. Small and quiet neighbours are one range.
+//! 8. All nodes store about the same amount of data.
+//! 9. All nodes lead about the same number of ranges.
 //!
 //! Each move makes one of these better, and none of those before it worse. So the moves end: the cluster then is as even
 //! as its ranges allow. A range moves only while all of its replicas are on live nodes.
@@ -17,6 +19,7 @@ mod draft;
 mod leaders;
 mod merges;
 mod replicas;
+mod together;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,6 +34,10 @@ use draft::Draft;
 
 /// The load of a range with fewer requests per second does not matter.
 const BUSY: f64 = 100.0;
+/// [`Capacity::gather`]: so many times [`View::range_load`], or so many times the average of the nodes if that is more.
+const GATHER_UP_TO: (f64, f64) = (4.0, 1.2);
+/// The same for [`Capacity::overload`]. Transactions are faster when their ranges are together, so there is a gap.
+const OVERLOAD_ABOVE: (f64, f64) = (8.0, 1.5);
 
 /// The next moves. Empty if the cluster is even, or if enough moves have begun.
 pub fn plan(view: &View) -> Vec<Move> {
@@ -39,10 +46,12 @@ pub fn plan(view: &View) -> Vec<Move> {
     draft.fit_zones();
     draft.lead_where_preferred();
     if view.complete {
+        draft.gather_groups();
         draft.even_out_load();
         draft.merge_small_ranges();
         draft.even_out_sizes();
         draft.even_out_leaders();
+        draft.even_out_parties();
     }
     draft.moves
 }
@@ -58,6 +67,27 @@ pub struct View {
     pub moving: Vec<Move>,
     /// The ranges contain all keys. Otherwise the sums for the nodes are wrong.
     pub complete: bool,
+    /// The requests per second at which a range is split. It is the measure of what a node can do.
+    pub range_load: f64,
+}
+
+/// How many requests per second one node may lead for the sake of groups.
+#[derive(Clone, Copy, Debug)]
+pub struct Capacity {
+    /// Ranges are brought together up to this load.
+    pub gather: f64,
+    /// Above this load they are taken apart.
+    pub overload: f64,
+}
+
+impl View {
+    /// The same for each node. No move changes it.
+    pub fn capacity(&self) -> Capacity {
+        let staying = self.nodes.values().filter(|node| node.live && !node.leaving).count();
+        let average = self.ranges.values().map(leaders::load).sum::<f64>() / staying.max(1) as f64;
+        let limit = |(ranges, averages): (f64, f64)| (ranges * self.range_load).max(averages * average);
+        Capacity { gather: limit(GATHER_UP_TO), overload: limit(OVERLOAD_ABOVE) }
+    }
 }
 
 /// A node.
@@ -94,6 +124,10 @@ pub struct RangeView {
     pub quiet: bool,
     /// It may be merged into its left neighbour.
     pub mergeable: bool,
+    /// Transactions use it together with the other ranges of this group.
+    pub group: Option<RangeId>,
+    /// It is busy or in a group, and its leadership has moved a short time ago.
+    pub moved_recently: bool,
 }
 
 impl RangeView {
@@ -173,6 +207,8 @@ pub enum Reason {
     Clients,
     /// One node has more load than another.
     Load,
+    /// The other node leads ranges of its group. Only since cluster version 6, because there are no groups before.
+    Together,
 }
 
 impl Reason {
@@ -188,6 +224,7 @@ impl Reason {
             Reason::Size => "the node stores more data than others",
             Reason::Clients => "most requests come from the other node",
             Reason::Load => "the node has more load than others",
+            Reason::Together => "transactions use the range together with ranges of the other node",
         }
     }
 }

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::Limits;
 use super::departures::Departures;
+use super::groups::Groups;
 use super::overview::{LedRange, NodeReport, Overview, Summary};
 use super::plan::{NodeView, RangeView, View};
 use crate::cluster::calls::Call;
@@ -18,7 +19,7 @@ use crate::cluster::peers::Peers;
 
 /// A new leaseholder counts requests anew. Until then, what the previous one has counted is valid.
 const LOAD_KNOWN_AFTER: Duration = Duration::from_secs(20);
-/// The leadership of a busy range does not move again before this time has passed.
+/// The leadership of a busy range, or of one in a group, does not move again before this time has passed.
 const LED_AT_LEAST: Duration = Duration::from_secs(60);
 
 /// The reports of the nodes that have answered.
@@ -27,10 +28,12 @@ pub struct Survey(pub BTreeMap<NodeId, NodeReport>);
 /// What the planner remembers of earlier surveys.
 #[derive(Default)]
 pub struct History {
-    /// When the leadership of a busy range was transferred last, and the load of the range at that time.
+    /// When the leadership of a busy or grouped range was transferred last, and the load of the range at that time.
     pub transferred: BTreeMap<RangeId, (Instant, RangeLoad)>,
     /// Since when a range has had few requests.
     pub quiet_since: BTreeMap<RangeId, Instant>,
+    /// The groups of the last plan; `None` until this planner has heard all ties.
+    pub groups: Option<Groups>,
 }
 
 /// What this node tells the planner.
@@ -87,7 +90,7 @@ impl Survey {
         limits: &Limits,
         history: &mut History,
     ) -> View {
-        let mut view = View::default();
+        let mut view = View { range_load: limits.range_load(), ..View::default() };
         for node in nodes {
             let report = self.0.get(&node);
             let locality =
@@ -127,6 +130,8 @@ impl Survey {
                 zone: zones.at(&span).clone(),
                 quiet: quiet_since.elapsed() >= limits.merge_after && zones.boundary_in(&span).is_none(),
                 mergeable: *mergeable,
+                group: None,
+                moved_recently: history.transferred.contains_key(&descriptor.id),
                 span,
             };
             view.ranges.insert(descriptor.id, range);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::{NodeId, RangeId};
 
-use super::{Change, Move, NodeView, RangeView, Reason, View};
+use super::{Capacity, Change, Move, NodeView, RangeView, Reason, View};
 use crate::placement::fit::Misfit;
 
 /// What a replica costs besides its data. With it, nodes also get equal numbers of small replicas.
@@ -20,6 +20,7 @@ const RANGES_PER_TRANSFER: usize = 64;
 pub(super) struct Draft<'v> {
     pub nodes: &'v BTreeMap<NodeId, NodeView>,
     pub ranges: BTreeMap<RangeId, RangeView>,
+    pub capacity: Capacity,
     /// Ranges that have no other move.
     pub free: BTreeSet<RangeId>,
     /// The size of all replicas of a node.
@@ -49,6 +50,7 @@ impl<'v> Draft<'v> {
         let mut draft = Draft {
             nodes: &view.nodes,
             ranges: view.ranges.clone(),
+            capacity: view.capacity(),
             free,
             stored,
             arriving: BTreeMap::new(),

@@ -14,9 +14,14 @@ const LOAD_MIN: f64 = 500.0;
 /// Two nodes whose numbers of leaderships differ by less than this share of the average are even.
 const EVEN_COUNT: f64 = 0.05;
 
-/// Whether clients of its leaseholder's node use a range.
-fn is_near_clients(range: &RangeView) -> bool {
-    range.is_busy() && range.load.gateway == Some(range.leader)
+/// Whether clients of its leaseholder's node use a range, or it has only just come there (W6).
+pub(super) fn must_stay(range: &RangeView) -> bool {
+    range.moved_recently || (range.is_busy() && range.load.gateway == Some(range.leader))
+}
+
+/// What a range counts for the load of its leaseholder.
+pub(super) fn load(range: &RangeView) -> f64 {
+    if range.is_busy() { range.load.requests } else { 0.0 }
 }
 
 /// Whether this is the first range. The next planner would not know the moves that have begun.
@@ -45,7 +50,7 @@ impl Draft<'_> {
     }
 
     /// For each node that stays, the sum of `amount` over the ranges that it leads.
-    fn led(&self, amount: impl Fn(&RangeView) -> f64) -> BTreeMap<NodeId, f64> {
+    pub(super) fn led(&self, amount: impl Fn(&RangeView) -> f64) -> BTreeMap<NodeId, f64> {
         let mut led: BTreeMap<NodeId, f64> = self.staying().map(|node| (node, 0.0)).collect();
         for range in self.ranges.values() {
             led.entry(range.leader).and_modify(|sum| *sum += amount(range));
@@ -53,49 +58,97 @@ impl Draft<'_> {
         led
     }
 
-    /// The range and its next leaseholder that bring two nodes closest together. They differ by more than `slack` even
-    /// without the range. `can` says which ranges may go to which nodes.
+    /// The one of these `sets` of ranges, and its next leaseholder, that bring two nodes closest together. They differ
+    /// by more than `slack` even without it. A set has one leaseholder. `can` says which ranges may go to which nodes.
     fn best_transfer(
         &self,
+        sets: &[Vec<RangeId>],
         amount: impl Fn(&RangeView) -> f64,
         slack: impl Fn(f64) -> f64,
         can: impl Fn(&RangeView, NodeId) -> bool,
-    ) -> Option<(RangeId, NodeId)> {
+    ) -> Option<(Vec<RangeId>, NodeId)> {
         let led = self.led(&amount);
         let slack = slack(led.values().sum::<f64>() / led.len().max(1) as f64);
-        let mut best: Option<(f64, RangeId, NodeId)> = None;
-        for (id, range) in self.free_ranges() {
-            let Some(here) = led.get(&range.leader) else { continue };
+        let mut best: Option<(f64, &Vec<RangeId>, NodeId)> = None;
+        for ids in sets {
+            let ranges: Vec<&RangeView> = ids.iter().filter_map(|id| self.ranges.get(id)).collect();
+            let Some(here) = ranges.first().and_then(|range| led.get(&range.leader)) else { continue };
+            let moved: f64 = ranges.iter().copied().map(&amount).sum();
             for (to, there) in &led {
-                let rest = here - there - amount(range);
+                let rest = here - there - moved;
                 // By this much the sum of the squares falls.
-                let gain = amount(range) * rest;
-                if rest > slack && gain > best.map_or(0.0, |(most, _, _)| most) && can(range, *to) {
-                    best = Some((gain, id, *to));
+                let gain = moved * rest;
+                let is_better = rest > slack && gain > best.map_or(0.0, |(most, _, _)| most);
+                if is_better && ranges.iter().all(|range| can(range, *to)) {
+                    best = Some((gain, ids, *to));
                 }
             }
         }
-        best.map(|(_, id, to)| (id, to))
+        best.map(|(_, ids, to)| (ids.clone(), to))
+    }
+
+    fn transfer_all(&mut self, ids: Vec<RangeId>, to: NodeId, reason: Reason) {
+        for id in ids {
+            self.add(id, Change::Leader { to }, reason);
+        }
+    }
+
+    /// Each free and busy range that is `chosen`, as a set of its own.
+    fn busy_ranges(&self, chosen: impl Fn(&RangeView) -> bool) -> Vec<Vec<RangeId>> {
+        let busy = self.free_ranges().filter(|(_, range)| range.is_busy() && chosen(range));
+        busy.map(|(id, _)| vec![id]).collect()
     }
 
     pub(super) fn even_out_load(&mut self) {
-        let load = |range: &RangeView| if range.is_busy() { range.load.requests } else { 0.0 };
         let slack = |average: f64| (average * EVEN_LOAD).max(LOAD_MIN);
         while self.can_transfer() {
-            let can = |range: &RangeView, to| !is_near_clients(range) && self.may_lead(range, to);
+            let can = |range: &RangeView, to| !must_stay(range) && self.may_lead(range, to);
             let to_voter = |range: &RangeView, to| range.voters.contains(&to) && can(range, to);
-            if let Some((id, to)) = self.best_transfer(load, slack, to_voter) {
-                self.add(id, Change::Leader { to }, Reason::Load);
+            let mut whole = self.busy_ranges(|range| range.group.is_none());
+            whole.extend(self.movable_parties());
+            // W5: if nothing else helps, an overloaded node gives away parts of groups.
+            let led = self.led(load);
+            let is_overloaded =
+                |node: NodeId| led.get(&node).is_some_and(|has| *has > self.capacity.overload);
+            let single = self.busy_ranges(|range| range.group.is_none() || is_overloaded(range.leader));
+            let best = self.best_transfer(&whole, load, slack, to_voter);
+            let best = best.or_else(|| self.best_transfer(&single, load, slack, to_voter));
+            if let Some((ids, to)) = best {
+                self.transfer_all(ids, to, Reason::Load);
                 continue;
             }
             // No node with little load has a replica. One gets it now, and the leadership with a later plan.
             let to_other = |range: &RangeView, to| can(range, to) && self.replaceable(range, to).is_some();
-            let Some((id, to)) = self.best_transfer(load, slack, to_other) else { return };
+            let Some((ids, to)) = self.best_transfer(&single, load, slack, to_other) else { return };
+            let Some(id) = ids.first().copied() else { return };
             let Some(from) = self.ranges.get(&id).and_then(|range| self.replaceable(range, to)) else {
                 return;
             };
             self.add(id, Change::Replica { from, to }, Reason::Load);
             self.ranges.entry(id).and_modify(|range| range.leader = to);
+        }
+    }
+
+    /// The parties without the first range.
+    fn movable_parties(&self) -> Vec<Vec<RangeId>> {
+        let mut parties = self.parties();
+        parties.retain(|ids| !ids.iter().filter_map(|id| self.ranges.get(id)).any(is_planner));
+        parties
+    }
+
+    /// As [`Draft::even_out_leaders`], for ranges in groups.
+    pub(super) fn even_out_parties(&mut self) {
+        while self.can_transfer_quiet() {
+            let can = |range: &RangeView, to| {
+                !range.is_busy()
+                    && !must_stay(range)
+                    && range.voters.contains(&to)
+                    && self.may_lead(range, to)
+            };
+            let best =
+                self.best_transfer(&self.movable_parties(), |_| 1.0, |average| average * EVEN_COUNT, can);
+            let Some((ids, to)) = best else { return };
+            self.transfer_all(ids, to, Reason::Leaders);
         }
     }
 
@@ -114,8 +167,9 @@ impl Draft<'_> {
         let least = led.values().copied().fold(f64::MAX, f64::min);
         let mut movable: BTreeMap<(NodeId, NodeId), VecDeque<RangeId>> = BTreeMap::new();
         if led.values().any(|count| is_uneven(*count, least)) {
-            for (id, range) in self.free_ranges().filter(|(_, range)| !range.is_busy() && !is_planner(range))
-            {
+            let can_move =
+                |range: &RangeView| !range.is_busy() && !is_planner(range) && range.group.is_none();
+            for (id, range) in self.free_ranges().filter(|(_, range)| can_move(range)) {
                 for to in range.voters.iter().filter(|to| self.may_lead(range, **to)) {
                     movable.entry((range.leader, *to)).or_default().push_back(id);
                 }

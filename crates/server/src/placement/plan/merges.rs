@@ -63,6 +63,10 @@ impl Draft<'_> {
         // The smaller range moves, but never the first one: the next planner would not know why, and move it back.
         let left_moves = left.bytes < right.bytes && !is_planner(left);
         let (id, range, other) = if left_moves { (left_id, left, right) } else { (right_id, right, left) };
+        if range.group.is_some() && (range.leader != other.leader || range.voters != other.voters) {
+            // W4: it would leave its group, and be brought back.
+            return None;
+        }
         if range.voters == other.voters {
             return Some(match range.leader == other.leader {
                 true => (left_id, Change::Merge { right: right_id, generation: right.generation }),

@@ -97,7 +97,7 @@ impl Draft<'_> {
                 let is_clear = self.stored(from) >= average + half && self.stored(to) + half <= average;
                 weight(range) + slack < more
                     && (is_clear || !self.is_moving())
-                    && !(range.is_busy() && range.leader == from)
+                    && !((range.is_busy() || range.group.is_some()) && range.leader == from)
                     && self.can_move(range, from, to)
             };
             // The best one has half of the difference.

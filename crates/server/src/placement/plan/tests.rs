@@ -7,6 +7,8 @@ use super::draft::{REPLICA_COST, weight};
 use super::*;
 use crate::placement::fit::{Misfit, zone};
 
+mod together;
+
 const MIB: u64 = 1 << 20;
 
 fn node(locality: &str) -> NodeView {
@@ -25,6 +27,8 @@ fn range(voters: &[u64], leader: u64, bytes: u64) -> RangeView {
         zone: Arc::default(),
         quiet: false,
         mergeable: false,
+        group: None,
+        moved_recently: false,
     }
 }
 
@@ -39,6 +43,7 @@ fn cluster(nodes: &[&str], mut ranges: Vec<RangeView>) -> View {
         ranges: (1..).map(RangeId).zip(ranges).collect(),
         moving: Vec::new(),
         complete: true,
+        range_load: 2_500.0,
     }
 }
 
@@ -270,7 +275,8 @@ fn sizes_are_not_compared_while_ranges_are_missing() {
 /// Any cluster becomes even, no range loses a replica, and no placement comes back.
 #[test]
 fn generated_clusters_settle() {
-    for seed in 0..2_000 {
+    for (seed, has_groups) in (0..2_000).map(|seed| (seed, false)).chain((0..1_000).map(|seed| (seed, true)))
+    {
         let rng = Rng::new(seed);
         let below = |n: u64| rng.below(n);
         let nodes = 1 + below(9);
@@ -315,7 +321,14 @@ fn generated_clusters_settle() {
         for node in view.nodes.values_mut() {
             node.leaving = below(5) == 0;
         }
-        println!("seed {seed}");
+        if has_groups {
+            let groups = 1 + below(8);
+            view.range_load = (500 + below(5_000)) as f64;
+            for range in view.ranges.values_mut() {
+                range.group = Some(RangeId(below(groups))).filter(|_| below(3) > 0);
+            }
+        }
+        println!("seed {seed}, groups: {has_groups}");
         settle(&mut view);
         let staying: Vec<NodeId> =
             view.nodes.iter().filter(|(_, node)| !node.leaving).map(|(id, _)| *id).collect();
@@ -341,8 +354,9 @@ fn generated_clusters_settle() {
                 );
             }
         }
-        if zones == 0 && staying.len() > count && (count > 1 || !view.ranges.values().any(RangeView::is_busy))
-        {
+        // The replica of a leaseholder does not move for size if its range is busy or in a group.
+        let can_even_out = !has_groups && (count > 1 || !view.ranges.values().any(RangeView::is_busy));
+        if zones == 0 && staying.len() > count && can_even_out {
             let sizes: Vec<u64> = staying.iter().map(|node| stored(&view, *node)).collect();
             let (least, most) = (sizes.iter().min().unwrap_or(&0), sizes.iter().max().unwrap_or(&0));
             let even = largest + REPLICA_COST + most / 10;

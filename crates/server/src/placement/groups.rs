@@ -1,0 +1,72 @@
+//! [`assign`]: divides the ranges that transactions use together into groups. One node should lead a group. No I/O.
+//!
+//! The strongest tie joins its two groups first. So if ranges are too many or too busy for one node, the weakest ties
+//! are cut. The rules W1 to W7 are in docs/internals/groups.md.
+
+use std::collections::BTreeMap;
+
+use base::RangeId;
+
+use super::plan::View;
+use super::ties::Ties;
+
+/// All leaderships of a group move at the same time.
+const RANGES_MAX: usize = 32;
+/// A tie needs so many transactions per second …
+const RATE_MIN: f64 = 5.0;
+/// … and this share of the requests of the quieter side. Otherwise a few transactions would keep much load from being
+/// spread.
+const SHARE_MIN: f64 = 0.02;
+/// W2: a tie inside of a group holds until it has less than this part of both.
+const HOLDS_DOWN_TO: f64 = 0.1;
+
+/// The group of each range that has one. A group is named after one of its ranges.
+pub type Groups = BTreeMap<RangeId, RangeId>;
+
+/// The groups of these ranges, which had the groups `before`. A new planner has none, and takes ranges with one
+/// leaseholder for a group.
+pub fn assign(view: &View, ties: &Ties, before: Option<&Groups>) -> Groups {
+    let mut all = Vec::new();
+    for ((a, b), rate) in ties.strongest_first() {
+        // A merge may have absorbed one.
+        let (Some(left), Some(right)) = (view.ranges.get(&a), view.ranges.get(&b)) else { continue };
+        let was_together = match before {
+            Some(before) => before.get(&a).is_some_and(|group| before.get(&b) == Some(group)),
+            None => left.leader == right.leader,
+        };
+        let needed = RATE_MIN.max(SHARE_MIN * left.load.requests.min(right.load.requests));
+        let part = if was_together { HOLDS_DOWN_TO } else { 1.0 };
+        if rate >= needed * part {
+            all.push((a, b, rate, was_together));
+        }
+    }
+    // Of two similar ties, the one that holds a group comes first.
+    let strength = |tie: &(RangeId, RangeId, f64, bool)| if tie.3 { 2.0 * tie.2 } else { tie.2 };
+    all.sort_by(|a, b| strength(b).total_cmp(&strength(a)));
+
+    let capacity = view.capacity();
+    let load = |ids: &[RangeId]| -> f64 {
+        ids.iter().filter_map(|id| view.ranges.get(id)).map(|range| range.load.requests).sum()
+    };
+    let (mut groups, mut members) = (Groups::new(), BTreeMap::<RangeId, Vec<RangeId>>::new());
+    for (a, b, rate, was_together) in all {
+        let [a, b] = [a, b].map(|id| groups.get(&id).copied().unwrap_or(id));
+        if a == b {
+            continue;
+        }
+        let [left, right] = [a, b].map(|name| members.get(&name).cloned().unwrap_or_else(|| vec![name]));
+        let (left_load, right_load) = (load(&left), load(&right));
+        let joins = if was_together {
+            left_load + right_load <= capacity.overload
+        } else {
+            left_load + right_load <= capacity.gather && rate >= SHARE_MIN * left_load.min(right_load)
+        };
+        if joins && left.len() + right.len() <= RANGES_MAX {
+            let (name, both) = (a.min(b), [left, right].concat());
+            groups.extend(both.iter().map(|id| (*id, name)));
+            members.remove(&a.max(b));
+            members.insert(name, both);
+        }
+    }
+    groups
+}

@@ -1,0 +1,68 @@
+//! Moves of leaderships that bring the ranges of a group to one node. The rules W1 to W7 are in docs/internals/groups.md.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use base::{NodeId, RangeId};
+
+use super::draft::Draft;
+use super::leaders::{is_planner, load, must_stay};
+use super::{Change, RangeView, Reason};
+
+impl Draft<'_> {
+    /// W3: each group goes to the node that can lead most of it. What is left of it does the same.
+    pub(super) fn gather_groups(&mut self) {
+        for mut rest in self.grouped_by(|_| None) {
+            while rest.len() > 1 && self.can_transfer() {
+                let Some((to, arriving)) = self.best_home(&rest) else { break };
+                for id in arriving {
+                    self.add(id, Change::Leader { to }, Reason::Together);
+                }
+                rest.retain(|id| self.ranges.get(id).is_some_and(|range| range.leader != to));
+            }
+        }
+    }
+
+    /// The node that can lead most of these ranges, if that is more than one, and those that it does not lead yet.
+    /// Among equals it is the one that needs the fewest moves, so nothing moves without a gain.
+    fn best_home(&self, ids: &[RangeId]) -> Option<(NodeId, Vec<RangeId>)> {
+        let ranges: Vec<(RangeId, &RangeView)> =
+            ids.iter().filter_map(|id| Some((*id, self.ranges.get(id)?))).collect();
+        if ranges.windows(2).all(|pair| pair[0].1.leader == pair[1].1.leader) {
+            return None;
+        }
+        let homes = self.led(load).into_iter().map(|(node, has)| {
+            let led = ranges.iter().filter(|(_, range)| range.leader == node).count();
+            let (mut arriving, mut more) = (Vec::new(), 0.0);
+            for (id, range) in &ranges {
+                let can_move = range.leader != node && !must_stay(range) && !is_planner(range);
+                if can_move && range.voters.contains(&node) && self.may_lead(range, node) {
+                    arriving.push(*id);
+                    more += load(range);
+                }
+            }
+            if more > 0.0 && has + more > self.capacity.gather {
+                arriving.clear();
+            }
+            ((led + arriving.len(), led, Reverse(has as u64)), node, arriving)
+        });
+        let ((count, _, _), node, arriving) = homes.max_by_key(|(merit, _, _)| *merit)?;
+        (count > 1).then_some((node, arriving))
+    }
+
+    /// W4: the ranges of one group that one node leads. Later goals move such a party only as a whole.
+    pub(super) fn parties(&self) -> Vec<Vec<RangeId>> {
+        self.grouped_by(|range| Some(range.leader))
+    }
+
+    /// The groups, divided by `key`. Without those parts of which a range is not free to move.
+    fn grouped_by(&self, key: impl Fn(&RangeView) -> Option<NodeId>) -> Vec<Vec<RangeId>> {
+        let mut parts: BTreeMap<(RangeId, Option<NodeId>), Vec<RangeId>> = BTreeMap::new();
+        for (id, range) in &self.ranges {
+            if let Some(group) = range.group {
+                parts.entry((group, key(range))).or_default().push(*id);
+            }
+        }
+        parts.into_values().filter(|ids| ids.iter().all(|id| self.free.contains(id))).collect()
+    }
+}
