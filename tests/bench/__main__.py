@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection
 
 import psycopg
 
-from . import backups, comparison, counters, keys, queries, scaling, schema_changes, streams
+from . import backups, comparison, counters, headline, keys, queries, scaling, schema_changes, streams
 from .report import Report
 from .servers import Failed, postgres_programs
 from .workloads import WORKLOADS
@@ -55,6 +55,7 @@ def parse() -> argparse.Namespace:
     add = parser.add_argument
     add("binary", type=program)
     add("--workloads", type=some_of(WORKLOADS), metavar="A,B", help=f"of {', '.join(WORKLOADS)}; or all (select,aggregate)")
+    add("--headline", action="store_true", help="the table of the README: default settings, clients at all nodes, new servers for each workload")
     add("--queries", action="store_true", help="instead of workloads: the time of queries that applications send, with one client")
     add("--counters", action="store_true", help="instead of workloads: blocks that increment one commutative counter, with 64 clients")
     add("--backups", action="store_true", help="instead of workloads: backups and restores of --megabytes, and the cost of continuous backup")
@@ -65,10 +66,10 @@ def parse() -> argparse.Namespace:
     add("--keys", action="store_true", help="instead of workloads: a block with and without an idempotency key, with 64 clients")
     add("--idle-ranges", type=positive, default=100, metavar="N", help="that the idle stream of --streams watches (100)")
     add("--clients", type=numbers, metavar="N,M", help="connections (1,16,64; with --scaling or --streams 16)")
-    add("--seconds", type=positive, default=3, help="of one run (3)")
-    add("--pairs", type=positive, default=5, help="runs of each side (5)")
+    add("--seconds", type=positive, help="of one run (3; with --headline 5)")
+    add("--pairs", type=positive, help="runs of each side (5; with --headline 2)")
     add("--rows", type=positive, help="of the large tables; upsert and transfer use a tenth (1000000; with --schema-changes 10000000)")
-    add("--nodes", type=int, choices=(1, 3), default=1, help="with 3, PostgreSQL has two synchronous standbys")
+    add("--nodes", type=int, choices=(1, 3), help="with 3, PostgreSQL has two synchronous standbys (1; with --headline both)")
     add("--follower", action="store_true", help="Holdfast's clients use a node that leads no range")
     add("--tls", action="store_true", help="both sides use TLS, passwords and privileges")
     add("--tls-cost", action="store_true", help="as --tls, and each side is also compared with itself without TLS")
@@ -80,6 +81,15 @@ def parse() -> argparse.Namespace:
     add("--ranges", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
     add("--connections", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
     options = parser.parse_args()
+    options.seconds = options.seconds or (headline.SECONDS_MIN if options.headline else 3)
+    options.pairs = options.pairs or (2 if options.headline else 5)
+    if not options.headline:
+        options.nodes = options.nodes or 1
+    elif any((options.backups, options.schema_changes, options.streams, options.queries, options.scaling, options.counters, options.follower,
+              options.keys, options.against, options.tls, options.tls_cost)):
+        parser.error("--headline takes only --workloads, --clients, --seconds, --pairs, --rows, --nodes and --postgres")
+    elif any(WORKLOADS[name](1, None).bulk for name in options.workloads or []):
+        parser.error("--headline takes no bulk workloads: they have one client")
     if options.counters:
         options.clients = options.clients or [64]
         if any((options.backups, options.schema_changes, options.streams, options.queries, options.scaling, options.workloads, options.tls_cost)):
@@ -135,7 +145,9 @@ def main() -> int:
             return int(report.failed)
         for dimension in options.scaling or []:
             scaling.run(dimension, options, report)
-        if options.counters:
+        if options.headline:
+            headline.run(options, report)
+        elif options.counters:
             counters.run(options, report)
         elif options.keys:
             keys.run(options, report)

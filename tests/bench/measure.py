@@ -25,6 +25,8 @@ class Side:
     clients: int
     # Settings of their sessions.
     options: str = ""
+    # They use all nodes.
+    spread: bool = False
 
     def conninfo(self) -> str:
         return make_conninfo(self.server.client(), options=self.options or None)
@@ -71,7 +73,11 @@ class Scripted:
         side, conninfo = self.side, self.side.conninfo()
         before = cpu.seconds(side.server.pids)
         # pgbench's limit includes the time to connect.
-        result = pgbench.run(conninfo, side.workload.script, side.clients, f"--time={seconds + round(self.connect_seconds)}")
+        seconds += round(self.connect_seconds)
+        if side.spread:
+            result = pgbench.spread(side.server.gateways(), side.workload.script, side.clients, seconds)
+        else:
+            result = pgbench.run(conninfo, side.workload.script, side.clients, f"--time={seconds}")
         used = cpu.when_quiet(side.server.pids, AFTER_RUN) - before - (self.connect_cpu or 0)
         if used < 0:
             raise Failed(f"{side.name}: a run took less CPU time than opening its connections")

@@ -4,6 +4,7 @@ import dataclasses
 import os
 import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from .servers import Failed
 
@@ -17,14 +18,38 @@ class Result:
     retried: int = 0
 
 
-def run(conninfo: str, script: str, clients: int, limit: str) -> Result:
-    """`limit` is `--time=…` or `--transactions=…`."""
-    threads = min(clients, max(1, len(os.sched_getaffinity(0)) // 2))
+def run(conninfo: str, script: str, clients: int, limit: str, processes: int = 1, warms_up: bool = False) -> Result:
+    """`limit` is `--time=…` or `--transactions=…`. So many `processes` run at once. If it `warms_up`, the rate omits the first second."""
+    threads = min(clients, max(1, len(os.sched_getaffinity(0)) // 2 // processes))
     command = ["pgbench", "--no-vacuum", "--protocol=prepared", "--max-tries=10", f"--client={clients}", f"--jobs={threads}", limit]
-    done = subprocess.run([*command, "--file=-", conninfo], input=script, capture_output=True, text=True)
+    done = subprocess.run([*command, *(["--progress=1"] if warms_up else []), "--file=-", conninfo], input=script, capture_output=True, text=True)
     if done.returncode:
         raise Failed(f"pgbench: {done.stderr[-1000:]}")
-    return parse(done.stdout)
+    return after_first_second(parse(done.stdout), done.stderr) if warms_up else parse(done.stdout)
+
+
+def spread(gateways: list[str], script: str, clients: int, seconds: int) -> Result:
+    """Divides the clients evenly between the gateways. Fewer clients than gateways visit each for a part of the time.
+
+    The new sessions have one more second, which the rate omits.
+    """
+    count = len(gateways)
+    if clients < count:
+        results = [run(gateway, script, clients, f"--time={-(-seconds // count)}") for gateway in gateways]
+        rate = sum(one.per_second for one in results) / count
+    else:
+        with ThreadPoolExecutor(count) as pool:
+            results = list(pool.map(lambda at: run(gateways[at], script, len(range(at, clients, count)), f"--time={seconds + 1}", count, True),
+                                    range(count)))
+        rate = sum(one.per_second for one in results)
+    return Result(sum(one.transactions for one in results), rate, sum(one.retried for one in results))
+
+
+def after_first_second(whole: Result, progress: str) -> Result:
+    first, seconds = re.search(r"^progress: [\d.]+ s, ([\d.]+) tps", progress, re.MULTILINE), whole.transactions / whole.per_second
+    if not first or seconds <= 1 or float(first[1]) >= whole.transactions:
+        raise Failed("no transaction ended after the first second: raise --seconds")
+    return dataclasses.replace(whole, per_second=(whole.transactions - float(first[1])) / (seconds - 1))
 
 
 def parse(report: str) -> Result:

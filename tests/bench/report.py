@@ -43,8 +43,8 @@ class Report:
         print_row(COLUMNS)
         print("|---" * len(COLUMNS) + "|", flush=True)
 
-    def measure(self, workload: str, compared: list[tuple[Side, Side]]) -> None:
-        """All these sides alternate. Prints a row for each two that are compared."""
+    def measure(self, workload: str, compared: list[tuple[Side, Side]]) -> dict[Side, list[Run]]:
+        """All these sides alternate. Prints a row for each two that are compared. Returns no runs after a failure."""
         sides = list(dict.fromkeys(side for both in compared for side in both))
         try:
             runs = alternate(sides, self.pairs, self.seconds)
@@ -61,6 +61,7 @@ class Report:
             if any(run.with_connecting for run in of_side):
                 self.notes.append(f"{workload}, clients: {side.clients}, {side.name}: the server was not quiet before the runs, "
                                   "so its CPU time includes opening the connections.")
+        return runs
 
     def end(self) -> None:
         print(f"\nMedians of {self.pairs} pairs of runs of {self.seconds} s, with the lowest and the highest ratio. "

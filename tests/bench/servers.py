@@ -55,6 +55,10 @@ class Server:
         """The connection string of the measured clients."""
         raise NotImplementedError
 
+    def gateways(self) -> list[str]:
+        """As `client`, once for each node. Standbys take no writes, so by default all are the same."""
+        return [self.client()] * len(self.pids)
+
     def split(self, table: str, keys: list[int]) -> None:
         """Starts ranges at these keys, if the database has ranges."""
 
@@ -69,13 +73,17 @@ class Server:
 
 
 class Holdfast(Server):
-    """One node leads all ranges. Clients use it, or with `follower` another one."""
+    """One node leads all ranges. Clients use it, or with `follower` another one.
 
-    def __init__(self, stack: contextlib.ExitStack, binary: str, count: int, certs: Certs | None, follower: bool, *more: str) -> None:
+    Without `one_leader` the nodes have their default settings: they split ranges by load, and choose the leaseholders.
+    """
+
+    def __init__(self, stack: contextlib.ExitStack, binary: str, count: int, certs: Certs | None, follower: bool, *more: str,
+                 one_leader: bool = True) -> None:
         self.binary, self.certs, self.follower, self.has_app = binary, certs, follower, certs is not None
         folder = temporary(stack)
         # The first release neither splits ranges nor moves leases by itself, and has no settings for that.
-        places = "--range-max-requests" in subprocess.run([binary, "start", "--help"], capture_output=True, text=True).stdout
+        places = one_leader and "--range-max-requests" in subprocess.run([binary, "start", "--help"], capture_output=True, text=True).stdout
         addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(count)]
         flags = [*(certs.flags if certs else ["--insecure"]), "--sql-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
                  "--join", ",".join(addrs), "--bootstrap-expect", str(count), *(["--range-max-requests", "0"] if places else []), *more]
@@ -122,8 +130,8 @@ class Holdfast(Server):
         """The node that leads most ranges."""
         if len(self.nodes) == 1:
             return self.nodes[0]
-        leads = Counter(one["leaseholder"] for one in self._ranges())
-        return max(self.nodes, key=lambda node: leads[node.id])
+        leads = self.leaderships()
+        return self.nodes[leads.index(max(leads))]
 
     def admin(self) -> str:
         return self._at(self._leader())
@@ -131,6 +139,14 @@ class Holdfast(Server):
     def client(self) -> str:
         leader = self._leader()
         return self._at(next(node for node in self.nodes if node is not leader) if self.follower else leader, self.has_app)
+
+    def gateways(self) -> list[str]:
+        return [self._at(node, self.has_app) for node in self.nodes]
+
+    def leaderships(self) -> list[int]:
+        """How many ranges each node leads."""
+        leads = Counter(one["leaseholder"] for one in self._ranges())
+        return [leads[node.id] for node in self.nodes]
 
     def split(self, table: str, keys: list[int]) -> None:
         self.sql(f"ALTER TABLE {table} SPLIT AT VALUES {', '.join(f'({key})' for key in keys)}")

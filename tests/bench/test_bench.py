@@ -27,6 +27,26 @@ def test_a_comparison_with_postgres():
         ["tpcb", "2", "Holdfast", "PostgreSQL"], ["copy", "1", "Holdfast", "PostgreSQL"]]
 
 
+def test_the_table_of_the_readme():
+    *_, head, select, fresh, after = bench("--headline --nodes 3 --workloads select,tpcb --clients 4")
+    assert head == ["workload", "nodes", "4 clients"]
+    assert [row[:2] for row in (select, fresh, after)] == [["select by primary key", "3"], ["TPC-B", "3"], ["TPC-B after the selects", "3"]]
+
+
+def test_clients_are_spread_evenly(monkeypatch):
+    runs = []
+    monkeypatch.setattr(pgbench, "run", lambda node, _, clients, limit, *more: runs.append((node, clients, limit)) or pgbench.Result(50, 10))
+    assert pgbench.spread(["a", "b", "c"], "", 16, 5) == pgbench.Result(150, 30)
+    assert sorted(runs) == [("a", 6, "--time=6"), ("b", 5, "--time=6"), ("c", 5, "--time=6")]
+    assert pgbench.spread(["a", "b", "c"], "", 1, 5) == pgbench.Result(150, 10)
+    assert runs[3:] == [(node, 1, "--time=2") for node in "abc"]
+
+
+def test_the_first_second_of_new_sessions_is_not_in_the_rate():
+    progress = "progress: 1.0 s, 100.0 tps, lat 9 ms\nprogress: 2.0 s, 1000.0 tps, lat 1 ms\n"
+    assert pgbench.after_first_second(pgbench.Result(5100, 850), progress) == pgbench.Result(5100, 1000)
+
+
 def test_the_queries_of_applications_give_the_answers_of_postgres():
     assert [row[0] for row in bench("--queries")] == [query.name for query in shop.QUERIES]
 
