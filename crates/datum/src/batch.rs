@@ -138,6 +138,19 @@ impl Batch {
         Batch { width: self.width, len, data: self.data.drain(..len * self.width).collect() }
     }
 
+    /// Batches of at most so many rows, none of them empty. No value is cloned.
+    pub fn into_pieces(self, rows_max: usize) -> Vec<Batch> {
+        if self.len <= rows_max {
+            return if self.is_empty() { Vec::new() } else { vec![self] };
+        }
+        let (width, total, mut data) = (self.width, self.len, self.data.into_iter());
+        let piece = |start: usize| {
+            let len = rows_max.min(total - start);
+            Batch { width, len, data: data.by_ref().take(len * width).collect() }
+        };
+        (0..total).step_by(rows_max).map(piece).collect()
+    }
+
     /// Consumes the batch, row by row.
     pub fn into_rows(self) -> impl Iterator<Item = Vec<Datum>> {
         let (width, len) = (self.width, self.len);

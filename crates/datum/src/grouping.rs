@@ -7,7 +7,7 @@
 
 mod index;
 
-use self::index::GroupIndex;
+pub(crate) use self::index::GroupIndex;
 use crate::aggregate::{Accumulator, AggregateCall};
 use crate::batch::Batch;
 use crate::error::{Error, Result, sqlstate};

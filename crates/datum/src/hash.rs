@@ -1,4 +1,5 @@
-//! The hash of a key, for tables in memory. Nothing stores it.
+//! The hash of a key, for tables in memory. Nothing stores it, but nodes send [filters](crate::join::KeyFilter) of
+//! hashes to each other, so it must not change within a cluster.
 
 use std::hash::Hasher;
 

@@ -26,6 +26,7 @@ pub mod functions;
 pub mod grouping;
 pub mod hash;
 pub mod inverted;
+pub mod join;
 pub mod json;
 mod kernels;
 pub mod key;

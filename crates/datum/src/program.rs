@@ -2,11 +2,13 @@
 //! row. All their expressions are immutable, without parameters or registers.
 
 mod batches;
+mod joins;
 mod runner;
 
 use std::sync::Arc;
 
 pub use self::batches::{BatchRunner, KeyUnpacker, Limits};
+pub use self::joins::{FAN_OUT_MAX, JoinCounts, Joins, Probe, ProbeKind, STEPS_MAX, Step};
 pub use self::runner::ProgramRunner;
 use crate::aggregate::AggregateCall;
 use crate::error::{Error, Result};
@@ -15,7 +17,7 @@ use crate::grouping::Grouping;
 use crate::row::RowLayout;
 use crate::value::Datum;
 
-/// A scan's filter and projection, or its filter and partial aggregation.
+/// A scan's filter, perhaps joins, and then a projection or a partial aggregation.
 #[derive(Clone, Debug)]
 pub struct Program {
     /// How keys and values become rows.
@@ -39,6 +41,29 @@ pub enum Output {
         /// Aggregates, without DISTINCT and ORDER BY.
         aggregates: Vec<AggregateCall>,
     },
+    /// Joins, and then one of the others. Since cluster version 6.
+    Joined(Arc<Joins>),
+}
+
+impl Output {
+    /// What comes out in the end: rows or partial states.
+    pub fn after_joins(&self) -> &Output {
+        if let Output::Joined(joins) = self { &joins.output } else { self }
+    }
+
+    /// Whether partial states come out.
+    pub fn is_partial(&self) -> bool {
+        matches!(self.after_joins(), Output::Partial { .. })
+    }
+
+    /// How many values, or keys and aggregates, a row has. The state of an aggregate may take several columns.
+    pub fn width(&self) -> usize {
+        match self {
+            Output::Rows(columns) => columns.len(),
+            Output::Partial { group_by, aggregates } => group_by.len() + aggregates.len(),
+            Output::Joined(joins) => joins.output.width(),
+        }
+    }
 }
 
 /// A read-modify-write of one row: UPDATE … WHERE key = …, DELETE … WHERE key = …, INSERT … ON CONFLICT.

@@ -8,6 +8,7 @@
 
 mod composite;
 mod expr;
+mod joins;
 mod program;
 mod value;
 

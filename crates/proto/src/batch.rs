@@ -106,9 +106,9 @@ impl BatchScan {
         BatchScan { spans, program: self.program.clone(), table: self.table.clone(), ..*self }
     }
 
-    /// Whether its pages have partial states of aggregates.
-    pub fn is_aggregate(&self) -> bool {
-        self.program.as_ref().is_some_and(|program| matches!(program.output, Output::Partial { .. }))
+    /// Whether its output has one row for each stored row that passes the filter.
+    pub fn keeps_rows(&self) -> bool {
+        self.program.as_ref().is_none_or(|program| matches!(program.output, Output::Rows(_)))
     }
 }
 

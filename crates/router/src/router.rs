@@ -307,7 +307,7 @@ impl Router {
     }
 
     async fn scan(&self, request: ScanRequest) -> Answer {
-        let groups = match request.program.as_ref().map(|program| &program.output) {
+        let groups = match request.program.as_ref().map(|program| program.output.after_joins()) {
             Some(Output::Partial { group_by, .. }) => Some(group_by.len()),
             _ => None,
         };
@@ -729,11 +729,8 @@ struct ScanJoiner {
 impl ScanJoiner {
     fn new(request: &ScanRequest) -> ScanJoiner {
         let program = request.program.as_ref();
-        let aggregates = program.is_some_and(|p| matches!(p.output, Output::Partial { .. }));
-        let width = program.map(|p| match &p.output {
-            Output::Rows(columns) => columns.len(),
-            Output::Partial { group_by, aggregates } => group_by.len() + aggregates.len(),
-        });
+        let aggregates = program.is_some_and(|p| p.output.is_partial());
+        let width = program.map(|p| p.output.width());
         ScanJoiner {
             row_limit: request.row_limit,
             byte_limit: request.byte_limit,

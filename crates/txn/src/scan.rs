@@ -19,6 +19,12 @@ use crate::transaction::Transaction;
 
 /// See [`ScanOptions::first_rows`].
 const PAGE_GROWTH: u64 = 4;
+/// A page that could have more rows has no row limit, so that a leaseholder may divide it among threads.
+const PAGE_ROWS_MAX: u64 = 16_384;
+/// Joins multiply the work and the output of a page. So they get few stored rows at a time if they run here, and stop
+/// at an output of this size.
+const JOINED_PAGE_BYTES: u64 = 64 << 10;
+const JOINED_OUTPUT_BYTES: usize = 4 << 20;
 /// A command that writes can check the guard of a search that has passed so many rows.
 const SHORT_SEARCH_ROWS: u64 = 1024;
 
@@ -83,7 +89,11 @@ impl PageRead {
 }
 
 fn is_aggregate(program: Option<&Arc<Program>>) -> bool {
-    program.is_some_and(|program| matches!(program.output, Output::Partial { .. }))
+    program.is_some_and(|program| program.output.is_partial())
+}
+
+fn has_joins(program: &Program) -> bool {
+    matches!(program.output, Output::Joined(_))
 }
 
 /// One page.
@@ -143,6 +153,7 @@ impl Transaction {
             reverse: options.reverse,
             row_limit: limits.into_iter().flatten().min().unwrap_or(0),
             byte_limit: match options.byte_limit {
+                _ if is_raw && options.program.as_deref().is_some_and(has_joins) => JOINED_PAGE_BYTES,
                 0 => self.coordinator.settings.page_bytes,
                 bytes => bytes,
             },
@@ -209,7 +220,10 @@ impl ScanStream {
         page.is_first = !std::mem::replace(&mut self.has_begun, true);
         let PageRead { reverse, byte_limit, is_raw: own, .. } = page;
         let has_program = page.sent_program().is_some();
-        self.page_rows = self.page_rows.and_then(|rows| rows.checked_mul(PAGE_GROWTH));
+        self.page_rows = self
+            .page_rows
+            .and_then(|rows| rows.checked_mul(PAGE_GROWTH))
+            .filter(|rows| *rows <= PAGE_ROWS_MAX);
         let lock = self.options.lock;
         if lock.is_some() {
             txn.check_lockable()?;
@@ -387,7 +401,7 @@ pub(crate) fn run_program(
     for (key, value) in rows {
         used += 1;
         taken += u64::from(runner.push(key.as_bytes(), value).map_err(Error::User)?);
-        if limit > 0 && taken >= limit {
+        if (limit > 0 && taken >= limit) || (has_joins(program) && runner.bytes() >= JOINED_OUTPUT_BYTES) {
             break;
         }
     }

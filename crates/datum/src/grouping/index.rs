@@ -2,7 +2,7 @@
 
 /// Open addressing, at most half full.
 #[derive(Debug, Default)]
-pub(super) struct GroupIndex {
+pub(crate) struct GroupIndex {
     /// The upper half of a hash, then the number of its group plus one. 0 is free.
     slots: Vec<u64>,
 }

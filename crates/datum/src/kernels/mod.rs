@@ -15,11 +15,12 @@
 //!
 //! - `rows.rs`: the copies of the stored rows; `column.rs`: columns and selections; `load.rs`: from rows to columns
 //! - `compile.rs`: from expressions to nodes; `node.rs`: their evaluation; `scalar.rs`, `like.rs`: the loops
-//! - `groups.rs`: grouping and aggregates
+//! - `groups.rs`: grouping and aggregates; `key_filters.rs`: the filters of joins, which follow the stages
 
 mod column;
 mod compile;
 mod groups;
+mod key_filters;
 mod like;
 mod load;
 mod node;
@@ -32,6 +33,7 @@ use self::column::Frame;
 pub(crate) use self::column::{BATCH_ROWS, Kind, Selection};
 use self::compile::Compiler;
 use self::groups::GroupKernels;
+use self::key_filters::KeyStages;
 use self::load::{Loader, Loads};
 use self::node::Node;
 pub(crate) use self::rows::{KeyReader, ROW_BYTES_MAX, StoredRows};
@@ -47,6 +49,7 @@ pub(crate) struct Kernels {
     frame: Frame,
     loader: Loader,
     stages: Vec<Stage>,
+    key_stages: KeyStages,
     /// With the columns that they need beyond those of the stages.
     groups: Option<(Loads, GroupKernels)>,
     filter_credit: Credit,
@@ -84,23 +87,30 @@ impl Kernels {
     pub fn compile(program: &Program, keys: KeyReader) -> Option<Kernels> {
         let mut compiler = Compiler::new(&program.layout);
         let stages = stages(&mut compiler, program);
-        let groups = match &program.output {
-            Output::Partial { group_by, aggregates } => {
+        let (key_filters, has_steps) = match &program.output {
+            Output::Joined(joins) => (joins.key_filters.as_slice(), !joins.steps.is_empty()),
+            _ => (&[][..], false),
+        };
+        let key_stages = KeyStages::compile(&mut compiler, key_filters);
+        let groups = match program.output.after_joins() {
+            Output::Partial { group_by, aggregates } if !has_steps => {
                 compiler.step(|compiler| GroupKernels::compile(compiler, group_by, aggregates))
             }
-            Output::Rows(_) => None,
+            _ => None,
         };
-        if is_without_kernels(&stages, groups.is_some()) {
+        if key_stages.is_empty() && is_without_kernels(&stages, groups.is_some()) {
             return None;
         }
         // `count(*)` reads no value, so none is copied.
-        let reads_values =
-            program.filter.is_some() || groups.as_ref().is_none_or(|(loads, _)| !loads.is_empty());
+        let reads_values = program.filter.is_some()
+            || !key_stages.is_empty()
+            || groups.as_ref().is_none_or(|(loads, _)| !loads.is_empty());
         let (frame, loader) = compiler.finish(keys, reads_values);
         Some(Kernels {
             frame,
             loader,
             stages,
+            key_stages,
             groups,
             filter_credit: Credit::FULL,
             groups_credit: Credit::FULL,
@@ -138,7 +148,12 @@ impl Kernels {
                 })?,
             }
         }
-        Some(())
+        self.key_stages.run(&mut self.loader, &mut self.frame, selection, self.groups.is_some())
+    }
+
+    /// How many rows the key filters have dropped in [`Kernels::filter`], up to this one.
+    pub fn dropped_by_keys(&self, last: u8) -> u64 {
+        self.key_stages.dropped().rows().partition_point(|row| *row <= last) as u64
     }
 
     /// Adds rows that have passed [`Kernels::filter`] to their groups, until these have `bytes_max`. Returns how many it
@@ -163,7 +178,8 @@ impl Kernels {
 
     /// Whether the rest of the scan is faster row by row.
     pub fn is_useless(&self) -> bool {
-        self.filter_credit.is_spent() || is_without_kernels(&self.stages, self.groups.is_some())
+        self.filter_credit.is_spent()
+            || (self.key_stages.is_empty() && is_without_kernels(&self.stages, self.groups.is_some()))
     }
 }
 

@@ -7,7 +7,7 @@
 //!                                └► the batch, row by row  └► the rows that have passed, one by one
 //! ```
 //! The output, the error and the row at which a limit is reached are those of [`ProgramRunner`]. The rows of the batch
-//! behind that row are dropped.
+//! behind that row are dropped. Only a key filter, which need not drop any row, may keep more of them.
 
 use std::sync::Arc;
 
@@ -239,6 +239,7 @@ impl LimitedOutput {
             usize::try_from(self.limits.rows.saturating_sub(self.passed).max(1)).unwrap_or(usize::MAX),
         );
         let last = self.push_passed(kernels, &selection)?;
+        self.runner.count_unseen(kernels.dropped_by_keys(last.unwrap_or(u8::MAX)), 0);
         self.examined += last.map_or(count as u64, |row| u64::from(row) + 1);
         Ok(())
     }
@@ -253,6 +254,7 @@ impl LimitedOutput {
             && let Some(taken) = kernels.aggregate(passed, groups, self.limits.bytes)?
         {
             self.passed += taken as u64;
+            self.runner.count_unseen(0, taken as u64);
             let last = passed.rows()[taken - 1];
             return Ok((!self.check_limits(kernels.rows().key(last))?).then_some(last));
         }

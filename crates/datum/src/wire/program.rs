@@ -99,6 +99,9 @@ fn buckets_from_bits(width: u32) -> Option<Buckets> {
     (bits != 0).then_some(Buckets { count: (bits >> 17 & 0x1ff) as u16, columns: bits >> 26 })
 }
 
+/// The tag of [`Output::Joined`], which earlier versions refuse.
+pub(super) const JOINED: u8 = 2;
+
 impl Wire for Output {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
@@ -111,6 +114,10 @@ impl Wire for Output {
                 put_list(group_by, out);
                 put_list(aggregates, out);
             }
+            Output::Joined(joins) => {
+                out.push(JOINED);
+                joins.put(out);
+            }
         }
     }
 
@@ -118,6 +125,7 @@ impl Wire for Output {
         match take_u8(input)? {
             0 => Ok(Output::Rows(Wire::take(input)?)),
             1 => Ok(Output::Partial { group_by: Wire::take(input)?, aggregates: Wire::take(input)? }),
+            JOINED => Ok(Output::Joined(Wire::take(input)?)),
             _ => Err(DecodeError("unknown kind of output")),
         }
     }

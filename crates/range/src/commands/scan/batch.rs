@@ -152,8 +152,8 @@ async fn pages(
         if let Some(hull) = hull(scan).filter(|_| !scan.reverse) {
             shared.reader = shared.reader.sharing_cursor(&hull);
         }
-        // The groups of an aggregate cannot be told apart by span afterwards.
-        for spans in scan.spans.chunks(if scan.is_aggregate() { 1 } else { usize::MAX }) {
+        // Groups and joined rows cannot be told apart by span afterwards.
+        for spans in scan.spans.chunks(if scan.keeps_rows() { usize::MAX } else { 1 }) {
             if reading.budget.is_spent() {
                 return pages;
             }

@@ -1,0 +1,7 @@
+//! What a hash join keeps of its build side: the [`JoinTable`] of its rows, and a [`KeyFilter`] for each key column.
+
+mod key_filter;
+mod table;
+
+pub use self::key_filter::{ColumnFilter, KeyCollector, KeyFilter};
+pub use self::table::JoinTable;
