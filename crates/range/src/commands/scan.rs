@@ -97,9 +97,12 @@ async fn read_once(
             alone = 0;
             if parallel::pays(request, pass.bytes(), pass.byte_limit)
                 && let Some(rest) = pass.rest()?
-                && let Some(team) = Team::gather(engine, &source, request, &rest, at, settings, range)?
             {
-                return Ok((team.finish(pass).await?, None));
+                let rest = parallel::within_page(engine, &source, request, &pass, rest);
+                let rest = rest.map_err(|e| e.into_kv(range))?;
+                if let Some(team) = Team::gather(engine, &source, request, &rest, at, settings, range)? {
+                    return Ok((team.finish(pass).await?, None));
+                }
             }
         }
         tokio::task::yield_now().await;

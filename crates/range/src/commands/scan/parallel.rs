@@ -14,9 +14,11 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use base::env::Env;
 use base::{RangeId, Span};
 use datum::program::Output;
+use datum::{Expr, Program};
 use proto::{KvError, ScanRequest, ScanResponse, ScanRows};
+use storage::keys::mvcc_span;
 use storage::split_key::divide;
-use storage::{Engine, ReadAt};
+use storage::{Engine, ReadAt, Space};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{Pass, Progress, Source};
@@ -26,6 +28,13 @@ use crate::settings::Settings;
 const HELPERS_MAX: usize = 7;
 /// With several parts for each thread, the threads end at about the same time even if the parts differ in size.
 const PARTS_PER_THREAD: usize = 12;
+/// With more groups than this, merging their states would cost the gateway more than the threads save.
+const SCATTERED_GROUPS_BYTES_MAX: u64 = 512 << 10;
+/// The start of a team costs little beside the work on a page of this size.
+const LARGE_PAGE_BYTES: u64 = 2 << 20;
+/// If a page has room for more than so many stretches like the one that was read alone, all of the span is divided.
+const STRETCHES_MAX: u64 = 256;
+const HALVINGS_MAX: usize = 12;
 
 /// The threads that help with long scans. All ranges of a node share them.
 #[derive(Clone)]
@@ -41,15 +50,57 @@ impl ScanHelpers {
     }
 }
 
-/// Whether the rest of a scan may be divided, after its first rows have given `bytes` of output. The output must be
-/// small: if one part reaches the limit, the work on the later parts is lost.
+/// Whether the rest of a scan may be divided, after its first rows have given `bytes` of output. The page must have
+/// room for much more: if one part reaches the limit, the work on the later parts is lost.
 pub(super) fn pays(request: &ScanRequest, bytes: u64, byte_limit: u64) -> bool {
     let reads_all = request.row_limit == 0 && request.read.lock.is_none() && !request.reverse;
-    match request.program.as_ref().map(|program| &program.output) {
-        Some(Output::Partial { .. }) => reads_all && bytes <= byte_limit / 2,
-        Some(Output::Rows(_)) => reads_all && bytes <= byte_limit / 32,
-        None => false,
+    let Some(program) = request.program.as_ref().filter(|_| reads_all) else { return false };
+    let bytes_max = match (program.output.is_partial(), grows_steadily(program)) {
+        (true, false) => SCATTERED_GROUPS_BYTES_MAX.min(byte_limit / 2),
+        (false, _) if byte_limit < LARGE_PAGE_BYTES => byte_limit / 32,
+        _ => byte_limit / 2,
+    };
+    bytes <= bytes_max
+}
+
+/// Whether each part adds its own share of the output: rows, or groups that follow the order of the keys. Other groups
+/// may get a state from each part.
+fn grows_steadily(program: &Program) -> bool {
+    let Output::Partial { group_by, .. } = program.output.after_joins() else { return true };
+    let is_first = |column: u32| program.layout.key.first().is_some_and(|first| first.ordinal == column);
+    group_by.iter().any(|key| matches!(key, Expr::Column(column, _) if is_first(*column)))
+}
+
+/// The start of `rest` that will probably fill the page of a pass, if that is far less than all of it. Otherwise the
+/// first part alone would fill the page.
+pub(super) fn within_page(
+    engine: &dyn Engine,
+    source: &Source,
+    request: &ScanRequest,
+    pass: &Pass,
+    mut rest: Span,
+) -> storage::Result<Span> {
+    let stretches = pass.byte_limit / pass.bytes().max(1);
+    if stretches > STRETCHES_MAX || !request.program.as_deref().is_some_and(grows_steadily) {
+        return Ok(rest);
     }
+    let size = |span: &Span| {
+        let (start, end) = mvcc_span(span);
+        engine.approximate_size(Space::Mvcc, &start, &end)
+    };
+    // The engine may not know the size of recent writes.
+    let size_max =
+        size(&Span::new(request.span.start.clone(), rest.start.clone()))?.saturating_mul(2 * stretches);
+    for _ in 0..HALVINGS_MAX {
+        if size_max == 0 || size(&rest)? <= size_max {
+            break;
+        }
+        match divide(engine, &**source.reader.snapshot(), &rest, 2)?.as_slice() {
+            [first, _] => rest = first.clone(),
+            _ => break,
+        }
+    }
+    Ok(rest)
 }
 
 /// The threads of one scan, before they begin.
@@ -157,7 +208,7 @@ impl Job {
     /// The number of a part to read, unless the answer is large enough.
     fn claim(&self) -> Option<usize> {
         let (asked, bytes_max) = (self.request.byte_limit, self.settings.answer_bytes_max);
-        let bytes_max = match self.request.program.as_ref().map(|program| &program.output) {
+        let bytes_max = match self.request.program.as_ref().map(|program| program.output.after_joins()) {
             Some(Output::Rows(_)) if asked > 0 => asked.min(bytes_max),
             // Each part may have all groups.
             _ => bytes_max,
@@ -198,7 +249,8 @@ impl Job {
                 return Ok(ScanResponse { rows, resume, examined });
             }
         }
-        Ok(ScanResponse { rows, resume: None, examined })
+        let behind = self.parts.last().map(|last| Span::new(last.end.clone(), self.request.span.end.clone()));
+        Ok(ScanResponse { rows, resume: behind.filter(|span| !span.is_empty()), examined })
     }
 }
 
