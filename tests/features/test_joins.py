@@ -103,6 +103,8 @@ def test_estimates_are_near_the_real_rows(shop):
     "SELECT sum(amount) FROM sales s, parts p WHERE (p.id = s.part AND size = 1 AND amount < 9) OR (s.part = p.id AND size = 2 AND amount > 40)",
 ], ids=["pattern", "semi", "left", "or"])
 def test_the_selective_table_is_joined_first(shop, sql):
+    # Key filters would hide a bad order.
+    shop.execute("SET enable_parallel_hash = off")
     joins = [node for node in nodes(root(shop, sql, "ANALYZE, ")) if "Join Type" in node]
     assert joins and max(node["Actual Rows"] * node["Actual Loops"] for node in joins) < 3000, plan(shop, sql)
 
@@ -186,6 +188,7 @@ def test_a_collapse_limit_of_one_keeps_the_order_of_the_text(shop, setting, firs
         top = root(shop, f"SELECT 1 FROM {first} JOIN days d ON d.id = s.day WHERE d.month = 55", "ANALYZE, ")
         return max(node["Actual Rows"] for node in nodes(top) if "Join Type" in node)
 
+    shop.execute("SET enable_parallel_hash = off")
     assert most_rows() == 1200
     shop.execute(f"SET {setting} = 1")
     assert most_rows() == 12000

@@ -54,6 +54,8 @@ pub(crate) fn render(
             startup: profile.first,
             total: profile.total,
             reads: profile.reads,
+            removed_by_keys: profile.removed_by_keys,
+            is_in_scan: profile.is_in_scan,
         })
     };
     let whole = measured.map(|(_, took, reads)| (took, reads));

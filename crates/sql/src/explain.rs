@@ -30,6 +30,10 @@ pub struct Actual {
     pub total: Duration,
     /// Its own reads, without those of its inputs.
     pub reads: ReadCounts,
+    /// Rows of a scan that the key filters of joins have dropped, in total.
+    pub removed_by_keys: u64,
+    /// It has run as a part of the program of a scan.
+    pub is_in_scan: bool,
 }
 
 /// What the reads of a node or of a statement have cost, in total over all loops.
@@ -193,6 +197,15 @@ impl Output<'_> {
             let reads = actual.fold(ReadCounts::default(), |sum, actual| sum.plus(actual.reads));
             let shown = reads.named().into_iter().filter(|(_, count)| *count > 0);
             out.extend(shown.map(|(name, count)| (name.to_owned(), Value::Number(count as f64))));
+            for actual in node.plans.iter().filter_map(|plan| (self.actual)(plan)) {
+                if actual.removed_by_keys > 0 {
+                    let removed = actual.removed_by_keys as f64 / actual.loops.max(1) as f64;
+                    out.push(("Rows Removed by Join Keys".to_owned(), Value::Number(removed.round())));
+                }
+                if actual.is_in_scan {
+                    out.push(("Evaluated In".to_owned(), Value::Text("scan".to_owned())));
+                }
+            }
         }
         out
     }

@@ -20,6 +20,7 @@ const QUICK_FOLDERS: &[&str] = &[
     "psql/test_psql.py",
     "features/test_consistency.py",
     "features/test_exactly_once.py",
+    "features/test_scan_joins.py::test_a_star_runs_in_the_scan_and_shows_true_rows",
     "features/test_round_trips.py",
     "backup/test_restore.py",
     "backup/test_released.py",

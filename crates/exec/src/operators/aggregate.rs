@@ -1,10 +1,11 @@
-//! GROUP BY and aggregates, with grouping sets. Directly over a scan, the leaseholders compute partial states, and
-//! only these are sent to the gateway. A sorted input is aggregated chunk by chunk.
+//! GROUP BY and aggregates, with grouping sets. Over a scan or a pipeline, the leaseholders compute partial states,
+//! and only these are sent to the gateway. A sorted input is aggregated chunk by chunk.
 
 use std::sync::Arc;
 
 use catalog::streams::notes::may_write_or_emit;
 use datum::aggregate::AggregateCall;
+use datum::join::ColumnFilter;
 use datum::program::Output;
 use datum::{Batch, Datum, Expr, Program, Result};
 use proto::ScanRows;
@@ -16,13 +17,15 @@ use super::arguments::Arguments;
 use super::chunks::Chunks;
 use super::cte::piece;
 use super::groups::{Groups, Input};
-use super::{BoxOperator, Cx, Next, Operator, eval_into, eval_row};
+use super::key_filters::{have_no_effect, key_column};
+use super::{BoxOperator, Cx, Next, Operator, eval_into, eval_row, pipeline};
 use crate::counters::ScanTarget;
 use crate::error::corrupt;
 use crate::pushdown;
 
 /// The operator of an aggregation, which is pushed down if possible.
 pub(super) fn build<'p>(
+    plan: &'p Plan,
     input: &'p Plan,
     group_by: &'p [Expr],
     grouping_sets: &'p [Vec<usize>],
@@ -31,12 +34,14 @@ pub(super) fn build<'p>(
     presorted: &'p [SortKey],
 ) -> BoxOperator<'p> {
     Box::new(Aggregate {
+        plan,
         input,
         group_by,
         grouping_sets,
         aggregates,
         grouping,
         presorted,
+        key_filters: Vec::new(),
         chunks: None,
         sets: None,
         output: Batch::default(),
@@ -45,12 +50,15 @@ pub(super) fn build<'p>(
 }
 
 struct Aggregate<'p> {
+    plan: &'p Plan,
     input: &'p Plan,
     group_by: &'p [Expr],
     grouping_sets: &'p [Vec<usize>],
     aggregates: &'p [AggregateCall],
     grouping: &'p [Vec<usize>],
     presorted: &'p [SortKey],
+    /// For the input.
+    key_filters: Vec<ColumnFilter>,
     /// The operator of the input, unless the aggregation is pushed down.
     chunks: Option<Chunks<'p>>,
     /// The grouping sets that still have groups to return; the next one is last.
@@ -69,13 +77,44 @@ impl Aggregate<'_> {
         }
     }
 
+    /// Starts a large input. Returns the groups if it is a pipeline that can aggregate, and otherwise sets `chunks`.
+    async fn start_large(&mut self, cx: &mut Cx<'_>) -> Result<Option<Groups>> {
+        let mut rows = super::build(self.input);
+        self.key_filters.drain(..).for_each(|filter| rows.add_key_filter(filter));
+        let offered = if self.presorted.is_empty() { rows.pipeline(cx).await? } else { None };
+        if let Some(pipeline) = offered {
+            if self.is_plain()
+                && let Some(output) = pipeline.fit_aggregate(self.group_by, self.aggregates, cx)?
+            {
+                cx.note_in_scan(self.plan);
+                let mut groups = Groups::new(self.group_by.len(), self.aggregates, Input::States, cx);
+                let mut states = pipeline.into_states(output, cx);
+                while let Some(batch) = states.next(cx).await? {
+                    merge_states(&mut groups, self.group_by.len(), &batch, cx).await?;
+                }
+                return Ok(Some(groups));
+            }
+            rows = pipeline.into_rows(u64::MAX, cx);
+        }
+        self.chunks = Some(Chunks::new(rows, self.presorted, 1));
+        Ok(None)
+    }
+
     /// Reads the current chunk of the input.
     async fn read(&mut self, cx: &mut Cx<'_>) -> Result<Vec<(Vec<usize>, Groups)>> {
         let (all, is_plain) = ((0..self.group_by.len()).collect::<Vec<usize>>(), self.is_plain());
+        if self.chunks.is_none()
+            && pipeline::is_large(self.input)
+            && let Some(groups) = Box::pin(self.start_large(cx)).await?
+        {
+            return Ok(vec![(all, groups)]);
+        }
         if is_plain
             && self.presorted.is_empty()
             && let Some(pushed) = PushedAggregate::new(self.input, self.group_by, self.aggregates, cx)?
         {
+            self.chunks = None;
+            cx.note_in_scan(self.plan);
             return Ok(vec![(all, pushed.run(self.group_by.len(), self.aggregates, cx).await?)]);
         }
         let mut arguments = Arguments::new(self.input.columns.len());
@@ -174,6 +213,28 @@ impl Operator for Aggregate<'_> {
             Ok(out)
         })
     }
+
+    /// A filter of a key drops whole groups.
+    fn add_key_filter(&mut self, filter: ColumnFilter) {
+        let exprs = self.group_by.iter().chain(self.aggregates.iter().flat_map(|call| call.exprs()));
+        if let Some(column) = self.group_by.get(filter.column).and_then(key_column)
+            && self.is_plain()
+            && have_no_effect(exprs)
+        {
+            self.key_filters.push(filter.at(column));
+        }
+    }
+}
+
+/// Adds rows that consist of a key and partial states.
+async fn merge_states(groups: &mut Groups, key_width: usize, states: &Batch, cx: &Cx<'_>) -> Result<()> {
+    for row in states.rows() {
+        let key = row.get(..key_width).ok_or_else(|| corrupt("a partial aggregate has no key"))?;
+        if !groups.add(key, row, cx)? {
+            groups.spill(key, row, cx).await?;
+        }
+    }
+    Ok(())
 }
 
 /// An aggregation whose partial states are computed at the leaseholders.
@@ -282,13 +343,7 @@ impl<'p> PushedAggregate<'p> {
                 let ScanRows::Program(batch) = page else {
                     return Err(corrupt("a scan with a program returned raw rows"));
                 };
-                for row in batch.rows() {
-                    let key =
-                        row.get(..key_width).ok_or_else(|| corrupt("a partial aggregate has no key"))?;
-                    if !groups.add(key, row, cx)? {
-                        groups.spill(key, row, cx).await?;
-                    }
-                }
+                merge_states(&mut groups, key_width, &batch, cx).await?;
                 cx.yield_point().await?;
             }
         }

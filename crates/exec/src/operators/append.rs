@@ -1,9 +1,11 @@
 //! UNION ALL: returns the rows of one input after the other.
 
+use datum::join::ColumnFilter;
 use sql::plan::Plan;
 
 use super::ahead::Scout;
 use super::dry_run::Tasks;
+use super::pipeline::is_large;
 use super::{BoxOperator, Cx, Next, Operator, build};
 
 /// So few inputs have mostly begun together with their statement.
@@ -15,11 +17,13 @@ pub(super) struct Append<'p> {
     begun: usize,
     current: Option<BoxOperator<'p>>,
     scout: Scout,
+    /// Each input gets them.
+    key_filters: Vec<ColumnFilter>,
 }
 
 impl<'p> Append<'p> {
     pub fn new(inputs: &'p [Plan]) -> Append<'p> {
-        Append { inputs, begun: 0, current: None, scout: Scout::default() }
+        Append { inputs, begun: 0, current: None, scout: Scout::default(), key_filters: Vec::new() }
     }
 }
 
@@ -35,12 +39,19 @@ impl Operator for Append<'_> {
                 }
                 let Some(plan) = self.inputs.get(self.begun) else { return Ok(None) };
                 let tasks = Tasks::Plans(self.inputs);
-                if self.inputs.len() > FEW_INPUTS && self.scout.is_needed(tasks, cx) {
+                // A dry run knows no key filters, so it would read other pages.
+                let is_filtered = !self.key_filters.is_empty() && is_large(plan);
+                if self.inputs.len() > FEW_INPUTS && !is_filtered && self.scout.is_needed(tasks, cx) {
                     Box::pin(self.scout.prepare(tasks, self.begun, cx)).await?;
                 }
                 self.begun += 1;
-                self.current = Some(build(plan));
+                let current = self.current.insert(build(plan));
+                self.key_filters.iter().for_each(|filter| current.add_key_filter(filter.clone()));
             }
         })
+    }
+
+    fn add_key_filter(&mut self, filter: ColumnFilter) {
+        self.key_filters.push(filter);
     }
 }

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use base::map::HashMap;
 use base::memory::Account;
+use datum::join::ColumnFilter;
 use datum::{Batch, Datum, EvalContext, Result};
 use sql::explain::ReadCounts;
 use sql::plan::{ApplyKind, Plan, PlanKind};
 
 use super::dry_run::{self, DryRun, STEP_WORK};
+use super::pipeline::Offer;
 use super::{BoxOperator, Calls, Next, Operator, TxHandle};
 use crate::node::Node;
 use crate::state::{AsyncOperation, StatementSession};
@@ -104,6 +106,44 @@ pub(crate) struct Profile {
     pub total: Duration,
     /// Its reads, without those of its inputs.
     pub reads: ReadCounts,
+    /// The rows of a scan that the key filters of joins have dropped.
+    pub removed_by_keys: u64,
+    /// It has run as a part of the program of a scan.
+    pub is_in_scan: bool,
+}
+
+impl Profile {
+    /// Adds a call that has returned so many rows. The first one begins a run.
+    pub fn add_call(&mut self, rows: u64, took: Duration, is_first: bool) {
+        self.loops += u64::from(is_first);
+        if is_first && self.loops == 1 {
+            self.first += took;
+        }
+        self.total += took;
+        self.rows += rows;
+    }
+}
+
+/// Measures a call for EXPLAIN ANALYZE.
+pub(super) struct Stopwatch {
+    started: Duration,
+    reads: ReadCounts,
+}
+
+impl Stopwatch {
+    pub fn start(cx: &Cx<'_>) -> Stopwatch {
+        Stopwatch { started: cx.node.env.clock().monotonic(), reads: cx.unprofiled_reads() }
+    }
+
+    /// Returns the time. The reads that no other node has got go to the one with this [`node_id`].
+    pub fn stop(self, node: usize, cx: &mut Cx<'_>) -> Duration {
+        let reads = cx.unprofiled_reads().since(self.reads);
+        cx.state.profiled_reads = cx.state.profiled_reads.plus(reads);
+        if let Some(profile) = cx.profile_of(node) {
+            profile.reads = profile.reads.plus(reads);
+        }
+        cx.node.env.clock().monotonic().saturating_sub(self.started)
+    }
 }
 
 /// The context of operators: the statement, its transaction, its node.
@@ -138,6 +178,18 @@ impl<'e> Cx<'e> {
     /// The session as the statement sees it.
     pub fn session(&self) -> &Arc<StatementSession> {
         &self.state.session
+    }
+
+    /// The measurements of the node with this [`node_id`], under EXPLAIN ANALYZE.
+    pub fn profile_of(&mut self, node: usize) -> Option<&mut Profile> {
+        self.state.profile.as_mut().map(|profiles| profiles.entry(node).or_default())
+    }
+
+    /// Notes that a node has become a part of the program of a scan.
+    pub fn note_in_scan(&mut self, plan: &Plan) {
+        if let Some(profile) = self.profile_of(node_id(plan)) {
+            profile.is_in_scan = true;
+        }
     }
 
     /// The session's counters of tables and indexes.
@@ -303,29 +355,40 @@ impl Operator for Monitor<'_> {
         }
         Box::pin(async move {
             cx.yield_point().await?;
-            let clock = cx.node.env.clock().clone();
-            let (before, reads) = (clock.monotonic(), cx.unprofiled_reads());
+            let stopwatch = Stopwatch::start(cx);
             let out = self.inner.next(cx).await;
-            let reads = cx.unprofiled_reads().since(reads);
-            cx.state.profiled_reads = cx.state.profiled_reads.plus(reads);
-            let took = clock.monotonic().saturating_sub(before);
-            if let Some(profiles) = &mut cx.state.profile {
-                let shown = profiles.entry(node_id(shown_node(self.plan))).or_default();
-                shown.reads = shown.reads.plus(reads);
-                let profile = profiles.entry(node_id(self.plan)).or_default();
-                profile.total += took;
-                if !self.begun {
-                    profile.loops += 1;
-                    if profile.loops == 1 {
-                        profile.first = took;
-                    }
-                }
-                if let Ok(Some(batch)) = &out {
-                    profile.rows += batch.len() as u64;
-                }
+            let took = stopwatch.stop(node_id(shown_node(self.plan)), cx);
+            if let Some(profile) = cx.profile_of(node_id(self.plan)) {
+                let rows = if let Ok(Some(batch)) = &out { batch.len() as u64 } else { 0 };
+                profile.add_call(rows, took, !self.begun);
             }
             self.begun = true;
             out
+        })
+    }
+
+    fn add_key_filter(&mut self, filter: ColumnFilter) {
+        self.inner.add_key_filter(filter);
+    }
+
+    fn pipeline<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Offer<'a> {
+        if cx.state.profile.is_none() {
+            return self.inner.pipeline(cx);
+        }
+        Box::pin(async move {
+            let stopwatch = Stopwatch::start(cx);
+            let mut pipeline = self.inner.pipeline(cx).await?;
+            let took = stopwatch.stop(node_id(shown_node(self.plan)), cx);
+            if let Some(profile) = cx.profile_of(node_id(self.plan)) {
+                profile.total += took;
+                if profile.loops == 0 {
+                    profile.first += took;
+                }
+            }
+            if let Some(pipeline) = &mut pipeline {
+                pipeline.measure(self.plan);
+            }
+            Ok(pipeline)
         })
     }
 }

@@ -1,7 +1,10 @@
 //! Returns the rows for which a condition is true.
 
+use datum::join::ColumnFilter;
 use datum::{Batch, Expr};
 
+use super::key_filters::have_no_effect;
+use super::pipeline::{Offer, extend};
 use super::{BoxOperator, Cx, Next, Operator, eval_row};
 
 pub(super) struct Filter<'p> {
@@ -27,6 +30,17 @@ impl Operator for Filter<'_> {
             }
             Ok(None)
         })
+    }
+
+    fn add_key_filter(&mut self, filter: ColumnFilter) {
+        if have_no_effect([self.condition]) {
+            self.input.add_key_filter(filter);
+        }
+    }
+
+    fn pipeline<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Offer<'a> {
+        let condition = self.condition;
+        Box::pin(extend(&mut self.input, cx, move |pipeline, cx| pipeline.add_filter(condition, cx)))
     }
 }
 

@@ -2,27 +2,34 @@
 //!
 //! If the table exceeds work_mem, both sides go to [`Partitions`], and each pair of partitions is joined in the same
 //! way. The right rows with one key must fit into memory, and so must the right side of a NOT IN with several columns.
+//!
+//! A large left side gets [filters](super::key_filters) of the table's keys. If it is a [`Pipeline`], the whole join may
+//! become a step of it.
 
-use base::map::HashMap;
+use datum::join::{ColumnFilter, JoinTable};
+use datum::program::ProbeKind;
 use datum::{Batch, Datum, EvalContext, Expr, Result};
 use sql::plan::{JoinKind, Plan};
 
 use super::catalog_join::Join;
 use super::catalog_links::JoinSide;
+use super::key_filters::{BuildKeys, have_no_effect, key_column};
 use super::partitions::{Budget, Partition, Partitions};
-use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, build, eval_into, eval_row, row_bytes};
+use super::pipeline::{self, Offer, Pipeline};
+use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, build, eval_into, eval_row};
 
 /// How many pairs are tried before the join checks for cancellation.
 const TRIED_MAX: usize = 1 << 14;
 
 pub(super) struct HashJoin<'p> {
+    plan: &'p Plan,
     left: Side<'p>,
     right: Side<'p>,
     kind: JoinKind,
     residual: Option<&'p Expr>,
     table: Option<Table>,
-    /// The current left batch, the row in it, how many of its candidates were tried, and whether one has matched.
-    batch: Option<(Batch, usize, usize, bool)>,
+    /// The current left batch, the row in it, its next candidate if it was interrupted, and whether one has matched.
+    batch: Option<(Batch, usize, Option<u32>, bool)>,
     /// The key of the current left row.
     keys: Vec<Datum>,
     /// Once the left side has ended: the next right row that may lack a match.
@@ -30,10 +37,17 @@ pub(super) struct HashJoin<'p> {
     level: u32,
     /// The left and the right rows of the partitions that are still to do.
     pending: Vec<(Partition, Partition)>,
+    /// A side is large, and [`HashJoin::start`] has not run yet.
+    may_push: bool,
+    /// Set while the keys for the filters are collected.
+    build_keys: Option<Box<BuildKeys>>,
+    /// Returns the rows, if the join is a step of a pipeline.
+    pushed: Option<BoxOperator<'p>>,
 }
 
 /// An input of the join, or a partition of it. The rows of a partition end with their keys.
 struct Side<'p> {
+    plan: &'p Plan,
     rows: BoxOperator<'p>,
     width: usize,
     keys: &'p [Expr],
@@ -63,18 +77,18 @@ async fn spill(to: &mut Partitions, keys: &[Datum], row: &[Datum], cx: &Cx<'_>) 
 
 /// The rows of the right side.
 struct Table {
-    rows: Batch,
-    /// The positions of the rows with each key.
-    heads: HashMap<Vec<Datum>, Vec<u32>>,
-    /// The keys that contain a NULL, with the positions of their rows. They match no row, but affect NOT IN.
-    null_keys: Vec<(Vec<Datum>, u32)>,
+    rows: JoinTable,
+    /// The numbers of the keys that contain a NULL. They match no row, but affect NOT IN.
+    null_keys: Vec<usize>,
+    /// How many rows have such keys.
+    null_rows: usize,
     matched: Vec<bool>,
-    bytes: u64,
     budget: Budget,
 }
 
 impl<'p> HashJoin<'p> {
     pub fn new(
+        plan: &'p Plan,
         left: &'p Plan,
         right: &'p Plan,
         kind: JoinKind,
@@ -82,8 +96,9 @@ impl<'p> HashJoin<'p> {
         right_keys: &'p [Expr],
         residual: Option<&'p Expr>,
     ) -> HashJoin<'p> {
-        let side = |plan: &'p Plan, keys| Side { rows: build(plan), width: plan.columns.len(), keys };
+        let side = |plan: &'p Plan, keys| Side { plan, rows: build(plan), width: plan.columns.len(), keys };
         HashJoin {
+            plan,
             left: side(left, left_keys),
             right: side(right, right_keys),
             kind,
@@ -94,7 +109,55 @@ impl<'p> HashJoin<'p> {
             tail: None,
             level: 0,
             pending: Vec::new(),
+            may_push: pipeline::is_large(left) || pipeline::is_large(right),
+            build_keys: None,
+            pushed: None,
         }
+    }
+
+    /// Builds the table of a large join. Returns a pipeline that ends with this join, or else is ready to probe.
+    async fn start(&mut self, cx: &mut Cx<'_>) -> Result<Option<Box<Pipeline>>> {
+        if !std::mem::take(&mut self.may_push) || !pipeline::is_enabled(cx) {
+            return Ok(None);
+        }
+        if pipeline::is_large(self.right.plan) {
+            pipeline::read_whole(&mut self.right.rows, cx).await?;
+        }
+        let is_left_large = pipeline::is_large(self.left.plan);
+        if is_left_large && self.needs_match() && have_no_effect(self.left.keys) {
+            self.build_keys = Some(Box::new(BuildKeys::new(self.left.keys, cx)));
+        }
+        let Some(table) = self.open(cx).await? else {
+            self.next_partition();
+            return Ok(None);
+        };
+        let offered =
+            if is_left_large && self.tail.is_none() { self.left.rows.pipeline(cx).await? } else { None };
+        if let Some(mut pipeline) = offered {
+            let (conditions, right) = ((self.left.keys, self.residual), (self.right.plan, &table.rows));
+            if let Some(kind) = self.probe_kind()
+                && let Some(join) = pipeline.fit_join(kind, conditions, right, cx)?
+            {
+                pipeline.add_join(join, table.rows, table.budget);
+                cx.note_in_scan(self.plan);
+                return Ok(Some(pipeline));
+            }
+            let wanted = cx.state.rows_wanted;
+            self.left.rows = pipeline.into_rows(wanted, cx);
+        }
+        self.table = Some(table);
+        Ok(None)
+    }
+
+    /// Makes the next pair of partitions the two sides. Returns false if there is none.
+    fn next_partition(&mut self) -> bool {
+        let Some((left, right)) = self.pending.pop() else {
+            self.tail = Some(0);
+            return false;
+        };
+        (self.level, self.tail) = (left.level, None);
+        (self.left.rows, self.right.rows) = (Box::new(left), Box::new(right));
+        true
     }
 
     /// Reads the right side into a table. `None` if it is too large: then both sides are in `pending`.
@@ -103,7 +166,8 @@ impl<'p> HashJoin<'p> {
         let keeps_right = self.keeps_right();
         let is_not_in = self.kind == JoinKind::NullAwareAnti;
         let may_spill = !is_not_in || self.right.keys.len() == 1;
-        let mut table = Some(Table::new(self.right.width, Budget::new(cx, self.level)));
+        let mut table =
+            Some(Table::new(self.right.keys.len(), self.right.width, Budget::new(cx, self.level)));
         let (mut overflow, mut has_null) = (None, false);
         while let Some(batch) = self.right.rows.next(cx).await? {
             for row in batch.rows() {
@@ -115,6 +179,9 @@ impl<'p> HashJoin<'p> {
                 if !is_needed {
                     continue;
                 }
+                if let Some(build_keys) = &mut self.build_keys {
+                    build_keys.add(&self.keys);
+                }
                 if let Some(overflow) = &mut overflow {
                     spill(overflow, &self.keys, row, cx).await?;
                 } else if let Some(filling) = &mut table
@@ -125,18 +192,22 @@ impl<'p> HashJoin<'p> {
                     overflow = Some(full.spill(cx).await?);
                 }
             }
+            if let Some(build_keys) = &mut self.build_keys {
+                build_keys.charge();
+            }
             cx.yield_point().await?;
+        }
+        if let Some(build_keys) = self.build_keys.take() {
+            build_keys.send_to(&mut *self.left.rows);
         }
         if let Some(right) = overflow.filter(|_| !(is_not_in && has_null)) {
             let right = right.finish(cx).await?;
             self.spill_left(right, cx).await?;
         }
         if let Some(table) = table.as_mut().filter(|_| keeps_right) {
-            table.matched = vec![false; table.rows.len()];
+            table.matched = vec![false; table.rows.rows().len()];
         }
-        let needs_match =
-            !matches!(self.kind, JoinKind::Left | JoinKind::Full | JoinKind::Anti | JoinKind::NullAwareAnti);
-        if needs_match && table.as_ref().is_some_and(|table| table.rows.is_empty()) {
+        if self.needs_match() && table.as_ref().is_some_and(|table| table.rows.rows().is_empty()) {
             // No row can come out, so the left side is not read.
             self.tail = Some(0);
         }
@@ -167,56 +238,63 @@ impl<'p> HashJoin<'p> {
     async fn probe(&mut self, table: &mut Table, out: &mut Batch, cx: &mut Cx<'_>) -> Result<()> {
         let (shape, semi) = ((self.left.width, self.left.keys), self.is_semi());
         let only_marks = self.returns_only_right();
-        let mut pair: Vec<Datum> = Vec::with_capacity(self.left.width + self.right.width);
+        // The residual sees a pair in which only its own columns have values.
+        let tested: Vec<u32> = self.residual.map(Expr::columns).unwrap_or_default().into_iter().collect();
+        let mut pair = vec![Datum::Null; tested.last().map_or(0, |last| *last as usize + 1)];
         let mut tried = 0usize;
         while self.tail.is_none() && out.len() < BATCH_ROWS {
-            let Some((batch, row, from, matched)) = &mut self.batch else {
+            let Some((batch, row, interrupted, matched)) = &mut self.batch else {
                 match self.left.rows.next(cx).await? {
-                    Some(batch) => self.batch = Some((batch, 0, 0, false)),
+                    Some(batch) => self.batch = Some((batch, 0, None, false)),
                     None => self.tail = Some(0),
                 }
                 continue;
             };
             'rows: while *row < batch.len() && out.len() < BATCH_ROWS {
-                let left = match *from {
-                    0 => split_key(shape, batch.row(*row), &mut self.keys, cx).await?,
-                    _ => &batch.row(*row)[..shape.0],
+                let (left, mut next) = match interrupted.take() {
+                    None => {
+                        let left = split_key(shape, batch.row(*row), &mut self.keys, cx).await?;
+                        (left, table.rows.first(&self.keys))
+                    }
+                    next => (&batch.row(*row)[..shape.0], next),
                 };
-                let chain = table.heads.get(&self.keys).map_or(&[][..], Vec::as_slice);
-                while let Some(at) = chain.get(*from) {
-                    if *from > 0 && (out.len() >= BATCH_ROWS || tried >= TRIED_MAX) {
+                while let Some(at) = next {
+                    if out.len() >= BATCH_ROWS || tried >= TRIED_MAX {
+                        *interrupted = next;
                         break 'rows;
                     }
                     tried += 1;
-                    *from += 1;
+                    next = table.rows.following(at);
                     if semi && self.residual.is_none() {
                         *matched = true;
                         break;
                     }
-                    if only_marks && table.matched[*at as usize] {
+                    if only_marks && table.matched[at as usize] {
                         // Without a residual, all rows of a key are marked together.
                         if self.residual.is_none() {
                             break;
                         }
                         continue;
                     }
-                    pair.clear();
-                    pair.extend_from_slice(left);
-                    pair.extend_from_slice(table.rows.row(*at as usize));
-                    if let Some(residual) = self.residual
-                        && !eval_row(cx, |eval: &EvalContext<'_>| residual.eval_bool(&pair, eval)).await?
-                    {
-                        continue;
+                    let right = table.rows.rows().row(at as usize);
+                    if let Some(residual) = self.residual {
+                        for column in tested.iter().map(|column| *column as usize) {
+                            let value = left.get(column).or_else(|| right.get(column - left.len()));
+                            pair[column] = value.cloned().unwrap_or(Datum::Null);
+                        }
+                        if !eval_row(cx, |eval: &EvalContext<'_>| residual.eval_bool(&pair, eval)).await? {
+                            continue;
+                        }
                     }
                     *matched = true;
                     if semi {
                         break;
                     }
-                    if let Some(flag) = table.matched.get_mut(*at as usize) {
+                    if let Some(flag) = table.matched.get_mut(at as usize) {
                         *flag = true;
                     }
                     if !only_marks {
-                        out.push(pair.drain(..));
+                        out.push(left.iter().chain(right).cloned());
                     }
                 }
                 match self.kind {
@@ -232,7 +310,6 @@ impl<'p> HashJoin<'p> {
                     _ => {}
                 }
                 *row += 1;
-                *from = 0;
                 *matched = false;
             }
             if *row >= batch.len() {
@@ -244,6 +321,22 @@ impl<'p> HashJoin<'p> {
             }
         }
         Ok(())
+    }
+
+    /// Whether a left row without a match has no effect.
+    fn needs_match(&self) -> bool {
+        !matches!(self.kind, JoinKind::Left | JoinKind::Full | JoinKind::Anti | JoinKind::NullAwareAnti)
+    }
+
+    /// Its kind as a step of a pipeline, if it can be one.
+    fn probe_kind(&self) -> Option<ProbeKind> {
+        match self.kind {
+            JoinKind::Inner => Some(ProbeKind::Inner),
+            JoinKind::Left => Some(ProbeKind::Left),
+            JoinKind::Semi => Some(ProbeKind::Semi),
+            JoinKind::Anti => Some(ProbeKind::Anti),
+            _ => None,
+        }
     }
 
     /// Whether right rows are returned when the left side has ended.
@@ -262,39 +355,28 @@ impl<'p> HashJoin<'p> {
 }
 
 impl Table {
-    fn new(width: usize, budget: Budget) -> Table {
-        let (heads, null_keys, matched) = Default::default();
-        Table { rows: Batch::new(width), heads, null_keys, matched, bytes: 0, budget }
+    fn new(key_width: usize, width: usize, budget: Budget) -> Table {
+        let rows = JoinTable::new(key_width, width);
+        Table { rows, null_keys: Vec::new(), null_rows: 0, matched: Vec::new(), budget }
     }
 
     /// Adds a row. Returns whether the table is too large, and partitions would be smaller.
     fn insert(&mut self, keys: &[Datum], row: &[Datum]) -> Result<bool> {
-        let at = self.rows.len() as u32;
-        self.rows.push_row(row);
-        self.bytes += row_bytes(row) + 8;
-        if let Some(chain) = self.heads.get_mut(keys) {
-            chain.push(at);
-        } else {
-            self.bytes += row_bytes(keys) + 64;
-            if keys.iter().any(Datum::is_null) {
-                self.null_keys.push((keys.to_vec(), at));
-            } else {
-                self.heads.insert(keys.to_vec(), vec![at]);
-            }
+        let known = self.rows.keys().len();
+        self.rows.insert(keys, row);
+        if keys.iter().any(Datum::is_null) {
+            self.null_rows += 1;
+            self.null_keys.extend(known..self.rows.keys().len());
         }
-        Ok(self.budget.is_exceeded_by(self.bytes)? && self.heads.len() + self.null_keys.len() > 1)
+        let is_divisible = self.rows.keys().len() - self.null_keys.len() + self.null_rows > 1;
+        Ok(self.budget.is_exceeded_by(self.rows.bytes() as u64)? && is_divisible)
     }
 
     /// Moves all rows to partitions.
     async fn spill(self, cx: &Cx<'_>) -> Result<Partitions> {
         let mut partitions = Partitions::new(cx, self.budget.level);
-        let chains = self.heads.iter().map(|(keys, chain)| (keys, chain.as_slice()));
-        let nulls = self.null_keys.iter().map(|(keys, at)| (keys, std::slice::from_ref(at)));
-        let all: Vec<(&Vec<Datum>, &[u32])> = chains.chain(nulls).collect();
-        for (keys, chain) in all {
-            for at in chain {
-                spill(&mut partitions, keys, self.rows.row(*at as usize), cx).await?;
-            }
+        for (keys, row) in self.rows.entries() {
+            spill(&mut partitions, keys, row, cx).await?;
         }
         Ok(partitions)
     }
@@ -303,8 +385,9 @@ impl Table {
     fn is_unknown(&self, keys: &[Datum]) -> bool {
         let differ =
             |other: &[Datum]| keys.iter().zip(other).any(|(a, b)| !a.is_null() && !b.is_null() && a != b);
-        self.null_keys.iter().any(|(other, _)| !differ(other))
-            || (keys.iter().any(Datum::is_null) && self.heads.keys().any(|other| !differ(other)))
+        let known = self.rows.keys();
+        self.null_keys.iter().any(|at| !differ(known.row(*at)))
+            || (keys.iter().any(Datum::is_null) && known.rows().any(|other| !differ(other)))
     }
 }
 
@@ -317,6 +400,15 @@ impl<'p> Join<'p> for HashJoin<'p> {
 impl Operator for HashJoin<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
+            if self.may_push
+                && let Some(pipeline) = Box::pin(self.start(cx)).await?
+            {
+                let wanted = cx.state.rows_wanted;
+                self.pushed = Some(pipeline.into_rows(wanted, cx));
+            }
+            if let Some(pushed) = &mut self.pushed {
+                return pushed.next(cx).await;
+            }
             let left_width = if self.returns_only_right() { 0 } else { self.left.width };
             let width = left_width + if self.is_semi() { 0 } else { self.right.width };
             let mut out = Batch::with_capacity(width, BATCH_ROWS / 4);
@@ -332,7 +424,7 @@ impl Operator for HashJoin<'_> {
                     {
                         if table.matched[*at] == (self.kind == JoinKind::RightSemi) {
                             let nulls = std::iter::repeat_n(Datum::Null, left_width);
-                            out.push(nulls.chain(table.rows.row(*at).iter().cloned()));
+                            out.push(nulls.chain(table.rows.rows().row(*at).iter().cloned()));
                         }
                         *at += 1;
                     }
@@ -341,14 +433,42 @@ impl Operator for HashJoin<'_> {
                         break;
                     }
                 }
-                let Some((left, right)) = self.pending.pop() else {
-                    self.tail = Some(0);
+                if !self.next_partition() {
                     break;
-                };
-                (self.level, self.tail) = (left.level, None);
-                (self.left.rows, self.right.rows) = (Box::new(left), Box::new(right));
+                }
             }
             Ok((!out.is_empty()).then_some(out))
         })
+    }
+
+    /// A filter never goes to a side that is filled with NULLs: without some of its rows, other rows would come out.
+    fn add_key_filter(&mut self, filter: ColumnFilter) {
+        use JoinKind::{Anti, Inner, Left, NullAwareAnti, Right, RightAnti, RightSemi, Semi};
+        if !have_no_effect(self.left.keys.iter().chain(self.right.keys).chain(self.residual)) {
+            return;
+        }
+        let left_width = if self.returns_only_right() { 0 } else { self.left.width };
+        match (self.kind, filter.column.checked_sub(left_width)) {
+            (Inner | Semi, None) => {
+                // If the column is a key, the right rows that fail the filter match only left rows that fail it too.
+                for (left, right) in self.left.keys.iter().zip(self.right.keys) {
+                    if let Some(column) =
+                        key_column(right).filter(|_| key_column(left) == Some(filter.column))
+                    {
+                        self.right.rows.add_key_filter(filter.at(column));
+                    }
+                }
+                self.left.rows.add_key_filter(filter);
+            }
+            (Left | Anti | NullAwareAnti, None) => self.left.rows.add_key_filter(filter),
+            (Inner | Right | RightSemi | RightAnti, Some(column)) => {
+                self.right.rows.add_key_filter(filter.at(column));
+            }
+            _ => {}
+        }
+    }
+
+    fn pipeline<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Offer<'a> {
+        Box::pin(self.start(cx))
     }
 }

@@ -8,12 +8,14 @@ use std::sync::Arc;
 use base::map::HashMap;
 use base::{Key, Span};
 use catalog::TableLayout;
+use datum::join::ColumnFilter;
 use datum::{Batch, Datum, Expr, Result, RowLayout};
 use sql::plan::{JoinKind, Plan, Scan};
 use txn::ScanOptions;
 
 use super::ahead::{Window, is_limited};
 use super::filter::filter_batch;
+use super::key_filters::have_no_effect;
 use super::scan::{self, Fetcher};
 use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes, build};
 use crate::bounds::{Preconditions, key_values};
@@ -265,6 +267,13 @@ impl LookupJoin<'_> {
 }
 
 impl Operator for LookupJoin<'_> {
+    fn add_key_filter(&mut self, filter: ColumnFilter) {
+        let exprs = self.keys.iter().chain(self.residual).chain(&self.right.filter);
+        if filter.column < self.left_width && have_no_effect(exprs) {
+            self.left.add_key_filter(filter);
+        }
+    }
+
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
             let mut open = match self.open.take() {

@@ -24,8 +24,10 @@ mod get_rows;
 mod groups;
 mod hash_join;
 pub(crate) mod kept_rows;
+mod key_filters;
 mod key_query;
 mod key_search;
+mod large_scan;
 mod limit;
 mod lock_rows;
 mod lookup_join;
@@ -35,6 +37,7 @@ mod nested_loop_join;
 mod one_by_one;
 mod partitions;
 mod past_scan;
+mod pipeline;
 pub(crate) mod project;
 mod project_set;
 pub(crate) mod recheck;
@@ -54,6 +57,7 @@ mod virtual_scan;
 mod way_out;
 mod window;
 
+use datum::join::ColumnFilter;
 use datum::{Batch, Datum, EvalContext, Expr, Result};
 use proto::BoxFuture;
 use sql::plan::{Plan, PlanKind};
@@ -81,6 +85,14 @@ pub(crate) type Next<'a> = BoxFuture<'a, Result<Option<Batch>>>;
 pub(crate) trait Operator: Send {
     /// The next rows (never an empty batch), or `None` at the end. Not called again after an error.
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a>;
+
+    /// Lets it leave out the rows that fail a filter. Called only before the other methods.
+    fn add_key_filter(&mut self, _filter: ColumnFilter) {}
+
+    /// A pipeline that gives its rows, and takes its place. Called at most once, right before its rows are needed.
+    fn pipeline<'a>(&'a mut self, _cx: &'a mut Cx<'_>) -> pipeline::Offer<'a> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
 }
 
 /// A boxed operator over a plan that lives for `'p`.
@@ -90,6 +102,7 @@ pub(crate) type BoxOperator<'p> = Box<dyn Operator + 'p>;
 pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
     let operator: BoxOperator<'p> = match &plan.kind {
         PlanKind::Values(rows) => Box::new(values::Values::new(plan.columns.len(), rows)),
+        PlanKind::Scan(scan) if pipeline::is_large(plan) => Box::new(large_scan::LargeScan::new(plan, scan)),
         PlanKind::Scan(scan) => Box::new(scan::Scan::new(scan)),
         PlanKind::VirtualScan(table, used) => virtual_rows(plan, table, used, None),
         PlanKind::FunctionScan { calls, ordinality } => {
@@ -116,7 +129,7 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
         PlanKind::Distinct { input } => Box::new(set_op::SetOp::distinct(build(input), plan)),
         PlanKind::DistinctOn { input, on } => Box::new(distinct::DistinctOn::new(build(input), on)),
         PlanKind::Aggregate { input, group_by, grouping_sets, aggregates, grouping, presorted } => {
-            aggregate::build(input, group_by, grouping_sets, aggregates, grouping, presorted)
+            aggregate::build(plan, input, group_by, grouping_sets, aggregates, grouping, presorted)
         }
         PlanKind::Window { input, partition_by, order_by, calls, flow } => {
             Box::new(window::Window::new(input, partition_by, order_by, calls, flow))
@@ -126,7 +139,8 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
             with_catalog_keys(plan, nested_loop_join::NestedLoopJoin::new(left, right, *kind, on.as_ref()))
         }
         PlanKind::HashJoin { left, right, kind, left_keys, right_keys, residual } => {
-            let join = hash_join::HashJoin::new(left, right, *kind, left_keys, right_keys, residual.as_ref());
+            let join =
+                hash_join::HashJoin::new(plan, left, right, *kind, left_keys, right_keys, residual.as_ref());
             with_catalog_keys(plan, join)
         }
         PlanKind::LookupJoin { left, right, kind, keys, residual } => {

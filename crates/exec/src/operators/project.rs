@@ -4,8 +4,11 @@ use std::ops::Range;
 
 use base::memory::Reservation;
 use datum::function::Volatility;
+use datum::join::ColumnFilter;
 use datum::{Batch, Datum, EvalContext, Expr, Result};
 
+use super::key_filters::key_column;
+use super::pipeline::{Offer, extend};
 use super::{BATCH_BYTES, BoxOperator, Cx, Next, Operator, eval_rows};
 use crate::error::out_of_memory;
 
@@ -48,6 +51,17 @@ impl Operator for Project<'_> {
             }
             Ok(Some(out))
         })
+    }
+
+    fn add_key_filter(&mut self, filter: ColumnFilter) {
+        if let Some(column) = self.exprs.get(filter.column).and_then(key_column).filter(|_| !self.volatile) {
+            self.input.add_key_filter(filter.at(column));
+        }
+    }
+
+    fn pipeline<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Offer<'a> {
+        let exprs = self.exprs;
+        Box::pin(extend(&mut self.input, cx, move |pipeline, cx| pipeline.add_projection(exprs, cx)))
     }
 }
 
