@@ -7,6 +7,7 @@ mod batch;
 mod deferred;
 pub mod error;
 mod export;
+mod forward;
 mod guard;
 pub mod kv;
 mod locks;
@@ -19,6 +20,7 @@ pub use batch::{BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, 
 pub use deferred::{CommitRecord, DeferredCommitRequest, DeferredUpdate};
 pub use error::KvError;
 pub use export::{ExportPosition, ExportRequest, ExportResponse, ExportedVersion};
+pub use forward::{ForwardOutcome, ForwardedCommit};
 pub use guard::{Guard, GuardKind};
 pub use kv::*;
 pub use locks::{AnnounceRequest, Grant, LockNumbers, LockOptions, LockPurpose, UnlockNumbersRequest};

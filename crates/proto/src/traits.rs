@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::batch::{BatchRequest, BatchResponse};
 use crate::error::KvError;
+use crate::forward::{ForwardOutcome, ForwardedCommit};
 use crate::kv::{LockStrength, Request, Response};
 use crate::records::RangeDescriptor;
 
@@ -26,6 +27,21 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 pub trait KvSender: Send + Sync + 'static {
     /// Sends a request and waits for the response.
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>>;
+
+    /// The other node that is thought to lead the range of a key, if there is one.
+    fn far_leaseholder(&self, _key: &Key) -> Option<NodeId> {
+        None
+    }
+
+    /// Sends a [`Request::Validate`] and the commands that depend on it in one call, if one other node leads all their
+    /// ranges. Each answer is one that [`KvSender::send`] could give. Needs cluster version 6.
+    fn forward<'a>(
+        &'a self,
+        _validate: &'a Request,
+        _commands: Vec<Request>,
+    ) -> BoxFuture<'a, ForwardOutcome> {
+        Box::pin(std::future::ready(ForwardOutcome::Declined))
+    }
 
     /// The newest timestamp at which a nearby replica can serve reads of all these spans, if they may be stale
     /// ([`crate::ReadOptions::stale_ok`]). `None` if it is not known, or lies before `at_least`.
@@ -87,6 +103,11 @@ pub trait RangeSender: Send + Sync + 'static {
         _batches: Vec<(RangeId, BatchRequest)>,
     ) -> BoxFuture<'_, Vec<Result<BatchResponse, KvError>>> {
         Box::pin(std::future::ready(Vec::new()))
+    }
+
+    /// Sends a forwarded commit to another node.
+    fn forward_to(&self, _node: NodeId, _commit: ForwardedCommit) -> BoxFuture<'_, ForwardOutcome> {
+        Box::pin(std::future::ready(ForwardOutcome::Declined))
     }
 
     /// The newest timestamp at which the replicas on this node can serve reads of all these spans, leaseholder or

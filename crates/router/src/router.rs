@@ -1,6 +1,7 @@
 //! [`Router`]: splits requests by range, finds leaseholders, joins answers.
 
 mod batch;
+mod forward;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,7 +18,7 @@ use datum::program::Output;
 use futures::StreamExt as _;
 use futures::stream;
 use proto::{
-    BatchRequest, BatchResponse, BoxFuture, ClearSpanRequest, ClusterView, GcRequest, GetRequest, KvError,
+    BatchRequest, BatchResponse, BoxFuture, ClearSpanRequest, ClusterView, ForwardOutcome, GcRequest, GetRequest, KvError,
     KvSender, LockRequest, Partition, Piece, RangeDescriptor, RangeSender, Request, ResolveRequest, Response,
     ScanRequest, ScanResponse, ScanRows, UnlockNumbersRequest, UnlockRequest, ValidateRequest,
 };
@@ -619,6 +620,14 @@ impl KvSender for Router {
             }
             _ => Box::pin(self.route(request)),
         }
+    }
+
+    fn far_leaseholder(&self, key: &Key) -> Option<NodeId> {
+        self.leaseholder_elsewhere(key)
+    }
+
+    fn forward<'a>(&'a self, validate: &'a Request, commands: Vec<Request>) -> BoxFuture<'a, ForwardOutcome> {
+        Box::pin(self.forward_commit(validate, commands))
     }
 
     fn closed_over<'a>(&'a self, spans: &'a [Span], at_least: Timestamp) -> BoxFuture<'a, Option<Timestamp>> {

@@ -5,8 +5,8 @@
 //! - Nodes of different versions: `upgrade` for the cluster version, `admin` for admin calls.
 //! - A data directory that is an older copy: `old_copy`, `disk_history`.
 //! - The addresses of the other nodes after a restart: `rediscovery`.
-//! - Calls to other nodes: `peers` for all of them, `range_transport`, `batches`, `range_status`, `leaders` and
-//!   `txn_status` on top of it.
+//! - Calls to other nodes: `peers` for all of them, `range_transport`, `batches`, `forwarded_commits`, `range_status`,
+//!   `leaders` and `txn_status` on top of it.
 //! - Lines in the log about nodes and quorums that are lost: `outage_log`.
 //! - Calls from other nodes: `call_service`. `calls` has the messages of both.
 //! - Signals and notifications for sessions at other nodes: `gateways`.
@@ -21,6 +21,7 @@ pub mod calls;
 pub mod deadlocks;
 pub mod disk_history;
 pub mod first_use;
+pub mod forwarded_commits;
 pub mod gateways;
 pub mod identity;
 pub mod inspection;

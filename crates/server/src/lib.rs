@@ -21,6 +21,7 @@ mod memory_guard;
 mod metrics;
 mod node;
 pub mod placement;
+pub mod planted;
 mod ranges;
 mod reclaim;
 mod recovery;

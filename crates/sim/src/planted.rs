@@ -137,6 +137,12 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("unknown-is-failed", "--faults isolation --workloads append", || {
         txn(txn::planted::Bug::UnknownIsFailed)
     }),
+    ("forward-ignores-validation", "--faults hand-over --workloads on-call,append", || {
+        std::mem::forget(server::planted::plant(server::planted::Bug::ForwardIgnoresValidation));
+    }),
+    ("lost-forward-fails", "--faults one-way,isolation,kill --workloads append", || {
+        txn(txn::planted::Bug::LostForwardFails)
+    }),
     ("forget-missed-name", "--faults hand-over --workloads ddl-objects", || {
         catalog(catalog::planted::Bug::ForgetMissedName)
     }),

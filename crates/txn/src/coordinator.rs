@@ -240,9 +240,13 @@ impl Coordinator {
 
     pub(crate) async fn send(&self, request: Request) -> Result<Response, KvError> {
         let answer = self.sender.send(request).await;
-        // A timestamp in the answer may lie above this node's clock. No later transaction may get a timestamp below
-        // it.
-        match &answer {
+        self.follow_answer(&answer).await;
+        answer
+    }
+
+    /// A timestamp in an answer may lie above this node's clock. No later transaction may get a timestamp below it.
+    pub(crate) async fn follow_answer(&self, answer: &Result<Response, KvError>) {
+        match answer {
             Ok(Response::Committed(at) | Response::Prepared(at))
             | Err(KvError::Uncertain { at, .. } | KvError::AlreadyCommitted(at)) => {
                 self.update_clock(*at).await
@@ -255,7 +259,6 @@ impl Coordinator {
             }
             _ => {}
         }
-        answer
     }
 
     /// Moves the clock to or above a timestamp from an answer. A timestamp that is too far ahead is ignored.

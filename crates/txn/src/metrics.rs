@@ -11,6 +11,7 @@ pub(crate) struct Metrics {
     pub open: Counter,
     pub conflicts: Counter,
     pub unknown: Counter,
+    pub forwarded: Counter,
     pub refreshes: Counter,
     pub refreshes_failed: Counter,
     pub statement_restarts: Counter,
@@ -53,6 +54,11 @@ impl Metrics {
                 "Transactions that failed with a conflict.",
             ),
             unknown: registry.counter("txn_unknown_total", &[], "Commits whose outcome is unknown."),
+            forwarded: registry.counter(
+                "txn_forwarded_commit_total",
+                &[],
+                "Commits whose validation and writes went to another node in one call.",
+            ),
             refreshes: registry.counter("txn_refresh_total", &[], "Read timestamps moved forward."),
             refreshes_failed: registry.counter(
                 "txn_refresh_failure_total",

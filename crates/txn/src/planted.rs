@@ -9,6 +9,8 @@ base::planted_bugs! {
     UnknownIsFailed,
     /// Against T11: the client is told "aborted" before ABORTED is durable.
     AbortUnrecorded,
+    /// Against W2: a forwarded commit without an answer counts as failed.
+    LostForwardFails,
     /// Against T4: a prepare above c is treated as a prepare at c.
     IgnorePrepareTs,
     /// Against T5: recovery decides a STAGING record without making missing prepares impossible.

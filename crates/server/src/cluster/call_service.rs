@@ -14,6 +14,7 @@ use replica::Message;
 
 use super::batches::BatchService;
 use super::calls::Call;
+use super::forwarded_commits;
 use super::gateways::OtherGateways;
 use super::inspection::Inspected;
 use super::range_status::RangeStatuses;
@@ -125,6 +126,9 @@ impl Handlers {
             Call::Batches { batches, begun, is_traced } => {
                 encode(&Box::pin(self.batches.answer(from, batches, begun, is_traced)).await)
             }
+            Call::ForwardedCommit { validations, commands, is_traced } => encode(
+                &Box::pin(forwarded_commits::answer(store, from, (validations, commands), is_traced)).await,
+            ),
             Call::Raft { range, message } => {
                 let reply = match Message::decode(&message) {
                     Ok(message) => store.receive(range, message).await,

@@ -10,6 +10,7 @@ use replica::Closed;
 use serde::{Deserialize, Serialize};
 
 use super::batches::Batches;
+use super::forwarded_commits::RangeRequest;
 use super::gateways::Notices;
 use super::inspection::Inspection;
 use super::measurement::Measurement;
@@ -145,6 +146,15 @@ pub enum Call {
     },
     /// `Ties`: which ranges the transactions of the node use together. The caller is the planner.
     Ties,
+    /// `(ForwardOutcome, Vec<SpanRecord>)`: see [`proto::ForwardedCommit`].
+    ForwardedCommit {
+        /// The validations.
+        validations: Vec<RangeRequest>,
+        /// The commands, which follow only if all validations succeed.
+        commands: Vec<RangeRequest>,
+        /// Whether the statement is recorded.
+        is_traced: bool,
+    },
 }
 
 impl Call {
@@ -199,6 +209,7 @@ impl Call {
             | Call::Measure(_)
             | Call::TableLocks(_)
             | Call::Batches { .. }
+            | Call::ForwardedCommit { .. }
             | Call::Guarded { .. } => Version::RELEASE_0_3,
         }
     }

@@ -5,13 +5,17 @@ use std::time::Duration;
 
 use base::{NodeId, RangeId, Span, Timestamp, trace};
 use bytes::Bytes;
-use proto::{BatchResponse, BoxFuture, KvError, RangeDescriptor, RangeSender, Request, Response};
+use proto::{
+    BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, RangeDescriptor, RangeSender,
+    Request, Response,
+};
 use replica::{Closed, Message, Reply, Store, Transport, TransportError};
 use router::{DescriptorSource, Seek};
 use rpc::CallError;
 
 use super::batches::{self, Batches};
 use super::calls::Call;
+use super::forwarded_commits;
 use super::peers::Peers;
 use super::traced_requests;
 
@@ -70,6 +74,10 @@ impl RangeSender for RangeTransport {
             return Box::pin(batches::send_here(&self.store, sent));
         }
         Box::pin(batches::call(&self.peers, node, sent))
+    }
+
+    fn forward_to(&self, node: NodeId, commit: ForwardedCommit) -> BoxFuture<'_, ForwardOutcome> {
+        Box::pin(forwarded_commits::call(&self.peers, node, commit))
     }
 
     fn closed_here(&self, spans: &[Span]) -> Option<Timestamp> {

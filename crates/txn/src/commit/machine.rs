@@ -1,6 +1,7 @@
 //! [`Machine`]: one commit, without I/O. See the [module](super) for the picture.
 
 mod anchored;
+mod forwarded;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -200,6 +201,7 @@ pub struct Machine {
     moves: u32,
     failure: Option<Outcome>,
     answered: bool,
+    may_forward: bool,
     clean: Option<Cleanup>,
     actions: Vec<Action>,
 }
@@ -230,6 +232,7 @@ impl Machine {
             moves: 0,
             failure: None,
             answered: false,
+            may_forward: false,
             clean: None,
             actions: Vec::new(),
         }
@@ -282,6 +285,8 @@ impl Machine {
                     self.on_pushed(sent, result);
                 }
             }
+            Event::Forwarded(answers) => self.on_forwarded(answers),
+            Event::ForwardLost => self.on_forward_lost(),
             Event::Fixed(is_allowed) => self.on_fixed(is_allowed),
         }
         if self.state == State::Draining && self.outstanding.is_empty() {
@@ -303,6 +308,9 @@ impl Machine {
         self.once = AtMostOnce::new(self.deadline.add(self.setup.max_offset));
         let late = self.plan.form == Form::Staged && planted::on(Bug::StageUnvalidated);
         match self.plan.form {
+            Form::OneRange | Form::Staged if !self.plan.elsewhere.is_empty() && self.may_forward => {
+                self.forward()
+            }
             Form::OneRange | Form::Staged if !self.plan.elsewhere.is_empty() && !late => {
                 self.state = State::Validating;
                 self.send(Sent::Validate, Command::Validate { all: false, at: self.commit_ts });
@@ -342,6 +350,7 @@ impl Machine {
 
     fn on_validated(&mut self, answer: Result<Response, KvError>) {
         match answer {
+            Ok(_) if self.is_in_doubt() => self.send_commit(true),
             Ok(_) => match (self.plan.form, self.state) {
                 // The rest may need more such validations, and would end after the deadline. A retry would too.
                 (Form::OneRange, _) | (Form::Staged, State::Validating)
@@ -369,7 +378,7 @@ impl Machine {
 
     /// Whether a write at this timestamp has followed the last statement, and this commit has written nothing yet.
     fn may_precede(&self, write: Timestamp) -> bool {
-        let is_unwritten = self.next_part == 0 && self.plan.form != Form::Open;
+        let is_unwritten = self.next_part == 0 && self.plan.form != Form::Open && !self.is_in_doubt();
         is_unwritten && write != Timestamp::MAX && self.setup.paused_at.is_some_and(|at| at < write)
     }
 
@@ -477,15 +486,15 @@ impl Machine {
                 self.prepared.0 += 1;
                 continue;
             }
-            let anchors = part == 0 && self.plan.form == Form::Staged;
-            let stage = anchors.then(|| StageRecord {
-                stage: self.stage,
-                staged: self.staged(),
-                spans: self.spans(),
-            });
-            let command = Command::Prepare { part, at: self.commit_ts, stage, deadline: self.deadline };
-            self.send(Sent::Prepare(part), command);
+            self.send(Sent::Prepare(part), self.prepare_of(part));
         }
+    }
+
+    fn prepare_of(&self, part: usize) -> Command {
+        let anchors = part == 0 && self.plan.form == Form::Staged;
+        let stage =
+            anchors.then(|| StageRecord { stage: self.stage, staged: self.staged(), spans: self.spans() });
+        Command::Prepare { part, at: self.commit_ts, stage, deadline: self.deadline }
     }
 
     fn on_prepared(&mut self, part: usize, answer: Result<Response, KvError>) {
@@ -780,6 +789,9 @@ impl Machine {
 
     /// Ends the commit as failed. If a prepare or a record was sent, ABORTED is written first.
     fn fail(&mut self, error: Error) {
+        if self.is_in_doubt() {
+            return self.look_for_forwarded();
+        }
         let sent = self.next_part > 0 || self.record.is_some() || self.state == State::Opening;
         if sent && self.plan.form != Form::OneRange {
             self.abort(Outcome::Failed(error));

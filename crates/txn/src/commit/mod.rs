@@ -13,11 +13,14 @@
 //!                        ─► answer ─► resolve                                                     (G6)
 //! ```
 //!
+//! If one other node leads all ranges, the first Validate takes the Commit or the Prepares along (W1, W2).
+//!
 //! T9 in short: a commit command may be sent again unchanged, any number of times. A negative answer counts only when
 //! no earlier send can still be evaluated. Only then has the transaction failed.
 
 mod answer;
 mod deferred;
+mod forward;
 pub mod machine;
 mod prepares;
 pub(crate) mod promises;
@@ -157,6 +160,10 @@ pub enum Event {
     Answer(Sent, Result<Response, KvError>),
     /// The intents in an answer were pushed.
     Pushed(Sent, Result<(), PushFailure>),
+    /// After [`Action::Forward`]: the validation has succeeded, and these are the answers to all commands.
+    Forwarded(Vec<Result<Response, KvError>>),
+    /// After [`Action::Forward`]: there is no answer.
+    ForwardLost,
     /// The answer to [`Action::Fix`]: whether the promises allow its timestamp. If not, they lie below the clock.
     Fixed(bool),
 }
@@ -176,6 +183,14 @@ pub enum Action {
         command: Command,
         /// The number of earlier tries.
         tries: u32,
+    },
+    /// Have another node send the commands if the validation succeeds. If it is certain that no command was or will be
+    /// sent, report the answer to [`Sent::Validate`].
+    Forward {
+        /// The validation.
+        validate: Command,
+        /// The one-range commit, or all prepares.
+        commands: Vec<Command>,
     },
     /// Push these intents, then report the result. `holds`: wait for younger transactions only.
     Push {

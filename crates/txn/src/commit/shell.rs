@@ -169,6 +169,9 @@ async fn drive(
         window_bytes_max: settings.prepare_window_bytes_max,
     };
     let mut machine = Machine::new(setup, plan);
+    if super::forward::pays(coordinator, machine.plan()) {
+        machine.allow_forwarding();
+    }
     // A transaction that meets the intents waits for this registration until the record is decided.
     let live = machine.may_stage().then(|| coordinator.live.register(txn.txn.id));
     let promiser = (form == Form::Open).then(|| coordinator.promises.open(txn.txn.id));
@@ -216,11 +219,22 @@ async fn drive(
                                 wanted,
                             ));
                         }
-                        // A temporary file cannot be read. Treat it as if the command was never evaluated.
-                        Err(error) => {
-                            let error = KvError::TooLarge { bytes: 0, bytes_max: 0 }.pick(error);
-                            pending.push(Box::pin(async move { Event::Answer(sent, Err(error)) }));
+                        Err(error) => pending.push(unsent(sent, error)),
+                    }
+                }
+                Action::Forward { validate, commands } => {
+                    let mut build = |command| request(txn, start_ts, &machine, &lease, &mut ahead, command);
+                    let commands: Result<Vec<Request>, Error> =
+                        commands.into_iter().map(&mut build).collect();
+                    match (build(validate), commands) {
+                        (Ok(validate), Ok(commands)) => {
+                            pending.push(Box::pin(super::forward::send(
+                                coordinator.clone(),
+                                validate,
+                                commands,
+                            )));
                         }
+                        (Err(error), _) | (_, Err(error)) => pending.push(unsent(Sent::Validate, error)),
                     }
                 }
                 Action::Push { sent, intents, holds } => {
@@ -297,17 +311,13 @@ async fn drive(
     }
 }
 
-trait Pick {
-    fn pick(self, error: Error) -> KvError;
-}
-
-impl Pick for KvError {
-    fn pick(self, error: Error) -> KvError {
-        match error {
-            Error::DiskFull => KvError::DiskFull,
-            error => KvError::Corrupt(error.to_string()),
-        }
-    }
+/// The answer to a request that cannot be built, since a temporary file cannot be read. It was never evaluated.
+fn unsent(sent: Sent, error: Error) -> Pending {
+    let error = match error {
+        Error::DiskFull => KvError::DiskFull,
+        error => KvError::Corrupt(error.to_string()),
+    };
+    Box::pin(std::future::ready(Event::Answer(sent, Err(error))))
 }
 
 fn send(

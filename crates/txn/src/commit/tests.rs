@@ -377,3 +377,72 @@ fn an_anchored_commit_with_other_reads_locks_and_moves_a_few_times() {
     let actions = m.step(at(30), Event::Answer(Sent::Record, Ok(Response::Done)));
     assert_eq!(answer(&actions), Some(&Outcome::Replan(Replan::Settled { fresh_id: true })));
 }
+
+/// A commit that was forwarded at 10. Its deadline is 110, and no send can be evaluated after 120.
+fn forwarded(form: Form, parts: usize) -> Machine {
+    let (setup, plan) = inputs(form, parts, 0);
+    let plan = Plan { elsewhere: vec![Span::all()], reads: true, ..plan };
+    let mut machine = Machine::new(Setup { paused_at: Some(at(6)), ..setup }, plan);
+    machine.allow_forwarding();
+    let actions = machine.step(at(10), Event::Start);
+    assert!(
+        matches!(&actions[..], [Action::Forward { commands, .. }] if commands.len() == parts),
+        "{actions:?}"
+    );
+    machine
+}
+
+#[test]
+fn a_forwarded_commit_needs_one_answer() {
+    let answers = vec![Ok(Response::Committed(at(10)))];
+    let actions = forwarded(Form::OneRange, 1).step(at(11), Event::Forwarded(answers));
+    assert_eq!(actions, [Action::Answer(Outcome::Committed(at(10))), Action::Done]);
+
+    let answers = vec![Ok(Response::Prepared(at(10))); 2];
+    let actions = forwarded(Form::Staged, 2).step(at(11), Event::Forwarded(answers));
+    assert_eq!((answer(&actions), sent(&actions)), (Some(&Outcome::Committed(at(10))), vec![Sent::Record]));
+
+    let actions = forwarded(Form::Staged, 2).step(at(11), Event::Answer(Sent::Validate, Err(conflict())));
+    assert!(matches!(answer(&actions), Some(Outcome::Replan(Replan::Earlier { .. }))), "{actions:?}");
+}
+
+#[test]
+fn forwarded_prepares_without_an_answer_are_aborted_before_the_next_plan() {
+    let mut m = forwarded(Form::Staged, 2);
+    let actions = m.step(at(11), Event::ForwardLost);
+    let command = Command::Record { expect: None, new: TxnRecord::Aborted { birth: at(10) } };
+    assert_eq!(actions, [Action::Send { sent: Sent::Record, command, tries: 0 }], "T11");
+    let actions = m.step(at(12), Event::Answer(Sent::Record, Ok(Response::Done)));
+    assert_eq!(answer(&actions), Some(&Outcome::Replan(Replan::Ranges { fresh_id: true })));
+    assert_eq!(actions.last(), Some(&Action::Done));
+}
+
+#[test]
+fn a_forwarded_command_without_an_answer_is_repeated_only_after_a_validation() {
+    let commit = |deadline| Command::Commit { at: at(10), exact: true, deadline };
+    let mut m = forwarded(Form::OneRange, 1);
+    assert_eq!(sent(&m.step(at(11), Event::ForwardLost)), [Sent::Validate]);
+    let actions = m.step(at(90), Event::Answer(Sent::Validate, Ok(Response::Done)));
+    assert_eq!(actions, [Action::Send { sent: Sent::Commit, command: commit(at(110)), tries: 0 }]);
+
+    for has_committed in [true, false] {
+        let mut m = forwarded(Form::OneRange, 1);
+        m.step(at(11), Event::ForwardLost);
+        let actions = m.step(at(12), Event::Answer(Sent::Validate, Err(conflict())));
+        assert_eq!(
+            actions,
+            [Action::Send { sent: Sent::Commit, command: commit(Timestamp::ZERO), tries: 0 }]
+        );
+        let not_found =
+            || Event::Answer(Sent::Commit, Err(KvError::DeadlinePassed { deadline: Timestamp::ZERO }));
+        assert_eq!(sent(&m.step(at(121), not_found())), [Sent::Commit], "T9: it was sent before 120");
+        let (event, outcome) = match has_committed {
+            true => (
+                Event::Answer(Sent::Commit, Err(KvError::AlreadyCommitted(at(10)))),
+                Outcome::Committed(at(10)),
+            ),
+            false => (not_found(), Outcome::Replan(Replan::Open { fresh_id: false })),
+        };
+        assert_eq!(answer(&m.step(at(122), event)), Some(&outcome));
+    }
+}

@@ -1,0 +1,46 @@
+//! When a commit is forwarded, and the call for it. docs/internals/write-round-trips.md has the invariants W1 and W2.
+
+use std::sync::Arc;
+
+use base::version::Version;
+use proto::{ForwardOutcome, Request};
+
+use super::{Event, Form, Plan, Sent};
+use crate::coordinator::Coordinator;
+
+/// A larger commit takes longer to send than a round trip, and a failed validation would waste that.
+const BYTES_MAX: u64 = 256 << 10;
+/// The same for its reads.
+const SPANS_MAX: usize = 4096;
+
+/// Whether the commit begins with a validation, and one other node seems to lead all its ranges.
+pub(super) fn pays(coordinator: &Coordinator, plan: &Plan) -> bool {
+    let leader = |key: &base::Key| coordinator.sender.far_leaseholder(key);
+    matches!(plan.form, Form::OneRange | Form::Staged)
+        && (1..=SPANS_MAX).contains(&plan.elsewhere.len())
+        && coordinator.settings.version.is_active(Version::RELEASE_0_3)
+        && plan.parts.iter().map(|part| part.bytes).sum::<u64>() <= BYTES_MAX
+        && leader(&plan.elsewhere[0].start)
+            .is_some_and(|node| plan.parts.iter().all(|part| leader(&part.first) == Some(node)))
+}
+
+/// Performs [`Action::Forward`](super::Action::Forward).
+pub(super) async fn send(coordinator: Arc<Coordinator>, validate: Request, commands: Vec<Request>) -> Event {
+    let outcome = coordinator.sender.forward(&validate, commands).await;
+    match outcome {
+        ForwardOutcome::Declined => Event::Answer(Sent::Validate, coordinator.send(validate).await),
+        ForwardOutcome::Refused(error) => {
+            let answer = Err(error);
+            coordinator.follow_answer(&answer).await;
+            Event::Answer(Sent::Validate, answer)
+        }
+        ForwardOutcome::Answered(answers) => {
+            coordinator.metrics.forwarded.inc();
+            for answer in &answers {
+                coordinator.follow_answer(answer).await;
+            }
+            Event::Forwarded(answers)
+        }
+        ForwardOutcome::Lost => Event::ForwardLost,
+    }
+}
