@@ -5,6 +5,7 @@
 
 mod ahead;
 mod deferred;
+mod postponed;
 mod read_committed;
 
 use std::sync::Arc;
@@ -16,9 +17,11 @@ use base::{Key, Span, Timestamp, TxnId};
 use bytes::Bytes;
 use datum::Result;
 use parking_lot::Mutex;
-use proto::{LockOptions, LockStrength, LockWait, Request, ScanRows, UnlockRequest};
+use proto::{LockOptions, LockPurpose, LockStrength, LockWait, Request, ScanRows, UnlockRequest};
 use txn::{GetOptions, LeasedKey, OwnWrites, Savepoint, ScanOptions, ScanStream, StatementMark, Transaction};
 
+use self::postponed::Postponed;
+pub(crate) use self::postponed::{CheckOrigin, CheckScope, Constraint, SuspendedScope, TrySize};
 use crate::error::{from_txn, lock_timeout};
 use crate::hot_rows::ReadKeys;
 use crate::table_usage::TableUsage;
@@ -29,6 +32,9 @@ const GUARD_FOR: Duration = Duration::from_secs(1);
 const QUEUE_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long to wait until the session's previous transaction has released its locks.
 const UNLOCK_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// See [`Txn::read_keys`].
+const READ_KEYS_MAX: usize = 8;
 
 /// Keys that the transaction has locked without being asked. `None` once a statement has requested a lock.
 type GuardedKeys = Arc<Mutex<Option<Vec<Key>>>>;
@@ -80,6 +86,9 @@ pub(crate) struct Txn {
     pub may_defer: bool,
     /// How many were.
     pub deferred_updates: u32,
+    postponed: Postponed,
+    /// While this is set, it gets the first keys that are read without a lock. See [`crate::triggers::lookups`].
+    pub read_keys: Option<Vec<Key>>,
 }
 
 impl Txn {
@@ -108,6 +117,8 @@ impl Txn {
             has_unlisted_reads: false,
             may_defer: true,
             deferred_updates: 0,
+            postponed: Postponed::default(),
+            read_keys: None,
         }
     }
 
@@ -183,6 +194,17 @@ impl Txn {
         (self.locks, self.only_keys_at) = (true, None);
         if let Some(guarded) = &self.guarded {
             *guarded.lock() = None;
+        }
+    }
+
+    /// Rows are about to be read by key, without a lock.
+    fn note_keys(&mut self, keys: &[Key]) {
+        if let Some(first) = keys.first() {
+            self.usage.read(first, keys.len() as u64);
+        }
+        if let Some(read) = &mut self.read_keys {
+            let room = READ_KEYS_MAX.saturating_sub(read.len());
+            read.extend(keys.iter().take(room).cloned());
         }
     }
 
@@ -350,10 +372,10 @@ impl Txn {
     /// Reads values from before the statement.
     pub async fn get(&mut self, keys: &[Key], lock: Option<LockOptions>) -> Result<Vec<Option<Bytes>>> {
         if let Some(lock) = lock {
-            self.keep();
+            self.before_lock_of(keys, LockPurpose::ClaimOrLock).await?;
             self.wait_for_last_txn(lock).await;
-        } else if let Some(first) = keys.first() {
-            self.usage.read(first, keys.len() as u64);
+        } else {
+            self.note_keys(keys);
         }
         let got = self.inner.get_with(keys, GetOptions { lock, ..GetOptions::default() }).await;
         self.note_locking(got, lock)
@@ -391,7 +413,7 @@ impl Txn {
 
     /// Reads the newest values and locks them, including the statement's own writes.
     pub async fn get_now_locked(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>> {
-        self.keep();
+        self.before_lock().await?;
         let options = GetOptions { lock: Some(lock), own_writes: OwnWrites::All, ..GetOptions::default() };
         self.begin_check()?;
         let got = self.inner.get_with(keys, options).await;
@@ -406,7 +428,7 @@ impl Txn {
         lock: LockOptions,
         row_of: txn::RowOf<'_>,
     ) -> Result<Vec<Option<Bytes>>> {
-        self.keep();
+        self.before_lock_of(keys, lock.purpose).await?;
         self.duplicate = None;
         self.begin_check()?;
         let claiming: proto::BoxFuture<'_, _> = Box::pin(self.inner.claim(keys, lock, row_of));
@@ -417,7 +439,7 @@ impl Txn {
 
     /// See [`Transaction::taken_since`].
     pub fn taken_since<'a>(&'a mut self, keys: &'a [Key]) -> proto::BoxFuture<'a, Option<usize>> {
-        Box::pin(self.inner.taken_since(keys))
+        Box::pin(self.inner.taken_since(keys, OwnWrites::All))
     }
 
     /// See [`Transaction::reserve_claims`].
@@ -438,6 +460,7 @@ impl Txn {
 
     /// See [`Transaction::wait_for_claims`].
     pub async fn wait_for_claims(&mut self, keys: &[Key], lock: LockOptions) -> Result<()> {
+        self.settle_checks().await?;
         self.begin_check()?;
         let waited = self.inner.wait_for_claims(keys, lock).await;
         self.inner.end_check();
@@ -453,7 +476,7 @@ impl Txn {
 
     /// Locks keys, whether or not they exist.
     pub async fn lock(&mut self, keys: &[Key], lock: LockOptions) -> Result<()> {
-        self.keep();
+        self.before_lock().await?;
         let locked = self.inner.lock(keys, lock).await;
         self.note_locking(locked, Some(lock))
     }
@@ -469,6 +492,7 @@ impl Txn {
 
     pub async fn next_page(&mut self, scan: &mut ScanStream) -> Result<Option<ScanRows>> {
         if let Some(lock) = self.scan_lock.take() {
+            self.settle_checks().await?;
             self.wait_for_last_txn(lock).await;
         }
         let start = scan.remaining().filter(|_| scan.is_tracked()).map(|span| span.start.clone());
@@ -531,6 +555,7 @@ impl Txn {
     }
 
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
+        self.postponed.rollback_to(savepoint);
         self.inner.rollback_to(savepoint);
     }
 
@@ -559,6 +584,12 @@ impl Txn {
 
     /// Commits. The error comes with the conflict that a retry should wait for, or with the unknown outcome.
     pub async fn commit(self) -> std::result::Result<Option<Timestamp>, (datum::Error, Option<txn::Error>)> {
+        if self.has_postponed() {
+            return Err((
+                datum::Error::internal("a transaction commits before the checks of its keys"),
+                None,
+            ));
+        }
         match self.inner.commit().await {
             Ok(committed) => Ok(committed.commit_ts),
             Err(error) => {

@@ -28,6 +28,8 @@ pub enum GuardKind {
     Unmatched(#[serde(with = "crate::wire::message::own")] Arc<Program>),
     /// The transaction has held its lock on the one key without a gap.
     Locked,
+    /// The one key has no value, however old. The transaction has not looked at it.
+    Absent,
 }
 
 impl Guard {

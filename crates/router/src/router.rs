@@ -18,9 +18,10 @@ use datum::program::Output;
 use futures::StreamExt as _;
 use futures::stream;
 use proto::{
-    BatchRequest, BatchResponse, BoxFuture, ClearSpanRequest, ClusterView, ForwardOutcome, GcRequest, GetRequest, KvError,
-    KvSender, LockRequest, Partition, Piece, RangeDescriptor, RangeSender, Request, ResolveRequest, Response,
-    ScanRequest, ScanResponse, ScanRows, UnlockNumbersRequest, UnlockRequest, ValidateRequest,
+    BatchRequest, BatchResponse, BoxFuture, ClearSpanRequest, ClusterView, ForwardOutcome, GcRequest,
+    GetRequest, KvError, KvSender, LockRequest, Partition, Piece, RangeDescriptor, RangeSender, Request,
+    ResolveRequest, Response, ScanRequest, ScanResponse, ScanRows, UnlockNumbersRequest, UnlockRequest,
+    ValidateRequest,
 };
 
 use crate::cache::DescriptorCache;
@@ -227,9 +228,11 @@ impl Router {
         let mut values: Vec<Option<Bytes>> = vec![None; request.keys.len()];
         let read = request.read;
         // Locks are taken in key order, one range after the other, so that two transactions do not lock the same keys
-        // in opposite order. A claim that does not wait is given up as a whole if one key is refused.
-        let is_try =
-            |lock: proto::LockOptions| lock.purpose.is_claim() && lock.wait == proto::LockWait::NoWait;
+        // in opposite order. The check of a key that does not wait is given up as a whole if one key is refused.
+        let is_try = |lock: proto::LockOptions| {
+            (lock.purpose.is_claim() || lock.purpose == proto::LockPurpose::Reference)
+                && lock.wait == proto::LockWait::NoWait
+        };
         let parallel_max =
             if read.lock.is_some_and(|lock| !is_try(lock)) { 1 } else { self.0.settings.parallel_max };
         let make = |items: &[(usize, Key)]| {

@@ -5,6 +5,7 @@
 
 use std::future::Future;
 
+use base::map::{HashMap, HashSet};
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use proto::{
@@ -13,6 +14,7 @@ use proto::{
 };
 
 use crate::buffer::OwnWrites;
+use crate::claim_ahead::ClaimedKey;
 use crate::error::Error;
 use crate::planted::{self, Bug};
 use crate::read::{GetOptions, unexpected};
@@ -33,11 +35,21 @@ pub(crate) struct Claims {
     count: usize,
     /// The keys that the last claim has found absent, and its snapshot.
     last: (Vec<Key>, Timestamp),
+    /// The answers of [`Transaction::claim_ahead`].
+    pub ahead: HashMap<Key, ClaimedKey>,
+    /// Targets of foreign keys that are locked and guarded.
+    pub parents: HashSet<Key>,
 }
 
 impl Claims {
     pub fn forget_last(&mut self) {
         self.last.0.clear();
+        self.parents.clear();
+    }
+
+    /// Whether a claim has found this key absent, and has recorded that.
+    pub fn has_absent(&self, key: &Key) -> bool {
+        self.last.0.contains(key) || self.ahead.get(key).is_some_and(|claimed| claimed.value.is_none())
     }
 }
 
@@ -53,13 +65,23 @@ impl Transaction {
         lock: LockOptions,
         row_of: RowOf<'_>,
     ) -> Result<Vec<Option<Bytes>>, Error> {
+        self.claim_with(keys, lock, row_of, OwnWrites::All).await
+    }
+
+    pub(crate) async fn claim_with(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+        row_of: RowOf<'_>,
+        own_writes: OwnWrites,
+    ) -> Result<Vec<Option<Bytes>>, Error> {
         let locks_rows = lock.purpose == LockPurpose::ClaimOrLock;
         if !self.states_locks() {
-            let (lock, own_writes) = (locks_rows.then_some(lock), OwnWrites::All);
+            let lock = locks_rows.then_some(lock);
             return self.get_with(keys, GetOptions { lock, own_writes, ..GetOptions::default() }).await;
         }
         self.check_lockable()?;
-        let upto = self.buffer.read_sequence(OwnWrites::All);
+        let upto = self.buffer.read_sequence(own_writes);
         if !self.deferred.is_empty() {
             self.settle_keys(keys, upto).await?;
         }
@@ -70,7 +92,7 @@ impl Transaction {
         let (mut ask, mut absent) = (Vec::with_capacity(keys.len()), Vec::new());
         for (i, key) in keys.iter().enumerate() {
             let own = if self.buffer.is_empty() { None } else { self.buffer.get(key, upto)? };
-            match own {
+            match own.or_else(|| self.claimed_ahead(key, locks_rows).cloned()) {
                 Some(value) => values[i] = value,
                 None if known.contains(key) => self.add_claimed(std::slice::from_ref(key), &[0]),
                 None => ask.push(i),
@@ -114,7 +136,7 @@ impl Transaction {
     }
 
     /// Adds the keys at these positions to the read set (K1).
-    fn add_claimed(&mut self, keys: &[Key], which: &[usize]) {
+    pub(crate) fn add_claimed(&mut self, keys: &[Key], which: &[usize]) {
         if planted::on(Bug::ClaimNotRead) {
             return;
         }
@@ -125,7 +147,7 @@ impl Transaction {
     }
 
     /// The transaction depends on a row with this key, whatever its values are.
-    fn note_duplicate(&mut self, key: &Key) {
+    pub(crate) fn note_duplicate(&mut self, key: &Key) {
         self.add_read(Span::point(key.clone()));
     }
 
@@ -177,7 +199,11 @@ impl Transaction {
         }
     }
 
-    async fn send_claim(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>, Error> {
+    pub(crate) async fn send_claim(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+    ) -> Result<Vec<Option<Bytes>>, Error> {
         let newest = lock.purpose != LockPurpose::Await || lock.wait != LockWait::NoWait;
         let request = |read: ReadOptions| Request::Get(GetRequest { keys: keys.to_vec(), read });
         match self.read(Some(lock), newest, request).await? {
@@ -187,8 +213,8 @@ impl Transaction {
     }
 
     /// After a claim has failed with a conflict: the position of a key that another transaction has given a row.
-    pub async fn taken_since(&mut self, keys: &[Key]) -> Option<usize> {
-        let upto = self.buffer.read_sequence(OwnWrites::All);
+    pub async fn taken_since(&mut self, keys: &[Key], own_writes: OwnWrites) -> Option<usize> {
+        let upto = self.buffer.read_sequence(own_writes);
         let mut now = self.coordinator.wait_begin(crate::TxnOptions::default()).await.ok()?;
         let found = now.get(keys, None).await.ok()?;
         let is_stored = |key: &Key| self.buffer.get(key, upto).is_ok_and(|own| own.is_none());

@@ -24,6 +24,8 @@ const WRITTEN_LOCKS_MAX: usize = 1_000;
 pub(crate) struct Guards {
     /// In the order in which they were made, each with the number of the write buffer at that time.
     exact: Vec<(Sequence, Guard)>,
+    /// Those of postponed checks, each with the number of the write that it was made for.
+    late: Vec<(Sequence, Guard)>,
     /// Where in `exact` the guard of each present key was put.
     present: HashMap<Key, usize>,
     /// The guards beyond [`EXACT_MAX`]: these spans are unchanged since the oldest of them.
@@ -47,7 +49,12 @@ pub struct GuardMark(usize);
 impl Guards {
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
-        self.exact.is_empty() && self.coarse.is_none() && self.lasting.is_empty()
+        self.exact.is_empty() && self.late.is_empty() && self.coarse.is_none() && self.lasting.is_empty()
+    }
+
+    /// Whether the next guard keeps its kind.
+    pub fn has_room(&self) -> bool {
+        self.exact.len() + self.late.len() < EXACT_MAX
     }
 
     /// Adds a span to [`Guards::long`].
@@ -58,7 +65,8 @@ impl Guards {
     }
 
     fn all(&self) -> Vec<Guard> {
-        let mut all: Vec<Guard> = self.exact.iter().map(|(_, guard)| guard.clone()).collect();
+        let mut all: Vec<Guard> =
+            self.exact.iter().chain(&self.late).map(|(_, guard)| guard.clone()).collect();
         all.extend_from_slice(&self.lasting);
         if let Some((since, spans)) = &self.coarse {
             all.extend(spans.spans().map(|span| unchanged(span, *since)));
@@ -106,7 +114,7 @@ impl Transaction {
         if guard.span.is_empty() || is_present && guards.has_present(&guard.span) {
             return;
         }
-        if guards.exact.len() >= EXACT_MAX && !matches!(guard.kind, GuardKind::Locked) {
+        if !guards.has_room() && !matches!(guard.kind, GuardKind::Locked) {
             let spans_max = self.coordinator.settings.read_set_spans_max;
             let (since, spans) = guards.coarse.get_or_insert_with(|| (guard.since, ReadSet::new(spans_max)));
             *since = guard.since.min(*since);
@@ -162,10 +170,21 @@ impl Transaction {
         }
     }
 
+    /// The guards since the mark serve an earlier write. Only a rollback of that write may drop them (W5).
+    pub(crate) fn backdate_guards(&mut self, mark: GuardMark, write: Sequence) {
+        if self.is_read_committed() {
+            let Guards { exact, late, .. } = &mut self.guards;
+            let first = mark.0.min(exact.len());
+            late.extend(exact.drain(first..).map(|(_, guard)| (write, guard)));
+        }
+    }
+
     /// Under READ COMMITTED: drops the guards that were made after a savepoint. The writes that depend on them are void.
     pub(crate) fn forget_guards_since(&mut self, savepoint: Savepoint) {
         let kept = self.guards.exact.partition_point(|(sequence, _)| *sequence <= savepoint.sequence());
         self.forget_guards(GuardMark(kept));
+        self.guards.late.retain(|(sequence, _)| *sequence <= savepoint.sequence());
+        self.forget_claims_ahead();
     }
 
     /// Under SERIALIZABLE: the guards that a refresh validates beside the read set.

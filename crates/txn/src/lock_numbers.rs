@@ -72,6 +72,7 @@ impl Transaction {
         let numbers = LockNumbers { first, last: self.locks.numbering.last };
         self.locks.numbering.enter(savepoint);
         self.locks.claims.forget_last();
+        self.forget_claims_ahead();
         self.forget_locks();
         if self.locks.numbering.last_used < first || !self.states_locks() {
             return false;

@@ -4,7 +4,7 @@
 //! moves the snapshot nor conflicts with the commit.
 
 use base::version::Version;
-use base::{Key, Span};
+use base::{Key, Span, Timestamp};
 use proto::{Guard, GuardKind, LockOptions, LockPurpose};
 
 use crate::buffer::OwnWrites;
@@ -13,40 +13,75 @@ use crate::read::GetOptions;
 use crate::read_committed::ReadMode;
 use crate::transaction::Transaction;
 
+/// So many locked keys are remembered. Further ones are asked for each time.
+const PARENTS_MAX: usize = 1024;
+
 impl Transaction {
     /// Whether each key exists, with all writes of this transaction. The lock is taken on those that do.
     ///
     /// # Errors
     /// As [`Transaction::get`].
     pub async fn are_present(&mut self, keys: &[Key], lock: Option<LockOptions>) -> Result<Vec<bool>, Error> {
+        self.are_present_with(keys, lock, OwnWrites::All).await
+    }
+
+    pub(crate) async fn are_present_with(
+        &mut self,
+        keys: &[Key],
+        lock: Option<LockOptions>,
+        own_writes: OwnWrites,
+    ) -> Result<Vec<bool>, Error> {
         // A transaction that reads the past takes no locks.
         let lock = lock.filter(|_| !self.fixed);
-        let mut stored = Vec::with_capacity(keys.len());
-        if !self.fixed && !self.stays && self.coordinator.settings.version.is_active(Version::RELEASE_0_3) {
-            for key in keys {
-                // A deferred update keeps the stored row, so this is no read of its value (G5).
-                if self.deferred.contains(key)
-                    || self.buffer.get(key, self.buffer.read_sequence(OwnWrites::All))?.is_none()
-                {
-                    stored.push(key.clone());
-                }
-            }
+        let mut found = Vec::with_capacity(keys.len());
+        for key in keys {
+            found.push(self.known_presence(key, own_writes)?);
+        }
+        let unknown = |found: &[Option<bool>]| -> Vec<Key> {
+            keys.iter().zip(found).filter(|(_, is)| is.is_none()).map(|(key, _)| key.clone()).collect()
+        };
+        let mut stored = unknown(&found);
+        let has_guards = self.coordinator.settings.version.is_active(Version::RELEASE_0_3);
+        if !stored.is_empty() && !self.fixed && !self.stays && has_guards {
             stored.sort_unstable();
             stored.dedup();
+            let present = self.guard_present(stored, lock).await?;
+            for (key, is) in keys.iter().zip(&mut found) {
+                if present.binary_search(key).is_ok() {
+                    *is = Some(true);
+                }
+            }
         }
-        let present = if stored.is_empty() { stored } else { self.guard_present(stored, lock).await? };
-        let mut found: Vec<bool> = keys.iter().map(|key| present.binary_search(key).is_ok()).collect();
         // Whether a key is absent is a read like any other.
-        let others: Vec<Key> =
-            keys.iter().zip(&found).filter(|(_, is)| !**is).map(|(key, _)| key.clone()).collect();
+        let others = unknown(&found);
         if !others.is_empty() {
-            let options = GetOptions { lock, own_writes: OwnWrites::All, ..GetOptions::default() };
+            let options = GetOptions { lock, own_writes, ..GetOptions::default() };
             self.begin_check()?;
             let values = Box::pin(self.get_with(&others, options)).await;
             self.end_check();
-            found.iter_mut().filter(|is| !**is).zip(values?).for_each(|(is, value)| *is = value.is_some());
+            let rest = found.iter_mut().filter(|is| is.is_none());
+            rest.zip(values?).for_each(|(is, value)| *is = Some(value.is_some()));
         }
-        Ok(found)
+        Ok(found.into_iter().map(|is| is == Some(true)).collect())
+    }
+
+    /// Whether a key exists, if no request is needed for that. Whoever has written a row has locked or claimed it.
+    pub(crate) fn known_presence(&self, key: &Key, own_writes: OwnWrites) -> Result<Option<bool>, Error> {
+        // A deferred update keeps the stored row, so this is no read of its value (G5).
+        if !self.deferred.contains(key)
+            && let Some(value) = self.buffer.get(key, self.buffer.read_sequence(own_writes))?
+        {
+            return Ok(Some(value.is_some()));
+        }
+        Ok(self.locks.claims.parents.contains(key).then_some(true))
+    }
+
+    /// Records that a key has existed at this timestamp.
+    pub(crate) fn note_present(&mut self, key: &Key, since: Timestamp, is_locked: bool) {
+        self.guard_since(Guard { span: Span::point(key.clone()), since, kind: GuardKind::Present });
+        if is_locked && self.locks.claims.parents.len() < PARENTS_MAX {
+            self.locks.claims.parents.insert(key.clone());
+        }
     }
 
     /// Guards those of the keys that exist both in the snapshot and after the wait for the lock, and returns them.
@@ -77,7 +112,7 @@ impl Transaction {
         }
         let present = present?;
         for key in &present {
-            self.guard_since(Guard { span: Span::point(key.clone()), since, kind: GuardKind::Present });
+            self.note_present(key, since, lock.is_some());
         }
         Ok(present)
     }

@@ -36,6 +36,13 @@ pub struct RestartPoint {
     savepoint: buffer::Savepoint,
 }
 
+impl RestartPoint {
+    /// The writes that a restart discards are those after this savepoint.
+    pub fn savepoint(&self) -> buffer::Savepoint {
+        self.savepoint
+    }
+}
+
 /// The statements of a READ COMMITTED transaction that have begun, and may continue.
 #[derive(Default)]
 pub(crate) struct Statements {

@@ -3,16 +3,19 @@
 use base::Key;
 use base::map::HashSet;
 use catalog::{RelationKind, TriggerEvent};
-use datum::{Batch, Datum, Error, Expr, Result};
+use datum::function::Volatility;
+use datum::{Batch, Datum, Error, EvalContext, Expr, Result};
 use sql::plan::{
     LockWaitPolicy, MergeAction, MergeStep, OnConflict, Plan, PlanKind, RowLock, RowPlan, RowStep,
 };
 
+use super::arbiters::Arbiters;
 use super::changed::{ReadAt, is_upserted_twice};
 use super::insert::{conflicting_row, returning, updated_twice};
 use super::target::Target;
-use super::{TargetRows, build_target};
+use super::{RowWriter, TargetRows, build_target, erased, postponed};
 use crate::operators::{Cx, Next, OneByOne, Operator, build, eval_rows, scan::lock_options};
+use crate::triggers::lookups;
 
 pub(crate) struct ByRow<'p> {
     write: &'p Plan,
@@ -31,6 +34,8 @@ struct Running<'p> {
     returning: &'p [Expr],
     /// The primary keys of rows that must not be changed a second time.
     touched: HashSet<Key>,
+    /// The rows of the batch that MERGE has locked together.
+    locked: HashSet<Key>,
 }
 
 impl<'p> ByRow<'p> {
@@ -56,12 +61,29 @@ impl Operator for ByRow<'_> {
                     batch =
                         super::update::targets(batch, writer, found, lock, &mut running.touched, cx).await?;
                 }
-                for input in batch.rows() {
-                    if let Some(row) = running.write(self.write, input, cx).await? {
+                let is_many = batch.len() > 1 && cx.txn.may_batch_far_reads();
+                let mut arbiters = if is_many { running.arbiters(self.write, &batch, cx) } else { None };
+                if is_many && let PlanKind::Merge { steps, .. } = &self.write.kind {
+                    erased(running.lock_matched(steps, &batch, cx)).await?;
+                }
+                for (position, input) in batch.rows().enumerate() {
+                    if let Some(arbiters) = &mut arbiters {
+                        arbiters.before_row(position, cx).await?;
+                    }
+                    let watch = if is_many && position == 0 { lookups::watch(cx) } else { None };
+                    let written = running.write(self.write, input, cx).await?;
+                    if let Some(watch) = watch {
+                        let rows: Vec<&[Datum]> = batch.rows().collect();
+                        erased(lookups::read_ahead(watch, &rows, cx)).await;
+                    }
+                    if let Some(row) = written {
                         cx.state.affected += 1;
                         returning(std::iter::once(&row[..]), running.returning, &mut out, cx).await?;
                     }
                     cx.yield_point().await?;
+                }
+                if arbiters.is_some() {
+                    Arbiters::end(cx);
                 }
                 if !out.is_empty() {
                     return Ok(Some(out));
@@ -109,6 +131,7 @@ impl<'p> Running<'p> {
             }
             _ => return Err(Error::internal("a plan that runs row by row does not write")),
         };
+        let source: &Plan = input;
         let (input, found) = match lock.filter(|_| !matches!(table.kind, RelationKind::View { .. })) {
             Some(lock) => {
                 let (input, found) = build_target(input, table, lock);
@@ -118,6 +141,13 @@ impl<'p> Running<'p> {
         };
         let mut target = Target::new(table, checks, plans, cx)?;
         target.assign(assigned.into_iter());
+        if let PlanKind::Insert { row, .. } = &write.kind
+            && cx.txn.may_batch_far_reads()
+            && !target.may_replace_inserted(cx)
+            && let Some(writer) = &mut target.writer
+        {
+            writer.random = postponed::random_columns(row, source);
+        }
         Ok(Running {
             target,
             input: OneByOne::new(input),
@@ -125,7 +155,38 @@ impl<'p> Running<'p> {
             events,
             returning,
             touched: HashSet::default(),
+            locked: HashSet::default(),
         })
+    }
+
+    /// The keys that ON CONFLICT will check for a batch of the input, if they can be known and should be claimed ahead.
+    fn arbiters(&self, write: &Plan, batch: &Batch, cx: &Cx<'_>) -> Option<Box<Arbiters>> {
+        let PlanKind::Insert { row, on_conflict: Some(conflict), .. } = &write.kind else { return None };
+        let writer = self.target.writer.as_ref().filter(|_| !self.target.may_replace_inserted(cx))?;
+        let rows: Vec<Vec<Datum>> =
+            batch.rows().map(|input| self.target.guessed_row(row, input, cx)).collect();
+        Arbiters::of(writer, rows.iter().map(Vec::as_slice), conflict, cx)
+    }
+
+    /// Locks the rows that MERGE is known to change in one request, as it does for a table without triggers.
+    async fn lock_matched(&mut self, steps: &[MergeStep], batch: &Batch, cx: &mut Cx<'_>) -> Result<()> {
+        self.locked.clear();
+        let is_volatile = |when: &Expr| when.volatility() == Volatility::Volatile;
+        let are_known = !steps.iter().filter_map(|step| step.when.as_ref()).any(is_volatile);
+        let Some(writer) = self.target.writer.as_ref().filter(|_| are_known) else { return Ok(()) };
+        let mut keys = Vec::new();
+        for input in batch.rows() {
+            let action = cx.guess(|cx| merge_action(steps, writer, input, &cx.eval()));
+            if matches!(action, Some(MergeAction::Update(_) | MergeAction::Delete)) {
+                keys.push(writer.key(&input[..self.target.table.columns.len()], cx)?);
+            }
+        }
+        if keys.first().is_some_and(|key| cx.txn.may_claim_ahead(key)) {
+            let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
+            cx.txn.get(&keys, Some(lock)).await?;
+            self.locked.extend(keys);
+        }
+        Ok(())
     }
 
     /// Makes the change for a row of the input. Returns the input of RETURNING, unless nothing was written.
@@ -202,16 +263,7 @@ impl<'p> Running<'p> {
         let target = &self.target;
         let Some(writer) = &target.writer else { return Ok(false) };
         let old = &input[..target.table.columns.len()];
-        let matched = writer.layout.key_ordinals.first().is_some_and(|at| !old[*at].is_null());
-        let action = eval_rows(cx, |eval| {
-            for step in steps.iter().filter(|step| step.matched == matched) {
-                if step.when.as_ref().map_or(Ok(true), |when| when.eval_bool(input, eval))? {
-                    return Ok(&step.action);
-                }
-            }
-            Ok(&MergeAction::Nothing)
-        })
-        .await?;
+        let action = eval_rows(cx, |eval| merge_action(steps, writer, input, eval)).await?;
         let new = match action {
             MergeAction::Nothing => return Ok(false),
             MergeAction::Insert(row) => {
@@ -227,8 +279,10 @@ impl<'p> Running<'p> {
         if self.touched.contains(&key) || super::changed::is_own_change(&key, cx)? {
             return Err(super::merge::changed_twice());
         }
-        let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
-        cx.txn.get(std::slice::from_ref(&key), Some(lock)).await?;
+        if !self.locked.contains(&key) {
+            let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
+            cx.txn.get(std::slice::from_ref(&key), Some(lock)).await?;
+        }
         let is_written = match new {
             Some(new) => target.update(old, new, ReadAt::statement(cx), cx).await?.is_some(),
             None => target.delete(old, ReadAt::statement(cx), cx).await?,
@@ -236,4 +290,20 @@ impl<'p> Running<'p> {
         self.touched.extend(is_written.then_some(key));
         Ok(is_written)
     }
+}
+
+/// The action of the first WHEN clause that applies to a row of the input.
+fn merge_action<'s>(
+    steps: &'s [MergeStep],
+    writer: &RowWriter,
+    input: &[Datum],
+    eval: &EvalContext<'_>,
+) -> Result<&'s MergeAction> {
+    let matched = writer.layout.key_ordinals.first().is_some_and(|at| !input[*at].is_null());
+    for step in steps.iter().filter(|step| step.matched == matched) {
+        if step.when.as_ref().map_or(Ok(true), |when| when.eval_bool(input, eval))? {
+            return Ok(&step.action);
+        }
+    }
+    Ok(&MergeAction::Nothing)
 }

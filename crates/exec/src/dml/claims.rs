@@ -6,13 +6,14 @@ use base::{Key, Span};
 use bytes::Bytes;
 use catalog::TableLayout;
 use datum::error::sqlstate;
-use datum::{Datum, Result};
+use datum::{Datum, Error, EvalContext, Result};
 use proto::{LockOptions, LockPurpose};
 use sql::plan::{LockWaitPolicy, RowLock};
 
-use super::RowWriter;
+use super::{RowWriter, erased, postponed, violation};
 use crate::operators::Cx;
 use crate::operators::scan::lock_options;
+use crate::state::StatementSession;
 
 /// Where a unique key comes from. The least one that is taken is reported.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,7 +24,7 @@ pub(super) struct KeySource {
     pub index: Option<usize>,
 }
 
-fn options(lock: RowLock, cx: &Cx<'_>) -> LockOptions {
+pub(super) fn options(lock: RowLock, cx: &Cx<'_>) -> LockOptions {
     lock_options(lock, LockWaitPolicy::Block, cx)
 }
 
@@ -55,7 +56,22 @@ pub(super) fn row_of_entry(layout: &TableLayout, index: usize, key: &Key, value:
     layout.key_of(&values)
 }
 
-/// Claims the unique keys of rows. Returns 23505 if one of them is taken.
+/// The error 23505 for a row and one of its indexes (a position in `layout.secondary`; `None`: the primary index).
+pub(super) fn duplicate(
+    layout: &TableLayout,
+    row: &[Datum],
+    index: Option<usize>,
+    session: &StatementSession,
+) -> Result<Error> {
+    let table = &layout.table;
+    let Some(index) = index.map(|at| &layout.secondary[at]) else {
+        return Ok(violation::unique(table, &table.indexes[0], row, &[], session));
+    };
+    let exprs = RowWriter::expression_values(index, row, &EvalContext::of(session))?;
+    Ok(violation::unique(table, &table.indexes[index.position], row, &exprs, session))
+}
+
+/// Claims the unique keys of rows. Returns 23505 if one of them is taken, now or [later](super::postponed).
 pub(super) async fn require_absent(
     writer: &RowWriter,
     keys: &[Key],
@@ -63,6 +79,12 @@ pub(super) async fn require_absent(
     rows: &[&[Datum]],
     cx: &mut Cx<'_>,
 ) -> Result<()> {
+    if cx.txn.postpones(keys)
+        && !writer.is_filling()
+        && erased(postponed::unique_keys(&writer.layout, keys, sources, rows, cx)).await?
+    {
+        return Ok(());
+    }
     let indexes: Vec<Option<usize>> = sources.iter().map(|source| source.index).collect();
     let found = match writer.is_filling() {
         true => cx.txn.get_now(keys).await,
@@ -106,12 +128,14 @@ pub(super) async fn wait_for_rivals(key: &Key, rivals: &[Key], cx: &mut Cx<'_>) 
     if cx.txn.is_relaxed() { Ok(()) } else { cx.txn.catch_up().await }
 }
 
-/// Locks an entry of a secondary index that a foreign key refers to, and that the transaction has removed. The check
-/// of a referencing row locks this entry FOR KEY SHARE, and not its row.
-pub(super) async fn lock_removed_target(entry: Key, cx: &mut Cx<'_>) -> Result<()> {
-    if cx.txn.reserve_claims(1) {
+/// Locks entries of secondary indexes that foreign keys refer to, and that the transaction has removed. The check of a
+/// referencing row locks such an entry FOR KEY SHARE, and not its row.
+pub(super) async fn lock_removed_targets(mut entries: Vec<Key>, cx: &mut Cx<'_>) -> Result<()> {
+    entries.sort_unstable();
+    entries.dedup();
+    if cx.txn.reserve_claims(entries.len()) {
         let lock = options(RowLock::Update, cx);
-        cx.txn.get_now_locked(&[entry], lock).await?;
+        cx.txn.get_now_locked(&entries, lock).await?;
     }
     Ok(())
 }

@@ -59,7 +59,7 @@ pub(crate) async fn check(
     let message = format!("conflicting key value violates exclusion constraint \"{}\"", descriptor.name);
     Err(Error::new(sqlstate::EXCLUSION_VIOLATION, message)
         .detail(detail)
-        .table(violation::schema_name(table, cx), &table.name)
+        .table(violation::schema_name(table, cx.session()), &table.name)
         .constraint(&descriptor.name))
 }
 

@@ -14,7 +14,7 @@ use crate::operators::Cx;
 pub(crate) fn contains_nulls(table: &TableDescriptor, column: &str, cx: &Cx<'_>) -> Error {
     let message = format!("column \"{column}\" of relation \"{}\" contains null values", table.name);
     Error::new(sqlstate::NOT_NULL_VIOLATION, message)
-        .table(schema_name(table, cx), &table.name)
+        .table(schema_name(table, cx.session()), &table.name)
         .column(column)
 }
 
@@ -22,12 +22,12 @@ pub(crate) fn contains_nulls(table: &TableDescriptor, column: &str, cx: &Cx<'_>)
 pub(crate) fn violate_check(table: &TableDescriptor, name: &str, cx: &Cx<'_>) -> Error {
     let message =
         format!("check constraint \"{name}\" of relation \"{}\" is violated by some row", table.name);
-    Error::new(sqlstate::CHECK_VIOLATION, message).table(schema_name(table, cx), &table.name).constraint(name)
+    Error::new(sqlstate::CHECK_VIOLATION, message).table(schema_name(table, cx.session()), &table.name).constraint(name)
 }
 
 /// The error 23514 for the bounds of a partition.
 pub(crate) fn outside_partition(table: &TableDescriptor, message: &str, cx: &Cx<'_>) -> Error {
-    Error::new(sqlstate::CHECK_VIOLATION, message).table(schema_name(table, cx), &table.name)
+    Error::new(sqlstate::CHECK_VIOLATION, message).table(schema_name(table, cx.session()), &table.name)
 }
 
 /// The error 23505 for rows that have the same key in a new unique index.
@@ -46,7 +46,7 @@ pub(crate) fn duplicated(
     };
     let key = violation::index_key(table, descriptor, row, &exprs, cx.eval().settings());
     let key = crate::table_key::with_routine_names(key, &cx.session().catalog);
-    let mut error = violation::unique(table, descriptor, row, &exprs, cx);
+    let mut error = violation::unique(table, descriptor, row, &exprs, cx.session());
     let fields = error.fields_mut();
     fields.message = format!("could not create unique index \"{}\"", descriptor.name);
     fields.detail = Some(match fields.detail {

@@ -11,19 +11,21 @@ use std::sync::Arc;
 use base::Key;
 use base::map::HashSet;
 use catalog::*;
-use datum::{Datum, Result};
+use datum::{Datum, Error, Result};
 use sql::plan::{LockWaitPolicy, RowLock};
 
+use super::references::{self, Reference};
 use super::referencing::{assigned, convert, referencing};
-use super::{RowWriter, erased, routing, target, unique, violation};
+use super::{RowWriter, erased, postponed, routing, target, unique, violation};
 use crate::counters::ScanTarget;
 use crate::error::corrupt;
 use crate::operators::scan::lock_options;
 use crate::operators::{Cx, eval_rows};
+use crate::state::StatementSession;
 use crate::state::deferred::{Check, RemovedKey, UnreferencedKey};
 use crate::triggers;
 
-fn foreign_key(table: &TableDescriptor, oid: DescriptorId) -> Option<&ForeignKeyDescriptor> {
+pub(super) fn foreign_key(table: &TableDescriptor, oid: DescriptorId) -> Option<&ForeignKeyDescriptor> {
     table.foreign_keys.iter().find(|key| key.oid == oid)
 }
 
@@ -101,7 +103,7 @@ pub(crate) fn referenced_in(
 ) -> Result<(Arc<TableDescriptor>, Vec<ColumnId>)> {
     let found = table.foreign_keys.first().zip(cx.session().catalog.snapshot.table_by_id(member));
     let (key, member) = found.ok_or_else(|| corrupt("the foreign key to be checked does not exist"))?;
-    let target = target_of(key, cx)?;
+    let target = target_of(key, cx.session())?;
     Ok((
         member.clone(),
         key.target_columns.iter().filter_map(|id| member.same_column(&target, *id)).collect(),
@@ -268,9 +270,11 @@ pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
         if gone.is_empty() {
             break;
         }
-        for gone in gone {
-            let action: proto::BoxFuture<'_, Result<()>> = Box::pin(act(gone, &mut unreferenced, cx));
-            action.await?;
+        for chunk in gone.chunks(references::AHEAD_MAX) {
+            let are_locked = cx.txn.may_batch_far_reads() && erased(references::prepare(chunk, cx)).await?;
+            for gone in chunk {
+                erased(act(gone, are_locked, &mut unreferenced, cx)).await?;
+            }
         }
     }
     unique::finish(cx).await?;
@@ -336,7 +340,7 @@ async fn live(checks: Vec<Check>, cx: &mut Cx<'_>) -> Result<Vec<Check>> {
 }
 
 /// The key of the index entry that a foreign key refers to, in its target or in one of the target's partitions.
-fn target_key(
+pub(super) fn target_key(
     target: &Arc<TableDescriptor>,
     columns: &[ColumnId],
     values: &[Datum],
@@ -385,19 +389,12 @@ async fn check_present(checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
         for check in chunk {
             let key = foreign_key(&check.table, check.constraint)
                 .ok_or_else(|| corrupt("the foreign key to be checked does not exist"))?;
-            let target = target_of(key, cx)?;
+            let target = target_of(key, cx.session())?;
 
             let Some(values) =
                 convert(&check.values, (&check.table, &key.columns), (&target, &key.target_columns), cx)?
             else {
-                return Err(violation::foreign_key_missing(
-                    &check.table,
-                    &key.name,
-                    &key.columns,
-                    &check.values,
-                    &target,
-                    cx,
-                ));
+                return Err(missing_target(check, cx.session()));
             };
             let found = target_key(&target, &key.target_columns, &values, cx)?;
             let (entry, index) =
@@ -405,7 +402,7 @@ async fn check_present(checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
             keys.push(entry);
             indexes.push(index);
         }
-        let found = find_targets(&keys, cx).await?;
+        let found = find_targets(chunk, &keys, cx).await?;
         let mut rows = found.iter();
         for same in indexes.chunk_by(|a, b| a == b) {
             cx.counters().looked_up(
@@ -415,21 +412,28 @@ async fn check_present(checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
             );
         }
         if let Some(at) = found.iter().position(|is_present| !is_present) {
-            let check = &chunk[at];
-            if let Some(key) = foreign_key(&check.table, check.constraint) {
-                let target = target_of(key, cx)?;
-                return Err(violation::foreign_key_missing(
-                    &check.table,
-                    &key.name,
-                    &key.columns,
-                    &check.values,
-                    &target,
-                    cx,
-                ));
-            }
+            return Err(missing_target(&chunk[at], cx.session()));
         }
     }
     Ok(())
+}
+
+/// The error 23503 of a check.
+pub(super) fn missing_target(check: &Check, session: &StatementSession) -> Error {
+    let Some(key) = foreign_key(&check.table, check.constraint) else {
+        return corrupt("the foreign key to be checked does not exist");
+    };
+    match target_of(key, session) {
+        Ok(target) => violation::foreign_key_missing(
+            &check.table,
+            &key.name,
+            &key.columns,
+            &check.values,
+            &target,
+            session,
+        ),
+        Err(error) => error,
+    }
 }
 
 /// The maximum number of targets that a statement locks at once: a bulk load would fill the lock table.
@@ -439,18 +443,25 @@ const READ_COMMITTED_TARGETS_MAX: usize = 10_000;
 
 /// Whether the rows or index entries of these keys exist. If there are few of them, they are locked. Then a transaction
 /// that wants to delete one waits, and gets a foreign key error, instead of causing a conflict with this one.
-async fn find_targets(keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<bool>> {
+/// Those whose check is [postponed] count as found.
+async fn find_targets(checks: &[Check], keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<bool>> {
     let mut distinct: Vec<&Key> = keys.iter().collect();
     distinct.sort_unstable();
     distinct.dedup();
     let are_few = distinct.len() <= LOCKED_TARGETS_MAX
         || cx.txn.is_relaxed() && cx.txn.locked_rows() < READ_COMMITTED_TARGETS_MAX;
+    if cx.txn.postpones(keys) && erased(postponed::targets(checks, keys, are_few, cx)).await? {
+        return Ok(vec![true; keys.len()]);
+    }
     let lock = are_few.then(|| lock_options(RowLock::KeyShare, LockWaitPolicy::Block, cx));
     cx.txn.are_present(keys, lock).await
 }
 
-fn target_of(key: &ForeignKeyDescriptor, cx: &Cx<'_>) -> Result<Arc<TableDescriptor>> {
-    let snapshot = &cx.session().catalog.snapshot;
+pub(super) fn target_of(
+    key: &ForeignKeyDescriptor,
+    session: &StatementSession,
+) -> Result<Arc<TableDescriptor>> {
+    let snapshot = &session.catalog.snapshot;
     snapshot
         .table_by_id(key.target)
         .cloned()
@@ -459,9 +470,19 @@ fn target_of(key: &ForeignKeyDescriptor, cx: &Cx<'_>) -> Result<Arc<TableDescrip
 
 /// Checks that no row references keys that were deleted, unless another row has the key again.
 async fn check_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result<()> {
+    for chunk in keys.chunks(references::AHEAD_MAX) {
+        let is_many = chunk.len() > 1 && cx.txn.may_batch_far_reads();
+        if !(is_many && erased(references::are_unreferenced(chunk, cx)).await?) {
+            erased(check_each_unreferenced(chunk, cx)).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn check_each_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result<()> {
     for gone in keys {
         let Some(key) = foreign_key(&gone.child, gone.constraint) else { continue };
-        let target = target_of(key, cx)?;
+        let target = target_of(key, cx.session())?;
 
         if let Some((entry, index)) = target_key(&target, &key.target_columns, &gone.values, cx)? {
             let found = cx.txn.get_now(&[entry]).await?.iter().flatten().count();
@@ -487,88 +508,81 @@ async fn check_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result
     Ok(())
 }
 
-/// Runs the actions of the foreign keys that referenced a row.
-async fn act(gone: RemovedKey, unreferenced: &mut Vec<UnreferencedKey>, cx: &mut Cx<'_>) -> Result<()> {
-    for child in children(&gone.table, cx)? {
-        // The key of a partitioned table acts for its copies in the partitions, so that a row can move between them.
-        let is_own = |key: &&ForeignKeyDescriptor| child.inheritance.parent_of(key.oid).is_none();
-        for key in child.foreign_keys.iter().filter(|key| key.target == gone.table.id).filter(is_own) {
-            let old = values_of(&gone.table, &key.target_columns, &gone.old);
-            if old.iter().any(Datum::is_null) {
-                continue;
-            }
-            let new = gone.new.as_ref().map(|new| values_of(&gone.table, &key.target_columns, new));
-            if new.as_ref().is_some_and(|new| are_identical(new, &old)) {
-                continue;
-            }
-            super::changed::require_same_tables(child.id, cx)?;
-            if let Some((entry, ScanTarget::Index(_))) =
-                target_key(&gone.table, &key.target_columns, &old, cx)?
-            {
-                erased(super::claims::lock_removed_target(entry, cx)).await?;
-            }
-            let action = if new.is_some() { key.on_update } else { key.on_delete };
-            let here = (&*gone.table, &key.target_columns[..]);
-            let there = (&*child, &key.columns[..]);
-            match action {
-                ReferentialAction::NoAction => {
-                    let what = UnreferencedKey { child: child.clone(), constraint: key.oid, values: old };
-                    let deferred = cx.session().deferred.clone();
-                    if deferred.lock().is_deferred(key) {
-                        deferred.lock().unreferenced.push(what);
-                    } else {
-                        unreferenced.push(what);
-                    }
+/// Runs the actions of the foreign keys that referenced a row. `are_locked`: see [`references::prepare`].
+async fn act(
+    gone: &RemovedKey,
+    are_locked: bool,
+    unreferenced: &mut Vec<UnreferencedKey>,
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    for reference in references::to(gone, cx)? {
+        super::changed::require_same_tables(reference.child.id, cx)?;
+        if !are_locked && let Some(entry) = reference.secondary_entry(cx)? {
+            erased(super::claims::lock_removed_targets(vec![entry], cx)).await?;
+        }
+        let Reference { child, position, old, new, .. } = reference;
+        let key = &child.foreign_keys[position];
+        let action = if new.is_some() { key.on_update } else { key.on_delete };
+        let here = (&*gone.table, &key.target_columns[..]);
+        let there = (&*child, &key.columns[..]);
+        match action {
+            ReferentialAction::NoAction => {
+                let what = UnreferencedKey { child: child.clone(), constraint: key.oid, values: old };
+                let deferred = cx.session().deferred.clone();
+                if deferred.lock().is_deferred(key) {
+                    deferred.lock().unreferenced.push(what);
+                } else {
+                    unreferenced.push(what);
                 }
-                ReferentialAction::Restrict => {
-                    if !referencing(&old, here, (&child, &key.columns), 1, cx).await?.is_empty() {
-                        return Err(violation::foreign_key_referenced(
-                            &gone.table,
-                            &key.target_columns,
-                            &old,
-                            &child,
-                            &key.name,
-                            cx,
-                        ));
-                    }
+            }
+            ReferentialAction::Restrict => {
+                if !referencing(&old, here, (&child, &key.columns), 1, cx).await?.is_empty() {
+                    return Err(violation::foreign_key_referenced(
+                        &gone.table,
+                        &key.target_columns,
+                        &old,
+                        &child,
+                        &key.name,
+                        cx,
+                    ));
                 }
-                ReferentialAction::Cascade | ReferentialAction::SetNull | ReferentialAction::SetDefault => {
-                    let catalog = &cx.session().catalog.snapshot;
-                    if catalog.has_publications() {
-                        let deletes = action == ReferentialAction::Cascade && new.is_none();
-                        let change =
-                            if deletes { catalog::KeyedChange::Delete } else { catalog::KeyedChange::Update };
-                        catalog.check_replica_identity(&child, change)?;
-                    }
-                    let rows = referencing(&old, here, (&child, &key.columns), usize::MAX, cx).await?;
-                    let has_triggers = has_triggers(&child, cx);
-                    // Statement triggers fire even if there are no rows.
-                    if rows.is_empty() && !has_triggers {
+            }
+            ReferentialAction::Cascade | ReferentialAction::SetNull | ReferentialAction::SetDefault => {
+                let catalog = &cx.session().catalog.snapshot;
+                if catalog.has_publications() {
+                    let deletes = action == ReferentialAction::Cascade && new.is_none();
+                    let change =
+                        if deletes { catalog::KeyedChange::Delete } else { catalog::KeyedChange::Update };
+                    catalog.check_replica_identity(&child, change)?;
+                }
+                let rows = referencing(&old, here, (&child, &key.columns), usize::MAX, cx).await?;
+                let has_triggers = has_triggers(&child, cx);
+                // Statement triggers fire even if there are no rows.
+                if rows.is_empty() && !has_triggers {
+                    continue;
+                }
+                let written = if child.is_partitioned() { child.tree() } else { child.clone() };
+                let is_partial = new.is_none() && !key.delete_columns.is_empty();
+                let columns = if is_partial { &key.delete_columns } else { &key.columns };
+                let replacement = match (action, &new) {
+                    (ReferentialAction::Cascade, None) => {
+                        delete_rows(&written, &rows, cx).await?;
                         continue;
                     }
-                    let written = if child.is_partitioned() { child.tree() } else { child.clone() };
-                    let is_partial = new.is_none() && !key.delete_columns.is_empty();
-                    let columns = if is_partial { &key.delete_columns } else { &key.columns };
-                    let replacement = match (action, &new) {
-                        (ReferentialAction::Cascade, None) => {
-                            delete_rows(&written, &rows, cx).await?;
-                            continue;
-                        }
-                        (ReferentialAction::Cascade, Some(new)) => assigned(new, here, there, cx)?,
-                        (ReferentialAction::SetNull, _) => vec![Datum::Null; columns.len()],
-                        _ => defaults(&child, columns, cx).await?,
-                    };
-                    let replacement = checked_columns(&child, columns, replacement, cx).await?;
-                    set_columns(&written, columns, &replacement, &rows, cx).await?;
-                    // The default may be the key that was deleted, and the new key may have been rounded to it. A
-                    // trigger may have kept it.
-                    if action == ReferentialAction::SetDefault
-                        || has_triggers
-                        || rows.first().is_some_and(|row| values_of(&child, columns, row) == replacement)
-                    {
-                        let child = child.clone();
-                        unreferenced.push(UnreferencedKey { child, constraint: key.oid, values: old });
-                    }
+                    (ReferentialAction::Cascade, Some(new)) => assigned(new, here, there, cx)?,
+                    (ReferentialAction::SetNull, _) => vec![Datum::Null; columns.len()],
+                    _ => defaults(&child, columns, cx).await?,
+                };
+                let replacement = checked_columns(&child, columns, replacement, cx).await?;
+                set_columns(&written, columns, &replacement, &rows, cx).await?;
+                // The default may be the key that was deleted, and the new key may have been rounded to it. A
+                // trigger may have kept it.
+                if action == ReferentialAction::SetDefault
+                    || has_triggers
+                    || rows.first().is_some_and(|row| values_of(&child, columns, row) == replacement)
+                {
+                    let child = child.clone();
+                    unreferenced.push(UnreferencedKey { child, constraint: key.oid, values: old });
                 }
             }
         }

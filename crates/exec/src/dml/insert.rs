@@ -8,15 +8,17 @@ use catalog::{IndexId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Expr, Result};
 use proto::LockPurpose;
-use sql::plan::{OnConflict, RowLock};
+use sql::plan::{OnConflict, Plan, RowLock};
 
-use super::{RowWriter, claims};
+use super::arbiters::Arbiters;
+use super::{RowWriter, claims, postponed};
 use crate::error::corrupt;
-use crate::operators::{BoxOperator, Cx, Next, OneByOne, Operator, eval_rows, scan::lock_options};
+use crate::operators::{Cx, Next, OneByOne, Operator, build, eval_rows, scan::lock_options};
 
 pub(crate) struct Insert<'p> {
     table: &'p Arc<TableDescriptor>,
     input: OneByOne<'p>,
+    source: &'p Plan,
     row: &'p [Expr],
     on_conflict: Option<&'p OnConflict>,
     checks: &'p [(String, Expr)],
@@ -29,7 +31,7 @@ pub(crate) struct Insert<'p> {
 impl<'p> Insert<'p> {
     pub fn new(
         table: &'p Arc<TableDescriptor>,
-        input: BoxOperator<'p>,
+        source: &'p Plan,
         row: &'p [Expr],
         on_conflict: Option<&'p OnConflict>,
         checks: &'p [(String, Expr)],
@@ -37,7 +39,8 @@ impl<'p> Insert<'p> {
     ) -> Insert<'p> {
         Insert {
             table,
-            input: OneByOne::new(input),
+            input: OneByOne::new(build(source)),
+            source,
             row,
             on_conflict,
             checks,
@@ -102,7 +105,10 @@ impl Operator for Insert<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
             if self.writer.is_none() {
-                self.writer = Some(RowWriter::new(self.table, cx)?);
+                let writer = self.writer.insert(RowWriter::new(self.table, cx)?);
+                if cx.txn.may_batch_far_reads() {
+                    writer.random = postponed::random_columns(self.row, self.source);
+                }
             }
             let Some(writer) = &self.writer else { return Ok(None) };
             let mut out = Batch::new(self.returning.len());
@@ -117,7 +123,13 @@ impl Operator for Insert<'_> {
                         returning(all.into_iter(), self.returning, &mut out, cx).await?;
                     }
                     Some(conflict) => {
-                        for row in rows.rows() {
+                        let is_many = rows.len() > 1 && cx.txn.may_batch_far_reads();
+                        let mut arbiters =
+                            if is_many { Arbiters::of(writer, rows.rows(), conflict, cx) } else { None };
+                        for (position, row) in rows.rows().enumerate() {
+                            if let Some(arbiters) = &mut arbiters {
+                                arbiters.before_row(position, cx).await?;
+                            }
                             let written =
                                 upsert(writer, row, conflict, self.checks, &mut self.touched, cx).await?;
                             if let Some(written) = written {
@@ -125,6 +137,9 @@ impl Operator for Insert<'_> {
                                 returning(std::iter::once(&written[..]), self.returning, &mut out, cx)
                                     .await?;
                             }
+                        }
+                        if arbiters.is_some() {
+                            Arbiters::end(cx);
                         }
                     }
                 }
@@ -139,7 +154,7 @@ impl Operator for Insert<'_> {
 }
 
 /// The keys that ON CONFLICT checks: that of the given index, or those of all unique indexes.
-fn arbiter_keys(
+pub(super) fn arbiter_keys(
     writer: &RowWriter,
     row: &[Datum],
     arbiter: Option<IndexId>,
@@ -212,7 +227,21 @@ pub(super) async fn conflicting_row(
         Some(at) => {
             let key = claims::row_of_entry(&writer.layout, at, &keys[hit], value)?;
             let lock = lock_options(RowLock::NoKeyUpdate, sql::plan::LockWaitPolicy::Block, cx);
-            let value = cx.txn.get_now_locked(std::slice::from_ref(&key), lock).await?.pop().flatten();
+            let row_key = std::slice::from_ref(&key);
+            let mut values = match cx.txn.has_claimed(row_key, LockPurpose::ClaimOrLock) {
+                true => {
+                    super::erased(claims::find(
+                        &writer.layout,
+                        row_key,
+                        &[None],
+                        LockPurpose::ClaimOrLock,
+                        cx,
+                    ))
+                    .await?
+                }
+                false => cx.txn.get_now_locked(row_key, lock).await?,
+            };
+            let value = values.pop().flatten();
             if let Some(value) = &value {
                 writer.layout.primary.decoder(None).decode(key.as_bytes(), value, &mut old)?;
             } else if !locks_only_row {
@@ -224,6 +253,8 @@ pub(super) async fn conflicting_row(
             };
             // The row may have gone, or got another key, before it was locked.
             if locks_only_row && (value.is_none() || !cx.waiting(has_entry).await?) {
+                // Or a duplicate whose check still waits has replaced it. The next run would do the same.
+                cx.txn.settle_checks().await?;
                 return Err(cx.txn.conflict_at(key));
             }
         }

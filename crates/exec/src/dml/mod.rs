@@ -7,8 +7,10 @@
 //!        │  changes that affect foreign keys
 //!   Triggers: checks and actions at the end of the statement, or at COMMIT if deferred
 //! ```
+//! If another node has the keys, their checks are [`postponed`], and go out together.
 //! A table with triggers is written row by row: [`by_row`] passes each row to a [`target::Target`], which fires them.
 
+mod arbiters;
 pub(crate) mod by_row;
 mod cascade_order;
 pub(crate) mod changed;
@@ -22,6 +24,8 @@ pub(crate) mod insert;
 pub(crate) mod inverted;
 pub(crate) mod merge;
 mod newest_rows;
+mod postponed;
+pub(crate) mod references;
 mod referencing;
 pub(crate) mod replica;
 pub(crate) mod routing;

@@ -138,6 +138,30 @@ struct ColumnValue {
     equality: Option<Collation>,
 }
 
+/// What the referencing columns must equal. `None` if no values of theirs do.
+fn column_values(
+    key: &[Datum],
+    target: Side<'_>,
+    (table, columns): Side<'_>,
+    cx: &Cx<'_>,
+) -> Result<Option<Vec<ColumnValue>>> {
+    let Some(values) = convert(key, target, (table, columns), cx)? else { return Ok(None) };
+    let mut wanted = Vec::with_capacity(values.len());
+    for (at, ((id, value), original)) in columns.iter().zip(values).zip(key).enumerate() {
+        let (theirs, own) = (type_at(target, at)?.ty, type_at((table, columns), at)?);
+        let ends_in_blank = original.as_str().is_some_and(|text| text.ends_with(' '));
+        if own.ty == Type::Bpchar && theirs != Type::Bpchar && ends_in_blank {
+            return Ok(None);
+        }
+        let is_padded = [theirs, own.ty].contains(&Type::Bpchar)
+            && matches!(own.ty, Type::Text | Type::Varchar | Type::Bpchar)
+            && padded_length(own, cx).is_none();
+        let equality = type_at(target, at)?.nondeterministic_collation();
+        wanted.push(ColumnValue { id: *id, value, is_padded, equality });
+    }
+    Ok(Some(wanted))
+}
+
 /// [`referencing`] for the rows that one table stores.
 async fn stored_rows(
     key: &[Datum],
@@ -146,20 +170,7 @@ async fn stored_rows(
     max: usize,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<Vec<Datum>>> {
-    let Some(values) = convert(key, target, (table, columns), cx)? else { return Ok(Vec::new()) };
-    let mut wanted = Vec::with_capacity(values.len());
-    for (at, ((id, value), original)) in columns.iter().zip(values).zip(key).enumerate() {
-        let (theirs, own) = (type_at(target, at)?.ty, type_at((table, columns), at)?);
-        let ends_in_blank = original.as_str().is_some_and(|text| text.ends_with(' '));
-        if own.ty == Type::Bpchar && theirs != Type::Bpchar && ends_in_blank {
-            return Ok(Vec::new());
-        }
-        let is_padded = [theirs, own.ty].contains(&Type::Bpchar)
-            && matches!(own.ty, Type::Text | Type::Varchar | Type::Bpchar)
-            && padded_length(own, cx).is_none();
-        let equality = type_at(target, at)?.nondeterministic_collation();
-        wanted.push(ColumnValue { id: *id, value, is_padded, equality });
-    }
+    let Some(wanted) = column_values(key, target, (table, columns), cx)? else { return Ok(Vec::new()) };
     let layout = cx.layout(table)?;
     let (spans, program, counted) = search(&layout, &wanted, cx)?;
     cx.counters().scanned(counted, 1, 0);
@@ -176,6 +187,51 @@ async fn stored_rows(
         (keys, rows) = (again, now);
     }
     Ok(rows)
+}
+
+/// A scan that [`referencing`] makes.
+pub(super) struct ReferenceScan {
+    pub span: Span,
+    pub options: ScanOptions,
+    pub counted: ScanTarget,
+}
+
+/// The scans of [`referencing`] with the same arguments.
+pub(super) fn scans(
+    key: &[Datum],
+    target: Side<'_>,
+    (child, columns): (&Arc<TableDescriptor>, &[ColumnId]),
+    max: usize,
+    cx: &Cx<'_>,
+) -> Result<Vec<ReferenceScan>> {
+    let members = match child.is_partitioned() {
+        true => cx.session().catalog.snapshot.with_descendants(child.id),
+        false => vec![child.clone()],
+    };
+    let mut all = Vec::new();
+    for member in members.iter().filter(|member| !member.is_partitioned()) {
+        let own: Vec<ColumnId> = match child.is_partitioned() {
+            true => columns.iter().filter_map(|id| member.same_column(child, *id)).collect(),
+            false => columns.to_vec(),
+        };
+        let Some(wanted) = column_values(key, target, (&**member, &own[..]), cx)? else { continue };
+        let layout = cx.layout(member)?;
+        let (spans, program, counted) = search(&layout, &wanted, cx)?;
+        let options = scan_options(&layout, &Arc::new(program), max, cx);
+        all.extend(spans.into_iter().map(|span| ReferenceScan { span, options: options.clone(), counted }));
+    }
+    Ok(all)
+}
+
+fn scan_options(layout: &TableLayout, program: &Arc<Program>, max: usize, cx: &Cx<'_>) -> ScanOptions {
+    ScanOptions {
+        program: Some(program.clone()),
+        row_limit: if max == usize::MAX { 0 } else { max as u64 },
+        own_writes: OwnWrites::All,
+        // A check mostly finds no row. Under READ COMMITTED an action locks its rows, and reads them only then.
+        table: (max == usize::MAX && !cx.txn.is_relaxed()).then(|| layout.primary.clone()),
+        ..ScanOptions::default()
+    }
 }
 
 /// A search for at most `max` referencing rows.
@@ -197,12 +253,7 @@ impl Search<'_> {
         let lock = if max == usize::MAX { RowLock::Update } else { RowLock::KeyShare };
         let lock = lock_options(lock, LockWaitPolicy::Block, cx);
         for span in &self.spans {
-            let options = ScanOptions {
-                program: Some(self.program.clone()),
-                row_limit: if max == usize::MAX { 0 } else { max as u64 },
-                own_writes: OwnWrites::All,
-                ..ScanOptions::default()
-            };
+            let options = scan_options(layout, &self.program, max, cx);
             let mut stream = cx.txn.scan(span.clone(), options);
             while let Some(page) = cx.txn.next_checked_page(&mut stream).await? {
                 let ScanRows::Program(batch) = page else {

@@ -117,7 +117,7 @@ impl PartitionConstraint {
         let message = format!("new row for relation \"{}\" violates partition constraint", table.name);
         let error =
             violation::with_failing_row(Error::new(sqlstate::CHECK_VIOLATION, message), table, row, cx);
-        Err(error.table(violation::schema_name(table, cx), &table.name))
+        Err(error.table(violation::schema_name(table, cx.session()), &table.name))
     }
 }
 
@@ -166,7 +166,7 @@ impl Router {
         }
         let message = format!("no partition of relation \"{}\" found for row", table.name);
         let error = Error::new(sqlstate::CHECK_VIOLATION, message)
-            .table(violation::schema_name(&table, cx), &table.name);
+            .table(violation::schema_name(&table, cx.session()), &table.name);
         let (level, eval) = (self.level(&table, cx)?, cx.eval());
         let read =
             level.key.iter().flat_map(Expr::columns).filter_map(|at| self.root.columns.get(at as usize));

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use catalog::TriggerEvent::{self, Delete, Insert, Update};
 use catalog::{ColumnId, RelationKind, TableDescriptor, TriggerTiming};
+use datum::function::Volatility;
 use datum::{Datum, Error, EvalContext, Expr, Result};
 use sql::plan::{PlanKind, RowPlan, RowStep};
 
@@ -71,6 +72,21 @@ impl<'p> Target<'p> {
             false => expr.eval(input, eval),
         };
         row.iter().enumerate().map(value).collect()
+    }
+
+    /// [`Target::inserted_row`] ahead of its time: the values that cannot be known yet are NULL.
+    pub fn guessed_row(&self, row: &[Expr], input: &[Datum], cx: &Cx<'_>) -> Vec<Datum> {
+        let value = |(at, expr): (usize, &Expr)| {
+            let is_known = !self.is_generated(at) && expr.volatility() != Volatility::Volatile;
+            is_known.then(|| cx.guess(|cx| expr.eval(input, &cx.eval()))).flatten().unwrap_or_default()
+        };
+        row.iter().enumerate().map(value).collect()
+    }
+
+    /// Whether a trigger may change or skip a row that is inserted.
+    pub fn may_replace_inserted(&self, cx: &Cx<'_>) -> bool {
+        let tables = cx.session().catalog.snapshot.with_descendants(self.table.id);
+        tables.iter().any(|table| table.triggers.has_row_trigger(TriggerTiming::Before, Insert))
     }
 
     /// Computes an updated row. The input begins with the old row. Generated columns become NULL.

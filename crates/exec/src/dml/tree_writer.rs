@@ -34,7 +34,7 @@ pub(crate) struct TreeWriter {
 
 /// A table of the tree that stores rows.
 pub(super) struct Member {
-    writer: RowWriter,
+    pub writer: RowWriter,
     /// For each of its columns, the position in the tree, if the parent has it.
     sources: Vec<Option<usize>>,
     checks: Vec<(String, Expr)>,
@@ -266,7 +266,7 @@ impl TreeWriter {
     }
 
     /// A partition's part of an index of the tree.
-    fn index_in(&self, member: &Member, index: IndexId, cx: &Cx<'_>) -> Result<IndexId> {
+    pub(super) fn index_in(&self, member: &Member, index: IndexId, cx: &Cx<'_>) -> Result<IndexId> {
         let (snapshot, table) = (&cx.session().catalog.snapshot, member.table());
         let wanted = self.tree.index(index).map(|index| index.oid);
         let is_part = |own: &&catalog::IndexDescriptor| {

@@ -81,6 +81,8 @@ pub(crate) async fn written(
         if keys.is_empty() {
             continue;
         }
+        // Their errors come first, and must not be taken for those of these keys.
+        cx.txn.settle_checks().await?;
         let descriptor = &table.indexes[index.position];
         let (constraint, rules) = (descriptor.oid, descriptor.rules);
         let pending =
@@ -194,7 +196,7 @@ pub(crate) async fn check_key(
         return Ok(());
     }
     let exprs = eval_rows(cx, |eval| RowWriter::expression_values(index, row, eval)).await?;
-    Err(violation::unique(table, descriptor, row, &exprs, cx))
+    Err(violation::unique(table, descriptor, row, &exprs, cx.session()))
 }
 
 /// ON CONFLICT with NULLS NOT DISTINCT: the entries whose keys have NULLs and equal those of a row. Each comes with the

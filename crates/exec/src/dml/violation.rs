@@ -2,17 +2,18 @@
 
 use catalog::{ColumnId, IndexDescriptor, IndexKeyKind, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{Datum, Error, FormatSettings};
+use datum::{Datum, Error, EvalContext, FormatSettings};
 
 use crate::operators::Cx;
+use crate::state::StatementSession;
 use crate::table_key::{self, may_see_index, show};
 
 /// Longer values are cut in the description of a failing row.
 const VALUE_CHARS_MAX: usize = 64;
 
 /// The name of the schema of a table.
-pub(crate) fn schema_name(table: &TableDescriptor, cx: &Cx<'_>) -> String {
-    let catalog = &cx.session().catalog.snapshot;
+pub(crate) fn schema_name(table: &TableDescriptor, session: &StatementSession) -> String {
+    let catalog = &session.catalog.snapshot;
     catalog.schema_by_id(table.schema).map(|s| s.name.clone()).unwrap_or_default()
 }
 
@@ -46,7 +47,9 @@ pub(crate) fn not_null(table: &TableDescriptor, ordinal: usize, row: &[Datum], c
             table.name
         ),
     );
-    with_failing_row(error, table, row, cx).table(schema_name(table, cx), &table.name).column(column)
+    with_failing_row(error, table, row, cx)
+        .table(schema_name(table, cx.session()), &table.name)
+        .column(column)
 }
 
 /// The error 23514.
@@ -55,7 +58,9 @@ pub(crate) fn check(table: &TableDescriptor, constraint: &str, row: &[Datum], cx
         sqlstate::CHECK_VIOLATION,
         format!("new row for relation \"{}\" violates check constraint \"{constraint}\"", table.name),
     );
-    with_failing_row(error, table, row, cx).table(schema_name(table, cx), &table.name).constraint(constraint)
+    with_failing_row(error, table, row, cx)
+        .table(schema_name(table, cx.session()), &table.name)
+        .constraint(constraint)
 }
 
 /// The error 44000.
@@ -91,28 +96,33 @@ pub(crate) fn unique(
     index: &IndexDescriptor,
     row: &[Datum],
     exprs: &[Datum],
-    cx: &Cx<'_>,
+    session: &StatementSession,
 ) -> Error {
-    let key = index_key(table, index, row, exprs, cx.eval().settings());
-    let key = crate::table_key::with_routine_names(key, &cx.session().catalog);
+    let key = index_key(table, index, row, exprs, EvalContext::of(session).settings());
+    let key = crate::table_key::with_routine_names(key, &session.catalog);
     let error = Error::new(
         sqlstate::UNIQUE_VIOLATION,
         format!("duplicate key value violates unique constraint \"{}\"", index.name),
     )
-    .table(schema_name(table, cx), &table.name)
+    .table(schema_name(table, session), &table.name)
     .constraint(&index.name);
-    match may_see_index(table, index, &cx.session().rights) {
+    match may_see_index(table, index, &session.rights) {
         true => error.detail(format!("Key {key} already exists.")),
         false => error,
     }
 }
 
 /// The text `Key (a, b)=(1, 2)` for some columns, or only `Key`.
-fn columns_key(table: &TableDescriptor, columns: &[ColumnId], values: &[Datum], cx: &Cx<'_>) -> String {
-    if !cx.session().rights.may_see(table.id, columns) {
+fn columns_key(
+    table: &TableDescriptor,
+    columns: &[ColumnId],
+    values: &[Datum],
+    session: &StatementSession,
+) -> String {
+    if !session.rights.may_see(table.id, columns) {
         return "Key".to_owned();
     }
-    let eval = cx.eval();
+    let eval = EvalContext::of(session);
     let settings = eval.settings();
     let columns: Vec<_> =
         columns.iter().filter_map(|id| table.columns.iter().find(|c| c.id == *id)).collect();
@@ -128,9 +138,9 @@ pub(crate) fn foreign_key_missing(
     columns: &[ColumnId],
     values: &[Datum],
     target: &TableDescriptor,
-    cx: &Cx<'_>,
+    session: &StatementSession,
 ) -> Error {
-    let key = columns_key(table, columns, values, cx);
+    let key = columns_key(table, columns, values, session);
     Error::new(
         sqlstate::FOREIGN_KEY_VIOLATION,
         format!(
@@ -139,7 +149,7 @@ pub(crate) fn foreign_key_missing(
         ),
     )
     .detail(format!("{key} is not present in table \"{}\".", target.name))
-    .table(schema_name(table, cx), &table.name)
+    .table(schema_name(table, session), &table.name)
     .constraint(constraint)
 }
 
@@ -153,7 +163,7 @@ pub(crate) fn foreign_key_mixed(table: &TableDescriptor, constraint: &str, cx: &
         ),
     )
     .detail("MATCH FULL does not allow mixing of null and nonnull key values.")
-    .table(schema_name(table, cx), &table.name)
+    .table(schema_name(table, cx.session()), &table.name)
     .constraint(constraint)
 }
 
@@ -166,7 +176,7 @@ pub(crate) fn foreign_key_referenced(
     constraint: &str,
     cx: &Cx<'_>,
 ) -> Error {
-    let key = columns_key(target, columns, values, cx);
+    let key = columns_key(target, columns, values, cx.session());
     // The foreign key of a partition is named by the table that it was added to.
     let above = cx.session().catalog.snapshot.partitioned_ancestors(table);
     let table = above
@@ -181,6 +191,6 @@ pub(crate) fn foreign_key_referenced(
         ),
     )
     .detail(format!("{key} is still referenced from table \"{}\".", table.name))
-    .table(schema_name(table, cx), &table.name)
+    .table(schema_name(table, cx.session()), &table.name)
     .constraint(constraint)
 }

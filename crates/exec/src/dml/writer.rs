@@ -33,6 +33,8 @@ pub(crate) struct RowWriter {
     is_allowed: [AtomicBool; 2],
     /// For a table with its descendants: writes the rows in place of this writer.
     pub tree: Option<Box<TreeWriter>>,
+    /// The positions of the columns for which each inserted row has drawn a random UUID.
+    pub random: Vec<usize>,
 }
 
 /// An entry of a secondary index.
@@ -73,7 +75,16 @@ impl RowWriter {
             _ => None,
         };
         let (greatest, is_allowed) = (Mutex::new(None), Default::default());
-        Ok(RowWriter { layout, not_null, hidden_key, greatest, constraint, is_allowed, tree })
+        Ok(RowWriter {
+            layout,
+            not_null,
+            hidden_key,
+            greatest,
+            constraint,
+            is_allowed,
+            tree,
+            random: Vec::new(),
+        })
     }
 
     /// A writer for a new storage that no other writer uses.
@@ -97,6 +108,16 @@ impl RowWriter {
             }
             _ => true,
         }
+    }
+
+    /// Whether the unique part of an index (`None`: the primary one) has a column of [`RowWriter::random`].
+    fn has_random_key(&self, index: Option<usize>) -> bool {
+        let Some(at) = index else {
+            return self.layout.key_ordinals.iter().any(|at| self.random.contains(at));
+        };
+        let layout = &self.layout.secondary[at].layout;
+        let mut unique = layout.key.iter().take(layout.unique_prefix.unwrap_or(0) as usize);
+        unique.any(|key| self.random.contains(&(key.ordinal as usize)))
     }
 
     /// See [`catalog::Snapshot::check_replica_identity`].
@@ -244,6 +265,11 @@ impl RowWriter {
                 .min()
         };
         uniques.retain(|unique| unique.0.is_some() || self.may_be_taken(key(unique)));
+        if !self.random.is_empty() {
+            uniques.retain(|unique| {
+                !(self.has_random_key(unique.0) && cx.txn.inner().assume_absent(key(unique)))
+            });
+        }
         if !uniques.is_empty() {
             let keys: Vec<Key> = uniques.iter().map(|unique| key(unique).clone()).collect();
             let sources: Vec<KeySource> =
@@ -272,15 +298,7 @@ impl RowWriter {
 
     /// The error 23505 for a row and one of its indexes (a position in `layout.secondary`; `None`: the primary index).
     pub fn unique_violation(&self, row: &[Datum], index: Option<usize>, cx: &Cx<'_>) -> Result<datum::Error> {
-        let table = self.table();
-        Ok(match index {
-            None => violation::unique(table, &table.indexes[0], row, &[], cx),
-            Some(at) => {
-                let index = &self.layout.secondary[at];
-                let exprs = Self::expression_values(index, row, &cx.eval())?;
-                violation::unique(table, &table.indexes[index.position], row, &exprs, cx)
-            }
-        })
+        claims::duplicate(&self.layout, row, index, cx.session())
     }
 
     /// Deletes a row and its index entries.

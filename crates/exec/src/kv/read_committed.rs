@@ -46,16 +46,14 @@ impl Txn {
 
     /// Reads rows for a query. See [`GetOptions::plain`].
     pub async fn get_plain(&mut self, keys: &[Key]) -> Result<Vec<Option<Bytes>>> {
-        if let Some(first) = keys.first() {
-            self.usage.read(first, keys.len() as u64);
-        }
+        self.note_keys(keys);
         let got = self.inner.get_with(keys, GetOptions { plain: true, ..GetOptions::default() }).await;
         self.note(got)
     }
 
     /// Locks rows by key, and reads their newest versions.
     pub async fn lock_newest(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>> {
-        self.keep();
+        self.before_lock().await?;
         self.wait_for_last_txn(lock).await;
         let got = self.inner.lock_newest(keys, lock).await;
         self.note_locking(got, Some(lock))
@@ -67,7 +65,7 @@ impl Txn {
         keys: &[Key],
         lock: LockOptions,
     ) -> Result<Vec<(Key, Option<Bytes>)>> {
-        self.keep();
+        self.before_lock().await?;
         self.wait_for_last_txn(lock).await;
         let changed = self.inner.lock_and_compare(keys, lock).await;
         self.note_locking(changed, Some(lock))
@@ -75,6 +73,7 @@ impl Txn {
 
     /// See [`txn::Transaction::are_present`].
     pub async fn are_present(&mut self, keys: &[Key], lock: Option<LockOptions>) -> Result<Vec<bool>> {
+        self.settle_checks().await?;
         if lock.is_some() {
             self.keep();
         }
@@ -126,6 +125,7 @@ impl Txn {
 
     /// See [`txn::Transaction::restart_statement`].
     pub fn restart_statement(&mut self, point: &RestartPoint) -> Result<()> {
+        self.postponed.rollback_to(point.savepoint());
         let restarted = self.inner.restart_statement(point);
         self.note(restarted)
     }

@@ -255,9 +255,25 @@ impl Cx<'_> {
         }
     }
 
+    /// The result of an evaluation that nothing depends on. `None` if it fails or would have to wait.
+    pub fn guess<T>(&self, work: impl FnOnce(&Self) -> Result<T>) -> Option<T> {
+        let result = work(self).ok();
+        if result.is_none() && self.state.session.take_operation().is_some() {
+            self.state.session.row_done();
+        }
+        result
+    }
+
     /// Does what an evaluation was stopped for. Returns its error if it has failed for another reason.
     async fn wait(&mut self, error: datum::Error) -> Result<()> {
-        match self.state.session.take_operation().ok_or(error)? {
+        let operation = self.state.session.take_operation().ok_or(error)?;
+        if self.state.dry_run.is_none()
+            && !matches!(operation, AsyncOperation::Routine | AsyncOperation::Next(_))
+        {
+            // It may wait, or do what no rollback undoes (W4).
+            self.txn.settle_checks().await?;
+        }
+        match operation {
             _ if self.state.dry_run.is_some() => return Err(dry_run::stopped()),
             AsyncOperation::Routine => self.state.calls.runner.call_function(self).await?,
             AsyncOperation::LargeObject => {

@@ -158,16 +158,9 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
         PlanKind::CteScan(index) => Box::new(cte::CteScan::new(*index)),
         PlanKind::With { ctes, input } => Box::new(cte::With::new(ctes, input)),
         PlanKind::LockRows { input, targets } => Box::new(lock_rows::LockRows::new(input, targets)),
-        PlanKind::Insert { table, input, row, on_conflict, checks, returning } => {
-            Box::new(crate::dml::insert::Insert::new(
-                table,
-                build(input),
-                row,
-                on_conflict.as_ref(),
-                checks,
-                returning,
-            ))
-        }
+        PlanKind::Insert { table, input, row, on_conflict, checks, returning } => Box::new(
+            crate::dml::insert::Insert::new(table, input, row, on_conflict.as_ref(), checks, returning),
+        ),
         PlanKind::Update { table, input, set, checks, returning } => {
             let ordinary = crate::dml::update::Update::new(table, input, set, checks, returning);
             crate::dml::commutative::around(plan, Box::new(ordinary))

@@ -40,6 +40,18 @@ impl Running {
 
     /// The next rows, or `None` at the end.
     pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        let session = &cx.state.session;
+        let may_write = self.query.writes || session.catalog.snapshot.has_routines();
+        let scope = if may_write { cx.txn.begin_checks(|| session.shared.call_stack.depth()) } else { None };
+        let out = self.advance(cx).await;
+        if let Some(scope) = scope {
+            let failure = out.as_ref().err().cloned();
+            cx.txn.end_checks(scope, failure).await?;
+        }
+        out
+    }
+
+    async fn advance(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         if !self.begun {
             self.begun = true;
             self.begin(cx).await?;

@@ -20,8 +20,12 @@ impl Interpreter<'_, '_> {
         exceptions: &Exceptions,
     ) -> Result<Flow> {
         let place = self.place;
+        // The handlers get the errors of the body's checks and of no others, and the variables show when they came (W4).
+        let suspended = self.frame.suspend_checks().await?;
         let subtransaction = self.frame.savepoint()?;
-        let error = match self.statements(body).await {
+        let ended = self.statements(body).await;
+        self.frame.resume_checks(suspended);
+        let error = match ended {
             Ok(flow) => return self.frame.release(subtransaction).map(|()| flow),
             // A conflict must reach the session, which retries the whole transaction.
             Err(error) if !self.frame.may_catch(&error) => return Err(error),

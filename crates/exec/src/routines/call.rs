@@ -60,7 +60,13 @@ pub(crate) fn invoke<'a>(session: &'a mut Session, call: &'a Invocation<'a>) -> 
         let mut frame = Frame::enter(session, call)?;
         frame.yield_point().await?;
         frame.follow_catalog().await?;
-        dispatch(&mut frame, call).await.map_err(|mut error| {
+        let scope = frame.begin_checks();
+        let result = dispatch(&mut frame, call).await;
+        if let Some(scope) = scope {
+            let failure = result.as_ref().err().cloned();
+            frame.end_checks(scope, failure).await?;
+        }
+        result.map_err(|mut error| {
             // It is a position in a statement of the routine, and the client would look for it in its own.
             error.fields_mut().position = None;
             error

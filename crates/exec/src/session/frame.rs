@@ -26,6 +26,7 @@ use super::routine_settings::SavedSettings;
 use super::run::Run;
 use crate::api::{Completion, Field, Severity};
 use crate::error::{is_retryable, out_of_memory};
+use crate::kv::{CheckScope, SuspendedScope};
 use crate::operators::{Cx, StatementState, TxHandle, batch_bytes, eval_rows};
 use crate::state::{Invocation, StatementSession};
 
@@ -246,6 +247,8 @@ impl<'a> Frame<'a> {
     async fn open(&mut self, planned: &PlannedStatement, portal: &mut Portal) -> Result<Option<Completion>> {
         self.check_allowed(planned)?;
         self.yield_point().await?;
+        // Other statements than queries have savepoints and transactions of their own.
+        let suspended = if planned.bound.query.is_none() { self.suspend_checks().await? } else { None };
         self.begin_statement()?;
         if self.volatile && self.session.parts()?.0.txn.is_read_committed() {
             Box::pin(self.follow_snapshot(planned)).await?;
@@ -259,6 +262,7 @@ impl<'a> Frame<'a> {
         let bound = planned.bound.clone();
         let opened = self.session.open_bound(portal, planned.kind, bound, run, &mut output).await;
         self.session.nesting.may_commit = may_commit;
+        self.resume_checks(suspended);
         if may_commit {
             // A procedure may have ended the transaction.
             self.state = None;
@@ -424,7 +428,31 @@ impl<'a> Frame<'a> {
         Ok(Outcome { columns, rows: batches.into_iter().flat_map(Batch::into_rows).collect(), count })
     }
 
-    /// Begins a subtransaction.
+    /// See [`crate::kv::Txn::begin_checks`].
+    pub fn begin_checks(&mut self) -> Option<CheckScope> {
+        let shared = &self.session.shared;
+        self.session.tx.as_mut()?.txn.begin_checks(|| shared.call_stack.depth())
+    }
+
+    /// See [`crate::kv::Txn::end_checks`].
+    pub async fn end_checks(&mut self, scope: CheckScope, failure: Option<Error>) -> Result<()> {
+        let Some(tx) = &mut self.session.tx else { return Ok(()) };
+        tx.txn.end_checks(scope, failure).await
+    }
+
+    /// See [`crate::kv::Txn::suspend_checks`].
+    pub async fn suspend_checks(&mut self) -> Result<Option<SuspendedScope>> {
+        let Some(tx) = &mut self.session.tx else { return Ok(None) };
+        tx.txn.suspend_checks().await.map(Some)
+    }
+
+    pub fn resume_checks(&mut self, suspended: Option<SuspendedScope>) {
+        if let (Some(tx), Some(suspended)) = (&mut self.session.tx, suspended) {
+            tx.txn.resume_checks(suspended);
+        }
+    }
+
+    /// Begins a subtransaction. Call [`Frame::suspend_checks`] first.
     pub fn savepoint(&mut self) -> Result<Subtransaction> {
         let tx = self.session.tx.as_mut().ok_or_else(no_transaction)?;
         let at = tx.savepoints.len();
@@ -473,6 +501,7 @@ impl<'a> Frame<'a> {
             let message = format!("cannot {what} while a subtransaction is active");
             return Err(Error::new(INVALID_TRANSACTION_TERMINATION, message));
         }
+        let suspended = self.suspend_checks().await?;
         (self.caller, self.state) = (None, None);
         let session = &mut *self.session;
         let level = session.shared.isolation();
@@ -501,7 +530,9 @@ impl<'a> Frame<'a> {
         // A retry of the client's statement would repeat what is committed.
         session.log.bar("a procedure that has ended a transaction");
         session.recorded.forget_published();
-        session.ensure_tx().await
+        session.ensure_tx().await?;
+        self.resume_checks(suspended);
+        Ok(())
     }
 
     pub fn notice(&self, severity: Severity, notice: Error) {

@@ -327,8 +327,8 @@ async fn insert(
     let rows = make_rows(&batch, row, checks, &writer, cx).await?;
     let row = rows.row(0).to_vec();
     let key = writer.layout.row_key(&row)?;
-    let on_row =
-        on_row.unwrap_or_else(|| OnRow::Fail(violation::unique(table, &table.indexes[0], &row, &[], cx)));
+    let on_row = on_row
+        .unwrap_or_else(|| OnRow::Fail(violation::unique(table, &table.indexes[0], &row, &[], cx.session())));
     let layout = writer.layout.primary.clone();
     Ok(Some((key, RowUpdate { layout, insert: Some(row), on_row, checks: row_check, returning })))
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use datum::Error;
 use parking_lot::Mutex;
 use sql::Parsed;
 use sql::plpgsql::Form;
@@ -13,11 +14,15 @@ use super::SessionShared;
 pub(crate) struct CallStack(Mutex<Vec<Caller>>);
 
 /// A routine, as it was when it last ran something that can call another routine.
+#[derive(Clone)]
 struct Caller {
     signature: Arc<str>,
     place: Place,
     sql: Option<(Form, Parsed)>,
 }
+
+/// The innermost routines of a stack, as they were at one time.
+pub(crate) struct Callers(Vec<Caller>);
 
 /// What a routine is doing.
 #[derive(Clone, Copy, Debug)]
@@ -46,6 +51,29 @@ impl CallStack {
         let mut callers = shared.call_stack.0.lock();
         callers.push(Caller { signature: signature.clone(), place: Place::Outside, sql: None });
         StackEntry { shared: shared.clone(), signature: signature.clone(), depth: callers.len() - 1 }
+    }
+
+    /// The number of routines.
+    pub(crate) fn depth(&self) -> usize {
+        self.0.lock().len()
+    }
+
+    /// The routines that run inside of the first `depth` ones.
+    pub(crate) fn callers_from(&self, depth: usize) -> Callers {
+        Callers(self.0.lock().get(depth..).unwrap_or_default().to_vec())
+    }
+}
+
+impl Callers {
+    /// Adds the lines of CONTEXT that an error gets on its way out of these routines.
+    pub fn unwind(&self, mut error: Error) -> Error {
+        for caller in self.0.iter().rev() {
+            if let Some((form, parsed)) = &caller.sql {
+                error = error.within(sql_line(*form, parsed.source()));
+            }
+            error = error.within(routine_line(&caller.signature, caller.place));
+        }
+        error
     }
 }
 

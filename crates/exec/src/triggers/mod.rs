@@ -10,6 +10,7 @@
 //! statement fires it again.
 
 mod call;
+pub(crate) mod lookups;
 pub(crate) mod queue;
 mod tsvector;
 

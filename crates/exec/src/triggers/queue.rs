@@ -11,8 +11,8 @@ use base::memory::Reservation;
 use catalog::{DescriptorId, TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
 use datum::{Batch, Datum, Expr, Result};
 
-use super::{Operation, call};
-use crate::dml::foreign_keys;
+use super::{Operation, call, lookups};
+use crate::dml::{erased, foreign_keys, references};
 use crate::error::out_of_memory;
 use crate::operators::{Cx, row_bytes};
 use crate::state::TransitionTable;
@@ -176,7 +176,18 @@ impl Operation<'_> {
 
 /// At the end of a statement: fires the queue until it is empty. Deferred triggers move to the transaction.
 pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
-    while let Some(event) = cx.state.triggers.queue.events.pop_front() {
+    // Reads go ahead for some events at a time: how many of them are left, and the triggers that have had a first row.
+    let (mut left, mut watched) = (0, Vec::new());
+    loop {
+        if left == 0 {
+            left = cx.state.triggers.queue.events.len().min(references::AHEAD_MAX);
+            watched.clear();
+            if left > 1 && cx.txn.may_batch_far_reads() {
+                erased(search_ahead(left, cx)).await?;
+            }
+        }
+        let Some(event) = cx.state.triggers.queue.events.pop_front() else { break };
+        left -= 1;
         cx.yield_point().await?;
         match event {
             Event::Keys(checks, gone) => {
@@ -192,7 +203,13 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
                     continue;
                 }
                 let tables = cx.state.triggers.queue.tables(group, &event.change.table, event.trigger());
+                let is_first = left > 0 && !watched.contains(&event.trigger().oid);
+                watched.extend(is_first.then_some(event.trigger().oid));
+                let watch = if is_first { lookups::watch(cx) } else { None };
                 fire_row(&event, tables, cx).await?;
+                if let Some(watch) = watch {
+                    erased(look_up_ahead(watch, &event, left, cx)).await;
+                }
             }
             Event::Statement { table, trigger, group, end } => {
                 let (queue, trigger) = (&mut cx.state.triggers.queue, &table.triggers.list[trigger]);
@@ -204,6 +221,36 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Sends the searches for referencing rows of the next events together.
+async fn search_ahead(events: usize, cx: &mut Cx<'_>) -> Result<()> {
+    let mut all = Vec::new();
+    for event in cx.state.triggers.queue.events.iter().take(events) {
+        if let Event::Keys(_, gone) = event {
+            for gone in gone {
+                all.extend(references::to(gone, cx)?);
+            }
+        }
+    }
+    references::read_ahead(&all, cx).await;
+    Ok(())
+}
+
+/// After the first row of a trigger: reads ahead for its rows among the next events.
+async fn look_up_ahead(watch: lookups::FirstRow, first: &RowEvent, events: usize, cx: &mut Cx<'_>) {
+    let mut changes = vec![first.change.clone()];
+    for event in cx.state.triggers.queue.events.iter().take(events) {
+        match event {
+            Event::Row(row, _) if row.trigger().oid == first.trigger().oid => {
+                changes.push(row.change.clone())
+            }
+            _ => {}
+        }
+    }
+    let rows: Vec<&[Datum]> =
+        changes.iter().filter_map(|it| it.new.as_deref().or(it.old.as_deref())).collect();
+    lookups::read_ahead(watch, &rows, cx).await;
 }
 
 /// Fires a deferred trigger, unless it was dropped.

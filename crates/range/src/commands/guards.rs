@@ -118,6 +118,7 @@ impl<'a> GuardCheck<'a> {
         match guard.kind {
             GuardKind::Unchanged => return Ok(None),
             GuardKind::Locked => return self.check_lock(&span.start, guard.since).map(|()| None),
+            GuardKind::Absent => return self.check_absent(reader, &span.start).map(|()| None),
             GuardKind::Present | GuardKind::Unmatched(_) => {}
         }
         // The search stops at each key that was written, since most writes do not matter.
@@ -162,6 +163,20 @@ impl<'a> GuardCheck<'a> {
         }
     }
 
+    fn check_absent(&mut self, reader: &mut Reader, key: &Key) -> Result<(), KvError> {
+        let at = ReadAt { own: Some(self.txn), ..ReadAt::up_to(self.upto, self.upto) };
+        match reader.get_ref(key.as_bytes(), &at).map_err(|e| e.into_kv(self.core.id)) {
+            Ok(None) => Ok(()),
+            // No other timestamp helps.
+            Ok(Some(_)) => Err(KvError::Conflict { key: key.clone(), at: Timestamp::MAX }),
+            Err(KvError::Intents(intents)) => {
+                self.intents.extend(intents);
+                Ok(())
+            }
+            Err(error) => Err(error),
+        }
+    }
+
     fn check_lock(&self, key: &Key, since: Timestamp) -> Result<(), KvError> {
         // First, so that the next holder gets the lock above this validation (RC5).
         self.core.update_clock(self.upto)?;
@@ -183,6 +198,6 @@ fn breaks(guard: &Guard, key: &Key, value: Option<&[u8]>) -> Result<bool, KvErro
         (GuardKind::Unmatched(program), Some(value)) => {
             ProgramRunner::new(program.clone())?.push(key.as_bytes(), value).unwrap_or(true)
         }
-        (GuardKind::Unchanged | GuardKind::Locked, _) => true,
+        (GuardKind::Unchanged | GuardKind::Locked | GuardKind::Absent, _) => true,
     })
 }

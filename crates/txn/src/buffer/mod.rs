@@ -53,6 +53,8 @@ pub enum OwnWrites {
     BeforeStatement,
     /// All writes, those of the statement included: for constraint checks and cascades.
     All,
+    /// None of them: for a check that was postponed, and that the later writes do not concern.
+    Ignored,
 }
 
 /// A savepoint. Rolling back to it keeps it.
@@ -176,6 +178,7 @@ impl WriteBuffer {
         match own {
             OwnWrites::BeforeStatement => self.statement,
             OwnWrites::All => self.current,
+            OwnWrites::Ignored => 0,
         }
     }
 

@@ -9,7 +9,7 @@ use base::version::{ClusterVersion, Version};
 use bytes::Bytes;
 use proto::*;
 use range::{LocalKv, ManualClock};
-use txn::{Coordinator, Error, Settings, Transaction, TxnOptions};
+use txn::{CheckKind, Coordinator, Error, Settings, Transaction, TxnOptions};
 
 use crate::support::coordinator;
 
@@ -22,6 +22,10 @@ impl KvSender for Counting {
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
         self.requests.fetch_add(1, Ordering::Relaxed);
         self.kv.send(request)
+    }
+
+    fn far_leaseholder(&self, _key: &Key) -> Option<base::NodeId> {
+        Some(base::NodeId(2))
     }
 }
 
@@ -98,4 +102,40 @@ async fn during_an_upgrade_validation_alone_keeps_keys_unique() {
     insert(&mut second, &["k"]).await.unwrap();
     first.commit().await.unwrap();
     assert!(matches!(second.commit().await, Err(Error::Conflict { .. })));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_commit_finds_a_key_that_was_assumed_to_be_absent() {
+    let (sender, coordinator) = cluster(Settings::default());
+    for is_taken in [false, true] {
+        let mut txn = begin(&coordinator);
+        txn.begin_statement().unwrap();
+        let before = sender.requests.load(Ordering::Relaxed);
+        assert!(txn.assume_absent(&key("a")));
+        assert_eq!(sender.requests.load(Ordering::Relaxed), before);
+        txn.put(key("a"), Bytes::from_static(b"row")).unwrap();
+        let first_attempt = Some(txn.first_attempt());
+        let committed = txn.commit().await;
+        assert_eq!(matches!(committed, Err(Error::Conflict { .. })), is_taken, "{committed:?}");
+        assert_eq!(committed.is_ok(), !is_taken);
+        let mut retry = coordinator.begin(TxnOptions { first_attempt, ..TxnOptions::default() }).unwrap();
+        assert!(!retry.assume_absent(&key("a")), "a retry claims the key");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_try_holds_no_lock_and_its_checks_ignore_later_writes() {
+    let (_, coordinator) = cluster(Settings::default());
+    let mut txn = begin(&coordinator);
+    txn.begin_statement().unwrap();
+    let unique = txn.key_check(CheckKind::Unique, &[key("a")]).unwrap().unwrap();
+    let target = txn.key_check(CheckKind::LockedTarget, &[key("b")]).unwrap().unwrap();
+    for name in ["a", "b"] {
+        txn.put(key(name), Bytes::from_static(b"row")).unwrap();
+    }
+    assert_eq!(txn.try_checks(&[&unique, &target]).await, Ok(false));
+    assert_eq!(insert(&mut begin(&coordinator), &["a"]).await, Ok(()));
+    let wait = LockWait::Wait(Duration::from_secs(1));
+    assert_eq!(txn.run_check(&unique, wait, &|_, _| None).await, Ok(Vec::new()));
+    assert_eq!(txn.run_check(&target, wait, &|_, _| None).await, Ok(vec![0]));
 }

@@ -1,0 +1,272 @@
+//! [`KeyCheck`]: the check of unique keys, or of the targets of foreign keys, for rows that are already in the write
+//! buffer. Many of them go out together (W3 to W6 in docs/internals/write-round-trips.md).
+//!
+//! ```text
+//!   try_checks ── all keys at once, without waiting ──┬─ all as expected ─► recorded, as the single checks would be
+//!                                                     └─ anything else ───► its locks are freed, nothing is recorded
+//!   run_check ─── one check, which waits, and finds the violation
+//! ```
+
+use base::{Key, Span};
+use futures::future::join_all;
+use proto::{
+    GetRequest, GuardKind, KvError, LockNumbers, LockOptions, LockPurpose, LockStrength, LockWait,
+    ReadOptions, Request, Response,
+};
+
+use crate::buffer::{OwnWrites, Savepoint, Sequence};
+use crate::claim::RowOf;
+use crate::error::Error;
+use crate::read::Tries;
+use crate::transaction::{Snapshot, Transaction};
+
+/// How often a try is sent while it meets the intents of commits.
+const SENDS_MAX: u32 = 3;
+
+/// What a check expects of its keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckKind {
+    /// They are absent. It claims them.
+    Unique,
+    /// They exist. It locks them FOR KEY SHARE.
+    LockedTarget,
+    /// They exist.
+    Target,
+}
+
+/// Stored keys that a write depends on. Later writes of the transaction do not concern the check.
+#[derive(Debug)]
+pub struct KeyCheck {
+    kind: CheckKind,
+    keys: Vec<Key>,
+    /// The position of each key among those that the check was made for.
+    positions: Vec<usize>,
+    /// The number of the write.
+    sequence: Sequence,
+}
+
+impl KeyCheck {
+    /// The number of keys that need a request.
+    pub fn key_count(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// What it expects.
+    pub fn kind(&self) -> CheckKind {
+        self.kind
+    }
+
+    /// Whether its write stays after a rollback to this savepoint.
+    pub fn precedes(&self, savepoint: Savepoint) -> bool {
+        self.sequence <= savepoint.sequence()
+    }
+}
+
+impl Transaction {
+    /// Whether checks of keys may be postponed, or made ahead.
+    pub fn can_gather_checks(&self) -> bool {
+        self.states_locks()
+            && !self.read_only
+            && !self.stays
+            && !self.is_dry_run()
+            && (self.is_relaxed() || !self.is_read_committed())
+    }
+
+    /// Whether another node is thought to lead the range of a key.
+    pub fn is_led_elsewhere(&self, key: &Key) -> bool {
+        self.coordinator.sender.far_leaseholder(key).is_some()
+    }
+
+    /// The check of those keys about which the transaction knows nothing yet. `None` if it knows of a violation.
+    ///
+    /// # Errors
+    /// If a temporary file cannot be read.
+    pub fn key_check(&self, kind: CheckKind, all: &[Key]) -> Result<Option<KeyCheck>, Error> {
+        let sequence = self.buffer.read_sequence(OwnWrites::All);
+        let (mut keys, mut positions) = (Vec::new(), Vec::new());
+        for (position, key) in all.iter().enumerate() {
+            let exists = if kind == CheckKind::Unique {
+                let own = self.buffer.get(key, sequence)?.map(|value| value.is_some());
+                own.or(self.locks.claims.has_absent(key).then_some(false))
+            } else {
+                self.known_presence(key, OwnWrites::All)?
+            };
+            match exists {
+                Some(exists) if exists == (kind == CheckKind::Unique) => return Ok(None),
+                Some(_) => {}
+                None => {
+                    keys.push(key.clone());
+                    positions.push(position);
+                }
+            }
+        }
+        Ok(Some(KeyCheck { kind, keys, positions, sequence }))
+    }
+
+    /// For a unique key that was just drawn at random: only the commit checks that it is absent (W6). Returns `false` if
+    /// the key needs a claim after all. That is so in each retry, which may follow such a commit.
+    pub fn assume_absent(&mut self, key: &Key) -> bool {
+        let is_unwritten =
+            || matches!(self.buffer.get(key, self.buffer.read_sequence(OwnWrites::All)), Ok(None));
+        let may_assume = self.txn.age == self.start_ts
+            && self.can_gather_checks()
+            && self.is_led_elsewhere(key)
+            && self.guards.has_room()
+            && is_unwritten();
+        if !may_assume || !self.reserve_claims(1) {
+            return false;
+        }
+        self.guard(Span::point(key.clone()), GuardKind::Absent);
+        true
+    }
+
+    /// Makes one check. Returns the positions of the keys that violate it. `row_of` gets such positions too.
+    ///
+    /// # Errors
+    /// As [`Transaction::get`] with a lock.
+    pub async fn run_check(
+        &mut self,
+        check: &KeyCheck,
+        wait: LockWait,
+        row_of: RowOf<'_>,
+    ) -> Result<Vec<usize>, Error> {
+        let (mark, KeyCheck { kind, keys, positions, sequence }) = (self.guard_mark(), check);
+        let violations: Vec<bool> = if *kind == CheckKind::Unique {
+            let lock = LockOptions::new(LockStrength::NoKeyUpdate, wait).with_purpose(LockPurpose::Claim);
+            let row_of = |at: usize, value: &bytes::Bytes| row_of(positions[at], value);
+            self.begin_check()?;
+            let values = self.claim_with(keys, lock, &row_of, OwnWrites::Ignored).await;
+            self.end_check();
+            values?.iter().map(Option::is_some).collect()
+        } else {
+            let lock =
+                (*kind == CheckKind::LockedTarget).then_some(LockOptions::new(LockStrength::KeyShare, wait));
+            self.are_present_with(keys, lock, OwnWrites::Ignored).await?.into_iter().map(|is| !is).collect()
+        };
+        self.backdate_guards(mark, *sequence);
+        Ok(positions.iter().zip(violations).filter(|(_, is)| *is).map(|(position, _)| *position).collect())
+    }
+
+    /// [`Transaction::taken_since`] after [`Transaction::run_check`].
+    pub async fn taken_since_check(&mut self, check: &KeyCheck) -> Option<usize> {
+        let at = self.taken_since(&check.keys, OwnWrites::Ignored).await?;
+        check.positions.get(at).copied()
+    }
+
+    /// Makes these checks in one round trip, if all of them hold and none has to wait for a lock. Otherwise it returns
+    /// `false`, and holds no new lock (W3).
+    ///
+    /// # Errors
+    /// If the node's clock has failed.
+    pub async fn try_checks(&mut self, checks: &[&KeyCheck]) -> Result<bool, Error> {
+        if self.is_dry_run() {
+            return Ok(false);
+        }
+        self.begin_check()?;
+        let held = self.check_together(checks).await;
+        self.end_check();
+        held
+    }
+
+    async fn check_together(&mut self, checks: &[&KeyCheck]) -> Result<bool, Error> {
+        let (snapshot, number) = (self.snapshot()?, self.locks.numbering.fresh());
+        let (mut requests, mut locked) = (Vec::new(), Vec::new());
+        for kind in [CheckKind::Unique, CheckKind::LockedTarget, CheckKind::Target] {
+            let of_kind = checks.iter().filter(|check| check.kind == kind);
+            let mut keys: Vec<Key> = of_kind.flat_map(|check| check.keys.iter().cloned()).collect();
+            keys.sort_unstable();
+            keys.dedup();
+            if keys.is_empty() {
+                continue;
+            }
+            let read = self.options_of_try(kind, keys.len(), snapshot, number);
+            if read.lock.is_some_and(|lock| lock.purpose != LockPurpose::Await) {
+                locked.extend(keys.iter().cloned());
+            }
+            requests.push((kind, GetRequest { keys, read }));
+        }
+        if !locked.is_empty() {
+            self.note_locks(locked.clone()).await;
+        }
+        if !self.send_try(&requests, snapshot).await {
+            self.give_up_locks(locked, number).await;
+            return Ok(false);
+        }
+        base::sometimes!("several checks of keys went out together");
+        for check in checks {
+            let mark = self.guard_mark();
+            if check.kind == CheckKind::Unique {
+                self.add_claimed(&check.keys, &(0..check.keys.len()).collect::<Vec<usize>>());
+            } else {
+                let is_locked = check.kind == CheckKind::LockedTarget;
+                self.count_locks(if is_locked { check.keys.len() } else { 0 });
+                check.keys.iter().for_each(|key| self.note_present(key, snapshot.read_ts, is_locked));
+            }
+            self.backdate_guards(mark, check.sequence);
+        }
+        Ok(true)
+    }
+
+    /// The options with which a single check would read so many keys, except that it does not wait.
+    fn options_of_try(
+        &mut self,
+        kind: CheckKind,
+        count: usize,
+        snapshot: Snapshot,
+        number: u64,
+    ) -> ReadOptions {
+        let mut read = self.read_options(snapshot);
+        let purpose = match kind {
+            CheckKind::Unique if self.reserve_claims(count) => Some(LockPurpose::Claim),
+            CheckKind::Unique => Some(LockPurpose::Await),
+            CheckKind::LockedTarget => Some(LockPurpose::Reference),
+            CheckKind::Target => None,
+        };
+        // A claim looks at the newest versions, and the guard of a target finds a later deletion.
+        if purpose != Some(LockPurpose::Await) {
+            read.uncertainty_limit = read.read_ts;
+        }
+        let strength =
+            if kind == CheckKind::Unique { LockStrength::NoKeyUpdate } else { LockStrength::KeyShare };
+        read.lock = purpose.map(|purpose| LockOptions { strength, wait: LockWait::NoWait, purpose, number });
+        read
+    }
+
+    /// Whether all keys are as expected. After any error the single checks find out what is wrong.
+    async fn send_try(&mut self, requests: &[(CheckKind, GetRequest)], snapshot: Snapshot) -> bool {
+        let coordinator = self.coordinator.clone();
+        for _ in 0..SENDS_MAX {
+            let mut sends = Vec::with_capacity(requests.len());
+            for (_, request) in requests {
+                sends.push(coordinator.send(Request::Get(request.clone())));
+            }
+            let answers = join_all(sends).await;
+            let mut intents = Vec::new();
+            for ((kind, request), answer) in requests.iter().zip(answers) {
+                match answer {
+                    Ok(Response::Get(values))
+                        if values.len() == request.keys.len()
+                            && values.iter().all(|value| value.is_none() == (*kind == CheckKind::Unique)) => {
+                    }
+                    Err(KvError::Intents(met)) => intents.extend(met),
+                    _ => return false,
+                }
+            }
+            if intents.is_empty() {
+                return !self.follow_clock_step();
+            }
+            if self.absorb(KvError::Intents(intents), snapshot.read_ts, &mut Tries::start()).await.is_err() {
+                break;
+            }
+        }
+        false
+    }
+
+    /// Frees the locks of a try, and waits for that: the next request may wait for a transaction that needs them.
+    pub(crate) async fn give_up_locks(&mut self, keys: Vec<Key>, number: u64) {
+        if !keys.is_empty() {
+            self.unlock_numbers(keys, LockNumbers::of(number));
+            self.coordinator.unlocked(self.txn.id).await;
+        }
+    }
+}
