@@ -22,6 +22,7 @@ const QUICK_FOLDERS: &[&str] = &[
     "features/test_exactly_once.py",
     "features/test_scan_joins.py::test_a_star_runs_in_the_scan_and_shows_true_rows",
     "features/test_round_trips.py",
+    "features/test_write_round_trips.py",
     "backup/test_restore.py",
     "backup/test_released.py",
     "streams/test_changefeeds.py::test_envelopes",
