@@ -151,8 +151,8 @@ def test_several_keys_and_savepoints(a, b):
     a.execute("BEGIN; SELECT holdfast_once(key) FROM unnest(ARRAY['x', 'y', 'x']) key; SAVEPOINT s; SELECT holdfast_once('undone')")
     assert code(a, "SELECT holdfast_once('used')") == COMMITTED
     a.execute("ROLLBACK TO s")
-    assert pay(b, "undone") is None
     a.execute("SELECT holdfast_once('z'); COMMIT")
+    assert pay(b, "undone") is None
     assert [outcome(b, key) for key in "xyz"] == ["committed"] * 3
     assert notices == ["the transaction already has this idempotency key"]
 
