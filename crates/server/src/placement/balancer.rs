@@ -192,7 +192,7 @@ impl Balancer {
         Ok(())
     }
 
-    /// Notes the group of each range. While a range or an answer is missing, the groups stay as they were (W2).
+    /// Notes the group of each range. While a range or an answer is missing, the groups stay as they were (GR2).
     async fn assign_groups(&self, view: &mut View, history: &mut History) {
         let is_active = self.here.peers.network().version().is_active(Version::RELEASE_0_3);
         if is_active

@@ -1,7 +1,7 @@
 //! [`assign`]: divides the ranges that transactions use together into groups. One node should lead a group. No I/O.
 //!
 //! The strongest tie joins its two groups first. So if ranges are too many or too busy for one node, the weakest ties
-//! are cut. The rules W1 to W7 are in docs/internals/groups.md.
+//! are cut. The rules GR1 to GR7 are in docs/internals/groups.md.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ const RATE_MIN: f64 = 5.0;
 /// … and this share of the requests of the quieter side. Otherwise a few transactions would keep much load from being
 /// spread.
 const SHARE_MIN: f64 = 0.02;
-/// W2: a tie inside of a group holds until it has less than this part of both.
+/// GR2: a tie inside of a group holds until it has less than this part of both.
 const HOLDS_DOWN_TO: f64 = 0.1;
 
 /// The group of each range that has one. A group is named after one of its ranges.

@@ -14,7 +14,7 @@ const LOAD_MIN: f64 = 500.0;
 /// Two nodes whose numbers of leaderships differ by less than this share of the average are even.
 const EVEN_COUNT: f64 = 0.05;
 
-/// Whether clients of its leaseholder's node use a range, or it has only just come there (W6).
+/// Whether clients of its leaseholder's node use a range, or it has only just come there (GR6).
 pub(super) fn must_stay(range: &RangeView) -> bool {
     range.moved_recently || (range.is_busy() && range.load.gateway == Some(range.leader))
 }
@@ -106,7 +106,7 @@ impl Draft<'_> {
             let to_voter = |range: &RangeView, to| range.voters.contains(&to) && can(range, to);
             let mut whole = self.busy_ranges(|range| range.group.is_none());
             whole.extend(self.movable_parties());
-            // W5: if nothing else helps, an overloaded node gives away parts of groups.
+            // GR5: if nothing else helps, an overloaded node gives away parts of groups.
             let led = self.led(load);
             let is_overloaded =
                 |node: NodeId| led.get(&node).is_some_and(|has| *has > self.capacity.overload);

@@ -64,7 +64,7 @@ impl Draft<'_> {
         let left_moves = left.bytes < right.bytes && !is_planner(left);
         let (id, range, other) = if left_moves { (left_id, left, right) } else { (right_id, right, left) };
         if range.group.is_some() && (range.leader != other.leader || range.voters != other.voters) {
-            // W4: it would leave its group, and be brought back.
+            // GR4: it would leave its group, and be brought back.
             return None;
         }
         if range.voters == other.voters {

@@ -1,4 +1,4 @@
-//! Moves of leaderships that bring the ranges of a group to one node. The rules W1 to W7 are in docs/internals/groups.md.
+//! Moves of leaderships that bring the ranges of a group to one node. See GR1 to GR7 in docs/internals/groups.md.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use super::leaders::{is_planner, load, must_stay};
 use super::{Change, RangeView, Reason};
 
 impl Draft<'_> {
-    /// W3: each group goes to the node that can lead most of it. What is left of it does the same.
+    /// GR3: each group goes to the node that can lead most of it. What is left of it does the same.
     pub(super) fn gather_groups(&mut self) {
         for mut rest in self.grouped_by(|_| None) {
             while rest.len() > 1 && self.can_transfer() {
@@ -50,7 +50,7 @@ impl Draft<'_> {
         (count > 1).then_some((node, arriving))
     }
 
-    /// W4: the ranges of one group that one node leads. Later goals move such a party only as a whole.
+    /// GR4: the ranges of one group that one node leads. Later goals move such a party only as a whole.
     pub(super) fn parties(&self) -> Vec<Vec<RangeId>> {
         self.grouped_by(|range| Some(range.leader))
     }
