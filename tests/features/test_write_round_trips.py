@@ -36,6 +36,9 @@ SCHEMA = """
     CREATE FUNCTION add_lines(o int, items int[]) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
         FOR i IN 1..cardinality(items) LOOP INSERT INTO line VALUES (o, 10 + i, items[i]); END LOOP;
     END $$;
+    CREATE FUNCTION price_of(i int) RETURNS int STABLE LANGUAGE plpgsql AS $$ BEGIN
+        RETURN (SELECT price FROM item WHERE id = i);
+    END $$;
     INSERT INTO shop SELECT generate_series(1, 5);
     INSERT INTO customer SELECT g, g % 5 + 1, g || '@example.org' FROM generate_series(1, 100) g;
     INSERT INTO item SELECT g, g FROM generate_series(1, 100) g;
@@ -251,6 +254,25 @@ def test_postponed_checks_wait_for_other_writers(store, near, far):
                 await_waiter(store[0])
             assert isinstance(waiting.exception(), error)
     assert near.execute("DELETE FROM audit WHERE id <> 55").rowcount == 1
+
+
+@pytest.mark.parametrize("read", ["SELECT price INTO p FROM item WHERE id = 1", "p := price_of(1)"])
+def test_a_key_serves_as_a_mutex_for_the_reads_after_its_insert(store, near, far, read):
+    increment = f"""DO $$ DECLARE p int; BEGIN
+        INSERT INTO audit VALUES (7, 0);
+        {read};
+        UPDATE item SET price = p + 1 WHERE id = 1;
+        DELETE FROM audit WHERE id = 7;
+    END $$"""
+    with ThreadPoolExecutor(1) as pool:
+        with near.transaction():
+            near.execute(increment)
+            waiting = pool.submit(far.execute, increment)
+            await_waiter(store[0])
+        waiting.result()
+    (price,) = near.execute("SELECT price FROM item WHERE id = 1").fetchone()
+    near.execute("UPDATE item SET price = 1 WHERE id = 1")
+    assert price == 3
 
 
 def test_concurrent_upserts_lose_nothing(store, level, near):

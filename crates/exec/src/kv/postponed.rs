@@ -308,7 +308,7 @@ impl Txn {
     }
 
     /// Whether a check waits.
-    pub(super) fn has_postponed(&self) -> bool {
+    pub fn has_postponed(&self) -> bool {
         !self.postponed.checks.is_empty()
     }
 }

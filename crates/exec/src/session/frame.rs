@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use base::TxnId;
 use base::memory::Account;
+use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::function::Volatility;
 use datum::{Batch, Datum, Error, EvalContext, Expr, Result, Type};
@@ -110,6 +111,22 @@ impl PlannedStatement {
         };
         exprs.first().filter(|_| exprs.len() == 1)
     }
+
+    /// Whether it is a query that may read tables at its snapshot.
+    fn may_read(&self, catalog: &Snapshot) -> bool {
+        let Some(query) = &self.bound.query else { return false };
+        query.depends_on.iter().any(|(id, _)| shares_snapshot(*id, catalog))
+            || query.nodes().iter().any(|plan| match &plan.kind {
+                PlanKind::Scan(_) | PlanKind::LookupJoin { .. } => true,
+                PlanKind::ByRow { plans, .. } => !plans.is_empty(),
+                _ => false,
+            })
+    }
+}
+
+/// Whether this is a routine that reads at the snapshot of its caller.
+fn shares_snapshot(id: DescriptorId, catalog: &Snapshot) -> bool {
+    catalog.routine_by_id(id).is_some_and(|routine| routine.volatility != Volatility::Volatile)
 }
 
 impl<'a> Frame<'a> {
@@ -249,6 +266,9 @@ impl<'a> Frame<'a> {
         self.yield_point().await?;
         // Other statements than queries have savepoints and transactions of their own.
         let suspended = if planned.bound.query.is_none() { self.suspend_checks().await? } else { None };
+        if self.checks_before_snapshot(|catalog| planned.may_read(catalog)) {
+            self.session.parts()?.0.txn.settle_checks().await?;
+        }
         self.begin_statement()?;
         if self.volatile && self.session.parts()?.0.txn.is_read_committed() {
             Box::pin(self.follow_snapshot(planned)).await?;
@@ -312,6 +332,13 @@ impl<'a> Frame<'a> {
         refused(format!("{what} is not allowed in a non-volatile function"))
     }
 
+    /// Whether postponed checks must be made before the next statement begins. Under READ COMMITTED their locks may serve
+    /// as a mutex, so a later statement that reads must see what the last holder has committed (W4).
+    fn checks_before_snapshot(&self, may_read: impl FnOnce(&Snapshot) -> bool) -> bool {
+        let Some(tx) = self.session.tx.as_ref().filter(|_| self.volatile) else { return false };
+        tx.txn.has_postponed() && tx.txn.is_read_committed() && may_read(&tx.catalog)
+    }
+
     fn begin_statement(&mut self) -> Result<()> {
         let (tx, _) = self.session.parts()?;
         match self.caller.filter(|_| !self.volatile) {
@@ -350,6 +377,14 @@ impl<'a> Frame<'a> {
         params: &[Datum],
         state: &mut StatementState,
     ) -> Result<Datum> {
+        let may_read = |catalog: &Snapshot| {
+            expr.any(&|part| {
+                datum::routine::called(part).is_some_and(|id| shares_snapshot(DescriptorId(id), catalog))
+            })
+        };
+        if self.checks_before_snapshot(may_read) {
+            self.session.parts()?.0.txn.settle_checks().await?;
+        }
         self.begin_statement()?;
         let session = &mut *self.session;
         let tx = TxHandle::of(&mut session.tx, &mut session.portals).ok_or_else(no_transaction)?;
