@@ -165,6 +165,12 @@ def test_writes_need_no_round_trip_for_each_row(far, level):
     assert wrong == {}
 
 
+def test_large_rows_are_not_kept_for_their_checks(far):
+    loop = "DO $$ BEGIN FOR i IN 1..10 LOOP INSERT INTO note VALUES (1000 + i, 0, repeat('x', 100000)); END LOOP; END $$"
+    with far.transaction(force_rollback=True):
+        assert counted(far, [loop]) >= 10
+
+
 def test_a_commit_with_reads_in_other_ranges_is_one_call(near, far):
     def count(statements):
         found = counted(far, ["BEGIN", *statements, "COMMIT"])

@@ -13,12 +13,15 @@ use txn::CheckKind;
 use super::claims::{self, KeySource};
 use super::foreign_keys;
 use crate::kv::{CheckOrigin, Constraint};
-use crate::operators::Cx;
+use crate::operators::{Cx, row_bytes};
 use crate::state::StatementSession;
 use crate::state::deferred::Check;
 
 /// The functions that return a UUID with 122 random bits.
 const RANDOM_UUIDS: [&str; 2] = ["gen_random_uuid", "uuid_generate_v4"];
+/// A check that waits keeps its rows for its error, and no memory account knows them. They have at most this size for
+/// each key.
+const ROW_BYTES_MAX: u64 = 8 << 10;
 
 struct UniqueRows {
     layout: Arc<TableLayout>,
@@ -63,6 +66,9 @@ pub(super) async fn unique_keys(
     // The error shows the values of an index's expressions, and only the statement can call a routine for them.
     let calls_routine = |expr: &Expr| expr.any(&|part| datum::routine::called(part).is_some());
     if layout.secondary.iter().any(|index| index.unique && index.exprs.iter().any(calls_routine)) {
+        return Ok(false);
+    }
+    if rows.iter().copied().map(row_bytes).sum::<u64>() > ROW_BYTES_MAX * keys.len() as u64 {
         return Ok(false);
     }
     let constraint = || -> Box<dyn Constraint> {
