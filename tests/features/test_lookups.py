@@ -126,6 +126,8 @@ TRAPS = r"""
     SELECT count(*) FROM orders WHERE during @> 'empty'::int4range
     SELECT count(*) FROM orders WHERE NOT (placed < 5 OR note = NULL)
     SELECT count(note) FROM orders WHERE placed > (SELECT min(placed) FROM orders)
+    SELECT count(*) FROM orders WHERE (SELECT min(shelf) FROM stock) <> 0 AND placed > 5000 / (SELECT min(shelf) FROM stock)
+    SELECT count(*) FROM orders WHERE (SELECT max(mail) FROM people) ~ '^\d+$' AND placed = (SELECT max(mail) FROM people)::int
     SELECT count(*) FROM people p FULL JOIN orders o ON o.person = p.id + 9 WHERE coalesce(o.id, 0) < 3
     SELECT count(*) FROM people p FULL JOIN orders o ON o.person = p.id + 9 WHERE o.id = 5 OR p.id = 5999
     SELECT count(*) OVER (), sum(id) OVER (ORDER BY shelf) FROM stock ORDER BY shelf LIMIT 2

@@ -285,7 +285,7 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
                 up.extend(down);
                 join(planner, row, input, JoinKind::Inner, Vec::new(), up)
             }
-            Err((input, inner)) if limits_rows(planner, &inner, out, &own, &up) => {
+            Err((input, inner)) if limits_rows(planner, &inner, out, &own, &up, &down) => {
                 result_first(planner, input, inner, ApplyUse::Scalar(out), [down, up].concat())
             }
             Err((input, inner)) => {
@@ -294,7 +294,7 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
                 filtered(Rel::Apply { input, inner, kind: ApplyUse::Scalar(out) }, up)
             }
         },
-        kind @ ApplyUse::Array(out, _) if limits_rows(planner, &inner, out, &own, &up) => {
+        kind @ ApplyUse::Array(out, _) if limits_rows(planner, &inner, out, &own, &up, &down) => {
             result_first(planner, input, inner, kind, [down, up].concat())
         }
         kind @ (ApplyUse::Array(..) | ApplyUse::Lazy { .. }) => {
@@ -311,9 +311,16 @@ fn finds_rows(inner: &Rel, out: ColId, own: &Columns, conds: &[Expr]) -> bool {
 }
 
 /// The same for any comparison that can bound an index scan.
-fn limits_rows(planner: &Planner<'_>, inner: &Rel, out: ColId, own: &Columns, conds: &[Expr]) -> bool {
+fn limits_rows(
+    planner: &Planner<'_>,
+    inner: &Rel,
+    out: ColId,
+    own: &Columns,
+    conds: &[Expr],
+    others: &[Expr],
+) -> bool {
     is_compared(inner, out, own, conds, |comparison, _| comparison != Comparison::Ne)
-        || subquery_bounds::helps(planner, inner, out, own, conds)
+        || subquery_bounds::helps(planner, inner, out, own, [conds, others])
 }
 
 fn is_compared(

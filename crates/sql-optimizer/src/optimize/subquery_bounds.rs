@@ -11,18 +11,28 @@ use datum::function::Comparison;
 use sql_parser::stack::with_stack;
 
 use super::rewrite::Columns;
+use super::subquery::may_fail;
 use super::tree_scan::scan_and_filter;
 use super::{Planner, filtered};
 use crate::logical::{ApplyUse, ColId, Rel, expr_cols, is_leakproof, strip, volatile};
 use crate::plan::JoinKind;
 
 /// Whether an index may serve a condition on the rows `own`, once the result `out` of this subquery is known.
-pub(super) fn helps(planner: &Planner<'_>, inner: &Rel, out: ColId, own: &Columns, conds: &[Expr]) -> bool {
+/// `conds` may read that result, and `others` do not.
+pub(super) fn helps(
+    planner: &Planner<'_>,
+    inner: &Rel,
+    out: ColId,
+    own: &Columns,
+    [conds, others]: [&[Expr]; 2],
+) -> bool {
     // The results of other subqueries are columns of these rows too.
     let is_stored = |id: &ColId| own.contains(*id) && planner.cols[*id as usize].origin.is_some();
+    // A condition on such a result is checked after the bounds of the scan, so it could not guard them.
+    let has_guard = others.iter().any(|cond| own.touches(cond) && !expr_cols(cond).iter().any(is_stored));
     let is_value = |expr: &Expr| {
         let read = expr_cols(expr);
-        read.contains(&out) && !read.iter().any(is_stored)
+        read.contains(&out) && !(read.iter().any(is_stored) || (has_guard && may_fail(expr)))
     };
     conds.iter().any(|cond| !volatile(cond) && tests_key(planner, cond, own, &is_value))
         && !inner.free_cols().iter().any(|id| own.contains(*id))
