@@ -289,6 +289,10 @@ def test_a_function_behaves_as_if_it_were_called(database):
         assert rows(c, "SELECT twice(nextval('numbers')), or_zero(NULL + n), factorial_of(n + 11), path() FROM t") == [
             (2, None, 479001600, "other")]
         assert rows(c, "SELECT x FROM t, none_for_null(NULL + n) x") == []
+        c.execute("""
+            CREATE FUNCTION required(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN ASSERT n IS NOT NULL; RETURN n; END';
+            CREATE FUNCTION doubled(n int) RETURNS int IMMUTABLE STRICT LANGUAGE sql RETURN n + required(n)""")
+        assert rows(c, "SELECT doubled(n), doubled(nullif(n, 1)) FROM t") == [(2, None)]
         c.execute("PREPARE q AS SELECT twice(n), a, b FROM public.t, by_path() a, bound() b")
         assert "twice" not in plan(c, "EXECUTE q", "VERBOSE") and "Function Scan" not in plan(c, "EXECUTE q")
         assert rows(c, "EXECUTE q") == [(2, 1, 1)]

@@ -79,7 +79,11 @@ fn keeps_promises(call: &Call, value: &Expr) -> bool {
         matches!(arg, Expr::Const(known, _) if !known.is_null())
             || is_null_if(value, &|part| is_param(part, at))
     };
-    fits_volatility && (!call.function.strict || call.args.iter().enumerate().all(passes_null))
+    // Such a part would run with a NULL that the body never sees in a call, and may fail.
+    let is_any_param = |part: &Expr| matches!(part, Expr::Param(..));
+    let sees_null = |part: &Expr| part.any(&is_any_param) && !is_null_if(part, &is_any_param);
+    let is_strict = || call.args.iter().enumerate().all(passes_null) && !value.any(&sees_null);
+    fits_volatility && (!call.function.strict || is_strict())
 }
 
 /// Replaces a field of a parameter by its column, if the argument is the whole row of a table.
