@@ -324,7 +324,7 @@ impl<'p> Compiler<'p> {
                     && let Some(field) = DayField::named(name)
                 {
                     let date = self.value_of(Kind::Date, right)?;
-                    return self.unary(kind, Unary::Extract(field), date);
+                    return self.unary(Kind::Numeric, Unary::Extract(field), date);
                 }
             }
         }

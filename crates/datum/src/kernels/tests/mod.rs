@@ -62,6 +62,24 @@ fn a_kernel_gives_the_value_of_each_row_or_gives_up() {
     assert!(worked > 15_000 && gave_up > 1_000, "{worked} batches have worked, and {gave_up} have not");
 }
 
+#[test]
+fn a_call_with_a_wrong_type_gives_the_value_of_its_function() {
+    let mut random = Generator::new(0);
+    random.extremes = u64::MAX;
+    let rows: Vec<Row> = (0..300).map(|_| random.row()).collect();
+    let function = crate::function::function("extract", &[Type::Text, Type::Date]).unwrap();
+    let args =
+        vec![Expr::Const(Datum::text("year"), Type::Text), Expr::Const(Datum::Date(-2_000_000), Type::Date)];
+    let mut key = Expr::call(function, args);
+    let Expr::Call { ty, .. } = &mut key else { unreachable!("it is a call") };
+    *ty = Type::Text;
+    let output = Output::Partial { group_by: vec![key], aggregates: vec![] };
+    let program = Arc::new(Program { layout: random.layout.clone(), filter: None, output });
+    let (found, has_kernels) = in_batches(&program, &rows, Limits::NONE, false).unwrap();
+    assert!(has_kernels);
+    assert_eq!(found.output.values(), by_rows(&program, &rows, Limits::NONE).unwrap().output.values());
+}
+
 /// What a scan has come to.
 #[derive(Debug, Default)]
 struct Outcome {
