@@ -207,6 +207,18 @@ def test_threads_keep_the_order_and_fill_several_pages(database):
             assert pushed == plain and "Hash Join" in in_scan(analyzed(c, sql)), sql
 
 
+def test_the_spans_of_a_pipeline_at_this_node_are_not_read_in_batches(fresh_node):
+    with connect(fresh_node.url()) as c:
+        c.execute("CREATE TABLE long (part int, id int, k int, PRIMARY KEY (part, id))")
+        c.execute("INSERT INTO long SELECT n % 8, n, n % 100 FROM generate_series(1, 16000) n")
+        c.execute("CREATE TABLE short AS SELECT n k FROM generate_series(0, 99) n")
+        c.execute("ANALYZE")
+        before = fresh_node.metrics()["holdfast_txn_read_batch_total"]
+        nodes = analyzed(c, "SELECT count(*) FROM long JOIN short USING (k) WHERE part IN (0, 2, 4, 6)")
+        assert "Hash Join" in in_scan(nodes) and scan_of("long", nodes)["Rows Read"] == 8000
+        assert fresh_node.metrics()["holdfast_txn_read_batch_total"] == before
+
+
 def test_several_ranges_through_a_node_that_leads_nothing(urls):
     fill(urls[1])
     psql(urls[0], "-c", "ALTER TABLE facts SPLIT AT VALUES (1500), (3000), (4500)")

@@ -29,6 +29,8 @@ pub(super) struct Pages {
     stream: Option<ScanStream>,
     /// For how many spans it reads ahead.
     window: Window,
+    /// Another node leads one of its ranges.
+    is_far: bool,
     /// What is left of the last page.
     batches: std::vec::IntoIter<Batch>,
     target: ScanTarget,
@@ -71,6 +73,7 @@ impl Pages {
             spans: spans.into_iter(),
             stream: None,
             window: Window::default(),
+            is_far: pipeline.is_far,
             batches: Vec::new().into_iter(),
             target: pipeline.target,
             nodes: pipeline.nodes,
@@ -90,7 +93,10 @@ impl Pages {
         loop {
             if self.stream.is_none() {
                 let Some(span) = self.spans.next() else { return Ok(None) };
-                if want_spans(&mut self.window, &span, self.spans.as_slice(), &self.options, cx) {
+                // At this node a batch saves nothing. It has one thread, and the transaction would encode the tables.
+                if (self.is_far || cx.state.dry_run.is_some())
+                    && want_spans(&mut self.window, &span, self.spans.as_slice(), &self.options, cx)
+                {
                     cx.txn.read_ahead().await;
                 }
                 self.stream = Some(cx.txn.scan(span, self.options.clone()));
