@@ -14,6 +14,7 @@ use crate::{lint, rocksdb, setup, sim, tidy};
 /// The parts of `tests/` that run without `--long`. `.config/nextest.toml` says the same for the tests in Rust.
 const QUICK_FOLDERS: &[&str] = &[
     "docs",
+    "cookbook/test_recipes.py",
     "drivers",
     "features/test_catalog_keys.py::test_more_tables_do_not_make_a_question_compute_more_rows",
     "locks",
