@@ -107,6 +107,14 @@ def test_a_local_token_counts_from_the_next_statement_to_the_end_of_the_block(wr
         assert value(reader, "SHOW read_after") == ""
 
 
+@pytest.mark.parametrize("begin", ["BEGIN", "BEGIN; SET TRANSACTION"])
+def test_a_token_moves_a_block_at_the_time_of_follower_reads(writer, reader, begin):
+    reader.execute(f"{begin} AS OF SYSTEM TIME follower_read_timestamp()")
+    writer.execute("UPDATE t SET n = 7 WHERE id = 1")
+    reader.execute(SET_TOKEN, [token(writer)])
+    assert value(reader, "SELECT n FROM t WHERE id = 1") == 7
+
+
 def test_a_token_in_the_options_of_a_connection(urls, writer):
     options = "-c default_transaction_use_follower_reads=on -c read_after="
     with psycopg.connect(urls[2], autocommit=True, options=options + token(writer)) as c:

@@ -22,6 +22,8 @@ use crate::state::tokens::{before_token, is_in_future, wait_for_token};
 use crate::state::{ReadsAt, Tx};
 use crate::time::{from_decimal, from_postgres, to_postgres};
 
+const FOLLOWER_READ: &str = "follower_read_timestamp";
+
 /// The time that a statement wants to read at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Moment {
@@ -29,6 +31,14 @@ pub(super) enum Moment {
     At(Timestamp),
     /// The newest timestamp that a nearby replica can serve, but not before this one.
     Since(Timestamp),
+}
+
+/// The time of BEGIN or SET TRANSACTION … AS OF SYSTEM TIME.
+#[derive(Clone, Copy)]
+pub(super) struct BlockTime {
+    read_ts: Timestamp,
+    /// It was named as `follower_read_timestamp()`, so a token that is set later may move it.
+    is_follower_read: bool,
 }
 
 /// The session's own transaction, while a statement AS OF SYSTEM TIME uses another.
@@ -93,7 +103,7 @@ impl Session {
         &mut self,
         prepared: &Prepared,
         modes: &TransactionModes,
-    ) -> Result<Option<Timestamp>> {
+    ) -> Result<Option<BlockTime>> {
         if let Some(parsed) = &prepared.parsed {
             parsed.refuse_params()?;
         }
@@ -103,15 +113,21 @@ impl Session {
                 let message = "AS OF SYSTEM TIME specified with READ WRITE mode";
                 Err(Error::new(sqlstate::SYNTAX_ERROR, message))
             }
-            Some(Moment::At(at)) => Ok(Some(at)),
+            Some(Moment::At(read_ts)) => {
+                let is_follower_read = self.system_time(prepared)?.is_some_and(|time| {
+                    matches!(&time.value, Expr::Call { function, .. } if function.name == FOLLOWER_READ)
+                });
+                Ok(Some(BlockTime { read_ts, is_follower_read }))
+            }
             Some(Moment::Since(_)) => Err(only_outside_block()),
         }
     }
 
     /// Makes the transaction block read at this timestamp.
-    pub(super) fn read_block_at(&mut self, at: Timestamp) -> Result<()> {
+    pub(super) fn read_block_at(&mut self, time: BlockTime) -> Result<()> {
         self.leave_present("SET TRANSACTION AS OF SYSTEM TIME must be called before any query")?;
-        self.read_at = Some(at);
+        self.read_at = Some(time.read_ts);
+        self.follower_ts = time.is_follower_read.then_some(time.read_ts);
         Ok(())
     }
 

@@ -6,7 +6,7 @@
 //! | the transaction reads | its snapshot is before the token |
 //! |---|---|
 //! | the present | it moves as after any uncertain read |
-//! | at the time of `default_transaction_use_follower_reads` | it moves unless a table was read |
+//! | at `follower_read_timestamp()`, or under `default_transaction_use_follower_reads` | it moves unless a table was read |
 //! | at an exact time | an error |
 
 use std::sync::atomic::Ordering;

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use base::Timestamp;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use sql::statement::TransactionModes;
 use sql::{Statement, StatementKind};
 use tokio::time::Instant;
 
+use super::as_of::BlockTime;
 use super::portal::Prepared;
 use super::replay::{Log, ReplayState};
 use super::run::guard;
@@ -104,7 +104,7 @@ impl Session {
         ))
     }
 
-    fn begin(&mut self, modes: &TransactionModes, read_at: Option<Timestamp>) -> Result<()> {
+    fn begin(&mut self, modes: &TransactionModes, read_at: Option<BlockTime>) -> Result<()> {
         if self.block == Block::Explicit {
             self.shared.notice(
                 Severity::Warning,
@@ -118,7 +118,7 @@ impl Session {
     }
 
     /// Sets the modes of the current transaction, and the timestamp that it reads at.
-    pub(super) fn set_modes(&mut self, modes: &TransactionModes, read_at: Option<Timestamp>) -> Result<()> {
+    pub(super) fn set_modes(&mut self, modes: &TransactionModes, read_at: Option<BlockTime>) -> Result<()> {
         if let Some(name) = &modes.snapshot {
             self.import_snapshot(name)?;
         }

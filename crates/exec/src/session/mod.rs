@@ -108,7 +108,7 @@ pub struct Session {
     began: i64,
     /// The timestamp of AS OF SYSTEM TIME, if the transaction has one.
     read_at: Option<Timestamp>,
-    /// The one that default_transaction_use_follower_reads has chosen. While `read_at` is that, a token may move it.
+    /// The one that was chosen for a follower read. While `read_at` is that, a token may move it.
     follower_ts: Option<Timestamp>,
     /// Collects the replicas that answer a statement.
     read_sources: ReadSources,
