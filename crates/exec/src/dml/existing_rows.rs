@@ -22,7 +22,9 @@ pub(crate) fn contains_nulls(table: &TableDescriptor, column: &str, cx: &Cx<'_>)
 pub(crate) fn violate_check(table: &TableDescriptor, name: &str, cx: &Cx<'_>) -> Error {
     let message =
         format!("check constraint \"{name}\" of relation \"{}\" is violated by some row", table.name);
-    Error::new(sqlstate::CHECK_VIOLATION, message).table(schema_name(table, cx.session()), &table.name).constraint(name)
+    Error::new(sqlstate::CHECK_VIOLATION, message)
+        .table(schema_name(table, cx.session()), &table.name)
+        .constraint(name)
 }
 
 /// The error 23514 for the bounds of a partition.
