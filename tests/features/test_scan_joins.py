@@ -229,3 +229,14 @@ def test_several_ranges_through_a_node_that_leads_nothing(urls):
         assert in_scan(nodes) == ["Aggregate", "Hash Join"]
         scan = scan_of("facts", nodes)
         assert scan["Actual Rows"] + scan["Rows Removed by Join Keys"] == 6000 and scan["Actual Rows"] < 400
+
+
+def test_a_join_that_repeats_texts_through_nodes_that_have_not_read_its_ranges(urls):
+    fill(urls[0])
+    psql(urls[0], "-c", "ALTER TABLE facts SPLIT AT VALUES (1500), (3000), (4500)")
+    sql = "SELECT f.id, f.tag, d.id FROM facts f JOIN dims d USING (k)"
+    for url in reversed(urls):
+        with connect(url) as c:
+            first = Counter(c.execute(sql).fetchall())
+            c.execute("SET enable_parallel_hash = off")
+            assert first and first == Counter(c.execute(sql).fetchall())

@@ -5,6 +5,7 @@
 //! ```
 //! The first node that does not fit runs the pipeline as its input. See docs/internals/execution.md.
 
+mod heavy;
 mod pages;
 
 use std::sync::Arc;
@@ -30,7 +31,7 @@ use crate::{bounds, pushdown};
 const LARGE_COST: f64 = 2000.0;
 /// Each bound of a scan needs a request, which repeats the program.
 const BOUNDS_MAX: usize = 64;
-/// The most memory of all tables of a program. On this node they are shared, but a lease may move at any time.
+/// The most memory of all tables of a program. On this node they are shared.
 const NEAR_TABLE_BYTES_MAX: usize = 64 << 20;
 /// The same if another node will be asked. Each request has a copy, and its receiver builds the tables again.
 const FAR_TABLE_BYTES_MAX: usize = 2 << 20;
@@ -99,6 +100,8 @@ pub(crate) struct Pipeline {
     width: usize,
     fan_out: u64,
     is_far: bool,
+    /// It is beyond the limits for other nodes, so it must not be sent to one.
+    is_heavy: bool,
     /// How much more memory its tables may have.
     table_bytes_left: usize,
     /// Holds that memory.
@@ -115,6 +118,8 @@ pub(super) struct PushedJoin {
     keys: Vec<Expr>,
     residual: Option<Expr>,
     columns: Vec<Expr>,
+    /// An answer from another node would have a copy of a value of any size for each match.
+    repeats_values: bool,
 }
 
 impl Pipeline {
@@ -170,6 +175,7 @@ impl Pipeline {
             width: layout.width as usize,
             fan_out: 1,
             is_far,
+            is_heavy: false,
             table_bytes_left: if is_far { FAR_TABLE_BYTES_MAX / spans.len() } else { NEAR_TABLE_BYTES_MAX },
             budgets: Vec::new(),
             scan: node_id(plan),
@@ -236,21 +242,25 @@ impl Pipeline {
         };
         if kind.is_semi() {
             columns.truncate(self.columns.len());
-        } else if self.is_far
+        }
+        let repeats_values = !kind.is_semi()
             && table.longest_chain() > 1
-            && !self.columns.iter().all(|column| has_small_values(column.ty()))
-        {
-            // The answer would have a copy of a value of any size for each match.
+            && !self.columns.iter().all(|column| has_small_values(column.ty()));
+        if repeats_values && self.is_far {
             return Ok(None);
         }
-        Ok(Some(PushedJoin { kind, keys, residual, columns }))
+        Ok(Some(PushedJoin { kind, keys, residual, columns, repeats_values }))
     }
 
     /// Adds the result of [`Pipeline::fit_join`]. The budget has the memory of the table.
     pub(super) fn add_join(&mut self, join: PushedJoin, table: JoinTable, budget: Budget) {
-        let PushedJoin { kind, keys, residual, columns } = join;
+        let PushedJoin { kind, keys, residual, columns, repeats_values } = join;
         self.fan_out *= kind.fan_out(&table, residual.is_some());
         self.table_bytes_left -= table.bytes();
+        if !self.is_far {
+            let sent_bytes = (NEAR_TABLE_BYTES_MAX - self.table_bytes_left).saturating_mul(self.spans.len());
+            self.is_heavy |= repeats_values || sent_bytes > FAR_TABLE_BYTES_MAX;
+        }
         (self.width, self.columns) = (self.width + table.rows().width(), columns);
         self.budgets.push(budget);
         self.steps.push(Step::Probe(Probe { kind, keys, residual, table: Arc::new(table) }));

@@ -10,6 +10,7 @@ use datum::{Batch, Program, Result};
 use proto::ScanRows;
 use txn::{ScanOptions, ScanStream};
 
+use super::heavy::{GatewayRun, is_near};
 use super::{Pipeline, is_serial};
 use crate::counters::ScanTarget;
 use crate::error::corrupt;
@@ -31,6 +32,10 @@ pub(super) struct Pages {
     window: Window,
     /// Another node leads one of its ranges.
     is_far: bool,
+    /// The requests have a program that must not go to another node.
+    is_heavy: bool,
+    /// Has that program instead, once a range has turned out to be far.
+    at_gateway: Option<GatewayRun>,
     /// What is left of the last page.
     batches: std::vec::IntoIter<Batch>,
     target: ScanTarget,
@@ -74,6 +79,8 @@ impl Pages {
             stream: None,
             window: Window::default(),
             is_far: pipeline.is_far,
+            is_heavy: pipeline.is_heavy,
+            at_gateway: None,
             batches: Vec::new().into_iter(),
             target: pipeline.target,
             nodes: pipeline.nodes,
@@ -85,21 +92,44 @@ impl Pages {
         }
     }
 
+    /// Further scans ask for stored rows, in pages of the usual size.
+    fn move_to_gateway(&mut self) {
+        self.at_gateway = self.options.program.take().map(GatewayRun::new);
+        (self.is_heavy, self.options.byte_limit) = (false, 0);
+    }
+
     /// The next page, which may be empty.
     async fn fetch(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         if !self.has_begun {
             cx.counters().scanned(self.target, u64::from(self.spans.len() > 0), 0);
         }
         loop {
+            if let Some(run) = &mut self.at_gateway
+                && let Some(page) = run.next_output()?
+            {
+                return Ok(Some(page));
+            }
             if self.stream.is_none() {
                 let Some(span) = self.spans.next() else { return Ok(None) };
+                if self.is_heavy && cx.state.dry_run.is_none() && !Box::pin(is_near(&span, cx)).await? {
+                    self.move_to_gateway();
+                }
                 // At this node a batch saves nothing. It has one thread, and the transaction would encode the tables.
                 if (self.is_far || cx.state.dry_run.is_some())
+                    && !self.is_heavy
                     && want_spans(&mut self.window, &span, self.spans.as_slice(), &self.options, cx)
                 {
                     cx.txn.read_ahead().await;
                 }
                 self.stream = Some(cx.txn.scan(span, self.options.clone()));
+            }
+            // A lease may have moved since the last page.
+            if self.is_heavy
+                && let Some(left) = self.stream.as_ref().and_then(ScanStream::remaining).cloned()
+                && cx.txn.is_far(&left.start, &left.end)
+            {
+                self.move_to_gateway();
+                self.stream = Some(cx.txn.scan(left, self.options.clone()));
             }
             let Some(stream) = self.stream.as_mut() else { return Ok(None) };
             match cx.txn.next_page(stream).await? {
@@ -107,7 +137,13 @@ impl Pages {
                     cx.counters().scanned(self.target, 0, stream.last_examined());
                     return Ok(Some(page));
                 }
-                Some(ScanRows::Raw(_)) => return Err(corrupt("a scan with a program returned raw rows")),
+                Some(ScanRows::Raw(rows)) => {
+                    let Some(run) = &mut self.at_gateway else {
+                        return Err(corrupt("a scan with a program returned raw rows"));
+                    };
+                    cx.counters().scanned(self.target, 0, stream.last_examined());
+                    run.set_page(rows);
+                }
                 None => self.stream = None,
             }
         }
@@ -156,7 +192,7 @@ impl Operator for Pages {
                 };
                 self.has_begun = true;
                 let Some(page) = page else {
-                    (self.options.program, self.budgets) = (None, None);
+                    (self.options.program, self.at_gateway, self.budgets) = (None, None, None);
                     return Ok(None);
                 };
                 // The page exists already, and is soon gone. Failing the statement for it would help nobody.
