@@ -108,7 +108,9 @@ pub(crate) fn needs_blocking(why: impl Into<String>) -> Error {
 
 /// The reason in an error of [`needs_blocking`].
 pub(crate) fn obstacle(error: &Error) -> Option<String> {
-    error.fields().detail.clone().filter(|_| error.fields().message == NEEDS_BLOCKING)
+    let fields = error.fields();
+    // A routine can raise any message.
+    fields.detail.clone().filter(|_| !fields.is_raised && fields.message == NEEDS_BLOCKING)
 }
 
 /// Tells the client, once for each table, that its writers wait for the transaction.

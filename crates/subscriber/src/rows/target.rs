@@ -90,8 +90,10 @@ impl Target {
         // First, for PostgreSQL's message in place of that of COPY.
         ordinals(&relation, session.catalog()?.table_by_id(id).ok_or_else(changed)?)?;
         let plan = plans.of(&relation)?;
+        let has_row_security = session.catalog()?.access(id).is_some_and(|access| access.row_security);
         let locked = session.lock(&plan).await.map_err(|error| {
-            if !error.fields().message.contains("row-level security") {
+            // COPY refuses a role to which the policies apply.
+            if !has_row_security || error.code() != sqlstate::FEATURE_NOT_SUPPORTED {
                 return error;
             }
             let message = format!(
