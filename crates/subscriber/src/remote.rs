@@ -17,6 +17,8 @@ use crate::records::Subscription;
 
 /// How long a command may be silent that waits for other sessions of the publisher, or scans a table.
 const WAIT_MAX: Duration = Duration::from_secs(30 * 60);
+/// The same between the rows of a copy without a filter. It has its locks, and passes over dead rows only.
+const ROW_WAIT_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// Values must come in a form that loses nothing, and a copy may take long.
 const SETTINGS: [(&str, &str); 7] = [
@@ -184,8 +186,13 @@ impl Remote {
         Lsn::parse(&rows.first().map(|row| text(row, 1)).unwrap_or_default())
     }
 
-    /// Asks for the published rows of a table, which [`Remote::next_line`] then gives. Returns their columns.
-    pub async fn begin_copy(&mut self, table: &TableName, publications: &[String]) -> Result<Vec<String>> {
+    /// Asks for the published rows of a table, which [`Remote::next_line`] then gives. Returns their columns, and
+    /// how long to wait for each row.
+    pub async fn begin_copy(
+        &mut self,
+        table: &TableName,
+        publications: &[String],
+    ) -> Result<(Vec<String>, Duration)> {
         let (schema, name) = (quote_string(&table.schema), quote_string(&table.name));
         // From version 18 on generated columns can be published, and the view below lists them only then.
         let stored_only = if (12..18).contains(&self.0.version) { " AND a.attgenerated = ''" } else { "" };
@@ -234,14 +241,14 @@ impl Remote {
         );
         self.0.begin_query(&copy).await?;
         match self.0.receive_within(WAIT_MAX).await?.tag {
-            b'H' => Ok(columns),
+            b'H' => Ok((columns, if filter.is_empty() { ROW_WAIT_MAX } else { WAIT_MAX })),
             _ => Err(violation("an unexpected answer to COPY")),
         }
     }
 
     /// The next row in COPY's text format; `None` once the statement has succeeded.
-    pub async fn next_line(&mut self) -> Result<Option<Bytes>> {
-        let message = self.0.receive_within(WAIT_MAX).await?;
+    pub async fn next_line(&mut self, patience: Duration) -> Result<Option<Bytes>> {
+        let message = self.0.receive_within(patience).await?;
         if message.tag == b'd' {
             return Ok(Some(message.body));
         }

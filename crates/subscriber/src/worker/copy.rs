@@ -95,13 +95,14 @@ impl Worker<'_> {
                 self.copy_step(id, &relation(Vec::new()), CopyStep::Undo(number)).await?;
             }
         }
-        let columns = remote.begin_copy(name, &self.subscription.publications).await;
-        let relation = relation(columns.map_err(Failure::Publisher)?);
+        let begun = remote.begin_copy(name, &self.subscription.publications).await;
+        let (columns, patience) = begun.map_err(Failure::Publisher)?;
+        let relation = relation(columns);
         let (mut number, mut has_ended) = (0, false);
         while !has_ended {
             let (mut lines, mut bytes) = (Vec::new(), 0);
             while !has_ended && lines.len() < ROWS_MAX && bytes < BYTES_MAX {
-                let line = remote.next_line().await.map_err(Failure::Publisher)?;
+                let line = remote.next_line(patience).await.map_err(Failure::Publisher)?;
                 has_ended = line.is_none();
                 bytes += line.as_ref().map_or(0, Bytes::len);
                 lines.extend(line);
