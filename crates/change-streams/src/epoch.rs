@@ -13,7 +13,7 @@ use crate::table::Table;
 
 /// Chooses the tables of a stream. Positions count their changes, so the choice may depend on the catalog alone (N2).
 pub trait Selection: Send + Sync + 'static {
-    /// The tables that are followed while this catalog holds. They [can be streamed](is_streamable). A partitioned one
+    /// The tables that are followed while this catalog holds. They [can be published](Snapshot::is_publishable). A partitioned one
     /// does not stand for its partitions: only its TRUNCATE is seen.
     fn tables(&self, catalog: &Snapshot, database: DescriptorId) -> Vec<Arc<TableDescriptor>>;
 
@@ -26,13 +26,8 @@ pub struct AllTables;
 
 impl Selection for AllTables {
     fn tables(&self, catalog: &Snapshot, database: DescriptorId) -> Vec<Arc<TableDescriptor>> {
-        catalog.tables(database).filter(|table| is_streamable(table, catalog)).cloned().collect()
+        catalog.tables(database).filter(|table| catalog.is_publishable(table)).cloned().collect()
     }
-}
-
-/// Whether it is a table that is neither temporary nor a materialized view.
-pub fn is_streamable(table: &TableDescriptor, catalog: &Snapshot) -> bool {
-    catalog.is_publishable(table)
 }
 
 /// The tables of a stream from one commit of DDL to the next.

@@ -35,8 +35,14 @@ pub fn is_history_lost(error: &Error) -> bool {
     error.code() == sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE && error.fields().message == LOST
 }
 
-pub(crate) fn to_sql(error: txn::Error) -> Error {
+/// The error as a client sees it.
+pub fn to_sql(error: txn::Error) -> Error {
     jobs::Error::from(error).into_sql()
+}
+
+/// A timestamp of the node's clock, as soon as that can give one.
+pub async fn now(node: &exec::Node) -> Result<Timestamp> {
+    node.coordinator.clock().wait_now().await.map_err(|error| to_sql(error.into()))
 }
 
 impl History {

@@ -23,9 +23,9 @@ mod window;
 
 pub use catalog::streams::Lsn;
 pub use catalog::streams::notes::Message;
-pub use epoch::{AllTables, Selection, is_streamable};
+pub use epoch::{AllTables, Selection};
 pub use event::{Cause, Commit, Event, Row, RowChange};
-pub use history::{History, is_history_lost};
+pub use history::{History, is_history_lost, now, to_sql};
 pub use metrics::register_metrics;
 pub use reader::{DELAY, Reader, ReaderOptions};
 pub use table::Table;

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use crate::draft::Draft;
 use crate::epoch::Selection;
 use crate::event::Event;
-use crate::history::{History, to_sql};
+use crate::history::{History, now};
 use crate::numbering::{Numbering, advanced};
 use crate::planted::{self, Bug};
 use crate::window::{Frontier, Window};
@@ -161,7 +161,7 @@ impl Task {
     }
 
     async fn now(&self) -> Result<Timestamp> {
-        self.history.node.coordinator.clock().wait_now().await.map_err(|error| to_sql(error.into()))
+        now(&self.history.node).await
     }
 
     /// Waits until a boundary lies this far in the past. Returns the last one that does.

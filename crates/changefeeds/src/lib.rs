@@ -27,9 +27,9 @@ mod watch;
 
 use std::sync::Arc;
 
-use base::Timestamp;
+use change_streams::{now, to_sql};
+use datum::Error;
 use datum::error::sqlstate;
-use datum::{Error, Result};
 use external_storage::Stores;
 use jobs::Kinds;
 
@@ -80,14 +80,6 @@ impl Service {
     fn node(&self) -> &Arc<exec::Node> {
         &self.parts.node
     }
-}
-
-async fn now(node: &exec::Node) -> Result<Timestamp> {
-    node.coordinator.clock().wait_now().await.map_err(|error| to_sql(error.into()))
-}
-
-fn to_sql(error: txn::Error) -> Error {
-    jobs::Error::from(error).into_sql()
 }
 
 #[track_caller]

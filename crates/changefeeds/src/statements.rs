@@ -5,7 +5,6 @@ use std::time::Duration;
 use backup::ConnectionUser;
 use base::NodeId;
 use catalog::{DescriptorId, Snapshot};
-use change_streams::is_streamable;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec::backups::{Caller, Secret};
@@ -215,7 +214,7 @@ impl Service {
 fn names(catalog: &Snapshot, id: DescriptorId) -> Result<(String, String)> {
     let dropped = || Error::new(sqlstate::UNDEFINED_TABLE, "a table of the changefeed was dropped");
     let table = catalog.table_by_id(id).ok_or_else(dropped)?;
-    if !is_streamable(table, catalog) {
+    if !catalog.is_publishable(table) {
         let message = format!("cannot create a changefeed for \"{}\"", table.name);
         return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, message).detail("It is not a permanent table."));
     }

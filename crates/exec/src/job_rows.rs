@@ -1,4 +1,4 @@
-//! The columns and rows of the statements about backups, jobs, schedules and external connections.
+//! The columns and rows of the statements about backups, changefeeds, jobs, schedules and external connections.
 //!
 //! A moment that can be restored comes twice. As a numeric it is exact. As a timestamptz it is rounded to microseconds,
 //! always towards the time that the backups cover.

@@ -32,7 +32,7 @@ use std::sync::Arc;
 
 use base::{NodeId, ProcessId, Timestamp};
 use catalog::DatabaseDescriptor;
-use change_streams::Lsn;
+use change_streams::{Lsn, now, to_sql};
 use datum::{Datum, Result};
 use exec::publisher::{Caller, Publisher, SlotView};
 use parking_lot::Mutex;
@@ -92,7 +92,7 @@ impl Service {
     }
 
     async fn now(&self) -> Result<Timestamp> {
-        self.node.coordinator.clock().wait_now().await.map_err(|error| to_sql(error.into()))
+        now(&self.node).await
     }
 }
 
@@ -113,8 +113,4 @@ impl Publisher for Service {
         self.temporary.lock().retain(|(owner, _), _| *owner != pid);
         self.exports.lock().remove(&pid);
     }
-}
-
-fn to_sql(error: txn::Error) -> datum::Error {
-    jobs::Error::from(error).into_sql()
 }

@@ -1,5 +1,5 @@
-//! Statements about backups, jobs, schedules and external connections, as far as they concern the session: where they
-//! may run, and the wait for a job. [`super::job_request`] does what they ask for.
+//! Statements about backups, changefeeds, jobs, schedules and external connections, as far as they concern the session:
+//! where they may run, the wait for a job, and the rows of a feed. [`super::job_request`] does what they ask for.
 //!
 //! They take effect outside of the session's transaction. So one that has an effect must be alone in it, and none is
 //! ever retried or replayed.
