@@ -89,6 +89,8 @@ pub(crate) struct Txn {
     postponed: Postponed,
     /// While this is set, it gets the first keys that are read without a lock. See [`crate::triggers::lookups`].
     pub read_keys: Option<Vec<Key>>,
+    /// The lookups of the triggers that fire now were read ahead. Like other reads of many keys, they queue for no row.
+    pub has_guessed_keys: bool,
 }
 
 impl Txn {
@@ -119,6 +121,7 @@ impl Txn {
             deferred_updates: 0,
             postponed: Postponed::default(),
             read_keys: None,
+            has_guessed_keys: false,
         }
     }
 
@@ -202,6 +205,11 @@ impl Txn {
         if let Some(first) = keys.first() {
             self.usage.read(first, keys.len() as u64);
         }
+        self.show_keys(keys);
+    }
+
+    /// See [`Txn::read_keys`].
+    fn show_keys(&mut self, keys: &[Key]) {
         if let Some(read) = &mut self.read_keys {
             let room = READ_KEYS_MAX.saturating_sub(read.len());
             read.extend(keys.iter().take(room).cloned());
@@ -331,6 +339,7 @@ impl Txn {
         // deadlock. Only a repetition of it waits for its idempotency key, and has no turn yet if it names the key first.
         let may_wait = !self.has_queued && !self.seen.is_guarded() && self.has_only_keys();
         self.has_queued = true;
+        self.show_keys(std::slice::from_ref(key));
         let got = self.inner.get_in_turn(key, if may_wait { QUEUE_WAIT_MAX } else { Duration::ZERO }).await;
         self.note(got)
     }

@@ -30,7 +30,8 @@ fn is_lock_failure(error: &datum::Error) -> bool {
 /// Reads rows by key. Locks them first if that prevents conflicts.
 pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<Option<Bytes>>> {
     let node = cx.node;
-    let may_queue = keys.len() == 1 && !cx.state.reads_in_batches && !planted::on(Bug::TakeNoTurns);
+    let is_one_of_many = cx.state.reads_in_batches || cx.txn.has_guessed_keys;
+    let may_queue = keys.len() == 1 && !is_one_of_many && !planted::on(Bug::TakeNoTurns);
     if cx.state.dry_run.is_some() {
         // The real run would ask for its place in the queue, whatever is in memory.
         let queues = may_queue && cx.session().guard == Guard::Hot && node.rmw_prediction.writes_back(path);

@@ -30,7 +30,8 @@ pub(crate) async fn read_ahead(watch: FirstRow, rows: &[&[Datum]], cx: &mut Cx<'
     let keys: Vec<Key> = read.iter().flat_map(|key| alike(key, rows, cx).unwrap_or_default()).collect();
     if !keys.is_empty() {
         keys.iter().for_each(|key| cx.txn.inner().want_row(key));
-        cx.txn.read_ahead().await;
+        let has_answers = cx.txn.read_ahead().await;
+        cx.txn.has_guessed_keys |= has_answers;
     }
 }
 

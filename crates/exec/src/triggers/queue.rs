@@ -178,6 +178,7 @@ impl Operation<'_> {
 pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
     // Reads go ahead for some events at a time: how many of them are left, and the triggers that have had a first row.
     let (mut left, mut watched) = (0, Vec::new());
+    let had_guessed_keys = cx.txn.has_guessed_keys;
     loop {
         if left == 0 {
             left = cx.state.triggers.queue.events.len().min(references::AHEAD_MAX);
@@ -220,6 +221,7 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
             }
         }
     }
+    cx.txn.has_guessed_keys = had_guessed_keys;
     Ok(())
 }
 
