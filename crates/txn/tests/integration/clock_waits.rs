@@ -166,7 +166,7 @@ async fn without_commit_wait_a_concurrent_reader_may_see_only_the_later_commit()
 }
 
 #[tokio::test(start_paused = true)]
-async fn g1_with_commit_wait_that_reader_conflicts() {
+async fn g1_with_commit_wait_that_reader_conflicts_or_sees_neither() {
     for is_slow_answering in [true, false] {
         let cluster = Cluster::new().await;
         if !is_slow_answering {
@@ -174,7 +174,12 @@ async fn g1_with_commit_wait_that_reader_conflicts() {
         }
         let ([first, second], y) = cluster.read_around_two_commits(true).await;
         assert!(first < second, "{first} {second}");
-        assert!(matches!(y, Err(Error::Conflict { .. })), "{y:?}");
+        if is_slow_answering {
+            assert!(matches!(y, Err(Error::Conflict { .. })), "{y:?}");
+        } else {
+            // After a wait for the whole offset, the second commit lies beyond the reader's uncertainty interval.
+            assert_eq!(y, Ok(None));
+        }
     }
 }
 
