@@ -17,6 +17,7 @@ from collections.abc import Iterator
 import psycopg
 
 STEP = re.compile(r"^([a-z]+): (.*)$")
+TIME_LIMIT = re.compile(r"\b(?:RE)?SET (LOCAL )?((?:lock|statement)_timeout)( = ')?")
 # A session counts as waiting once the server has said so for this long.
 STABLE_SECONDS = 0.12
 PATIENCE_SECONDS = 30
@@ -38,8 +39,15 @@ class Client:
         self.done = threading.Event()
         self.done.set()
         self.answer: list[str] = []
+        # For each time limit that is set, whether it is for this step only. The server ends such a wait by itself.
+        self.time_limits: dict[str, bool] = {}
 
     def start(self, sql: str) -> None:
+        self.time_limits = {name: False for name, is_local in self.time_limits.items() if not is_local}
+        for local, name, has_value in TIME_LIMIT.findall(sql):
+            self.time_limits.pop(name, None)
+            if has_value:
+                self.time_limits[name] = bool(local)
         self.done.clear()
         threading.Thread(target=self._run, args=(sql,), daemon=True).start()
 
@@ -97,7 +105,8 @@ def play(url: str, schedule: str) -> str:
                 if not busy:
                     return
                 waits_for = {client.pid: blockers(client) for client in busy}
-                now = (tuple(client.name for client in busy), all(waits_for.values()))
+                all_wait = all(waits_for.values()) and not any(client.time_limits for client in busy)
+                now = (tuple(client.name for client in busy), all_wait)
                 if now != before:
                     since, before = time.monotonic(), now
                 # Somebody in a circle is about to be told so, however busy the machine is.
