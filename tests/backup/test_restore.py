@@ -45,7 +45,7 @@ def test_idempotency_keys_return_with_their_database(single):
         refused(restored, "23H01", "paid", "SELECT holdfast_once('paid')", database=database)
         refused(restored, "23H01", "of ann", "SET ROLE ann; SELECT holdfast_once('of ann')", database=database)
         assert f"idempotency keys of {database}" in str(run(restored, "SHOW SCHEDULES"))
-        run(restored, "SELECT holdfast_once('later'), holdfast_once('of ann')", database=database)
+        run(restored, "SELECT holdfast_once('later'); SELECT holdfast_once('of ann')", database=database)
 
 
 def test_nothing_is_restored_into_template0(single):
