@@ -140,9 +140,6 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("forward-ignores-validation", "--faults hand-over --workloads on-call,append", || {
         std::mem::forget(server::planted::plant(server::planted::Bug::ForwardIgnoresValidation));
     }),
-    ("lost-forward-fails", "--faults one-way,isolation,kill --workloads append", || {
-        txn(txn::planted::Bug::LostForwardFails)
-    }),
     ("forget-missed-name", "--faults hand-over --workloads ddl-objects", || {
         catalog(catalog::planted::Bug::ForgetMissedName)
     }),

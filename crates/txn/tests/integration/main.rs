@@ -10,6 +10,8 @@ mod claims;
 mod clock_step;
 mod clock_waits;
 mod export;
+#[cfg(debug_assertions)]
+mod forwarded;
 mod leases;
 mod listed_keys;
 mod load;
