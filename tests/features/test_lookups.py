@@ -239,6 +239,19 @@ def test_a_plan_takes_its_way_out_only_if_the_rows_do_not_come(shop, reference):
         assert rows(shop, sql) == rows(reference, sql)
 
 
+def test_a_filtered_scan_wins_against_many_lookups_for_the_first_row(shop):
+    shop.execute("CREATE TABLE sales (id int PRIMARY KEY, person int, total int)")
+    try:
+        shop.execute("INSERT INTO sales SELECT n, n / 5, n % 1000 FROM generate_series(1, 30000) n")
+        shop.execute("CREATE INDEX ON sales (person)")
+        shop.execute("ANALYZE sales")
+        sql = "SELECT id FROM people p WHERE EXISTS (SELECT FROM sales WHERE person = p.id AND total = 5) ORDER BY id LIMIT 1"
+        assert "Seq Scan on sales" in (shown := plan(shop, sql)) and "sales_person_idx" not in shown, shown
+        assert rows(shop, sql) == [(1,)]
+    finally:
+        shop.execute("DROP TABLE sales")
+
+
 def test_a_way_out_keeps_the_order_of_ties(shop):
     assert rows(shop, "SELECT id FROM stock WHERE price > 2900 ORDER BY shelf LIMIT 3") == [(2901,), (2902,), (2903,)]
 

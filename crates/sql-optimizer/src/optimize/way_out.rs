@@ -51,11 +51,12 @@ impl Lowering<'_, '_> {
         let whole = Subplan { sorted: early.sorted, ..whole };
         let tries_whole = (self.planner.settings.sort || order.is_empty())
             && whole.plan.leading_scan().is_some_and(|own| own.table.id == table && own.is_guess());
-        let rounds = rounds(end, whole.plan.cost / 2.0 / early.plan.cost.max(1.0), tries_whole);
+        let whole_cost = cost_with_pushed_filters(self.planner, &whole.plan);
+        let rounds = rounds(end, whole_cost / 2.0 / early.plan.cost.max(1.0), tries_whole);
         if rounds.is_empty() || whole.plan.leading_scan().is_some_and(|own| reads_alike(own, scan)) {
             return Ok(early);
         }
-        if !tries_whole && whole.plan.cost < 2.0 * early.plan.cost {
+        if !tries_whole && whole_cost < 2.0 * early.plan.cost {
             return Ok(whole);
         }
         let cols: Vec<ColId> = early.cols.iter().copied().filter(|id| needed.contains(id)).collect();
@@ -64,6 +65,28 @@ impl Lowering<'_, '_> {
         let plans = WayOut { early, whole, rows_wanted: wanted.ceil() as u64, rounds, tries_whole };
         Ok(Subplan { sorted, ..self.done(PlanKind::WayOut(Box::new(plans)), cols, rows, cost) })
     }
+}
+
+/// The cost of a plan, if the leaseholders drop the rows that its scans of whole tables do not keep. A scan's own cost
+/// counts each row in full, which makes indexes win among the paths to one table.
+fn cost_with_pushed_filters(planner: &Planner<'_>, plan: &Plan) -> f64 {
+    let saved = |node: &Plan| match &node.kind {
+        PlanKind::Scan(scan) if scan.filter.is_some() && reads_whole_table(scan) => {
+            let stored = planner.table_rows(&scan.table);
+            (stored - planner.costs.scan(stored, node.rows)).max(0.0)
+        }
+        _ => 0.0,
+    };
+    // A statement that writes conflicts over all rows that it reads, however quickly it reads them.
+    let saved: f64 = if planner.writes { 0.0 } else { plan.subtree().into_iter().map(saved).sum() };
+    (plan.cost - saved).max(1.0)
+}
+
+fn reads_whole_table(scan: &Scan) -> bool {
+    layout::is_primary_index(&scan.table, scan.index)
+        && scan.search.is_none()
+        && scan.early_end.is_none()
+        && scan.bounds.iter().any(|bounds| bounds.depth() == 0)
 }
 
 /// The limits of the tries. The early plan may cost `times` as much as expected. None if its worst case is bearable.
