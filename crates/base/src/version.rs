@@ -26,11 +26,13 @@ impl Version {
     pub const SECURITY: Version = Version::PLACEMENT;
     /// What version 0.3.0 adds. `docs/operate/upgrade.md` lists it.
     pub const RELEASE_0_3: Version = Version(6);
+    /// What version 0.4.0 adds. `docs/operate/upgrade.md` lists it.
+    pub const RELEASE_0_4: Version = Version(7);
 
     /// The oldest cluster version at which this binary runs.
     pub const OLDEST: Version = Version::INITIAL;
     /// The newest version that this binary knows.
-    pub const NEWEST: Version = Version::RELEASE_0_3;
+    pub const NEWEST: Version = Version::RELEASE_0_4;
 }
 
 impl fmt::Display for Version {
