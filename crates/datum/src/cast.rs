@@ -256,7 +256,7 @@ pub fn find(from: Type, to: Type) -> Option<CastInfo> {
             through_text: true,
         })
     };
-    if matches!(to, Type::Void | Type::Record | Type::NodeTree | Type::Unknown) || from == Type::Void {
+    if matches!(to, Type::Void | Type::Record | Type::NodeTree | Type::Unknown) {
         return None;
     }
     if from == Type::Unknown {

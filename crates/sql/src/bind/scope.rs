@@ -587,6 +587,11 @@ impl Binder<'_> {
         WholeRow { cols, absent, table: item.table }
     }
 
+    /// Whether the binder is in an expression that the catalog keeps as text, such as a check.
+    pub(crate) fn is_stored_expression(&self) -> bool {
+        self.stored_text || self.levels.last().is_some_and(|l| l.clause.no_subquery().is_some())
+    }
+
     /// A whole row as a value, with the names of its columns.
     pub(crate) fn row_value(&self, row: &WholeRow) -> Expr {
         let first = row.cols.first().map(|col| col.id);
@@ -596,9 +601,8 @@ impl Binder<'_> {
         let fields = row.cols.iter().map(|c| self.column(c.id)).collect();
         // The row has the type of its table, and so its names, even if an alias renames columns. The text of a stored
         // expression does not name the table.
-        let is_stored =
-            self.stored_text || self.levels.last().is_some_and(|l| l.clause.no_subquery().is_some());
-        let table = row.table.filter(|_| !is_stored).and_then(|id| self.catalog.table_by_id(id));
+        let table =
+            row.table.filter(|_| !self.is_stored_expression()).and_then(|id| self.catalog.table_by_id(id));
         let names_of = |table: &catalog::TableDescriptor| -> Arc<[SmolStr]> {
             table.columns.iter().filter(|c| !c.hidden).map(|c| SmolStr::new(&c.name)).collect()
         };

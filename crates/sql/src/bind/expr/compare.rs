@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::expr::InList;
+use datum::semantics::Semantics;
 use datum::{Datum, Error, Expr, Result, Type};
 
 use crate::bind::Binder;
@@ -35,12 +36,19 @@ impl Binder<'_> {
         let (l, r) = self.comparable_rows((l, left.pos), (r, right.pos))?;
         if let (Expr::Row(a, _), Expr::Row(b, _)) = (&l, &r)
             && matches!(op.symbol.as_str(), "=" | "<>" | "<" | "<=" | ">" | ">=")
+            && !self.are_whole_rows_of_one_type(&l, &r)
         {
             let a: Vec<(Expr, Pos)> = a.iter().map(|e| (e.clone(), left.pos)).collect();
             let b: Vec<(Expr, Pos)> = b.iter().map(|e| (e.clone(), right.pos)).collect();
             return self.compare_bound_rows(op, a, b);
         }
         self.operator_call(op, vec![(l, left.pos), (r, right.pos)])
+    }
+
+    /// Two whole rows compare as values, in which NULL fields are equal. Only row constructors compare field by field.
+    fn are_whole_rows_of_one_type(&self, left: &Expr, right: &Expr) -> bool {
+        let (Expr::Row(a, Some(_)), Expr::Row(b, Some(_))) = (left, right) else { return false };
+        !self.is_stored_expression() && a.iter().map(Expr::ty).eq(b.iter().map(Expr::ty))
     }
 
     fn compare_rows(&mut self, op: &OpName, a: &[ast::Expr], b: &[ast::Expr]) -> Result<Expr> {
@@ -135,10 +143,14 @@ impl Binder<'_> {
         }
         let l = self.expr(left)?;
         let r = self.expr(right)?;
-        // NULL literals: IS NULL.
+        // With a NULL literal this asks whether there is a value. Unlike IS NULL, it does not look into a row.
         for (x, other) in [(&l, &r), (&r, &l)] {
             if matches!(x, Expr::Const(Datum::Null, Type::Unknown)) {
                 let other = other.clone();
+                if other.ty().is_row() && self.semantics == Semantics::Current {
+                    let right = Box::new(Expr::Const(Datum::Null, other.ty()));
+                    return Ok(Expr::IsDistinct { left: Box::new(other), right, negated });
+                }
                 return Ok(self.is_null(other, !negated));
             }
         }

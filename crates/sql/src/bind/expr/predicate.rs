@@ -16,13 +16,13 @@ impl Binder<'_> {
     /// IS NULL of a value or, field by field, of a row.
     pub(super) fn is_null(&mut self, value: Expr, negated: bool) -> Expr {
         let value = present_row(value);
-        if let (true, Some(composite)) = (negated, value.ty().composite()) {
+        if negated && let Some(types) = self.field_types(&value) {
             // IS NOT NULL is true if no field is NULL.
-            let field = |(at, field): (u32, &datum::composite::Field)| {
-                let field = Expr::Field(Box::new(value.clone()), at, field.ty.ty);
+            let field = |(at, ty): (u32, Type)| {
+                let field = Expr::Field(Box::new(value.clone()), at, ty);
                 Expr::Not(Box::new(Expr::is_null_value(field)))
             };
-            return Expr::And((0..).zip(composite.fields()).map(field).collect());
+            return Expr::And((0..).zip(types).map(field).collect());
         }
         if let Expr::Row(items, _) = value {
             let tests = items
@@ -44,6 +44,16 @@ impl Binder<'_> {
         };
         let test = Expr::IsNull(Box::new(value));
         if negated { Expr::Not(Box::new(test)) } else { test }
+    }
+
+    /// The types of the fields of a composite value, or of a record that a subquery returns.
+    fn field_types(&self, value: &Expr) -> Option<Vec<Type>> {
+        if let Expr::Column(_, Type::Record) = value
+            && !self.is_stored_expression()
+        {
+            return Some(self.fields_of(value)?.iter().map(|(_, ty)| *ty).collect());
+        }
+        Some(value.ty().composite()?.fields().iter().map(|field| field.ty.ty).collect())
     }
 
     /// IS TRUE, IS FALSE and IS UNKNOWN.
