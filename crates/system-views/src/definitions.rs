@@ -102,9 +102,13 @@ impl<'a> Reader<'a> {
     pub fn view_text(&self, view: &'a TableDescriptor) -> Option<ViewText<'a>> {
         let (query, search_path) = view.query()?;
         let catalog = self.catalog.of_view(view, search_path, self.user);
+        ViewText::new(query, &catalog, &self.bind_context()).ok()
+    }
+
+    /// The context in which this session binds a stored text.
+    pub(crate) fn bind_context(&self) -> BindContext<'a> {
         let settings = self.session.format_settings();
-        let context = BindContext { params: &[], settings, session: self.session, user: self.user };
-        ViewText::new(query, &catalog, &context).ok()
+        BindContext { params: &[], settings, session: self.session, user: self.user }
     }
 
     /// The name of a relation, a user-defined type or a collation.

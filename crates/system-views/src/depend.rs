@@ -137,7 +137,12 @@ impl Edges<'_> {
         for part in table.inheritance.key.iter().flat_map(|key| &key.parts) {
             let columns = match part {
                 IndexKeyKind::Column(id) => vec![*id],
-                IndexKeyKind::Expression(expr, _) => mentioned_columns(table, expr),
+                IndexKeyKind::Expression(expr, _) => {
+                    if let Ok(bound) = sql::bind_table_expr(expr, table, &self.catalog) {
+                        self.named_objects(Object(CLASS, table.id, 0), &bound);
+                    }
+                    mentioned_columns(table, expr)
+                }
             };
             for column in columns {
                 self.push(Object(CLASS, table.id, column), Object(CLASS, table.id, 0), INTERNAL);
@@ -287,22 +292,48 @@ impl Edges<'_> {
         }
         let reader = self.ctx.reader();
         let Some(text) = reader.view_text(view) else { return };
+        self.mentioned(rule, &text);
+    }
+
+    /// Adds the dependencies of a view's query or of a policy's condition.
+    fn mentioned(&mut self, from: Object, text: &sql::ViewText<'_>) {
         let columns = text.columns();
-        for object in text.objects().into_iter().filter(|object| object.0 >= FIRST_USER_ID) {
+        for object in
+            (&text.objects() | text.literal_tables()).into_iter().filter(|object| object.0 >= FIRST_USER_ID)
+        {
             if self.ctx.catalog.snapshot.routine_by_id(object).is_some() {
-                self.push(rule, Object(PROC, object, 0), NORMAL);
+                self.push(from, Object(PROC, object, 0), NORMAL);
             } else if self.ctx.catalog.snapshot.collation_by_id(object).is_some() {
-                self.collation(rule, object.0);
+                self.collation(from, object.0);
             } else if self.ctx.catalog.snapshot.type_by_id(object).is_some() {
-                self.push(rule, Object(TYPE, object, 0), NORMAL);
+                self.push(from, Object(TYPE, object, 0), NORMAL);
             } else if let Some(Descriptor::Extension(_)) = self.ctx.catalog.snapshot.get(object) {
-                self.push(rule, Object(super::extensions::EXTENSION_CLASS, object, 0), NORMAL);
+                self.push(from, Object(super::extensions::EXTENSION_CLASS, object, 0), NORMAL);
             } else if !columns.iter().any(|(table, _)| *table == object) {
-                self.push(rule, Object(CLASS, object, 0), NORMAL);
+                self.push(from, Object(CLASS, object, 0), NORMAL);
             }
         }
         for (table, column) in columns.into_iter().filter(|(table, _)| table.0 >= FIRST_USER_ID) {
-            self.push(rule, Object(CLASS, table, column), NORMAL);
+            self.push(from, Object(CLASS, table, column), NORMAL);
+        }
+        self.constraints(from, text.constraints());
+    }
+
+    /// A dump adds constraints after the rows, so it must know which objects have to wait for one.
+    fn constraints(&mut self, from: Object, constraints: &BTreeSet<DescriptorId>) {
+        for constraint in constraints.iter().filter(|oid| oid.0 >= FIRST_USER_ID) {
+            self.push(from, Object(CONSTRAINT, *constraint, 0), NORMAL);
+        }
+    }
+
+    fn policy(&mut self, table: &TableDescriptor, policy: &access::Policy) {
+        let from = Object(POLICY, policy.id, 0);
+        self.push(from, Object(CLASS, table.id, 0), AUTO);
+        let context = self.ctx.reader().bind_context();
+        for condition in policy.using.iter().chain(&policy.check) {
+            if let Ok(bound) = sql::PolicyText::new(condition, table, &self.catalog, &context) {
+                self.mentioned(from, &bound.names);
+            }
         }
     }
 
@@ -317,6 +348,9 @@ impl Edges<'_> {
                 _ => TYPE,
             };
             self.push(from, Object(class, id, 0), NORMAL);
+        }
+        if let Ok(body) = sql::columns_in_body(routine, &self.catalog, &self.ctx.reader().bind_context()) {
+            self.constraints(from, &body.constraints);
         }
     }
 
@@ -413,7 +447,7 @@ pub(crate) fn edges(ctx: &VirtualContext<'_>) -> Vec<Edge> {
         edges.publication(publication);
     }
     for (table, policy) in super::policies::all(ctx) {
-        edges.push(Object(POLICY, policy.id, 0), Object(CLASS, table.id, 0), AUTO);
+        edges.policy(table, policy);
     }
     edges.found
 }

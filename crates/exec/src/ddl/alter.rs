@@ -556,9 +556,7 @@ impl Ddl<'_> {
             }
             return Err(undefined_constraint(old, name));
         };
-        if index.primary {
-            self.drop_views_over_key(old, cascade)?;
-        }
+        self.drop_users_of_key(old, &index, cascade)?;
         let keys = self.keys_over(old, &index);
         self.drop_dependent_keys(
             &format!("constraint {name} on table {}", old.name),

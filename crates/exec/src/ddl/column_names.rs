@@ -142,7 +142,11 @@ impl Ddl<'_> {
             .collect()
     }
 
-    fn with_view_text<T>(&self, view: &TableDescriptor, read: impl FnOnce(&ViewText<'_>) -> T) -> Option<T> {
+    pub(super) fn with_view_text<T>(
+        &self,
+        view: &TableDescriptor,
+        read: impl FnOnce(&ViewText<'_>) -> T,
+    ) -> Option<T> {
         let (query, path) = view.query()?;
         let text =
             ViewText::new(query, &self.view_catalog(view, path), &self.state.session.bind_context(&[]));

@@ -361,20 +361,25 @@ impl Ddl<'_> {
         self.drop_users(&format!("column {name} of table {}", table.name), &[users, views].concat(), cascade)
     }
 
-    /// Views that group by a primary key and show other columns of its table: CASCADE drops them, otherwise the
+    /// Views, routines and policies that rely on a key in GROUP BY or ON CONFLICT: CASCADE drops them, otherwise the
     /// statement fails.
-    pub(super) fn drop_views_over_key(&mut self, table: &TableDescriptor, cascade: bool) -> Result<()> {
-        let Some(at) = table.indexes.iter().position(|key| key.primary) else { return Ok(()) };
+    pub(super) fn drop_users_of_key(
+        &mut self,
+        table: &TableDescriptor,
+        key: &catalog::IndexDescriptor,
+        cascade: bool,
+    ) -> Result<()> {
+        let relies = |text: &sql::ViewText<'_>| text.constraints().contains(&key.oid);
         let mut views = self.views_over(table.id);
-        if views.is_empty() {
-            return Ok(());
-        }
-        // They are those that cannot be bound without the key.
-        self.change_table(table.id, |table| table.indexes[at].primary = false)?;
-        views.retain(|id| self.table(*id).is_ok_and(|view| self.view_query(&view).is_none()));
-        self.change_table(table.id, |table| table.indexes[at].primary = true)?;
-        let what = format!("constraint {} on table {}", table.indexes[at].name, table.name);
-        self.drop_users(&what, &views.into_iter().map(Dependent::View).collect::<Vec<_>>(), cascade)
+        views.retain(|id| self.table(*id).is_ok_and(|view| self.with_view_text(&view, relies) == Some(true)));
+        let mut routines = self.routines_over(table.id);
+        routines.retain(|id| {
+            self.columns_of_routine(*id).is_some_and(|body| body.constraints.contains(&key.oid))
+        });
+        let mut users: Vec<Dependent> = views.into_iter().chain(routines).map(Dependent::View).collect();
+        let policies = self.policies_where(table.id, relies);
+        users.extend(policies.into_iter().map(|(table, name)| Dependent::Policy(table, name)));
+        self.drop_users(&format!("constraint {} on table {}", key.name, table.name), &users, cascade)
     }
 
     /// Drops the objects that depend on a part of a table, or fails without CASCADE.

@@ -124,15 +124,23 @@ impl Ddl<'_> {
         id: DescriptorId,
         column: Option<ColumnId>,
     ) -> Vec<(DescriptorId, String)> {
+        self.policies_where(id, |names| match column {
+            Some(column) => names.columns().contains(&(id, column)),
+            None => names.objects().contains(&id),
+        })
+    }
+
+    /// Of the policies that may use an object, those with a condition that passes a test.
+    pub(super) fn policies_where(
+        &self,
+        id: DescriptorId,
+        test: impl Fn(&sql::ViewText<'_>) -> bool,
+    ) -> Vec<(DescriptorId, String)> {
         let _search = self.catalog().search(id);
         let mut found = Vec::new();
         for (table, policies) in self.tables_with_policies(&self.users_of(id)) {
-            let names = |text: &String| {
-                self.bind_condition(text, table).is_ok_and(|bound| match column {
-                    Some(column) => bound.names.columns().contains(&(id, column)),
-                    None => bound.names.objects().contains(&id),
-                })
-            };
+            let names =
+                |text: &String| self.bind_condition(text, table).is_ok_and(|bound| test(&bound.names));
             found.extend(
                 policies
                     .iter()

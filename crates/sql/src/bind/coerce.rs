@@ -448,7 +448,7 @@ impl Binder<'_> {
                     self.depend_on_type(DescriptorId(found.definition().oid));
                 }
                 if to.ty == Type::RegClass {
-                    self.note_sequence(&text, pos);
+                    self.note_regclass(&text, pos);
                 }
                 if how == Coercion::Implicit {
                     self.note_cast(pos, to.ty, true);

@@ -37,6 +37,8 @@ pub struct BodyColumns {
     pub used: Vec<(catalog::DescriptorId, catalog::ColumnId)>,
     /// What each name of a column means, as in [`crate::ViewText::meanings`].
     pub meanings: Vec<Option<(catalog::DescriptorId, catalog::ColumnId)>>,
+    /// The constraints that it relies on, as in [`crate::ViewText::constraints`].
+    pub constraints: std::collections::BTreeSet<catalog::DescriptorId>,
 }
 
 /// Binds a standard body to find its columns.
@@ -66,6 +68,7 @@ pub fn columns_in_body(
             found.used.extend(columns.map(|column| (used.table, *column)));
         }
         found.meanings.extend(binder.mentions.iter().flat_map(|mentions| mentions.meanings()));
+        found.constraints.extend(binder.mentions.iter().flat_map(|mentions| &mentions.constraints));
     }
     Ok(found)
 }

@@ -80,6 +80,10 @@ pub(crate) struct Mentions {
     labels: Vec<(u32, Pos)>,
     /// Literals of regclass that name a sequence.
     sequences: Vec<(DescriptorId, Pos)>,
+    /// The tables and views that literals of regclass name.
+    literal_tables: BTreeSet<DescriptorId>,
+    /// The primary keys that GROUP BY relies on, and the constraints that ON CONFLICT names.
+    pub(super) constraints: BTreeSet<DescriptorId>,
     /// Extensions whose members it uses.
     extensions: Vec<DescriptorId>,
     /// Columns that are named without their table, with the name of the table there and their own.
@@ -276,6 +280,16 @@ impl<'t> ViewText<'t> {
             .chain(self.mentions.sequences.iter().map(|(id, _)| *id))
             .chain(self.mentions.extensions.clone())
             .collect()
+    }
+
+    /// The tables and views that it names in literals, such as `'orders'::regclass`.
+    pub fn literal_tables(&self) -> &BTreeSet<DescriptorId> {
+        &self.mentions.literal_tables
+    }
+
+    /// The OIDs of the constraints without which the text is invalid: `SELECT name … GROUP BY id` needs the primary key.
+    pub fn constraints(&self) -> &BTreeSet<DescriptorId> {
+        &self.mentions.constraints
     }
 
     /// Columns of tables and views.
@@ -537,15 +551,26 @@ impl Binder<'_> {
         }
     }
 
-    /// A literal of regclass, if it names a sequence.
-    pub(super) fn note_sequence(&mut self, literal: &str, pos: Pos) {
-        if self.noted().is_some()
-            && pos != NO_POS
-            && let Ok(ExprKind::Column(name)) = crate::parse::parse_expr(literal).map(|expr| expr.kind)
-            && let Ok(Some(sequence)) = self.find_sequence(&name)
-            && let Some(mentions) = self.noted()
-        {
-            mentions.sequences.push((sequence.id, pos));
+    /// A literal of regclass, if it names a sequence, a table or a view.
+    pub(super) fn note_regclass(&mut self, literal: &str, pos: Pos) {
+        if self.noted().is_none() || pos == NO_POS {
+            return;
+        }
+        let Ok(ExprKind::Column(name)) = crate::parse::parse_expr(literal).map(|expr| expr.kind) else {
+            return;
+        };
+        let sequence = self.find_sequence(&name).ok().flatten();
+        let table = self.find_table(&name).ok().flatten();
+        let Some(mentions) = self.noted() else { return };
+        match sequence {
+            Some(sequence) => mentions.sequences.push((sequence.id, pos)),
+            None => mentions.literal_tables.extend(table.map(|table| table.id)),
+        }
+    }
+
+    pub(super) fn note_constraint(&mut self, oid: DescriptorId) {
+        if let Some(mentions) = self.noted() {
+            mentions.constraints.insert(oid);
         }
     }
 

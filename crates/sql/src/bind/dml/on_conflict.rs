@@ -176,7 +176,10 @@ impl Binder<'_> {
             ConflictTarget::None => Ok(None),
             ConflictTarget::Constraint(name) => {
                 match table.indexes.iter().find(|i| i.constraint && i.name == name.text.as_str()) {
-                    Some(index) => Ok(Some(index.id)),
+                    Some(index) => {
+                        self.note_constraint(index.oid);
+                        Ok(Some(index.id))
+                    }
                     None => Err(Error::new(
                         sqlstate::UNDEFINED_OBJECT,
                         format!("constraint \"{}\" for table \"{}\" does not exist", name.text, table.name),

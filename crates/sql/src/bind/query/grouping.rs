@@ -364,7 +364,7 @@ impl Binder<'_> {
                 let is_ungrouped = |id: ColId| {
                     from_cols.binary_search(&id).is_ok()
                         && !keys.iter().any(|(_, key)| matches!(key, Expr::Column(own, _) if *own == id))
-                        && !self.depends_on_key(id, &common)
+                        && self.determining_key(id, &common).is_none()
                 };
                 if pending.remove(at).reads().into_iter().any(is_ungrouped) {
                     self.ctx.session.note_new_feature("repetition of a subquery of GROUP BY");
@@ -379,6 +379,9 @@ impl Binder<'_> {
             self.regroup_subquery(&mut p.inner, &mut above)?;
         }
         for id in above.extra {
+            if let Some(key) = self.determining_key(id, &common) {
+                self.note_constraint(key);
+            }
             let value = self.column(id);
             sets.iter_mut().for_each(|set| set.push(keys.len()));
             keys.push((id, value));
@@ -415,7 +418,7 @@ impl Binder<'_> {
             if from_cols.binary_search(id).is_err() {
                 return Ok(expr.clone());
             }
-            if self.depends_on_key(*id, common) {
+            if self.determining_key(*id, common).is_some() {
                 if !above.extra.contains(id) {
                     above.extra.push(*id);
                 }
@@ -452,7 +455,7 @@ impl Binder<'_> {
                         renamed.push((id, *out));
                     }
                 }
-                None if self.depends_on_key(id, common) => {
+                None if self.determining_key(id, common).is_some() => {
                     if !above.extra.contains(&id) {
                         above.extra.push(id);
                     }
@@ -476,18 +479,19 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// Whether the primary key of the column's table is grouped by.
-    fn depends_on_key(&self, id: ColId, keys: &[(ColId, Expr)]) -> bool {
+    /// The OID of the primary key of the column's table, if that key is grouped by.
+    fn determining_key(&self, id: ColId, keys: &[(ColId, Expr)]) -> Option<catalog::DescriptorId> {
         let id = self.xmin.row_of(id).unwrap_or(id);
-        self.scans.iter().any(|(first, table)| {
+        self.scans.iter().find_map(|(first, table)| {
             let range = *first..*first + table.columns.len() as u32;
             // The first index of a tree is not one of the table.
             let first_index = table.indexes.get(usize::from(table.is_tree()));
-            let Some(key) = first_index.filter(|i| i.primary && range.contains(&id)) else { return false };
+            let key = first_index.filter(|i| i.primary && range.contains(&id))?;
             catalog::layout::key_columns(key)
                 .into_iter()
                 .filter_map(|id| table.column_ordinal(id))
                 .all(|o| keys.iter().any(|(_, k)| matches!(k, Expr::Column(c, _) if *c == *first + o as u32)))
+                .then_some(key.oid)
         })
     }
 
