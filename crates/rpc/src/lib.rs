@@ -20,6 +20,8 @@ mod network;
 mod node_directory;
 mod observed_clocks;
 mod packet;
+pub mod planted;
+mod reachability;
 mod routes;
 mod server_conn;
 mod traffic;

@@ -8,7 +8,9 @@
 //!
 //! One connection carries all requests from this node to another, for all ranges. A packet contains all frames that are
 //! waiting when it is sent. A call on a link that is down fails immediately with "not sent", so the caller can try
-//! another node.
+//! another node. So does a call to a node that cannot call back ([`crate::reachability`]).
+
+mod cuts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -33,6 +35,7 @@ use crate::last_clocks::{LastClock, LastClocks};
 use crate::link::{Conn, Link};
 use crate::node_directory::{EarlierRuns, NodeDirectory, NodeEntry};
 use crate::packet::{self, Frame, Kind};
+use crate::reachability::Cuts;
 use crate::routes::{Route, Routes};
 use crate::traffic::Traffic;
 use crate::versions::Versions;
@@ -43,7 +46,8 @@ pub(crate) const PREFACE: [u8; 8] = *b"HOLDFS\x00\x01";
 
 /// Handles the messages of other nodes.
 pub trait Service: Send + Sync + 'static {
-    /// Answers a message. The future is dropped when the caller stops waiting for the answer.
+    /// Answers a message. The future is dropped when the caller stops waiting for the answer. An empty answer says that
+    /// the call had no effect; a caller that is refused (RE1) gets the same.
     fn call(&self, from: NodeId, message: Bytes) -> BoxFuture<'static, Vec<u8>>;
 }
 
@@ -153,6 +157,8 @@ pub(crate) struct Shared {
     pub history: Arc<dyn DiskHistory>,
     pub directory: NodeDirectory,
     pub routes: Routes,
+    /// The nodes with which calls do not work in both directions.
+    cuts: watch::Sender<Cuts>,
     pub clock_offset: ClockOffset,
     pub service: Arc<dyn Service>,
     pub timing: Timing,
@@ -348,6 +354,7 @@ impl Network {
     /// Starts connecting to the other nodes.
     pub fn start(parts: Parts) -> Network {
         let known = parts.known.into_iter().chain([parts.me.clone()]);
+        let cuts = watch::Sender::new(Cuts::default());
         let shared = Arc::new(Shared {
             directory: NodeDirectory::new(known, parts.earlier_runs),
             routes: Routes::default(),
@@ -361,7 +368,8 @@ impl Network {
             refused: Mutex::default(),
             other_offsets: Mutex::default(),
             history: parts.history,
-            service: parts.service,
+            service: Arc::new(cuts::CallFilter { service: parts.service, cuts: cuts.subscribe() }),
+            cuts,
             timing: parts.timing,
             traffic: Traffic::default(),
             fault: watch::Sender::new(None),
@@ -386,7 +394,8 @@ impl Network {
                 Network(inner).link_all();
             }
         });
-        network.0.tasks.lock().push(linking);
+        let cutting = shared.env.spawn("cuts", cuts::maintain(Arc::downgrade(&network.0), shared.clone()));
+        network.0.tasks.lock().extend([linking, cutting]);
         network
     }
 
@@ -422,7 +431,7 @@ impl Network {
     /// # Errors
     /// See [`CallError`].
     pub async fn call(&self, to: NodeId, since: Version, message: &[u8]) -> Result<Bytes, CallError> {
-        let conn = self.conn(to).ok_or(CallError::NotSent(to))?;
+        let conn = self.usable_conn(to).ok_or(CallError::NotSent(to))?;
         if conn.version < since {
             return Err(CallError::TooOld(to));
         }
@@ -469,6 +478,11 @@ impl Network {
     /// The connection to a node, if it is up.
     fn conn(&self, node: NodeId) -> Option<Arc<Conn>> {
         self.0.links.lock().get(&node)?.conn()
+    }
+
+    /// The connection to a node, if it is up and may carry calls (RE2).
+    fn usable_conn(&self, node: NodeId) -> Option<Arc<Conn>> {
+        self.conn(node).filter(|_| !self.0.shared.cuts.borrow().avoided.contains_key(&node))
     }
 
     /// Learns addresses of nodes of this cluster.
@@ -519,9 +533,9 @@ impl Network {
         self.0.shared.links.subscribe()
     }
 
-    /// Whether this node has a connection to that node now.
+    /// Whether this node can call that node now: it has a connection to it, and RE2 does not forbid its use.
     pub fn is_live(&self, node: NodeId) -> bool {
-        node == self.0.shared.me.node || self.conn(node).is_some()
+        node == self.0.shared.me.node || self.usable_conn(node).is_some()
     }
 
     /// Whether there are connections in both directions between this node and that one.
@@ -530,12 +544,12 @@ impl Network {
         node == shared.me.node || (self.is_live(node) && shared.routes.callers().borrow().contains_key(&node))
     }
 
-    /// The other nodes that run, as far as this node knows: it has a connection to them, or they have one to such a node.
+    /// The other nodes that run, as far as this node knows: they are live, or a live node serves their calls.
     pub fn running(&self) -> BTreeSet<NodeId> {
         let mut running = BTreeSet::new();
-        for (node, link) in self.0.links.lock().iter() {
-            if let Some(conn) = link.conn() {
-                running.insert(*node);
+        for NodeEntry { node, .. } in self.nodes() {
+            if let Some(conn) = self.usable_conn(node) {
+                running.insert(node);
                 running.extend(conn.callers.lock().iter());
             }
         }
@@ -563,13 +577,15 @@ impl Network {
         self.0.shared.clock_offset.is_wrong() || self.0.shared.fault.borrow().is_some()
     }
 
-    /// How long there has been no connection to that node; `None` if there is one.
+    /// How long that node has not been live; `None` if it is.
     pub fn silent_for(&self, node: NodeId) -> Option<Duration> {
         if self.is_live(node) {
             return None;
         }
-        let links = self.0.links.lock();
-        Some(links.get(&node).map_or(Duration::MAX, |link| link.down_for()))
+        let Some(link) = self.0.links.lock().get(&node).cloned() else { return Some(Duration::MAX) };
+        let avoided_for = self.0.shared.cuts.borrow().avoided.get(&node).map(|since| since.elapsed());
+        let down_for = link.conn().is_none().then(|| link.down_for());
+        avoided_for.max(down_for)
     }
 
     /// Whether that run of the node's process has ended: a later one is known.
@@ -667,7 +683,11 @@ impl Network {
         let versions = (may_change && version > Version::INITIAL).then_some(versions);
         let _incoming = shared.routes.accept(from.node);
         let serving = crate::server_conn::run(shared.clone(), &from, versions, latest, stream);
-        shared.while_supported(version, serving).await
+        tokio::select! {
+            biased;
+            ended = shared.while_supported(version, serving) => ended,
+            () = cuts::refused_and_unlisted(shared, from.node) => Err(io::Error::other("the node is not listed")),
+        }
     }
 
     /// Closes all connections that this node has opened. Calls in flight fail.

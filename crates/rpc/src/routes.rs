@@ -4,7 +4,7 @@
 //! notes where the connections of another node come from, and tells the nodes that connect to it. A link tries that
 //! address besides the name. A route is only a hint: the greeting says which node has answered.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub struct Route {
     pub addr: SocketAddr,
 }
 
-/// The nodes that have a connection to a node, and their routes.
+/// The nodes that have a connection to a node and whose calls it serves, and their routes.
 pub(crate) type Callers = BTreeMap<NodeId, Option<Route>>;
 
 /// The IP addresses at which nodes with a host name were seen, and the nodes that connect to this one.
@@ -36,6 +36,8 @@ pub(crate) struct Routes {
     incoming: Mutex<BTreeMap<NodeId, usize>>,
     /// When the last one from each node has ended.
     ended: Mutex<BTreeMap<NodeId, Instant>>,
+    /// RE1: these nodes are left out of the callers. That tells them that they are refused.
+    refused: Mutex<BTreeSet<NodeId>>,
     callers: watch::Sender<Callers>,
 }
 
@@ -72,16 +74,33 @@ impl Routes {
         self.known.subscribe()
     }
 
-    /// This node serves the calls of another one, until the result is dropped.
+    /// Another node has a connection to this one, until the result is dropped.
     pub fn accept(&self, node: NodeId) -> Incoming<'_> {
         let mut incoming = self.incoming.lock();
         *incoming.entry(node).or_default() += 1;
-        let route = self.known.borrow().get(&node).copied();
-        self.callers.send_if_modified(|callers| callers.insert(node, route) != Some(route));
+        self.publish_callers(&incoming);
         Incoming { routes: self, node }
     }
 
-    /// The nodes that have a connection to this one, and their changes.
+    /// Sets the nodes whose calls this node refuses.
+    pub fn set_refused(&self, refused: BTreeSet<NodeId>) {
+        *self.refused.lock() = refused;
+        self.publish_callers(&self.incoming.lock());
+    }
+
+    fn publish_callers(&self, incoming: &BTreeMap<NodeId, usize>) {
+        let refused = self.refused.lock();
+        let served = incoming.keys().filter(|node| !refused.contains(*node));
+        let now: Callers = served.map(|node| (*node, self.known.borrow().get(node).copied())).collect();
+        self.callers.send_if_modified(|callers| std::mem::replace(callers, now) != *callers);
+    }
+
+    /// Whether a node has a connection to this one, even if its calls are refused.
+    pub fn has_incoming(&self, node: NodeId) -> bool {
+        self.incoming.lock().contains_key(&node)
+    }
+
+    /// The [`Callers`] of this node, and their changes.
     pub fn callers(&self) -> watch::Receiver<Callers> {
         self.callers.subscribe()
     }

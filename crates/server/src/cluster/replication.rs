@@ -37,17 +37,22 @@ pub async fn mind_losses(store: Store, network: Network, stop: CancellationToken
         let mut links = network.watch_links();
         let mut lost = BTreeSet::new();
         loop {
+            let mut is_any_lost = false;
             for node in network.nodes().into_iter().map(|entry| entry.node) {
                 if !network.is_live(node) {
+                    is_any_lost = true;
                     lost.insert(node);
                     store.lost(node);
                 } else if lost.remove(&node) {
                     store.found(node).await;
                 }
             }
-            // An error means that `network` has been dropped.
-            if links.changed().await.is_err() {
-                return;
+            tokio::select! {
+                biased;
+                // `network` owns the sender, so this never fails.
+                _ = links.changed() => {}
+                // Heartbeats come over the other node's own connection. A last one may make a range quiescent again.
+                () = tokio::time::sleep(LOOK_EVERY), if is_any_lost => {}
             }
         }
     };

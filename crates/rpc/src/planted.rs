@@ -1,0 +1,8 @@
+//! Planted bugs of the connections between nodes, which [`base::planted`] explains.
+
+base::planted_bugs! {
+    /// Against RE1: a node serves the calls of a node that it cannot call back.
+    ServeUnreachableCaller,
+    /// Against RE2: a node that answers calls counts as live although it cannot make any.
+    TrustMuteNode,
+}
