@@ -11,12 +11,14 @@ mod broken_disk;
 pub mod clock_jump;
 mod departure;
 mod fast_leader;
+mod firewall;
 mod full_disk;
 mod held;
 mod isolation;
 mod kill;
 mod lossy;
 mod one_way;
+mod outages;
 mod pause;
 mod power;
 mod restart;
@@ -33,6 +35,8 @@ use std::time::Duration;
 
 use base::env::Rng;
 
+pub use self::outages::{Fate, Outage};
+use crate::Options;
 use crate::cluster::Cluster;
 use crate::net::Host;
 use crate::time;
@@ -100,6 +104,14 @@ const KINDS: &[(&str, Draw)] = &[
     (AMBUSH, ambush::draw),
 ];
 
+/// Kinds that are not drawn, so that the other seeds keep their faults. A run has one of them beside the drawn kinds if
+/// its function accepts the seed, but never with `--original`.
+const BESIDE: &[(&str, fn(u64) -> bool, Draw)] = &[
+    ("closed-port", |seed| seed % 31 % 5 == 1, firewall::draw_closed_port),
+    ("no-egress", |seed| seed % 37 % 7 == 4, firewall::draw_no_egress),
+    ("closed-link", |seed| seed % 41 % 6 == 2, firewall::draw_closed_link),
+];
+
 /// It needs a large `--max-offset` to do more than `kill`. So a run has it only if it is named.
 const FAST_LEADER: &str = "fast-leader";
 /// It keeps all other faults of the network away. So a run has it only if it is named.
@@ -145,23 +157,29 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// A plan with the kinds in `only`; if that is empty, with some random kinds. Kinds in `without` are never used.
+    /// A plan with the kinds of `--faults`, or else with some random kinds. Those of `--without` are never used.
     ///
     /// # Errors
     /// If a kind is unknown.
-    pub fn new(dice: Dice, only: &[String], without: &[String]) -> Result<Plan, String> {
+    pub fn new(dice: Dice, options: &Options) -> Result<Plan, String> {
+        let only = &options.faults[..];
+        let without = &options.without[..];
+        let all = || KINDS.iter().copied().chain(BESIDE.iter().map(|(name, _, draw)| (*name, *draw)));
         if let Some(unknown) =
-            only.iter().chain(without).find(|name| KINDS.iter().all(|(kind, _)| kind != name))
+            only.iter().chain(without).find(|name| all().all(|(kind, _)| kind != name.as_str()))
         {
-            let known: Vec<&str> = KINDS.iter().map(|(name, _)| *name).collect();
+            let known: Vec<&str> = all().map(|(name, _)| name).collect();
             return Err(format!("unknown fault `{unknown}`; the faults are {}", known.join(", ")));
         }
         let drawn = |name: &str| match only {
-            [] => name != FAST_LEADER && name != AMBUSH && dice.rng.below(3) == 0,
+            [] => match BESIDE.iter().find(|(beside, ..)| *beside == name) {
+                Some((_, runs, _)) => runs(options.seed) && !options.original,
+                None => name != FAST_LEADER && name != AMBUSH && dice.rng.below(3) == 0,
+            },
             _ => only.iter().any(|wanted| wanted == name),
         };
-        let there = KINDS.iter().filter(|(name, _)| without.iter().all(|other| other != name));
-        let kinds = there.filter(|(name, _)| drawn(name)).copied().collect();
+        let there = all().filter(|(name, _)| without.iter().all(|other| other != name));
+        let kinds = there.filter(|(name, _)| drawn(name)).collect();
         let gap_max = [400, 1500, 5000][dice.rng.below(3) as usize];
         Ok(Plan { dice, kinds, gap_max, next: time::now(), active: Vec::new(), resting: Vec::new() })
     }

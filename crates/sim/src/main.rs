@@ -22,6 +22,7 @@ mod net;
 mod panics;
 mod planted;
 mod process;
+mod progress;
 mod session;
 mod time;
 mod webhook;
@@ -56,10 +57,13 @@ struct Options {
     /// Use only these workloads, such as `bank,ddl`. By default, the seed chooses one or two.
     #[arg(long, value_delimiter = ',')]
     workloads: Vec<String>,
+    /// Run only the check of progress, under this fault, such as `closed-port`.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["faults", "workloads"])]
+    outage: Option<String>,
     /// The nodes' `--max-offset`, in milliseconds. Clocks differ by up to two fifths of it. By default, the seed chooses.
     #[arg(long, value_name = "MS")]
     max_offset: Option<u64>,
-    /// Choose workloads and settings as release 0.2.0 did, so that an older seed keeps its meaning.
+    /// Choose workloads, faults and settings as release 0.2.0 did, so that an older seed keeps its meaning.
     #[arg(long)]
     original: bool,
     /// Print all events, even if the run succeeds.

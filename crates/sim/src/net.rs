@@ -33,6 +33,17 @@ pub struct Path {
     pub lossy: u64,
     /// Additional latency.
     pub slow: Duration,
+    /// What a firewall does to the connections that are opened along this path.
+    filter: Option<Filter>,
+}
+
+/// What a firewall does to a connection, whether it is new or open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Filter {
+    /// No packet arrives, in either direction.
+    Drop,
+    /// The connection is reset.
+    Reject,
 }
 
 /// The hosts, paths and connections. All clones share one network.
@@ -113,6 +124,16 @@ impl Network {
         }
     }
 
+    /// Sets or removes a firewall for the connections that one host opens to another.
+    pub fn set_filter(&self, from: Host, to: Host, filter: Option<Filter>) {
+        let state = &mut *self.0.lock();
+        state.paths[from][to].filter = filter;
+        if filter == Some(Filter::Reject) {
+            let open = state.connections.values_mut().filter(|connection| connection.hosts == [from, to]);
+            open.for_each(Connection::reset);
+        }
+    }
+
     /// Turns a host off or on.
     pub fn set_off(&self, host: Host, off: bool) {
         self.0.lock().off[host] = off;
@@ -125,6 +146,10 @@ impl Network {
             let State { paths, off, connections, ports, names, rng, latency_max, .. } = &mut *self.0.lock();
             let now = time::now();
             for (id, connection) in connections.iter_mut() {
+                let filter = paths[connection.hosts[0]][connection.hosts[1]].filter;
+                if filter == Some(Filter::Drop) {
+                    continue;
+                }
                 for side in 0..2 {
                     let (from, to) = (connection.hosts[side], connection.hosts[1 - side]);
                     // While the receiver is off, the sender keeps trying.
@@ -133,7 +158,7 @@ impl Network {
                     }
                     let back = latency(&paths[to][from], *latency_max, rng);
                     while let Some(port) = connection.deliver(side, now, back, &mut wakers) {
-                        let answer = match ports.get_mut(&(to, port)) {
+                        let answer = match ports.get_mut(&(to, port)).filter(|_| filter.is_none()) {
                             Some(open) => {
                                 connection.gone[1] = false;
                                 accepted.push((*id, (to, port), names[from].to_owned()));

@@ -140,6 +140,8 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("forward-ignores-validation", "--faults hand-over --workloads on-call,append", || {
         std::mem::forget(server::planted::plant(server::planted::Bug::ForwardIgnoresValidation));
     }),
+    ("serve-unreachable-caller", "--outage closed-port", || rpc(rpc::planted::Bug::ServeUnreachableCaller)),
+    ("trust-mute-node", "--outage no-egress", || rpc(rpc::planted::Bug::TrustMuteNode)),
     ("forget-missed-name", "--faults hand-over --workloads ddl-objects", || {
         catalog(catalog::planted::Bug::ForgetMissedName)
     }),
@@ -282,6 +284,12 @@ fn exec(bug: exec::planted::Bug) {
 #[cfg(debug_assertions)]
 fn jobs(bug: jobs::planted::Bug) {
     std::mem::forget(jobs::planted::plant(bug));
+}
+
+/// Activates a bug of `rpc` until the program ends.
+#[cfg(debug_assertions)]
+fn rpc(bug: rpc::planted::Bug) {
+    std::mem::forget(rpc::planted::plant(bug));
 }
 
 /// Activates a bug of `txn` until the program ends.

@@ -9,11 +9,11 @@ use server::placement::Limits;
 use crate::bucket::Bucket;
 use crate::client::{self, Phase, Shared, Splits};
 use crate::cluster::{Cluster, NODES, Settings};
-use crate::faults::{Dice, Plan, clock_jump};
+use crate::faults::{Dice, Outage, Plan, clock_jump};
 use crate::journal::Journal;
 use crate::net::Network;
 use crate::process::Process;
-use crate::{Options, invariants, panics, time, workload};
+use crate::{Options, invariants, panics, progress, time, workload};
 
 const CLIENTS: [&str; 5] = ["c1", "c2", "c3", "c4", "c5"];
 /// How long faults happen, after the tables have been created.
@@ -46,7 +46,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         _ => (1 << 40, 0),
     };
     let range_limits = Limits { bytes, requests, merge_after: Duration::from_secs(1), ..Limits::default() };
-    let upgrades = options.seed % 7 == 6;
+    let upgrades = options.seed % 7 == 6 && options.outage.is_none();
     // In most runs, replicas hibernate between two heartbeats, or between two writes.
     let hibernate_after = Duration::from_millis([5_000, 5, 5_000, 50, 20][(options.seed % 5) as usize]);
     // The other runs have the deadlines of a real node.
@@ -69,6 +69,23 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
             cluster.set_fast(node, drawn as i64 * 1000 - 45_000);
         }
         cluster.start(node);
+    }
+    let check_progress = |cluster: &mut Cluster, outage: &Outage| {
+        let dice = Dice { rng: rng.child(), count: nodes, max_offset };
+        match progress::check(cluster, outage, &dice, journal) {
+            Ok(slowest) => Ok(format!("outage {}: served within {} ms", outage.name, slowest.as_millis())),
+            Err(why) => Err(format!("outage {}: {why}", outage.name)),
+        }
+    };
+    if let Some(name) = &options.outage {
+        let outage = Outage::named(name)?;
+        let mut no_clients = Process::new();
+        while !(0..nodes).all(|node| cluster.has_served(node))
+            || invariants::replicated(&cluster.disks()).is_err()
+        {
+            step(&mut cluster, &mut no_clients)?;
+        }
+        return check_progress(&mut cluster, outage);
     }
     let backup = workload::Backup::new(&bucket, cluster.had_full_disk.clone(), temp.path(), &backup_rng);
     let workloads = workload::choose(&rng, options, backup)?;
@@ -93,36 +110,14 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     }
 
     let mut step = |cluster: &mut Cluster| {
-        time::advance();
-        let now = time::now();
-        network.tick();
-        let ticked = cluster.tick();
-        clients.tick();
-        // First, because a panic may be the reason why a node stops.
-        if let Some(panic) = panics::first() {
-            return Err(format!("a task has panicked: {panic}"));
-        }
-        ticked?;
-        #[cfg(debug_assertions)]
-        if let Some(broken) = range::serving_checker::wrong() {
-            return Err(broken);
-        }
-        if let Some(broken) = admission::checker::wrong() {
-            return Err(broken);
-        }
-        if now.as_nanos().is_multiple_of(invariants::LOOK_EVERY.as_nanos()) {
-            invariants::same_data(&cluster.disks())?;
-        }
-        if let Some(wrong) = shared.wrong.borrow_mut().take() {
-            return Err(wrong);
-        }
-        if now > LENGTH_MAX { Err("the run does not end".to_owned()) } else { Ok(()) }
+        step(cluster, &mut clients)?;
+        shared.wrong.take().map_or(Ok(()), Err)
     };
     while shared.phase.get() == Phase::Setup {
         step(&mut cluster)?;
     }
     let dice = Dice { rng: rng.child(), count: nodes, max_offset };
-    let mut plan = Plan::new(dice, &options.faults, &options.without)?;
+    let mut plan = Plan::new(dice, options)?;
     journal.note("", format_args!("── workloads: {names}; faults: {}", plan.kinds()));
     let end = time::now() + FAULTS_FOR;
     if upgrades {
@@ -158,5 +153,40 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     }
     let (succeeded, failed) = shared.steps.get();
     let (took, faults) = (time::now().as_secs(), plan.kinds());
-    Ok(format!("{names} with faults {faults}: {succeeded} steps succeeded, {failed} failed, in {took} s"))
+    let summary =
+        format!("{names} with faults {faults}: {succeeded} steps succeeded, {failed} failed, in {took} s");
+    if options.original || !options.faults.is_empty() || !options.workloads.is_empty() {
+        return Ok(summary);
+    }
+    // The clients of the workloads expect no more faults.
+    drop(clients);
+    Ok(format!("{summary}; {}", check_progress(&mut cluster, Outage::of_seed(options.seed))?))
+}
+
+/// Advances the whole simulation by one tick.
+///
+/// # Errors
+/// If an invariant is violated, or the run takes too long.
+pub fn step(cluster: &mut Cluster, clients: &mut Process) -> Result<(), String> {
+    time::advance();
+    let now = time::now();
+    cluster.network.tick();
+    let ticked = cluster.tick();
+    clients.tick();
+    // First, because a panic may be the reason why a node stops.
+    if let Some(panic) = panics::first() {
+        return Err(format!("a task has panicked: {panic}"));
+    }
+    ticked?;
+    #[cfg(debug_assertions)]
+    if let Some(broken) = range::serving_checker::wrong() {
+        return Err(broken);
+    }
+    if let Some(broken) = admission::checker::wrong() {
+        return Err(broken);
+    }
+    if now.as_nanos().is_multiple_of(invariants::LOOK_EVERY.as_nanos()) {
+        invariants::same_data(&cluster.disks())?;
+    }
+    if now > LENGTH_MAX { Err("the run does not end".to_owned()) } else { Ok(()) }
 }

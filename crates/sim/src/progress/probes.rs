@@ -1,0 +1,28 @@
+//! The statements by which the check of progress sees that a node serves.
+
+/// Statements that create the tables. Each can be repeated.
+pub const TABLES: &[&str] = &[
+    "CREATE TABLE IF NOT EXISTS probe_rows (k int PRIMARY KEY, n int NOT NULL)",
+    "INSERT INTO probe_rows VALUES (1, 0), (2, 0), (3, 0) ON CONFLICT DO NOTHING",
+    "ALTER TABLE probe_rows SPLIT AT VALUES (2)",
+    "ALTER TABLE probe_rows SPLIT AT VALUES (3)",
+    "CREATE TABLE IF NOT EXISTS probe_gate (k int PRIMARY KEY)",
+];
+
+/// A session at the victim runs these before the fault, and then stays idle with its locks.
+pub const HOLDER: &[&str] =
+    &["BEGIN", "LOCK TABLE probe_gate IN EXCLUSIVE MODE", "SELECT n FROM probe_rows WHERE k = 3 FOR UPDATE"];
+
+/// A commit over two ranges. The victim repeats it all the time, so that the fault may leave its intents behind.
+pub const WRITE: &str = "UPDATE probe_rows SET n = n + 1 WHERE k < 3";
+
+/// What each healthy node must be able to run.
+pub const PROBES: &[&str] = &[
+    "SELECT sum(n) FROM probe_rows",
+    WRITE,
+    // These need the locks of the holder.
+    "BEGIN; SELECT n FROM probe_rows WHERE k = 3 FOR UPDATE; COMMIT",
+    "DELETE FROM probe_gate",
+    // This closes a gate at each node, and writes to the catalog, on which the victim has a read lease.
+    "BEGIN; LOCK TABLE probe_gate; COMMIT",
+];
