@@ -34,6 +34,18 @@ fn an_unknown_outcome_treated_as_failure_is_found() {
     is_found("unknown-is-failed", 20, &["--faults", "isolation", "--workloads", "append"]);
 }
 
+/// RE1.
+#[test]
+fn a_leader_that_stays_behind_a_closed_port_is_found() {
+    is_found("serve-unreachable-caller", 3, &["--outage", "closed-port"]);
+}
+
+/// RE2.
+#[test]
+fn locks_that_stay_with_a_node_that_cannot_call_out_are_found() {
+    is_found("trust-mute-node", 3, &["--outage", "no-egress"]);
+}
+
 /// T6.
 #[test]
 fn a_command_applied_after_a_gap_is_found() {
