@@ -77,7 +77,8 @@ mod tests {
 
     use super::*;
     use crate::network::PREFACE;
-    use crate::packet::{Outbox, seal};
+    use crate::outbox::Outbox;
+    use crate::packet::seal;
 
     #[tokio::test]
     async fn packets_and_greetings_keep_their_bytes() {
@@ -88,7 +89,7 @@ mod tests {
         recorded.check("versions", decode::<Versions>, encode);
         for line in recorded.take("packet") {
             let (clock, frames) = packet::read(&mut &line.bytes[..]).await.expect("a packet");
-            let outbox = Outbox::default();
+            let outbox = Outbox::new(Version::INITIAL);
             frames.iter().for_each(|frame| outbox.push(frame.kind, frame.id, &frame.body));
             let mut again = outbox.take().await;
             seal(&mut again, clock);

@@ -21,7 +21,8 @@ use crate::greeting::Greeting;
 use crate::network::{PREFACE, Shared};
 use crate::node_directory::NodeEntry;
 use crate::observed_clocks::ObservedClocks;
-use crate::packet::{self, ASK_FOR_CALLERS, Kind, Outbox, malformed};
+use crate::outbox::Outbox;
+use crate::packet::{self, ASK_FOR_CALLERS, Kind, malformed};
 use crate::routes::Callers;
 use crate::versions::Versions;
 
@@ -67,6 +68,8 @@ struct Pending {
     answer: oneshot::Sender<Bytes>,
     /// The greatest time that the clock of this node had shown before the call was sent.
     here: Timestamp,
+    /// The fragments of the answer that have arrived.
+    fragments: Vec<u8>,
 }
 
 /// A call in progress. If it is dropped before the answer arrives, the other node is told to cancel.
@@ -78,6 +81,7 @@ struct Call<'c> {
 impl Drop for Call<'_> {
     fn drop(&mut self) {
         if self.conn.waiting.lock().calls.remove(&self.id).is_some() {
+            self.conn.outbox.withdraw(self.id);
             self.conn.outbox.push(Kind::Cancel, self.id, &[]);
         }
     }
@@ -85,7 +89,8 @@ impl Drop for Call<'_> {
 
 impl Conn {
     fn new(version: Version, there: Versions) -> Conn {
-        let (callers, outbox, next, waiting) = Default::default();
+        let (callers, next, waiting) = Default::default();
+        let outbox = Outbox::new(version);
         Conn { version, there: Mutex::new(there), callers, outbox, next, waiting }
     }
 
@@ -99,10 +104,10 @@ impl Conn {
             if waiting.closed {
                 return None;
             }
-            waiting.calls.insert(id, Pending { answer, here });
+            waiting.calls.insert(id, Pending { answer, here, fragments: Vec::new() });
         }
         let _call = Call { conn: self, id };
-        self.outbox.push(Kind::Call, id, message);
+        self.outbox.push_message(Kind::Call, id, message);
         answered.await.ok()
     }
 
@@ -122,7 +127,7 @@ impl Conn {
         };
         if let Some(pending) = pending {
             // Fails if the caller has just stopped waiting.
-            let _gone = pending.answer.send(body);
+            let _gone = pending.answer.send(packet::reassemble(pending.fragments, body));
         }
     }
 
@@ -301,6 +306,17 @@ impl Link {
             for frame in frames {
                 match frame.kind {
                     Kind::Answer => conn.answer(frame.id, frame.body, clock),
+                    Kind::Fragment => {
+                        conn.outbox.push(Kind::FragmentAck, frame.id, &[]);
+                        if let Some(pending) = conn.waiting.lock().calls.get_mut(&frame.id) {
+                            pending.fragments.extend_from_slice(&frame.body);
+                        }
+                    }
+                    Kind::LastFragment => {
+                        conn.outbox.push(Kind::FragmentAck, frame.id, &[]);
+                        conn.answer(frame.id, frame.body, clock);
+                    }
+                    Kind::FragmentAck => conn.outbox.acknowledged(),
                     // The id is the time of this clock when the ping was sent.
                     Kind::Pong => shared.compare_clocks(self.node, frame.id, physical(&frame.body)?),
                     Kind::NodeDirectory => shared.learn(decode(&frame.body).map_err(io::Error::other)?),

@@ -682,7 +682,7 @@ impl Network {
         let may_change = answer.versions.active < answer.versions.newest;
         let versions = (may_change && version > Version::INITIAL).then_some(versions);
         let _incoming = shared.routes.accept(from.node);
-        let serving = crate::server_conn::run(shared.clone(), &from, versions, latest, stream);
+        let serving = crate::server_conn::run(shared.clone(), &from, version, versions, latest, stream);
         tokio::select! {
             biased;
             ended = shared.while_supported(version, serving) => ended,

@@ -1,7 +1,7 @@
 //! Packets on a connection between two nodes.
 //!
 //! ```text
-//!   length · checksum · clock · frame…            all frames that were waiting when the packet was sent
+//!   length · checksum · clock · frame…            what the outbox had when the packet was sent
 //!     4         4        12      kind · id · length · body
 //!                                  1     8      4
 //! ```
@@ -14,9 +14,7 @@ use std::io;
 
 use bytes::Bytes;
 use hybrid_clock::Timestamp;
-use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
-use tokio::sync::Notify;
 
 /// A greater length means that the data is not a packet.
 const PACKET_BYTES_MAX: usize = 512 << 20;
@@ -52,12 +50,32 @@ pub(crate) enum Kind {
     Versions = 9,
     /// The nodes that have a connection to the sender. Only after [`ASK_FOR_CALLERS`].
     Callers = 10,
+    /// The next bytes of a large call, or in the other direction of a large answer. Since version 7.
+    Fragment = 11,
+    /// The bytes that complete such a message.
+    LastFragment = 12,
+    /// Acknowledges one fragment of either kind.
+    FragmentAck = 13,
 }
 
 impl Kind {
     fn of(number: u8) -> io::Result<Kind> {
         use Kind::*;
-        let all = [Hello, Refusal, Call, Answer, Cancel, Ping, Pong, NodeDirectory, Versions, Callers];
+        let all = [
+            Hello,
+            Refusal,
+            Call,
+            Answer,
+            Cancel,
+            Ping,
+            Pong,
+            NodeDirectory,
+            Versions,
+            Callers,
+            Fragment,
+            LastFragment,
+            FragmentAck,
+        ];
         all.into_iter().find(|kind| *kind as u8 == number).ok_or_else(|| malformed("a frame of unknown kind"))
     }
 }
@@ -75,39 +93,25 @@ pub(crate) fn malformed(why: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why.to_owned())
 }
 
-/// Frames that wait until the connection is ready for the next packet.
-#[derive(Default)]
-pub(crate) struct Outbox {
-    filling: Mutex<Vec<u8>>,
-    filled: Notify,
+/// Appends a frame to a packet, which is empty before its first frame.
+pub(crate) fn add_frame(packet: &mut Vec<u8>, kind: Kind, id: u64, body: &[u8]) {
+    if packet.is_empty() {
+        packet.resize(HEAD + CLOCK, 0);
+    }
+    packet.reserve(FRAME_HEAD + body.len());
+    packet.push(kind as u8);
+    packet.extend_from_slice(&id.to_be_bytes());
+    packet.extend_from_slice(&(body.len() as u32).to_be_bytes());
+    packet.extend_from_slice(body);
 }
 
-impl Outbox {
-    /// Adds a frame to the next packet.
-    pub fn push(&self, kind: Kind, id: u64, body: &[u8]) {
-        let mut packet = self.filling.lock();
-        if packet.is_empty() {
-            packet.resize(HEAD + CLOCK, 0);
-        }
-        packet.reserve(FRAME_HEAD + body.len());
-        packet.push(kind as u8);
-        packet.extend_from_slice(&id.to_be_bytes());
-        packet.extend_from_slice(&(body.len() as u32).to_be_bytes());
-        packet.extend_from_slice(body);
-        drop(packet);
-        self.filled.notify_one();
+/// The message that consists of the bytes of its earlier fragments, if it has any, and of its last frame.
+pub(crate) fn reassemble(mut earlier: Vec<u8>, last: Bytes) -> Bytes {
+    if earlier.is_empty() {
+        return last;
     }
-
-    /// Waits for at least one frame and takes all. [`seal`] makes a packet of them.
-    pub async fn take(&self) -> Vec<u8> {
-        loop {
-            let packet = std::mem::take(&mut *self.filling.lock());
-            if !packet.is_empty() {
-                return packet;
-            }
-            self.filled.notified().await;
-        }
-    }
+    earlier.extend_from_slice(&last);
+    Bytes::from(earlier)
 }
 
 /// Writes the header of a packet.
@@ -122,9 +126,8 @@ pub(crate) fn seal(packet: &mut [u8], clock: Timestamp) {
 /// The first packet. Its clock is not the sender's, but the greatest reading of the receiver's clock that the sender
 /// remembers from earlier runs of the receiver; zero if there is none. Earlier versions ignore it.
 pub(crate) fn greeting(kind: Kind, bodies: &[&[u8]], remembered: u64) -> Vec<u8> {
-    let outbox = Outbox::default();
-    bodies.iter().for_each(|body| outbox.push(kind, 0, body));
-    let mut packet = std::mem::take(&mut *outbox.filling.lock());
+    let mut packet = Vec::new();
+    bodies.iter().for_each(|body| add_frame(&mut packet, kind, 0, body));
     seal(&mut packet, Timestamp::new(remembered, 0));
     packet
 }
@@ -174,10 +177,9 @@ mod tests {
     use super::*;
 
     fn packet(clock: Timestamp) -> Vec<u8> {
-        let outbox = Outbox::default();
-        outbox.push(Kind::Call, 7, b"question");
-        outbox.push(Kind::Cancel, u64::MAX, b"");
-        let mut packet = std::mem::take(&mut *outbox.filling.lock());
+        let mut packet = Vec::new();
+        add_frame(&mut packet, Kind::Call, 7, b"question");
+        add_frame(&mut packet, Kind::Cancel, u64::MAX, b"");
         seal(&mut packet, clock);
         packet
     }

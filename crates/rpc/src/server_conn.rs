@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicU64;
 
 use base::env::Stream;
 use base::map::HashMap;
+use base::version::Version;
 use parking_lot::Mutex;
 use proto::wire::message::{decode, encode};
 use tokio::io::{BufReader, ReadHalf};
@@ -15,7 +16,8 @@ use tokio::task::AbortHandle;
 use crate::link::send;
 use crate::network::Shared;
 use crate::node_directory::NodeEntry;
-use crate::packet::{ASK_FOR_CALLERS, Kind, Outbox, malformed};
+use crate::outbox::Outbox;
+use crate::packet::{ASK_FOR_CALLERS, Kind, malformed, reassemble};
 use crate::versions::Versions;
 
 /// The tasks of the calls in progress.
@@ -45,12 +47,13 @@ impl Drop for PanicGuard {
 pub(crate) async fn run(
     shared: Arc<Shared>,
     from: &NodeEntry,
+    version: Version,
     versions: Option<watch::Receiver<Versions>>,
     latest: Arc<AtomicU64>,
     stream: Stream,
 ) -> io::Result<()> {
     let (input, output) = tokio::io::split(stream);
-    let outbox = Arc::new(Outbox::default());
+    let outbox = Arc::new(Outbox::new(version));
     let mut changes = shared.directory.watch();
     let telling = async {
         // `shared` owns the sender, so this never fails.
@@ -106,6 +109,8 @@ async fn receive(
     // The caller pings continually, so a silence as long as this means that it is gone.
     let silent_max = shared.timing.silent_max * 4;
     let mut is_first = true;
+    // What has arrived of the calls that are not complete.
+    let mut fragments: HashMap<u64, Vec<u8>> = HashMap::default();
     loop {
         let (_, frames) = tokio::select! {
             received = tokio::time::timeout(silent_max, shared.receive(&mut input, latest)) => received??,
@@ -116,9 +121,15 @@ async fn receive(
             shared.directory.confirm(from);
         }
         for frame in frames {
+            if matches!(frame.kind, Kind::Fragment | Kind::LastFragment) {
+                outbox.push(Kind::FragmentAck, frame.id, &[]);
+            }
             match frame.kind {
-                Kind::Call => {
-                    let (answering, outbox) = (shared.service.call(from.node, frame.body), outbox.clone());
+                Kind::Fragment => fragments.entry(frame.id).or_default().extend_from_slice(&frame.body),
+                Kind::FragmentAck => outbox.acknowledged(),
+                Kind::Call | Kind::LastFragment => {
+                    let message = reassemble(fragments.remove(&frame.id).unwrap_or_default(), frame.body);
+                    let (answering, outbox) = (shared.service.call(from.node, message), outbox.clone());
                     let (done, id) = (Arc::downgrade(&calls), frame.id);
                     // Locked until the task is inserted, so that the task cannot remove itself before.
                     let mut running = calls.lock();
@@ -126,7 +137,7 @@ async fn receive(
                     let task = tokio::spawn(async move {
                         let _guard = guard;
                         let answer = answering.await;
-                        outbox.push(Kind::Answer, id, &answer);
+                        outbox.push_message(Kind::Answer, id, answer);
                         if let Some(calls) = done.upgrade() {
                             calls.lock().remove(&id);
                         }
@@ -134,6 +145,8 @@ async fn receive(
                     running.insert(id, task.abort_handle());
                 }
                 Kind::Cancel => {
+                    fragments.remove(&frame.id);
+                    outbox.withdraw(frame.id);
                     if let Some(task) = calls.lock().remove(&frame.id) {
                         task.abort();
                     }

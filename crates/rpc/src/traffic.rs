@@ -9,4 +9,6 @@ pub struct Traffic {
     pub sent_bytes: Counter,
     /// From other nodes.
     pub received_bytes: Counter,
+    /// The calls that this node has passed on between two others.
+    pub relayed_calls: Counter,
 }

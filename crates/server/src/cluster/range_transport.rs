@@ -107,6 +107,10 @@ impl DescriptorSource for RangeTransport {
     }
 }
 
+/// A Raft message gets the time to travel at this rate, in addition to its time limit. With a fixed limit, an entry with
+/// a wide row would be sent again and again on a slow link. The pings of the connection detect a node that is gone.
+const BYTES_PER_SECOND_MIN: u64 = 64 << 10;
+
 /// Sends Raft messages to replicas at other nodes.
 pub struct RaftTransport(pub Peers);
 
@@ -121,7 +125,9 @@ impl Transport for RaftTransport {
         let peers = self.0.clone();
         Box::pin(async move {
             let error = |why: String| TransportError { node: to, why };
-            let call = Call::Raft { range, message: message.encode().into() };
+            let encoded = message.encode();
+            let within = within + Duration::from_secs(encoded.len() as u64 / BYTES_PER_SECOND_MIN);
+            let call = Call::Raft { range, message: encoded.into() };
             let calling = peers.call_since::<Option<Bytes>>(to, message.since(), &call);
             let answer = tokio::time::timeout(within, calling).await;
             let reply = answer

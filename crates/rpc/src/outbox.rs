@@ -1,0 +1,169 @@
+//! [`Outbox`]: what waits to be sent on a connection.
+//!
+//! ```text
+//!   small frames     ping, heartbeat, …  ── all of them ─────────────────┐
+//!   large messages   [■■■■■■] [■■] [■■■] ── one fragment, each in turn ──┴─► next packet
+//!                                           while the SendWindow is open
+//! ```
+//!
+//! So a large message delays neither small frames nor other large messages for long. Messages can overtake each other,
+//! which they also do at the receiver, where each call has its own task. A node before version 7 knows no fragments,
+//! and gets each large message in one packet.
+
+use std::collections::VecDeque;
+
+use base::version::Version;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use crate::packet::{Frame, Kind, add_frame};
+use crate::send_window::SendWindow;
+
+/// A longer call or answer is a large message.
+const SMALL_BYTES_MAX: usize = 16 << 10;
+const FRAGMENT_BYTES: usize = 64 << 10;
+
+/// Frames and messages that wait until the connection is ready for the next packet.
+pub(crate) struct Outbox {
+    queues: Mutex<Queues>,
+    changed: Notify,
+}
+
+struct Queues {
+    /// The next packet, with the small frames.
+    packet: Vec<u8>,
+    /// The unsent rest of each large message.
+    large: VecDeque<Frame>,
+    /// `None` if the other node knows no fragments.
+    window: Option<SendWindow>,
+}
+
+impl Outbox {
+    /// The outbox of a connection of this version.
+    pub fn new(version: Version) -> Outbox {
+        let window = (version >= Version::RELEASE_0_4).then(|| SendWindow::new(Instant::now()));
+        let queues = Queues { packet: Vec::new(), large: VecDeque::new(), window };
+        Outbox { queues: Mutex::new(queues), changed: Notify::new() }
+    }
+
+    /// Adds a frame to the next packet.
+    pub fn push(&self, kind: Kind, id: u64, body: &[u8]) {
+        add_frame(&mut self.queues.lock().packet, kind, id, body);
+        self.changed.notify_one();
+    }
+
+    /// Adds a call or an answer of any size.
+    pub fn push_message(&self, kind: Kind, id: u64, body: impl AsRef<[u8]> + Into<Vec<u8>>) {
+        if body.as_ref().len() <= SMALL_BYTES_MAX {
+            return self.push(kind, id, body.as_ref());
+        }
+        let body: Vec<u8> = body.into();
+        self.queues.lock().large.push_back(Frame { kind, id, body: Bytes::from(body) });
+        self.changed.notify_one();
+    }
+
+    /// Sends no more of the large message of this call, which was cancelled.
+    pub fn withdraw(&self, id: u64) {
+        self.queues.lock().large.retain(|message| message.id != id);
+    }
+
+    /// The other node has acknowledged the oldest fragment.
+    pub fn acknowledged(&self) {
+        let mut queues = self.queues.lock();
+        let has_more = !queues.large.is_empty();
+        if let Some(window) = &mut queues.window {
+            window.acknowledged(has_more, Instant::now());
+        }
+        drop(queues);
+        if has_more {
+            self.changed.notify_one();
+        }
+    }
+
+    /// Waits for the frames of the next packet. [`crate::packet::seal`] completes it.
+    pub async fn take(&self) -> Vec<u8> {
+        loop {
+            let (mut packet, large) = {
+                let mut queues = self.queues.lock();
+                (std::mem::take(&mut queues.packet), queues.next_large())
+            };
+            if let Some(frame) = large {
+                add_frame(&mut packet, frame.kind, frame.id, &frame.body);
+            }
+            if !packet.is_empty() {
+                return packet;
+            }
+            self.changed.notified().await;
+        }
+    }
+}
+
+impl Queues {
+    /// The next frame of a large message, if one may be sent.
+    fn next_large(&mut self) -> Option<Frame> {
+        let Some(window) = &mut self.window else { return self.large.pop_front() };
+        if !window.is_open() {
+            return None;
+        }
+        let mut message = self.large.pop_front()?;
+        let id = message.id;
+        // A page of a scan is a little longer than a fragment, and needs no second packet for that.
+        let is_last = message.body.len() <= FRAGMENT_BYTES + SMALL_BYTES_MAX;
+        let frame = if is_last {
+            Frame { kind: Kind::LastFragment, id, body: message.body }
+        } else {
+            let body = message.body.split_to(FRAGMENT_BYTES);
+            self.large.push_back(message);
+            Frame { kind: Kind::Fragment, id, body }
+        };
+        window.sent(frame.body.len(), Instant::now());
+        Some(frame)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+    use hybrid_clock::Timestamp;
+
+    use super::*;
+    use crate::packet;
+
+    /// The kinds and ids of all frames that can be sent now.
+    async fn drain(outbox: &Outbox) -> Vec<(Kind, u64)> {
+        let mut all = Vec::new();
+        while let Some(mut next) = outbox.take().now_or_never() {
+            packet::seal(&mut next, Timestamp::ZERO);
+            let (_, frames) = packet::read(&mut &next[..]).await.expect("a packet");
+            all.extend(frames.iter().map(|frame| (frame.kind, frame.id)));
+        }
+        all
+    }
+
+    #[tokio::test]
+    async fn a_large_message_holds_up_no_other() {
+        let outbox = Outbox::new(Version::RELEASE_0_4);
+        outbox.push_message(Kind::Call, 1, vec![0u8; 8 << 20]);
+        outbox.push_message(Kind::Call, 2, vec![0u8; 20_000]);
+        let first = drain(&outbox).await;
+        assert_eq!(first[..3], [(Kind::Fragment, 1), (Kind::LastFragment, 2), (Kind::Fragment, 1)]);
+        assert_eq!(first.len(), 17, "the window is full");
+        outbox.push_message(Kind::Call, 3, vec![0u8; 100]);
+        assert_eq!(drain(&outbox).await, [(Kind::Call, 3)]);
+        outbox.acknowledged();
+        assert_eq!(drain(&outbox).await[0], (Kind::Fragment, 1));
+        outbox.withdraw(1);
+        first.iter().for_each(|_| outbox.acknowledged());
+        assert!(drain(&outbox).await.is_empty());
+    }
+
+    #[tokio::test]
+    async fn an_older_node_gets_no_fragments() {
+        let outbox = Outbox::new(Version::RELEASE_0_3);
+        outbox.push_message(Kind::Answer, 1, vec![0u8; 2 << 20]);
+        outbox.push_message(Kind::Answer, 2, vec![0u8; 2 << 20]);
+        assert_eq!(drain(&outbox).await, [(Kind::Answer, 1), (Kind::Answer, 2)]);
+    }
+}
