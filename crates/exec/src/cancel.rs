@@ -25,6 +25,8 @@ pub enum Reason {
     TransactionTimeout = 4,
     /// The connection to the client is lost.
     Disconnect = 5,
+    /// The session listens, and notifications of another node have not reached this one.
+    MissedNotifications = 6,
 }
 
 #[derive(Default)]
@@ -133,6 +135,10 @@ impl CancelHandle {
     pub(crate) fn end_error(&self) -> Option<Error> {
         match self.0.end.load(Ordering::Acquire) {
             0 => None,
+            reason if reason == Reason::MissedNotifications as u8 => Some(Error::new(
+                sqlstate::CONNECTION_FAILURE,
+                "terminating connection because it may have missed notifications",
+            )),
             reason if reason == Reason::TransactionTimeout as u8 => Some(Error::new(
                 sqlstate::TRANSACTION_TIMEOUT,
                 "terminating connection due to transaction timeout",

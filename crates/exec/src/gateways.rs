@@ -2,7 +2,7 @@
 
 use base::NodeId;
 use datum::Error;
-use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
+use proto::{BoxFuture, SessionSignal, SessionStatus};
 use system_views::IndexBuild;
 
 use crate::advisory::{Announcement, Usage};
@@ -10,6 +10,7 @@ use crate::blocking::BusySession;
 use crate::counters::{CounterFilter, NodeCounters};
 use crate::jobs::Job;
 use crate::locks::NodeLocks;
+use crate::notify::Outgoing;
 use crate::statement_stats::{StatementKey, StatementReport};
 
 /// The number of low bits in a session's process id that count the sessions of a node. The higher bits contain the
@@ -30,7 +31,7 @@ pub trait Gateways: Send + Sync {
     fn sessions(&self) -> BoxFuture<'_, Vec<SessionStatus>>;
 
     /// Sends notifications to the listeners of all other nodes, in order, without waiting.
-    fn notify(&self, notifications: Vec<Notification>);
+    fn notify(&self, outgoing: Outgoing);
 
     /// The statement statistics of each other node.
     fn statements(&self) -> BoxFuture<'_, Gathered<Vec<StatementReport>>>;

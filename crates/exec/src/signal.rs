@@ -4,13 +4,13 @@
 
 use std::sync::Arc;
 
-use base::map::HashSet;
 use catalog::DescriptorId;
 use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
 
 use crate::cancel::Reason;
 use crate::gateways::Gateways;
 use crate::node::Node;
+use crate::notify::Outgoing;
 
 impl Node {
     /// Sets how signals reach the sessions of other nodes. Call it once.
@@ -56,23 +56,40 @@ impl Node {
         match signal {
             SessionSignal::CancelRequest { secret } if secret != session.secret => return false,
             SessionSignal::CancelRequest { .. } | SessionSignal::Cancel => session.cancel.cancel(),
-            SessionSignal::Terminate => session.cancel.terminate(Reason::Terminate),
+            SessionSignal::Terminate => {
+                session.cancel.terminate(Reason::Terminate);
+                // Now, because the session may be waiting for a client that does not read.
+                self.channels.unlisten_all(pid);
+                session.mailbox.keep(&[]);
+            }
         }
         true
     }
 
-    /// Sends the notifications of a committed transaction. Equal ones are sent once.
-    pub(crate) fn notify(&self, mut notifications: Vec<Notification>) {
-        let mut seen: HashSet<Notification> = HashSet::default();
-        notifications.retain(|notification| seen.insert(notification.clone()));
-        self.notify_here(&notifications);
+    /// Sends the notifications of a committed transaction.
+    pub(crate) fn notify(&self, outgoing: Outgoing) {
+        self.channels.send(outgoing.notifications());
         if let Some(gateways) = self.gateways.get() {
-            gateways.notify(notifications);
+            gateways.notify(outgoing);
         }
     }
 
-    /// Delivers notifications to the sessions of this node.
-    pub fn notify_here(&self, notifications: &[Notification]) {
-        self.channels.send(notifications);
+    /// Delivers notifications of another node to the sessions of this one. Returns false, and delivers none, if these
+    /// have too many unread ones.
+    pub fn notify_here(&self, notifications: &[Notification]) -> bool {
+        let has_room = self.channels.has_room_for(notifications);
+        if has_room {
+            self.channels.send(notifications);
+        }
+        has_room
+    }
+
+    /// Ends the sessions of this node that listen, because they may have missed notifications. Returns their number.
+    pub fn end_listeners(&self) -> usize {
+        let pids = self.channels.remove_listeners();
+        for session in pids.iter().filter_map(|pid| self.session(*pid)) {
+            session.cancel.terminate(Reason::MissedNotifications);
+        }
+        pids.len()
     }
 }

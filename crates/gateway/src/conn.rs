@@ -305,7 +305,7 @@ where
             let error = self.sink.failed.take().unwrap_or(error);
             self.error(&error)?;
         }
-        self.ready();
+        self.ready().await?;
         Ok(self.sink.flush().await?)
     }
 
@@ -399,7 +399,7 @@ where
         if let Err(error) = watched!(self, self.session.sync(&mut self.sink)) {
             self.error(&error)?;
         }
-        self.ready();
+        self.ready().await?;
         Ok(self.sink.flush().await?)
     }
 
@@ -445,9 +445,19 @@ where
     }
 
     /// ReadyForQuery, after pending notifications.
-    fn ready(&mut self) {
-        self.session.deliver_notifications(&mut self.sink);
+    async fn ready(&mut self) -> Result<(), Closing> {
+        // Only those that wait now: new ones may arrive faster than the client reads.
+        let mut left = self.session.unread_notifications();
+        while left > 0 {
+            let delivered = self.session.deliver_notifications(&mut self.sink);
+            if delivered == 0 || delivered >= left {
+                break;
+            }
+            left -= delivered;
+            self.sink.flush().await?;
+        }
         self.sink.ready(self.session.status());
+        Ok(())
     }
 
     /// An error outside a running statement.
@@ -457,7 +467,7 @@ where
         if extended {
             self.skip_to_sync = true;
         } else {
-            self.ready();
+            self.ready().await?;
         }
         Ok(self.sink.flush().await?)
     }

@@ -9,7 +9,7 @@
 //!   `leaders` and `txn_status` on top of it.
 //! - Lines in the log about nodes and quorums that are lost: `outage_log`.
 //! - Calls from other nodes: `call_service`. `calls` has the messages of both.
-//! - Signals and notifications for sessions at other nodes: `gateways`.
+//! - Signals and notifications for sessions at other nodes: `gateways`, `notifications`.
 //! - Maintenance (three replicas of every range, deadlocks over several nodes): `replication`, `replica_gc`,
 //!   `wait_peers`, `deadlocks`.
 
@@ -30,6 +30,7 @@ pub mod join_service;
 pub(crate) mod leaders;
 pub mod measurement;
 pub mod membership;
+pub mod notifications;
 pub mod old_copy;
 pub mod outage_log;
 pub mod peers;

@@ -46,6 +46,8 @@ impl Sampler {
         self.counter("rpc_sent_bytes_total", &[], "Bytes sent to other nodes.", traffic.sent_bytes.get());
         let help = "Bytes received from other nodes.";
         self.counter("rpc_received_bytes_total", &[], help, traffic.received_bytes.get());
+        let help = "Calls that this node has passed on between two nodes without a connection.";
+        self.counter("rpc_relayed_calls_total", &[], help, traffic.relayed_calls.get());
     }
 
     fn engine(&self, name: &str, stats: &EngineStats) {

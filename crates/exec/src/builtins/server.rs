@@ -60,10 +60,9 @@ fn pg_notify(call: &Call<'_>) -> Result<Datum> {
     Ok(void())
 }
 
-/// Each session has its own queue. This is the fullest one of the node.
+/// Each node has its own queues.
 fn pg_notification_queue_usage(call: &Call<'_>) -> Result<Datum> {
-    let sessions = call.session.node.sessions();
-    Ok(Datum::Float8(sessions.iter().map(|session| session.mailbox.usage()).fold(0.0, f64::max)))
+    Ok(Datum::Float8(call.session.node.channels.usage()))
 }
 
 fn pg_settings_get_flags(call: &Call<'_>) -> Result<Datum> {

@@ -722,13 +722,21 @@ impl Session {
         async move { shared.mailbox.arrived().await }
     }
 
-    /// Passes waiting notifications to the sink, but only outside of transactions.
-    pub fn deliver_notifications(&mut self, sink: &mut dyn Sink) {
-        if self.status() == TxnStatus::Idle {
-            for notification in self.shared.mailbox.take() {
-                sink.notification(notification.pid, &notification.channel, &notification.payload);
-            }
+    /// The number of notifications that wait.
+    pub fn unread_notifications(&self) -> usize {
+        self.shared.mailbox.count()
+    }
+
+    /// Passes the oldest waiting notifications to the sink, but only outside of transactions. Returns their number.
+    pub fn deliver_notifications(&mut self, sink: &mut dyn Sink) -> usize {
+        if self.status() != TxnStatus::Idle {
+            return 0;
         }
+        let taken = self.shared.mailbox.take();
+        for notification in taken.iter().map(|unread| &unread.notification) {
+            sink.notification(notification.pid, &notification.channel, &notification.payload);
+        }
+        taken.len()
     }
 
     /// Ends the session: rolls back its transaction, and removes it from pg_stat_activity.

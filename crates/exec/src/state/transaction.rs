@@ -414,6 +414,7 @@ impl Tx {
                 written.map_err(|error| (from_txn(&error), error.is_retryable().then_some(error)))?;
         }
         let Tx { txn, notifications, dropped_databases, wakes_jobs, .. } = self;
+        let outgoing = node.channels.admit(notifications).map_err(|error| (error, None))?;
         let committed = txn.commit().await;
         if has_schedules || wakes_jobs {
             // Also after an unknown outcome.
@@ -428,8 +429,8 @@ impl Tx {
                 Box::pin(async { node.terminate(&node.sessions_in(database).await).await }).await;
             }
         }
-        if !notifications.is_empty() {
-            node.notify(notifications);
+        if let Some(outgoing) = outgoing {
+            node.notify(outgoing);
         }
         Ok(commit_ts)
     }

@@ -47,7 +47,7 @@ where
             Err(error) if error.code().starts_with("08") => return Err(Closing::Fatal(error)),
             Err(error) => self.error(&error)?,
         }
-        self.ready();
+        self.ready().await?;
         Ok(self.sink.flush().await?)
     }
 

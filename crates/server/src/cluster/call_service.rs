@@ -17,6 +17,7 @@ use super::calls::Call;
 use super::forwarded_commits;
 use super::gateways::OtherGateways;
 use super::inspection::Inspected;
+use super::notifications::{Ages, Notices};
 use super::range_status::RangeStatuses;
 use super::traced_requests;
 use super::txn_status::TxnStatus;
@@ -99,6 +100,11 @@ impl Handlers {
         encode(&store.send_from(from, range, request).await.map(sent))
     }
 
+    /// Offers notifications to the sessions. A node that has no sessions yet needs none.
+    fn accepts(&self, notices: &Notices, ages: Ages) -> bool {
+        self.txns.sql.get().is_none_or(|sql| self.gateways.notifications().receive(&sql, notices, ages))
+    }
+
     async fn answer(&self, from: NodeId, message: Bytes) -> Vec<u8> {
         let call = match decode(&message) {
             Ok(call) => call,
@@ -161,12 +167,12 @@ impl Handlers {
             Call::WithoutVoteOf(node, ranges) => encode(&store.without_vote_of(node, &ranges).await),
             Call::GiveBack(process, key) => encode(&self.txns.return_local_lease(process, &key).await),
             Call::Sessions => encode(&self.txns.sql.get().map(|sql| sql.statuses_here()).unwrap_or_default()),
-            Call::Notify(notices) => {
-                if let Some(sql) = self.txns.sql.get() {
-                    sql.notify_here(&self.gateways.receive(notices));
-                }
-                encode(&())
-            }
+            Call::Notify(notices) => match self.accepts(&notices, Ages::default()) {
+                true => encode(&()),
+                // This call cannot be refused, but after an invalid answer the caller sends it again.
+                false => vec![u8::MAX],
+            },
+            Call::OfferNotifications(notices, ages) => encode(&self.accepts(&notices, ages)),
             Call::Placement(summary) => {
                 let (peers, overview) = (&self.ranges.peers, &self.mover.overview);
                 overview.learn(peers.network(), summary);

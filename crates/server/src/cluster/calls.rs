@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use super::batches::Batches;
 use super::forwarded_commits::RangeRequest;
-use super::gateways::Notices;
 use super::inspection::Inspection;
 use super::measurement::Measurement;
+use super::notifications::{Ages, Notices};
 use crate::external_io::FolderCall;
 use crate::placement::overview::Summary;
 use crate::placement::plan::Move;
@@ -61,7 +61,7 @@ pub enum Call {
     Signal(i32, SessionSignal),
     /// `Vec<SessionStatus>`: the status of the node's sessions.
     Sessions,
-    /// `()`: notifications of the sender's sessions.
+    /// `()`: notifications of the sender's sessions, for a node that does not know [`Call::OfferNotifications`].
     Notify(Notices),
     /// `Option<Timestamp>`: asks this run of the node's process to return its read lease on a key. The answer is the
     /// timestamp up to which it has relied on the lease.
@@ -155,6 +155,8 @@ pub enum Call {
         /// Whether the statement is recorded.
         is_traced: bool,
     },
+    /// `bool`: whether the node has accepted these notifications of the sender's sessions.
+    OfferNotifications(Notices, Ages),
 }
 
 impl Call {
@@ -211,6 +213,7 @@ impl Call {
             | Call::Batches { .. }
             | Call::ForwardedCommit { .. }
             | Call::Guarded { .. } => Version::RELEASE_0_3,
+            Call::OfferNotifications(..) => Version::RELEASE_0_4,
         }
     }
 }

@@ -116,6 +116,7 @@ impl Peers {
 
     /// Passes on a call from one node to another.
     pub async fn relay(&self, to: NodeId, message: &[u8]) -> Relayed {
+        self.0.traffic().relayed_calls.inc();
         // The first node has checked the version.
         match self.0.call(to, Version::OLDEST, message).await {
             Ok(answer) => Relayed::Answer(answer),
@@ -134,8 +135,9 @@ impl ClusterView for Peers {
 /// Decodes the answer to a call.
 fn decode_reply<T: DeserializeOwned>(from: NodeId, answer: &[u8]) -> Result<T, CallError> {
     if answer.is_empty() {
-        // The node is starting or stopping, and the call had no effect.
-        return Err(CallError::NotSent(from));
+        // The node is starting or stopping, and the call had no effect. But `()` has no bytes either: the calls with
+        // that answer mean nothing to such a node, so they count as done.
+        return decode(answer).map_err(|_| CallError::NotSent(from));
     }
     // The call may have had an effect.
     decode(answer).map_err(|error| {

@@ -1,0 +1,340 @@
+//! [`Notifications`]: carries the notifications of committed transactions (NOTIFY) to the other nodes.
+//!
+//! Each other node has a queue here, and a task that sends it. While the sending node runs:
+//! - NT1: a node gets each notification once and in order. The sender repeats a message until it is accepted, and the
+//!   receiver skips the numbers that it knows.
+//! - NT2: a node whose listeners have too many unread notifications refuses more. They stay in the sender's queue, and
+//!   when that is full, transactions that notify fail before they commit ([`exec::notify`]).
+//! - NT3: a node that does not answer must not stop the others, so its queue is given up when room gets scarce. The
+//!   node is told when it is back, and ends its sessions that listen. So no session goes on after a gap.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use base::map::HashMap;
+use base::version::Version;
+use base::{NodeId, ProcessId};
+use exec::notify::{Outgoing, queued_bytes};
+use parking_lot::Mutex;
+use proto::Notification;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::calls::Call;
+use super::peers::Peers;
+
+/// A message takes more notifications until it has this size.
+const MESSAGE_BYTES: u64 = 1 << 20;
+/// The pause before a message is sent again.
+const PAUSE: Duration = Duration::from_millis(200);
+/// The queue of a node is given up if the node has been silent for this long, and ...
+const GIVE_UP_AFTER: Duration = Duration::from_secs(5);
+/// ... this share of the room for outgoing notifications is used.
+const GIVE_UP_USAGE: f64 = 0.5;
+/// How long a node that stops waits until its queues are sent, and how often it looks.
+const FLUSH_WAIT_MAX: Duration = Duration::from_secs(5);
+const FLUSH_PAUSE: Duration = Duration::from_millis(10);
+
+/// Notifications to and from other nodes.
+pub struct Notifications {
+    peers: Peers,
+    /// No session of this node is older.
+    started: Instant,
+    queues: Mutex<HashMap<NodeId, Queue>>,
+    received: Mutex<Received>,
+}
+
+/// Consecutive notifications from one run of a node's process.
+#[derive(Serialize, Deserialize)]
+pub struct Notices {
+    from: NodeId,
+    process: ProcessId,
+    /// The number of the first one.
+    first: u64,
+    notifications: Vec<Notification>,
+}
+
+/// How long ago notifications were committed. Those from before the start of the receiver concern none of its sessions.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub struct Ages {
+    /// Of the last one in the message.
+    newest: Duration,
+    /// Of the last one that the sender has given up since the receiver has last accepted a message (NT3).
+    given_up: Option<Duration>,
+}
+
+impl Notifications {
+    /// Without any notifications.
+    pub fn new(peers: Peers) -> Notifications {
+        Notifications { peers, started: Instant::now(), queues: Mutex::default(), received: Mutex::default() }
+    }
+
+    /// Queues the notifications of a transaction for all other nodes.
+    pub fn send(self: &Arc<Self>, outgoing: Outgoing) {
+        let outgoing = Arc::new(outgoing);
+        let nodes = self.peers.members();
+        let mut queues = self.queues.lock();
+        for node in nodes.into_iter().filter(|node| *node != self.peers.me().node) {
+            if queues.entry(node).or_default().push(outgoing.clone()) {
+                tokio::spawn(deliver(Arc::downgrade(self), node));
+            }
+        }
+    }
+
+    /// Passes a message of another node to the sessions of this one. Returns false if they have no room for it (NT2).
+    pub fn receive(&self, sql: &exec::Node, notices: &Notices, ages: Ages) -> bool {
+        let uptime = self.started.elapsed();
+        // Locked throughout: a repeated message must not overtake the first one.
+        let mut received = self.received.lock();
+        if received.skip_to(notices) && ages.given_up.is_some_and(|age| age <= uptime) {
+            let sessions = sql.end_listeners();
+            tracing::warn!(from = %notices.from, sessions, "ended the sessions that listen: they have missed notifications");
+        }
+        received.accept(notices, |new| ages.newest > uptime || sql.notify_here(new))
+    }
+
+    /// Waits until the nodes that can be reached have all notifications. For a node that stops.
+    pub async fn flush(&self) {
+        let began = Instant::now();
+        let is_sending = |node: &NodeId| self.queues.lock().get(node).is_some_and(|queue| queue.has_task);
+        while self.peers.live().iter().any(is_sending) {
+            if began.elapsed() > FLUSH_WAIT_MAX {
+                tracing::warn!("the node stops before the other nodes have accepted all its notifications");
+                return;
+            }
+            tokio::time::sleep(FLUSH_PAUSE).await;
+        }
+    }
+
+    fn with_queue<T>(&self, to: NodeId, use_queue: impl FnOnce(&mut Queue) -> T) -> T {
+        use_queue(self.queues.lock().entry(to).or_default())
+    }
+}
+
+/// Sends the queue of a node, until it is empty or this node has stopped.
+async fn deliver(all: Weak<Notifications>, to: NodeId) {
+    let mut answered_at = Instant::now();
+    let mut bytes_max = MESSAGE_BYTES;
+    while let Some(all) = all.upgrade() {
+        let Some((first, notifications, ages)) = all.with_queue(to, |queue| queue.next(bytes_max)) else {
+            return;
+        };
+        let peers = &all.peers;
+        let count = notifications.len();
+        let notices = Notices { from: peers.me().node, process: peers.me().process, first, notifications };
+        // Without a time limit: the answer comes at once, unless the link is slow or breaks.
+        let answer = if peers.network().understands(to, Version::RELEASE_0_4) {
+            peers.call_around::<bool>(to, &Call::OfferNotifications(notices, ages)).await
+        } else {
+            peers.call_around::<()>(to, &Call::Notify(notices)).await.map(|()| true)
+        };
+        if answer.is_ok() {
+            answered_at = Instant::now();
+        }
+        if answer == Ok(true) {
+            all.with_queue(to, |queue| queue.accepted(count));
+            bytes_max = MESSAGE_BYTES;
+            continue;
+        }
+        let has_left = !peers.members().contains(&to);
+        let lost = all.with_queue(to, |queue| {
+            let is_in_the_way = answered_at.elapsed() > GIVE_UP_AFTER && queue.usage() > GIVE_UP_USAGE;
+            queue.has_task = !has_left;
+            if has_left || is_in_the_way { queue.give_up() } else { 0 }
+        });
+        if has_left {
+            return;
+        }
+        if lost > 0 {
+            tracing::warn!(%to, lost, "a node does not answer; its sessions have missed notifications");
+        }
+        // One notification is enough to find out whether the node accepts them again.
+        bytes_max = 1;
+        drop(all);
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// The notifications that one node has not accepted yet.
+#[derive(Default)]
+struct Queue {
+    /// With the times of their commits. The queues of all nodes share them.
+    transactions: VecDeque<(Instant, Arc<Outgoing>)>,
+    /// How many notifications of the first transaction the node has accepted.
+    done: usize,
+    /// The number of the next notification.
+    first: u64,
+    /// See [`Ages::given_up`].
+    given_up: Option<Instant>,
+    has_task: bool,
+}
+
+impl Queue {
+    /// Returns true if the caller must start a task that sends the queue.
+    fn push(&mut self, outgoing: Arc<Outgoing>) -> bool {
+        self.transactions.push_back((Instant::now(), outgoing));
+        !std::mem::replace(&mut self.has_task, true)
+    }
+
+    /// The next message, with the number of its first notification. After `None` the task must end.
+    fn next(&mut self, bytes_max: u64) -> Option<(u64, Vec<Notification>, Ages)> {
+        self.has_task = !self.transactions.is_empty() || self.given_up.is_some();
+        let mut ages = Ages { newest: Duration::ZERO, given_up: self.given_up.map(|at| at.elapsed()) };
+        let mut notifications = Vec::new();
+        let mut bytes = 0;
+        let mut done = self.done;
+        'message: for (committed_at, outgoing) in &self.transactions {
+            ages.newest = committed_at.elapsed();
+            for notification in &outgoing.notifications()[std::mem::take(&mut done)..] {
+                notifications.push(notification.clone());
+                bytes += queued_bytes(notification);
+                if bytes >= bytes_max {
+                    break 'message;
+                }
+            }
+        }
+        self.has_task.then_some((self.first, notifications, ages))
+    }
+
+    /// The node has accepted a message with this many notifications.
+    fn accepted(&mut self, count: usize) {
+        self.given_up = None;
+        self.first += count as u64;
+        self.done += count;
+        while let Some((_, outgoing)) = self.transactions.front()
+            && outgoing.notifications().len() <= self.done
+        {
+            self.done -= outgoing.notifications().len();
+            self.transactions.pop_front();
+        }
+    }
+
+    /// See [`Outgoing::usage`].
+    fn usage(&self) -> f64 {
+        self.transactions.front().map_or(0.0, |(_, outgoing)| outgoing.usage())
+    }
+
+    /// Empties the queue (NT3). Returns the number of its notifications.
+    fn give_up(&mut self) -> usize {
+        let transactions = std::mem::take(&mut self.transactions);
+        let all: usize = transactions.iter().map(|(_, outgoing)| outgoing.notifications().len()).sum();
+        let lost = all - std::mem::take(&mut self.done);
+        self.first += lost as u64;
+        self.given_up = transactions.back().map(|(at, _)| *at).or(self.given_up);
+        lost
+    }
+}
+
+/// For each other node, its latest known run and the number of the next notification from it.
+#[derive(Default)]
+struct Received(HashMap<NodeId, (ProcessId, u64)>);
+
+impl Received {
+    /// Expects nothing before this message any more. Returns whether that leaves a gap.
+    fn skip_to(&mut self, notices: &Notices) -> bool {
+        let position = self.0.entry(notices.from).or_insert((notices.process, 0));
+        let is_ahead = (notices.process, notices.first) > *position;
+        if is_ahead {
+            *position = (notices.process, notices.first);
+        }
+        is_ahead && notices.first > 0
+    }
+
+    /// After [`Received::skip_to`]: offers the new notifications of the message to `take`, and returns its answer.
+    fn accept(&mut self, notices: &Notices, take: impl FnOnce(&[Notification]) -> bool) -> bool {
+        let position = self.0.get_mut(&notices.from).filter(|(run, _)| *run == notices.process);
+        let Some((_, next)) = position else { return true };
+        let known = usize::try_from(next.saturating_sub(notices.first)).unwrap_or(usize::MAX);
+        let new = notices.notifications.get(known..).unwrap_or_default();
+        let is_taken = take(new);
+        if is_taken {
+            *next = next.saturating_add(new.len() as u64);
+        }
+        is_taken
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base::memory::Account;
+
+    use super::*;
+
+    /// One for each character.
+    fn notifications(payloads: &str) -> Vec<Notification> {
+        let notification = |payload: char| Notification {
+            pid: 1,
+            database: 5,
+            channel: "c".to_owned(),
+            payload: payload.to_string(),
+        };
+        payloads.chars().map(notification).collect()
+    }
+
+    fn notices(process: u64, first: u64, payloads: &str) -> Notices {
+        Notices {
+            from: NodeId(1),
+            process: ProcessId(process),
+            first,
+            notifications: notifications(payloads),
+        }
+    }
+
+    #[test]
+    fn nt1_notifications_are_sent_in_order_until_they_are_acknowledged() {
+        let room = Account::root("test", 1 << 20);
+        let outgoing = |payloads: &str| Arc::new(Outgoing::new(notifications(payloads), &room).unwrap());
+        let next = |queue: &mut Queue, bytes_max: u64| {
+            queue.next(bytes_max).map(|(first, sent, ages)| (first, sent, ages.given_up.is_some()))
+        };
+        let mut queue = Queue::default();
+        assert!(queue.push(outgoing("a")));
+        assert!(!queue.push(outgoing("b")), "a task is already delivering");
+        assert_eq!(next(&mut queue, MESSAGE_BYTES), Some((0, notifications("ab"), false)));
+        // The answer is lost, and another notification is queued.
+        queue.push(outgoing("c"));
+        assert_eq!(next(&mut queue, MESSAGE_BYTES), Some((0, notifications("abc"), false)));
+        queue.accepted(3);
+        assert_eq!(next(&mut queue, MESSAGE_BYTES), None);
+        assert!(queue.push(outgoing("def")));
+        assert_eq!(next(&mut queue, 1), Some((3, notifications("d"), false)));
+        queue.accepted(1);
+        assert_eq!(next(&mut queue, MESSAGE_BYTES), Some((4, notifications("ef"), false)));
+        // NT3: the node is told of the gap, even if no notification follows.
+        assert_eq!(queue.give_up(), 2);
+        assert_eq!(room.used(), 0);
+        assert_eq!(next(&mut queue, MESSAGE_BYTES), Some((6, Vec::new(), true)));
+        queue.accepted(0);
+        assert_eq!(next(&mut queue, MESSAGE_BYTES), None);
+    }
+
+    #[test]
+    fn nt1_repeated_or_late_notifications_are_received_once() {
+        let mut received = Received::default();
+        // Returns the payloads that are offered, after "!" if there is a gap.
+        let mut receive = |notices: Notices, has_room: bool| {
+            let mut seen = String::from(if received.skip_to(&notices) { "!" } else { "" });
+            let is_accepted = received.accept(&notices, |new| {
+                seen.extend(new.iter().map(|notification| notification.payload.as_str()));
+                has_room
+            });
+            assert_eq!(is_accepted, has_room);
+            seen
+        };
+        assert_eq!(receive(notices(1, 0, "ab"), true), "ab");
+        assert_eq!(receive(notices(1, 0, "abc"), true), "c");
+        assert_eq!(receive(notices(1, 1, "b"), true), "");
+        // Some were given up. The next one is refused at first (NT2). Then the sender restarts.
+        assert_eq!(receive(notices(1, 7, "d"), false), "!d");
+        assert_eq!(receive(notices(1, 7, "d"), true), "d");
+        assert_eq!(receive(notices(2, 0, "e"), true), "e");
+        assert_eq!(receive(notices(1, 8, "f"), true), "");
+    }
+
+    #[test]
+    fn ages_keep_their_bytes() {
+        let ages = Ages { newest: Duration::new(3, 4), given_up: Some(Duration::new(5, 6)) };
+        assert_eq!(proto::wire::message::encode(&ages), [3, 4, 1, 5, 6]);
+    }
+}
