@@ -1,6 +1,7 @@
 //! The layout of the keyspace (its first level is defined in [`layout`]).
 //!
 //! ```text
+//!   02 a c <node>                  the challenge of a node that has advisory locks and does not answer
 //!   02 a d                         the nodes that leave or have left the cluster
 //!   02 a h                         the secret that seals the handles of unknown commits
 //!   02 a i                         the next free id
@@ -17,6 +18,7 @@
 //!   02 a w <node>                  sessions of the node that wait for advisory locks, and the locks that they hold
 //!   02 a x <name>                  an external connection
 //!   02 a n <node>                  the last heartbeat of a gateway node with temporary schemas
+//!   02 c a <node>                  the fence of a node's advisory locks, which the commits of their holders validate
 //!   02 c b <table> …               the barriers of strong locks on a table
 //!   02 c d <id>                    a descriptor (database, schema, table, sequence, role …)
 //!   02 c v                         the version counter of the catalog
@@ -207,6 +209,20 @@ pub fn all_advisory_waits() -> Span {
 /// All advisory locks.
 pub fn all_advisory_locks() -> Span {
     Span::prefix(Key::from(apart(b'l')))
+}
+
+/// The challenge of the lease under which a node holds its advisory locks.
+pub fn advisory_challenge(node: NodeId) -> Key {
+    let mut key = apart(b'c');
+    put_u64(&mut key, node.0);
+    Key::from(key)
+}
+
+/// How often that lease was revoked. It is written only together with [`catalog_version`].
+pub fn advisory_fence(node: NodeId) -> Key {
+    let mut key = system(b'a', 8);
+    put_u64(&mut key, node.0);
+    Key::from(key)
 }
 
 /// The last heartbeat of a gateway node.

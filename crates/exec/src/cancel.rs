@@ -27,6 +27,8 @@ pub enum Reason {
     Disconnect = 5,
     /// The session listens, and notifications of another node have not reached this one.
     MissedNotifications = 6,
+    /// The session holds advisory locks, and the lease of its node has ended.
+    AdvisoryLocksLost = 7,
 }
 
 #[derive(Default)]
@@ -143,6 +145,13 @@ impl CancelHandle {
                 sqlstate::TRANSACTION_TIMEOUT,
                 "terminating connection due to transaction timeout",
             )),
+            reason if reason == Reason::AdvisoryLocksLost as u8 => Some(
+                Error::new(
+                    sqlstate::ADMIN_SHUTDOWN,
+                    "terminating connection because its advisory locks are lost",
+                )
+                .detail("The node could not renew their lease, so other sessions may get these locks."),
+            ),
             _ => Some(Error::new(
                 sqlstate::ADMIN_SHUTDOWN,
                 "terminating connection due to administrator command",

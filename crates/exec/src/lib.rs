@@ -112,7 +112,7 @@ mod view_state;
 mod waits;
 mod zones;
 
-pub use advisory::{Announcement as AdvisoryAnnouncement, Usage as AdvisoryUsage};
+pub use advisory::{Announcement as AdvisoryAnnouncement, Peers as AdvisoryPeers, Usage as AdvisoryUsage};
 pub use api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, Startup, TxnStatus};
 pub use cancel::CancelHandle;
 pub use catalog::keys::{

@@ -3,14 +3,16 @@
 //! A gateway knows the table locks, advisory locks and transactions of its sessions. A leaseholder knows the row
 //! locks of transactions. They report at slightly different times.
 
+use std::sync::Arc;
+
 use base::map::HashMap;
 use base::{Key, TxnId};
 use catalog::{DescriptorId, Snapshot, TableDescriptor, layout};
-use proto::{LockStrength, RowLockStatus};
+use proto::{BoxFuture, LockStrength, RowLockStatus};
 use serde::{Deserialize, Serialize};
 use system_views::{Lock, LockTarget};
 
-use crate::advisory::{Announcement, Usage};
+use crate::advisory::{Announcement, Peers, Usage};
 use crate::blocking::BusySession;
 use crate::gateways::Gathered;
 use crate::node::Node;
@@ -30,6 +32,21 @@ impl Node {
     /// See [`NodeLocks::advisory_waits`].
     pub fn advisory_waits_here(&self) -> Vec<(i32, i64)> {
         self.advisory.all().into_iter().filter_map(|lock| Some((lock.pid, lock.waits_since?))).collect()
+    }
+
+    /// Whether this node has a lease for advisory locks.
+    pub fn has_advisory_lease(&self) -> bool {
+        self.advisory.check_lease()
+    }
+
+    /// Frees the advisory locks of lost nodes. Drop the future when this node stops.
+    pub fn free_lost_advisory_locks(&self, peers: Arc<dyn Peers>) -> BoxFuture<'static, ()> {
+        Box::pin(self.advisory.clone().watch_peers(peers))
+    }
+
+    /// After its sessions have ended: waits until other nodes can take their advisory locks.
+    pub fn advisory_locks_freed(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.advisory.claims_dropped())
     }
 
     /// Notes which sessions of another node wait for an advisory lock, so that they get their turn.

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use proto::{BoxFuture, RangeAdmin};
 use txn::Coordinator;
 
-use crate::advisory::{Claims, Manager};
+use crate::advisory::Manager;
 use crate::backups::Backups;
 use crate::cancel::Reason;
 use crate::changefeeds::Changefeeds;
@@ -232,8 +232,7 @@ impl Node {
         let statement_metrics = StatementMetrics::new(registry);
         let digest_key = DigestKey(parts.env.rng().next_u128());
         let started = to_postgres(parts.env.clock().wall());
-        let claims = Claims::new(parts.coordinator.clone());
-        let advisory = Manager::new(claims, parts.env.clone(), parts.version.clone());
+        let advisory = Manager::new(&parts.coordinator, parts.env.clone(), parts.version.clone());
         let waits = lock_waits::Waits::new(parts.coordinator.node(), parts.env.clone(), registry);
         waits.add_holders(Arc::<Manager>::downgrade(&advisory));
         let catalog = StoredCatalog::new(&parts.coordinator, &parts.env);
@@ -331,6 +330,7 @@ impl Node {
     /// tables behind. Set it to `false` before another gateway serves its first session.
     pub fn set_sole_gateway(&self, sole: bool) {
         self.sole.store(sole, Ordering::SeqCst);
+        self.advisory.set_sole_gateway(sole);
         if !sole {
             // From now on this node may have to remove what other nodes left.
             self.garbage.notify_one();

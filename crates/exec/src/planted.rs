@@ -15,6 +15,16 @@ base::planted_bugs! {
     CommitAfterLift,
     /// Against K7: a replay frees the table locks of its transaction.
     ReplanDropsTableLock,
+    /// Against AL1: sessions keep their advisory locks although the lease of their node has expired.
+    HoldersOutliveLease,
+    /// Against AL2: the commit of a session with advisory locks does not validate the fence of its node.
+    CommitIgnoresFence,
+    /// Against AL3: a lease is revoked as soon as it is challenged.
+    RevokeWithinLease,
+    /// Against AL4: a node passes a lock on while a commit of the last holder may be under way.
+    PassLockWithoutFence,
+    /// Against AL6: no node removes the claims of another one.
+    LostNodeKeepsLocks,
     /// RC2: after a wait for a lock, a statement goes on with the row as its snapshot has it.
     SkipRecheck,
     /// Against J4: dropped rows are cleared although a job needs them.

@@ -14,6 +14,7 @@
 //!   `wait_peers`, `deadlocks`.
 
 pub mod admin;
+mod advisory_peers;
 pub mod batches;
 pub mod bootstrap;
 pub mod call_service;

@@ -250,6 +250,9 @@ impl Node {
         self.stop_accepting.cancel();
         self.gateway.drain();
         end_sessions(&self.sessions, &self.gateway, self.config.drain_timeout, hurry.clone()).await;
+        if tokio::time::timeout(END_TIMEOUT, self.sql.advisory_locks_freed()).await.is_err() {
+            tracing::info!("the advisory locks of this node stay taken until their lease has expired");
+        }
         if !matches!(tokio::time::timeout(END_TIMEOUT, self.sql.save_counters()).await, Ok(Ok(()))) {
             tracing::info!(
                 "the last counts of this node for pg_stat_user_tables and pg_stat_database are lost"

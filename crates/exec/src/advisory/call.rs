@@ -11,6 +11,7 @@ use lock_waits::Verdict;
 
 use super::deadlock::Cycle;
 use super::{Call, LockKey, Mode, Scope, SessionLocks};
+use crate::cancel::CancelHandle;
 use crate::error::lock_timeout;
 use crate::node::Node;
 use crate::waits::deadlock_detected;
@@ -27,21 +28,24 @@ impl SessionLocks {
     /// Executes a call. Returns whether it succeeded, and a warning if there was nothing to unlock.
     ///
     /// # Errors
-    /// 55P03 or 40P01 after a wait.
+    /// 55P03 or 40P01 after a wait. 57P01 if the session has lost its locks.
     pub async fn call(
         &self,
         node: &Arc<Node>,
         call: Call,
         limits: WaitLimits,
+        cancel: &CancelHandle,
     ) -> Result<(bool, Option<Error>)> {
+        self.check_lease(cancel)?;
         if let Some(done) = self.done_before(&call) {
             return Ok((done, None));
         }
         let (done, warning) = match call {
             Call::Lock { key, mode, scope, wait } => {
-                let got = self.holds(key, mode) || self.take(node, key, mode, wait, limits).await?;
+                let got = self.holds(key, mode) || self.take(node, key, mode, wait, limits, cancel).await?;
                 if got {
                     self.count(key, mode, scope);
+                    self.check_lease(cancel)?;
                 }
                 (got, None)
             }
@@ -70,8 +74,9 @@ impl SessionLocks {
         mode: Mode,
         wait: bool,
         limits: WaitLimits,
+        cancel: &CancelHandle,
     ) -> Result<bool> {
-        let mut request = self.manager.request(key, self.pid, mode, !wait, node.now())?;
+        let mut request = self.manager.request(key, self.pid, mode, !wait, node.now(), cancel.clone())?;
         let _span = base::trace::span(base::trace::Kind::LockWait);
         let mut timeout = pin!(async {
             match limits.lock_timeout {

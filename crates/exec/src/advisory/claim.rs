@@ -1,23 +1,45 @@
 //! The durable part of an advisory lock: a row that lists the processes that hold it, and in which mode.
 //!
 //! These rows lie below all keys that users' transactions read ([`catalog::keys`]). Small transactions of their own
-//! change them. Claims of a process that has ended are void: the next change of the row removes them, and a process
-//! removes the claims of its earlier runs when it starts.
+//! change them. A process removes the claims of its earlier runs when it starts. Other nodes remove those of a node
+//! whose lease was revoked.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use base::encoding::{put_u64, take_u64};
-use base::{NodeId, ProcessId};
+use base::{Key, NodeId, ProcessId};
 use bytes::Bytes;
 use catalog::keys;
 use datum::Result;
-use txn::{Coordinator, ScanOptions, TxnOptions};
+use txn::{Coordinator, ScanOptions, Transaction, TxnOptions};
 
 use super::deadlock::{Edge, Round};
+use super::lease_records::Challenge;
 use super::{LockKey, Mode};
 use crate::error::{corrupt, from_txn};
 
 const FORMAT: u8 = 1;
+/// The number of rows from which one transaction removes void claims.
+const REMOVED_ROWS_MAX: usize = 1000;
+
+/// Claims that no session relies on.
+#[derive(Clone, Copy)]
+pub(super) enum VoidClaims {
+    /// Those of a node's other processes than this one. A node runs one process at a time.
+    EarlierRuns(NodeId, ProcessId),
+    /// Those of a node whose lease is revoked.
+    Revoked(NodeId),
+}
+
+impl VoidClaims {
+    fn contains(self, owner: &Owner) -> bool {
+        match self {
+            VoidClaims::EarlierRuns(node, process) => owner.node == node && owner.process != process,
+            VoidClaims::Revoked(node) => owner.node == node,
+        }
+    }
+}
 
 /// A process that holds the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,14 +82,21 @@ fn decode(bytes: &[u8]) -> Result<Vec<Owner>> {
     if rest.is_empty() { Ok(owners) } else { Err(unknown()) }
 }
 
+fn owners_in(stored: Option<Bytes>) -> txn::Result<Vec<Owner>> {
+    stored.map_or(Ok(Vec::new()), |bytes| decode(&bytes).map_err(txn::Error::User))
+}
+
+fn store(txn: &mut Transaction, row: Key, owners: &[Owner]) -> txn::Result<()> {
+    if owners.is_empty() { txn.delete(row) } else { txn.put(row, Bytes::from(encode(owners))) }
+}
+
 /// Decodes a row and encodes it again: for tests of decoders.
 pub(crate) fn recode(bytes: &[u8]) -> Result<Vec<u8>> {
     Ok(encode(&decode(bytes)?))
 }
 
 /// Changes the rows on behalf of one process.
-#[derive(Clone)]
-pub(crate) struct Claims {
+pub(super) struct Claims {
     coordinator: Arc<Coordinator>,
 }
 
@@ -82,37 +111,27 @@ impl Claims {
         (self.coordinator.node(), self.coordinator.process())
     }
 
-    /// Writes into the row that this process holds the lock in this mode (`None`: that it does not). Returns `false`,
-    /// and changes nothing, if another process holds it in a conflicting mode. Idempotent.
-    pub async fn change(&self, key: LockKey, mode: Option<Mode>) -> txn::Result<bool> {
+    /// Writes into the row that this process holds the lock in this mode (`None`: that it does not). Returns the nodes
+    /// that hold it in a conflicting mode; if there are any, nothing has changed. Idempotent.
+    pub async fn change(&self, key: LockKey, mode: Option<Mode>) -> Result<Vec<NodeId>> {
         let (node, process) = self.me();
-        self.coordinator
-            .run(TxnOptions::default(), |txn| {
-                Box::pin(async move {
-                    let row = keys::advisory_lock(key.database, key.pair, key.value);
-                    let stored = txn.get(std::slice::from_ref(&row), None).await?.pop().flatten();
-                    let before = match &stored {
-                        Some(bytes) => decode(bytes).map_err(txn::Error::User)?,
-                        None => Vec::new(),
-                    };
-                    // A node runs one process at a time: another process of this node has ended.
-                    let mut owners: Vec<Owner> =
-                        before.iter().copied().filter(|owner| owner.node != node).collect();
-                    if let Some(mode) = mode {
-                        if owners.iter().any(|owner| owner.mode.conflicts(mode)) {
-                            return Ok(false);
-                        }
-                        owners.push(Owner { node, process, mode });
-                    }
-                    if owners.is_empty() && stored.is_some() {
-                        txn.delete(row)?;
-                    } else if owners != before {
-                        txn.put(row, Bytes::from(encode(&owners)))?;
-                    }
-                    Ok(true)
-                })
+        let changed = self.coordinator.run(TxnOptions::default(), |txn| {
+            Box::pin(async move {
+                let row = keys::advisory_lock(key.database, key.pair, key.value);
+                let mut owners = owners_in(txn.get(std::slice::from_ref(&row), None).await?.pop().flatten())?;
+                // A node runs one process at a time: another process of this node has ended.
+                owners.retain(|owner| owner.node != node);
+                let conflicts = |owner: &&Owner| mode.is_some_and(|mode| owner.mode.conflicts(mode));
+                let others: Vec<NodeId> = owners.iter().filter(conflicts).map(|owner| owner.node).collect();
+                if others.is_empty() {
+                    owners.extend(mode.map(|mode| Owner { node, process, mode }));
+                    // Also if the row stays the same: an earlier change with an unknown outcome must not follow this one.
+                    store(txn, row, &owners)?;
+                }
+                Ok(others)
             })
-            .await
+        });
+        changed.await.map_err(|error| from_txn(&error))
     }
 
     /// Writes the list of this process's waiting sessions, and reads the lists of all processes.
@@ -131,27 +150,54 @@ impl Claims {
         rows.iter().map(|(_, value)| Round::decode(value)).collect()
     }
 
-    /// Removes the claims of earlier runs of this process.
-    pub async fn sweep(&self) -> txn::Result<()> {
-        let (node, process) = self.me();
-        self.coordinator
-            .run(TxnOptions::default(), |txn| {
+    /// The other nodes that have claims.
+    pub async fn other_owners(&self) -> Result<BTreeSet<NodeId>> {
+        let owners = self.all().await?.into_iter().flat_map(|(_, owners)| owners);
+        Ok(owners.map(|owner| owner.node).filter(|node| *node != self.coordinator.node()).collect())
+    }
+
+    /// The rows that have such claims.
+    pub async fn rows_with(&self, void: VoidClaims) -> Result<Vec<Key>> {
+        let mut rows = self.all().await?;
+        rows.retain(|(_, owners)| owners.iter().any(|owner| void.contains(owner)));
+        Ok(rows.into_iter().map(|(row, _)| row).collect())
+    }
+
+    /// Removes such claims from these rows.
+    pub async fn remove(&self, rows: &[Key], void: VoidClaims) -> Result<()> {
+        for batch in rows.chunks(REMOVED_ROWS_MAX) {
+            let removed = self.coordinator.run(TxnOptions::default(), |txn| {
+                let batch = batch.to_vec();
                 Box::pin(async move {
-                    let rows = txn.scan_all(keys::all_advisory_locks(), ScanOptions::default()).await?;
-                    for (key, value) in rows {
-                        let mut owners = decode(&value).map_err(txn::Error::User)?;
+                    // AL5: a node that has returned may have made the same claims again.
+                    if let VoidClaims::Revoked(node) = void
+                        && Challenge::read(txn, node).await? != Some(Challenge::Revoked)
+                    {
+                        return Ok(());
+                    }
+                    let stored = txn.get(&batch, None).await?;
+                    for (row, stored) in batch.into_iter().zip(stored) {
+                        let mut owners = owners_in(stored)?;
                         let before = owners.len();
-                        owners.retain(|owner| owner.node != node || owner.process == process);
-                        if owners.is_empty() {
-                            txn.delete(key)?;
-                        } else if owners.len() != before {
-                            txn.put(key, Bytes::from(encode(&owners)))?;
+                        owners.retain(|owner| !void.contains(owner));
+                        if owners.len() < before {
+                            store(txn, row, &owners)?;
                         }
                     }
                     Ok(())
                 })
-            })
-            .await
+            });
+            removed.await.map_err(|error| from_txn(&error))?;
+        }
+        Ok(())
+    }
+
+    async fn all(&self) -> Result<Vec<(Key, Vec<Owner>)>> {
+        let read = self.coordinator.run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
+            Box::pin(async move { txn.scan_all(keys::all_advisory_locks(), ScanOptions::default()).await })
+        });
+        let rows = read.await.map_err(|error| from_txn(&error))?;
+        rows.into_iter().map(|(row, value)| Ok((row, decode(&value)?))).collect()
     }
 }
 

@@ -9,13 +9,17 @@
 //! A session gets a lock when no other session holds a conflicting lock or has requested one earlier, and the claim
 //! covers it. Everything except changing the claim happens under one mutex, without waiting. So a rollback or the end
 //! of a session releases its locks at once. [`turns`] puts the requests of other nodes into the order.
+//! Claims count only under the [`lease`] of the process; [`revocation`] removes those of other nodes without one.
 
+mod lease;
+mod revocation;
 mod turns;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use base::NodeId;
 use base::env::Env;
 use base::map::HashMap;
 use base::version::ClusterVersion;
@@ -23,14 +27,20 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use lock_waits::{Blocker, Extent, Hindrance, Holders, Lock, Party};
 use parking_lot::Mutex;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, Semaphore, oneshot};
 use tokio::time::Instant;
+use txn::Coordinator;
 
+use self::lease::Lease;
+pub use self::revocation::Peers;
 use self::turns::Contest;
 pub use self::turns::{Announcement, Usage};
+use super::claim::{Claims, VoidClaims};
 use super::deadlock::{Cycle, Edge};
-use super::{Claims, LockKey, Mode};
-use crate::error::from_txn;
+use super::lease_records::LeaseRecords;
+use super::{LockKey, Mode};
+use crate::cancel::CancelHandle;
+use crate::error::is_retryable;
 use crate::gateways::Gateways;
 
 /// How long a claim is kept after its last use, so that the next session of this process gets the lock quickly.
@@ -41,16 +51,18 @@ const POLL: Duration = Duration::from_millis(50);
 const GRACE: Duration = Duration::from_millis(200);
 /// The maximum number of locks that the sessions of a process hold: they are in memory.
 const LOCKS_MAX: usize = 200_000;
-/// Attempts to change a row, with growing pauses, before the waiting sessions get the error.
+/// Attempts to change a row, with growing pauses, before the waiting sessions get the error. The pauses then
+/// stop growing, and the attempts to drop a claim go on.
 const ATTEMPTS_OF_WAITERS: u32 = 5;
-/// Attempts to drop a claim, over about a minute. After them it stays until the lock is next used or the process ends.
-const ATTEMPTS_MAX: u32 = 10;
 /// The pause between two attempts to remove the claims of earlier runs.
 const SWEEP_PAUSE: Duration = Duration::from_secs(1);
 
 /// The advisory locks of a process.
 pub(crate) struct Manager {
     claims: Claims,
+    records: LeaseRecords,
+    /// Has one permit, for the task that writes the fence.
+    fencing: Semaphore,
     env: Env,
     version: ClusterVersion,
     gateways: OnceLock<Weak<dyn Gateways>>,
@@ -65,6 +77,11 @@ struct Inner {
     held: usize,
     /// The last ticket that this process has given out or heard of.
     next: u64,
+    lease: Lease,
+    /// Nodes with claims that may have no lease.
+    suspects: BTreeSet<NodeId>,
+    /// The node has stopped, so no request can succeed any more.
+    is_stopped: bool,
 }
 
 #[derive(Default)]
@@ -88,6 +105,8 @@ struct Holder {
     id: u64,
     pid: i32,
     mode: Mode,
+    /// Ends the session if the lock is lost.
+    cancel: CancelHandle,
 }
 
 struct Waiter {
@@ -102,6 +121,7 @@ struct Waiter {
     since: Instant,
     /// Microseconds since 2000-01-01 UTC, for pg_locks.
     began: i64,
+    cancel: CancelHandle,
     answer: oneshot::Sender<Result<bool>>,
 }
 
@@ -181,7 +201,7 @@ impl Inner {
             let Some(waiter) = entry.waiters.remove(i) else { return };
             self.waiting.remove(&pid);
             if waiter.answer.send(Ok(answer)).is_ok() && answer {
-                entry.holders.push(Holder { id: waiter.id, pid, mode });
+                entry.holders.push(Holder { id: waiter.id, pid, mode, cancel: waiter.cancel });
                 self.held += 1;
             }
             // The waiters behind this one may be able to continue.
@@ -236,8 +256,16 @@ impl Inner {
 
 impl Manager {
     /// A manager without locks.
-    pub fn new(claims: Claims, env: Env, version: ClusterVersion) -> Arc<Manager> {
-        Arc::new(Manager { claims, env, version, gateways: OnceLock::new(), inner: Mutex::default() })
+    pub fn new(coordinator: &Arc<Coordinator>, env: Env, version: ClusterVersion) -> Arc<Manager> {
+        Arc::new(Manager {
+            claims: Claims::new(coordinator.clone()),
+            records: LeaseRecords::new(coordinator.clone()),
+            fencing: Semaphore::new(1),
+            env,
+            version,
+            gateways: OnceLock::new(),
+            inner: Mutex::default(),
+        })
     }
 
     /// Removes the claims of earlier runs of this process. While a disk is full, that goes on in the background: the node
@@ -246,20 +274,42 @@ impl Manager {
     /// # Errors
     /// If they cannot be read or written for another reason.
     pub async fn sweep(self: &Arc<Self>) -> Result<()> {
-        match self.claims.sweep().await {
-            Err(txn::Error::DiskFull) => {
+        match self.sweep_once().await {
+            Err(error) if error.code() == sqlstate::DISK_FULL => {
                 self.env.spawn("advisory-sweep", Manager::sweep_later(Arc::downgrade(self)));
                 Ok(())
             }
-            swept => swept.map_err(|error| from_txn(&error)),
+            swept => swept,
         }
     }
 
     async fn sweep_later(manager: Weak<Manager>) {
-        while let Some(claims) = manager.upgrade().map(|manager| manager.claims.clone())
-            && claims.sweep().await.is_err()
+        while let Some(manager) = manager.upgrade()
+            && manager.sweep_once().await.is_err()
         {
+            drop(manager);
             tokio::time::sleep(SWEEP_PAUSE).await;
+        }
+    }
+
+    async fn sweep_once(&self) -> Result<()> {
+        let (node, process) = self.claims.me();
+        let void = VoidClaims::EarlierRuns(node, process);
+        let rows = self.claims.rows_with(void).await?;
+        if !rows.is_empty() {
+            self.require_fence();
+            self.fence_if_due().await?;
+        }
+        self.claims.remove(&rows, void).await
+    }
+
+    /// Waits until the process has no claims.
+    pub async fn claims_dropped(&self) {
+        let has_claims = || {
+            self.inner.lock().entries.values().any(|entry| entry.claim.is_some() || entry.settling.is_some())
+        };
+        while has_claims() {
+            tokio::time::sleep(POLL).await;
         }
     }
 
@@ -274,6 +324,7 @@ impl Manager {
         mode: Mode,
         no_wait: bool,
         now: i64,
+        cancel: CancelHandle,
     ) -> Result<LockRequest> {
         let mut inner = self.inner.lock();
         if inner.held >= LOCKS_MAX {
@@ -283,12 +334,29 @@ impl Manager {
         inner.next = (inner.next + 1).max(u64::try_from(now).unwrap_or(0));
         let id = inner.next;
         let (answer, answered) = oneshot::channel();
-        let waiter =
-            Waiter { id, pid, mode, no_wait, overtakes: false, since: Instant::now(), began: now, answer };
+        let waiter = Waiter {
+            id,
+            pid,
+            mode,
+            no_wait,
+            overtakes: false,
+            since: Instant::now(),
+            began: now,
+            cancel,
+            answer,
+        };
         inner.entries.entry(key).or_default().waiters.push_back(waiter);
         inner.waiting.insert(pid, key);
         self.settle(&mut inner, key);
-        Ok(LockRequest { manager: self.clone(), key, pid, mode, id, answered: Some(answered) })
+        Ok(LockRequest {
+            manager: self.clone(),
+            key,
+            pid,
+            mode,
+            id,
+            answered: Some(answered),
+            is_granted: false,
+        })
     }
 
     /// Releases a lock.
@@ -356,20 +424,19 @@ impl Manager {
 
     /// Changes the row until it grants what is needed.
     async fn keep_claim(self: Arc<Self>, key: LockKey, changed: &Notify) {
-        let mut attempts = 0;
+        let mut attempts: u32 = 0;
         let mut last = LastEvent::Change;
         loop {
-            let step = self.next_step(key, attempts, std::mem::replace(&mut last, LastEvent::Change));
+            let step = self.next_step(key, std::mem::replace(&mut last, LastEvent::Change));
             let (wait, done) = match step {
                 Step::Stop => return,
                 Step::Linger(time) => (time, None),
-                Step::Change(needed) => (POLL, Some((needed, self.claims.change(key, needed).await))),
+                Step::Change(needed) => (POLL, Some((needed, self.change_claim(key, needed).await))),
             };
             let wait = match done {
                 None => wait,
-                Some((needed, Ok(true))) => {
+                Some((_, Ok(true))) => {
                     attempts = 0;
-                    self.with(key, |entry| entry.set_claim(needed));
                     continue;
                 }
                 Some((needed, Ok(false))) => {
@@ -386,8 +453,7 @@ impl Manager {
                     wait
                 }
                 Some((_, Err(error))) => {
-                    attempts += 1;
-                    self.with(key, |entry| entry.unsure = true);
+                    attempts = (attempts + 1).min(ATTEMPTS_OF_WAITERS);
                     if attempts >= ATTEMPTS_OF_WAITERS || !is_passing(&error) {
                         let needs_row = |entry: &Entry, waiter: &Waiter| Some(waiter.mode) > entry.claim;
                         self.inner.lock().refuse(key, needs_row, &Err(refusal(&error)));
@@ -401,13 +467,39 @@ impl Manager {
         }
     }
 
-    fn next_step(&self, key: LockKey, attempts: u32, last: LastEvent) -> Step {
+    /// Changes the row, and notes what it grants then. Returns `false` if the claim of another node is in the way.
+    async fn change_claim(self: &Arc<Self>, key: LockKey, needed: Option<Mode>) -> Result<bool> {
+        let epoch = if needed.is_some() { Some(self.lease_for_claim().await?) } else { None };
+        self.fence_if_due().await?;
+        let others = self.claims.change(key, needed).await.inspect_err(|error| {
+            // A request that a full disk refuses has written nothing.
+            self.with(key, |entry| entry.unsure |= error.code() != sqlstate::DISK_FULL);
+        })?;
+        self.check_lease();
+        let inner = &mut *self.inner.lock();
+        if !others.is_empty() {
+            inner.suspects.extend(others);
+            return Ok(false);
+        }
+        if let Some(entry) = inner.entries.get_mut(&key) {
+            if epoch.is_none_or(|epoch| epoch == inner.lease.epoch) {
+                entry.set_claim(needed);
+            } else {
+                // AL5: the lease has ended meanwhile, so another node may have removed the claim.
+                entry.unsure = true;
+            }
+        }
+        Ok(true)
+    }
+
+    fn next_step(&self, key: LockKey, last: LastEvent) -> Step {
         let mut inner = self.inner.lock();
         inner.grant(key);
+        let is_stopped = inner.is_stopped;
         let Some(entry) = inner.entries.get_mut(&key) else { return Step::Stop };
         // Two processes that kept their shared claims while they wait for an exclusive one would wait for ever.
         let needed = if last == LastEvent::Refusal { entry.held() } else { entry.needed() };
-        if entry.is_settled() || attempts >= ATTEMPTS_MAX && entry.waiters.is_empty() {
+        if entry.is_settled() || is_stopped && entry.waiters.is_empty() {
             entry.settling = None;
             if entry.is_settled() && entry.is_unused() {
                 inner.entries.remove(&key);
@@ -472,16 +564,14 @@ enum LastEvent {
 }
 
 /// Whether a later attempt may succeed.
-fn is_passing(error: &txn::Error) -> bool {
-    use txn::Class;
-    matches!(error.class(), Class::RetryTransaction | Class::Unknown | Class::Unavailable)
-        && !matches!(error, txn::Error::DiskFull)
+fn is_passing(error: &Error) -> bool {
+    is_retryable(error)
+        || matches!(error.code(), sqlstate::STATEMENT_COMPLETION_UNKNOWN | sqlstate::CANNOT_CONNECT_NOW)
 }
 
-fn refusal(error: &txn::Error) -> Error {
-    let cause = from_txn(error);
+fn refusal(cause: &Error) -> Error {
     // The update of the row may have taken effect, but the session has not got the lock in any case.
-    let unknown = matches!(error, txn::Error::Unknown { .. });
+    let unknown = cause.code() == sqlstate::STATEMENT_COMPLETION_UNKNOWN;
     let code = if unknown { sqlstate::CANNOT_CONNECT_NOW } else { cause.code() };
     Error::new(code, "could not take an advisory lock").detail(cause.fields().message.clone())
 }
@@ -494,10 +584,12 @@ pub(crate) struct LockRequest {
     mode: Mode,
     id: u64,
     answered: Option<oneshot::Receiver<Result<bool>>>,
+    /// The lock is granted, and the session has not been told.
+    is_granted: bool,
 }
 
 impl LockRequest {
-    /// Whether [`LockRequest::answer`] would not wait.
+    /// Whether [`LockRequest::answer`] would wait for no other session.
     pub fn is_answered(&self) -> bool {
         self.answered.as_ref().is_some_and(|answered| !answered.is_empty())
     }
@@ -517,8 +609,18 @@ impl LockRequest {
     /// Waits for the answer: whether the session has got the lock. Cancel-safe.
     ///
     /// # Errors
-    /// If the claim cannot be changed.
+    /// If the claim cannot be changed, or the fence cannot be written.
     pub async fn answer(&mut self) -> Result<bool> {
+        if !self.is_granted {
+            self.is_granted = self.receive().await?;
+        }
+        if self.is_granted {
+            self.manager.fence_before_use().await?;
+        }
+        Ok(std::mem::take(&mut self.is_granted))
+    }
+
+    async fn receive(&mut self) -> Result<bool> {
         let Some(answered) = &mut self.answered else {
             return Err(Error::internal("the answer to a lock request was read twice"));
         };
@@ -532,6 +634,9 @@ impl LockRequest {
 
 impl Drop for LockRequest {
     fn drop(&mut self) {
+        if self.is_granted {
+            self.manager.release(self.key, self.pid, self.mode);
+        }
         let Some(mut answered) = self.answered.take() else { return };
         let mut inner = self.manager.inner.lock();
         if let Some(entry) = inner.entries.get_mut(&self.key)

@@ -12,7 +12,10 @@
 //!
 //! Losing a row lock is harmless, because validation guards the row. Nothing else guards what an advisory lock
 //! protects, so it must never be lost. Therefore it is stored in a row, which small transactions of their own change,
-//! not that of the user. A process loses its claims when it ends; a session releases its locks when it ends.
+//! not that of the user. A session releases its locks when it ends.
+//!
+//! A process holds its claims under a lease. If it cannot renew the lease, it ends the sessions that hold locks
+//! (`manager/lease.rs`). Only after that do other nodes remove its claims (`manager/revocation.rs`).
 //!
 //! The waits are part of the cluster's graph ([`lock_waits`]), which finds deadlocks. Below cluster version 6 that graph
 //! has only the waits of one node, and `deadlock.rs` searches among the advisory locks of all nodes.
@@ -27,6 +30,7 @@
 mod call;
 mod claim;
 mod deadlock;
+mod lease_records;
 mod manager;
 mod session;
 
@@ -36,9 +40,9 @@ use lock_waits::{Lock, Object};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use call::WaitLimits;
-pub(crate) use claim::{Claims, recode};
+pub(crate) use claim::recode;
 pub(crate) use manager::Manager;
-pub use manager::{Announcement, Usage};
+pub use manager::{Announcement, Peers, Usage};
 pub(crate) use session::SessionLocks;
 
 use crate::builtins::void;

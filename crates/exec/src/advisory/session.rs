@@ -10,10 +10,14 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use base::Span;
 use base::map::HashMap;
+use datum::Result;
 use parking_lot::Mutex;
 
 use super::{Call, LockKey, Manager, Mode, Scope};
+use crate::cancel::CancelHandle;
+use crate::planted::{self, Bug};
 
 /// The number of calls of a transaction that are remembered. A transaction with more calls is not retried.
 const CALLS_MAX: usize = 10_000;
@@ -59,6 +63,39 @@ impl SessionLocks {
     /// Whether the session holds any lock.
     pub(super) fn holds_any(&self) -> bool {
         !self.held.lock().counts.is_empty()
+    }
+
+    /// AL1: after a pause of the process, a statement may run before the task that ends the holders.
+    ///
+    /// # Errors
+    /// 57P01 if the session has lost its locks.
+    pub fn check_lease(&self, cancel: &CancelHandle) -> Result<()> {
+        if !self.holds_any() {
+            return Ok(());
+        }
+        self.manager.check_lease();
+        cancel.end_error().map_or(Ok(()), Err)
+    }
+
+    /// AL2: what a commit of the session must validate, from a snapshot that was taken before this call. It changes only
+    /// with the catalog's version.
+    ///
+    /// # Errors
+    /// 57P01 if the session has lost its locks; 57P03 if that cannot be found out.
+    pub async fn commit_fence(&self, cancel: &CancelHandle) -> Result<Option<Span>> {
+        if !self.holds_any() || planted::on(Bug::CommitIgnoresFence) {
+            return Ok(None);
+        }
+        let fence = Box::pin(self.manager.confirm_lease()).await;
+        self.check_lease(cancel)?;
+        fence.map(Some)
+    }
+
+    /// AL4: a commit of the session has failed. If it may still take effect, it must not follow the next holder.
+    pub fn note_failed_commit(&self, cause: Option<&txn::Error>) {
+        if matches!(cause, Some(txn::Error::Unknown { .. })) && self.holds_any() {
+            self.manager.require_fence();
+        }
     }
 
     /// Counts a lock that the session has got.

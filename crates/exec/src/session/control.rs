@@ -330,6 +330,12 @@ impl Session {
                     Box::pin(wait_for_token(&self.node, token)).await.map_err(|error| (error, None))?;
                     tx.txn.forget_pause();
                 }
+                if !tx.changes_nothing() {
+                    let fence = self.shared.advisory.commit_fence(&self.shared.cancel).await;
+                    if let Some(fence) = fence.map_err(|error| (error, None))? {
+                        tx.txn.add_read_with(fence, &self.node.catalog.version);
+                    }
+                }
                 let past = tx.is_as_of.then(|| tx.txn.read_ts());
                 self.log.has_sent_counters |= tx.txn.deferred_updates > 0;
                 match tx.commit(&self.node).await {
@@ -348,6 +354,7 @@ impl Session {
                     Err(failure) => {
                         self.first_attempt = Some(first_attempt);
                         self.log.seen = seen;
+                        self.shared.advisory.note_failed_commit(failure.1.as_ref());
                         Err(self.node.commit_failure(failure))
                     }
                 }

@@ -153,6 +153,7 @@ impl Session {
     ) -> Result<Completion> {
         let Some(mut kind) = portal.kind() else { return Ok(Completion::Empty) };
         self.check_allowed(kind)?;
+        self.shared.advisory.check_lease(&self.shared.cancel)?;
         if let Some(error) = self.shared.cancel.end_error() {
             return Err(error);
         }

@@ -165,13 +165,12 @@ impl Session {
             Some(tx) => (tx.txn.read_ts(), Some(tx.txn.age())),
             None => Default::default(),
         };
-        let options = UpdateOptions {
-            reads: pushed.reads,
-            read_ts,
-            with: Some(self.node.catalog.version.clone()),
-            age,
-        };
+        let mut reads = pushed.reads;
+        let fence = self.shared.advisory.commit_fence(&self.shared.cancel).await;
+        reads.extend(fence.map_err(|error| (error, None))?);
+        let options = UpdateOptions { reads, read_ts, with: Some(self.node.catalog.version.clone()), age };
         let done = self.node.coordinator.update_row(pushed.key, pushed.update, options).await;
+        self.shared.advisory.note_failed_commit(done.as_ref().err());
         let answer = match done {
             Ok(answer) => answer,
             Err(error) => return Err(self.node.commit_failure((from_txn(&error), Some(error)))),

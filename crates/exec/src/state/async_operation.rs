@@ -71,7 +71,7 @@ impl StatementSession {
     async fn do_advisory(&self, call: Call) -> Result<()> {
         let lock_timeout = self.shared.change_settings(|settings| settings.fast().lock_timeout);
         let limits = WaitLimits { lock_timeout, deadlock_timeout: self.shared.deadlock_timeout() };
-        let called = self.shared.advisory.call(&self.node, call, limits).await;
+        let called = self.shared.advisory.call(&self.node, call, limits, &self.shared.cancel).await;
         let (done, warning) = called.inspect_err(|error| self.shared.count_if_deadlock(error))?;
         if let Some(warning) = warning {
             self.shared.notice(Severity::Warning, warning);

@@ -216,6 +216,9 @@ impl Handlers {
             Call::AdvisoryRequests(requests) => encode(
                 &self.txns.sql.get().map(|sql| sql.hear_advisory_requests(requests)).unwrap_or_default(),
             ),
+            Call::HasAdvisoryLease => {
+                encode(&self.txns.sql.get().is_some_and(|sql| sql.has_advisory_lease()))
+            }
             Call::Folder(path, call) => Box::pin(self.stores.answer(&path, call)).await,
             Call::WakeJobs => {
                 if let Some(sql) = self.txns.sql.get() {

@@ -157,6 +157,8 @@ pub enum Call {
     },
     /// `bool`: whether the node has accepted these notifications of the sender's sessions.
     OfferNotifications(Notices, Ages),
+    /// `bool`: whether the node has a lease for its advisory locks.
+    HasAdvisoryLease,
 }
 
 impl Call {
@@ -214,6 +216,7 @@ impl Call {
             | Call::ForwardedCommit { .. }
             | Call::Guarded { .. } => Version::RELEASE_0_3,
             Call::OfferNotifications(..) => Version::RELEASE_0_4,
+            Call::HasAdvisoryLease => Version::RELEASE_0_4,
         }
     }
 }
