@@ -66,6 +66,11 @@ impl Env {
         Env { lag: Some(lag), ..self }
     }
 
+    /// The same environment with this clock.
+    pub fn with_clock(self, clock: Arc<dyn PhysicalClock>) -> Env {
+        Env { clock, ..self }
+    }
+
     /// The same environment with this network.
     pub fn with_net(self, net: Arc<dyn Net>) -> Env {
         Env { net, ..self }

@@ -133,6 +133,14 @@ pub struct StartOptions {
     /// Greatest allowed difference between the clocks of two nodes [default: 250ms].
     #[arg(long, env = "HOLDFAST_MAX_OFFSET", value_name = "DURATION")]
     pub max_offset: Option<String>,
+    /// After a large step of their clocks, the machines must agree on the new time for this long before the node follows
+    /// [default: 1min].
+    #[arg(long, env = "HOLDFAST_CLOCK_STEP_WAIT", value_name = "DURATION")]
+    pub clock_step_wait: Option<String>,
+    /// Run this far ahead of the machine's clock, also in now(). Only for a cluster that has stored timestamps of the future:
+    /// read the runbook "Wrong clock" first.
+    #[arg(long, env = "HOLDFAST_CLOCK_LEAD", value_name = "DURATION")]
+    pub clock_lead: Option<String>,
     /// Serve without encryption, accept any existing user without a password, and check no privileges.
     #[arg(long, env = "HOLDFAST_INSECURE", conflicts_with = "certs_dir")]
     pub insecure: bool,
@@ -280,6 +288,8 @@ impl StartOptions {
             kubernetes_node: self.kubernetes_node.or(file.kubernetes_node),
             kubernetes_pod: self.kubernetes_pod.or(file.kubernetes_pod),
             max_offset: self.max_offset.or(file.max_offset),
+            clock_step_wait: self.clock_step_wait.or(file.clock_step_wait),
+            clock_lead: self.clock_lead.or(file.clock_lead),
             insecure: self.insecure || (file.insecure && self.certs_dir.is_none()),
             certs_dir: if self.insecure { self.certs_dir } else { self.certs_dir.or(file.certs_dir) },
             hba_file: self.hba_file.or(file.hba_file),

@@ -14,7 +14,7 @@ use s3_client::S3Stores;
 use security::Security;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
 use server::telemetry::Telemetry;
-use server::{Config, Destinations, Listening, Node, descriptors};
+use server::{ClockConfig, Config, Destinations, Listening, Node, descriptors};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cert::HOW_TO;
@@ -81,6 +81,7 @@ struct NodeSettings {
     drain_timeout: Duration,
     drain_quorum_timeout: Duration,
     hold_version: Option<Version>,
+    clock: ClockConfig,
     dead_after: Duration,
     locality: Locality,
     kubernetes_node: Option<String>,
@@ -128,6 +129,13 @@ impl NodeSettings {
             return Err(wrong(&format!("--hold-version must be at least {}", Version::OLDEST)));
         }
         let max_offset = options.max_offset.as_deref().map(|t| duration("max-offset", t)).transpose()?;
+        let step_wait =
+            options.clock_step_wait.as_deref().map(|t| duration("clock-step-wait", t)).transpose()?;
+        let lead = options.clock_lead.as_deref().map(|t| duration("clock-lead", t)).transpose()?;
+        // Timestamps are nanoseconds in 63 bits.
+        if lead.is_some_and(|lead| lead > Duration::from_secs(36_500 * 86_400)) {
+            return Err(wrong("--clock-lead must be at most 36500d"));
+        }
         let gc_ttl = options.gc_ttl.as_deref().map(|t| duration("gc-ttl", t)).transpose()?;
         let drain_timeout =
             options.drain_timeout.as_deref().map(|t| duration("drain-timeout", t)).transpose()?;
@@ -163,6 +171,7 @@ impl NodeSettings {
             drain_timeout: drain_timeout.unwrap_or(Duration::from_secs(20)),
             drain_quorum_timeout: duration("drain-quorum-timeout", quorum_timeout)?,
             hold_version,
+            clock: ClockConfig { lead, step_wait: step_wait.unwrap_or(ClockConfig::default().step_wait) },
             dead_after: dead_after.unwrap_or(Duration::from_secs(300)),
             locality,
             kubernetes_node: options.kubernetes_node.clone().filter(|_| options.locality.is_none()),
@@ -363,6 +372,7 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         bootstrap_expect: settings.bootstrap_expect,
         identity: None,
         hold_version: settings.hold_version,
+        clock: settings.clock,
         dead_after: settings.dead_after,
         locality: settings.locality.clone(),
         range_limits: settings.range_limits,

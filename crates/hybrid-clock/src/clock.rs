@@ -26,6 +26,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use crate::bound::{Bound, BoundError, NearBound, UpperBound, Uptime};
+use crate::offset::Offset;
 use crate::timestamp::Timestamp;
 
 /// Readings of the physical clock.
@@ -36,6 +37,12 @@ pub trait PhysicalTime: Send + Sync + 'static {
     /// For how long the machine has been running, where that is known.
     fn uptime(&self) -> Option<Uptime> {
         None
+    }
+
+    /// Learns the offset of another node's clock. Returns `true` if both clocks are taking the same step, one of them a
+    /// moment earlier. Then the offset does not show that either is wrong.
+    fn explains(&self, _other: Offset) -> bool {
+        false
     }
 }
 
@@ -237,6 +244,20 @@ impl Clock {
         self.0.physical.nanos()
     }
 
+    /// See [`PhysicalTime::explains`].
+    pub fn explains(&self, other: Offset) -> bool {
+        self.0.physical.explains(other)
+    }
+
+    /// What the physical clock would show if it had not been set since the bound was stored, perhaps by an earlier run.
+    /// `None` if the machine was restarted since then.
+    pub fn physical_by_uptime(&self) -> Option<u64> {
+        let now = self.0.physical.uptime()?;
+        let near = self.0.lock().stored.near.filter(|near| near.since.boot == now.boot)?;
+        let then = near.ts.sub(self.0.options.max_offset + NEAR_MARGIN);
+        Some(then.add(now.elapsed.checked_sub(near.since.elapsed)?).wall)
+    }
+
     /// When the machine was started, according to the physical clock. It changes only when that clock is set, and by as
     /// much. `None` where the uptime is not known.
     pub fn boot_time(&self) -> Option<u64> {
@@ -405,7 +426,9 @@ impl Clock {
             state.limit = last;
             last
         };
-        let bound = Bound::fixed(last);
+        // This near bound is not below the far one, so it limits nothing. It is for `physical_by_uptime`.
+        let ts = Timestamp::new(self.physical(), 0).add(self.0.options.max_offset + NEAR_MARGIN).max(last);
+        let bound = Bound { far: last, near: self.0.physical.uptime().map(|since| NearBound { ts, since }) };
         self.0.store.store(bound).map_err(Error::Bound)?;
         *stopped = true;
         let state = &mut *self.0.lock();

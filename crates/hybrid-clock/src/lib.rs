@@ -11,8 +11,10 @@
 
 mod bound;
 mod clock;
+mod offset;
 mod timestamp;
 
 pub use bound::{Bound, BoundError, MemoryBound, NearBound, UpperBound, Uptime};
 pub use clock::{Clock, ClockId, Error, Extension, Options, PhysicalTime, Stored};
+pub use offset::Offset;
 pub use timestamp::Timestamp;

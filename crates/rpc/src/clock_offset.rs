@@ -1,29 +1,56 @@
 //! The offset between this node's physical clock and those of the other nodes (T12).
 //!
-//! Each greeting and each ping gives a sample: the reading of the other clock, halfway between request and answer. If
-//! the clock of a node differs from the median of a majority by more than 0.4 * max_offset, the node must stop.
+//! Each greeting and each ping gives a sample: an interval, as wide as its round trip.
+//!
+//! CL1: a node must stop if the intervals of most clocks lie more than 0.4 * max_offset to one side of its own.
 //! Otherwise it could move the HLC of a healthy node so far ahead that a third node refuses that node's messages.
+//! A wide interval can prove a clock wrong, but not right.
+//!
+//! CL2: a node sends no calls to a node whose interval lies beyond max_offset. The slower of the two refuses all packets
+//! of the other (T12). If it led a range, each new connection would still deliver a heartbeat: it would commit nothing,
+//! and its followers would never elect another leader.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::NodeId;
+use hybrid_clock::Offset;
 use parking_lot::Mutex;
 
-/// Older samples are ignored: the clock of either node may have been set since then. Live nodes give several samples a
-/// second.
+use crate::planted::{self, Bug};
+
+/// Older samples are ignored: the clock of either node may have been set since then. Near nodes give several samples a
+/// second. A sample of a far node counts for up to twice as long, because a new connection takes several round trips.
 const FRESH: Duration = Duration::from_secs(1);
 
-/// The median must be too far away this many times in a row, because one slow answer proves nothing.
+/// Most clocks must be too far away this many times in a row, because one sample may have been taken across a step.
 const SIGNS: u32 = 5;
+
+/// The least time between two warnings about one node.
+const WARN_EVERY: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 struct State {
-    /// For each node: the time of its sample by this clock, and how far its clock was ahead, in nanoseconds.
-    ahead: BTreeMap<NodeId, (u64, i64)>,
+    samples: BTreeMap<NodeId, Sample>,
+    /// The nodes whose last interval lay beyond max_offset.
+    apart: BTreeSet<NodeId>,
+    /// When the last warning about each node was logged, by this clock.
+    warned: BTreeMap<NodeId, u64>,
     signs: u32,
-    /// How far the median of all clocks was ahead at the last sample.
+    /// How far the median of all clocks was ahead at the last sample, by the middles of the intervals.
     median: i64,
+}
+
+struct Sample {
+    /// When the answer arrived, by this clock.
+    at: u64,
+    offset: Offset,
+}
+
+impl Sample {
+    fn is_fresh(&self, now: u64) -> bool {
+        Duration::from_nanos(self.at.abs_diff(now)) <= FRESH + (self.offset.width() * 2).min(FRESH)
+    }
 }
 
 /// The offsets of the other nodes' clocks.
@@ -47,28 +74,44 @@ impl ClockOffset {
         answered: u64,
         known: usize,
     ) -> Option<Duration> {
-        let took = answered.saturating_sub(asked);
-        let bound = self.bound();
-        if answered < asked || took > bound / 2 {
-            // The answer took too long for a useful sample.
+        let offset = Offset::measure(asked, there, answered)?;
+        if !self.is_narrow(offset) && planted::on(Bug::SlowClockSampleDropped) {
             return None;
         }
-        let mut state = self.state.lock();
-        let here = asked + took / 2;
-        state.ahead.insert(node, (here, there as i64 - here as i64));
-        let fresh = |at: u64| u128::from(at.abs_diff(here)) <= FRESH.as_nanos();
-        state.ahead.retain(|_, (at, _)| fresh(*at));
-        if state.ahead.len() < known / 2 || state.ahead.len() < 2 {
+        let sample = Sample { at: answered, offset };
+        let state = &mut *self.state.lock();
+        self.note_distance(state, node, &sample);
+        state.samples.retain(|_, sample| sample.is_fresh(answered));
+        let says_more = |last: &Sample| {
+            self.is_narrow(last.offset) && offset.distance_from(last.offset.middle()).is_zero()
+        };
+        if !self.is_narrow(offset) && state.samples.get(&node).is_some_and(says_more) {
+            // One slow answer of a busy node must not hide what the fast ones have shown.
+            return None;
+        }
+        state.samples.insert(node, sample);
+        if state.samples.len() < known / 2 || state.samples.len() < 2 {
             // Too few clocks to say which one is wrong. The only other clock is still worth reporting.
-            state.median = there as i64 - here as i64;
+            state.median = saturated(offset.middle());
             return None;
         }
-        let mut all: Vec<i64> = state.ahead.values().map(|(_, ahead)| *ahead).chain([0]).collect();
+        let mut all: Vec<i128> =
+            state.samples.values().map(|sample| sample.offset.middle()).chain([0]).collect();
         all.sort_unstable();
-        state.median = all[all.len() / 2];
-        let off = state.median.unsigned_abs();
-        state.signs = if off > bound { state.signs + 1 } else { 0 };
-        (state.signs >= SIGNS).then(|| Duration::from_nanos(off))
+        state.median = saturated(all[all.len() / 2]);
+        let on_side = |side| state.samples.values().filter(|sample| self.side(sample.offset) == side).count();
+        // If two halves differ, the slower one stops.
+        let is_wrong = on_side(1) * 2 >= all.len() || on_side(-1) * 2 > all.len();
+        state.signs = if is_wrong { state.signs.saturating_add(1) } else { 0 };
+        (state.signs >= SIGNS).then(|| Duration::from_nanos(state.median.unsigned_abs()))
+    }
+
+    /// CL2: whether this node may send calls to that one, which has just answered a greeting.
+    pub fn check_distance(&self, node: NodeId) -> Result<(), String> {
+        if self.state.lock().apart.contains(&node) {
+            return Err(format!("the clock of node {} differs by more than --max-offset", node.0));
+        }
+        Ok(())
     }
 
     /// How far this clock was ahead of the median of all clocks at the last sample, in nanoseconds.
@@ -79,13 +122,53 @@ impl ClockOffset {
     /// Whether the last sample has shown that this clock is out of bounds.
     pub fn is_wrong(&self) -> bool {
         let state = self.state.lock();
-        state.signs > 0 && state.median.unsigned_abs() > self.bound()
+        state.signs > 0 && Duration::from_nanos(state.median.unsigned_abs()) > self.bound()
     }
 
-    /// The greatest allowed distance from the median, in nanoseconds.
-    fn bound(&self) -> u64 {
-        u64::try_from(self.max_offset.as_nanos()).unwrap_or(u64::MAX) / 10 * 4
+    /// Notes whether two clocks are too far apart, and logs it. That needs no majority, so two nodes report it too.
+    fn note_distance(&self, state: &mut State, node: NodeId, sample: &Sample) {
+        let distance = sample.offset.distance_from(0);
+        if distance > self.max_offset {
+            state.apart.insert(node);
+        } else {
+            state.apart.remove(&node);
+        }
+        let is_due = |at: &u64| Duration::from_nanos(at.abs_diff(sample.at)) >= WARN_EVERY;
+        if distance > self.bound() && state.warned.get(&node).is_none_or(is_due) {
+            state.warned.insert(node, sample.at);
+            tracing::warn!(
+                "the clock of node {} is at least {} ms {} the clock of this node; --max-offset is {:?}",
+                node.0,
+                distance.as_millis(),
+                if sample.offset.min > 0 { "ahead of" } else { "behind" },
+                self.max_offset
+            );
+        }
     }
+
+    /// 1 if the other clock is too far ahead, -1 if it is too far behind, and 0 if the sample shows neither.
+    fn side(&self, offset: Offset) -> i128 {
+        // A narrow interval counts as its middle, so that the limit is not higher on a network that is a little slower.
+        let distance = if self.is_narrow(offset) {
+            offset.middle().unsigned_abs()
+        } else {
+            offset.distance_from(0).as_nanos()
+        };
+        if distance > self.bound().as_nanos() { offset.middle().signum() } else { 0 }
+    }
+
+    fn is_narrow(&self, offset: Offset) -> bool {
+        offset.width() <= self.bound() / 2
+    }
+
+    /// The greatest allowed distance from most other clocks.
+    fn bound(&self) -> Duration {
+        self.max_offset / 10 * 4
+    }
+}
+
+fn saturated(nanos: i128) -> i64 {
+    nanos.clamp(i64::MIN.into(), i64::MAX.into()) as i64
 }
 
 #[cfg(test)]
@@ -142,12 +225,47 @@ mod tests {
     }
 
     #[test]
-    fn slow_answers_prove_nothing() {
+    fn slow_answers_prove_nothing_within_their_round_trip() {
         let clock_offset = ClockOffset::new(Duration::from_millis(250));
         for _ in 0..20 {
             for node in 2..4 {
-                assert_eq!(clock_offset.sample(NodeId(node), 0, 900 * MS, 200 * MS, 3), None);
+                assert_eq!(clock_offset.sample(NodeId(node), 0, 900 * MS, 900 * MS, 3), None);
             }
+        }
+    }
+
+    #[test]
+    fn cl1_far_nodes_prove_a_clock_wrong() {
+        // The round trip takes from 1000 to 1300 ms.
+        for (there, off_ms) in
+            [([1650, 1650], Some(500)), ([650, 650], Some(500)), ([1650, 650], None), ([1650, 1390], None)]
+        {
+            let clock_offset = ClockOffset::new(Duration::from_millis(250));
+            let mut last = None;
+            for _ in 0..SIGNS {
+                for (node, there) in (2..).zip(there) {
+                    last = clock_offset.sample(NodeId(node), 1000 * MS, there * MS, 1300 * MS, 3);
+                }
+            }
+            assert_eq!(last, off_ms.map(Duration::from_millis), "{there:?}");
+        }
+    }
+
+    #[test]
+    fn a_slow_answer_does_not_hide_a_wrong_clock() {
+        let clock_offset = ClockOffset::new(Duration::from_millis(250));
+        for (node, answered) in [(2, 2), (3, 2), (2, 400)] {
+            clock_offset.sample(NodeId(node), 0, 150 * MS, answered * MS, 3);
+        }
+        assert!(clock_offset.is_wrong());
+    }
+
+    #[test]
+    fn cl2_no_calls_go_to_a_node_beyond_max_offset() {
+        let clock_offset = ClockOffset::new(Duration::from_millis(250));
+        for (there, is_allowed) in [(1600, false), (1500, true), (700, false), (800, true)] {
+            clock_offset.sample(NodeId(2), 1000 * MS, there * MS, 1300 * MS, 2);
+            assert_eq!(clock_offset.check_distance(NodeId(2)).is_ok(), is_allowed, "{there}");
         }
     }
 }

@@ -22,7 +22,7 @@ use base::env::{Env, Stream};
 use base::version::{ClusterVersion, Version};
 use base::{NodeId, ProcessId};
 use bytes::Bytes;
-use hybrid_clock::{Clock, Timestamp};
+use hybrid_clock::{Clock, Offset, Timestamp};
 use parking_lot::Mutex;
 use proto::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWriteExt as _};
@@ -296,7 +296,7 @@ impl Shared {
     ///
     /// # Errors
     /// While the data directory is an older copy whose replicas are not in quarantine yet. Until then no replica here may
-    /// communicate with other nodes. Also if the disk cannot be written.
+    /// communicate with other nodes. Also if the disk cannot be written, or the two clocks are too far apart (CL2).
     pub async fn greeted_by(&self, node: NodeId, remembered: u64) -> Result<(), String> {
         let bound = self.history.clock_bound(node);
         if remembered > bound.unwrap_or_else(|| self.clock.bound_at_start().wall) {
@@ -307,7 +307,7 @@ impl Shared {
         }
         self.history.answered(node).await?;
         self.greeted.send_if_modified(|greeted| greeted.insert(node));
-        Ok(())
+        self.clock_offset.check_distance(node)
     }
 
     fn found_set_back(&self) {
@@ -338,8 +338,12 @@ impl Shared {
 
     /// Compares the physical clock of another node with that of this node.
     pub fn compare_clocks(&self, node: NodeId, asked: u64, there: u64) {
+        let answered = self.clock.physical();
+        if Offset::measure(asked, there, answered).is_some_and(|offset| self.clock.explains(offset)) {
+            return;
+        }
         let known = self.clock_count();
-        if let Some(off) = self.clock_offset.sample(node, asked, there, self.clock.physical(), known) {
+        if let Some(off) = self.clock_offset.sample(node, asked, there, answered, known) {
             base::sometimes!("a node found that its clock is wrong");
             let off_ms = off.as_millis();
             let why = format!(

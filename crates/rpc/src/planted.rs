@@ -5,4 +5,6 @@ base::planted_bugs! {
     ServeUnreachableCaller,
     /// Against RE2: a node that answers calls counts as live although it cannot make any.
     TrustMuteNode,
+    /// Against CL1: a sample of another clock is dropped if its round trip was long.
+    SlowClockSampleDropped,
 }

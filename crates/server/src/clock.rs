@@ -1,14 +1,42 @@
 //! The hybrid clock of this node, with its bound in the log engine.
 
+mod readings;
+mod start_check;
+mod steady;
+mod steps;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::Timestamp;
 use base::env::Env;
-use hybrid_clock::{Bound, BoundError, Clock, NearBound, Options, PhysicalTime, UpperBound, Uptime};
+use hybrid_clock::{Bound, BoundError, Clock, NearBound, Options, UpperBound, Uptime};
 use storage::keys::{NodeState, node_state_key};
 use storage::{Engine, Space, WriteBatch};
 use tokio_util::sync::CancellationToken;
+
+pub use readings::{ClockReading, answer};
+pub use start_check::StartCheck;
+pub use steady::SteadyClock;
+pub use steps::watch_steps;
+
+/// Where messages send the operator.
+const RUNBOOK: &str = "docs/operate/runbooks/wrong-clock.md";
+
+/// How the time of a node relates to the clock of its machine.
+#[derive(Clone, Copy, Debug)]
+pub struct ClockConfig {
+    /// The node starts this far ahead of its machine. `None`: it goes on with the time of its last run or of its cluster.
+    pub lead: Option<Duration>,
+    /// For how long the machines must agree after a large step of their clocks, before the nodes follow it.
+    pub step_wait: Duration,
+}
+
+impl Default for ClockConfig {
+    fn default() -> ClockConfig {
+        ClockConfig { lead: None, step_wait: Duration::from_secs(60) }
+    }
+}
 
 /// The bound of the clock, under two keys of the log engine, whose writes are synced anyway. The second one holds the near
 /// bound. Builds that know only the first one wait longer after a crash; the second one is void once they have written.
@@ -90,23 +118,28 @@ fn damaged() -> BoundError {
     BoundError("the stored bound is damaged".to_owned())
 }
 
-/// Opens the clock of this node, which continues from the bound on its disk.
-pub fn open(env: &Env, log: Arc<dyn Engine>, max_offset: Duration) -> Result<Clock, hybrid_clock::Error> {
+/// Opens the hybrid clock of this node, which continues from the bound on its disk, and the physical clock below it.
+/// [`StartCheck`] must pass before a bound is stored.
+pub fn open(
+    env: &Env,
+    log: Arc<dyn Engine>,
+    max_offset: Duration,
+    lead: Option<Duration>,
+) -> Result<(Clock, Arc<SteadyClock>), hybrid_clock::Error> {
+    let steady = Arc::new(SteadyClock::new(env.clock().clone(), max_offset));
     let options = Options { max_offset, ..Options::default() };
-    Clock::new(Arc::new(Physical(env.clone())), Arc::new(EngineBound(log)), options)
-}
-
-/// The clock of the machine.
-struct Physical(Env);
-
-impl PhysicalTime for Physical {
-    fn nanos(&self) -> u64 {
-        self.0.clock().wall()
+    let clock = Clock::new(steady.clone(), Arc::new(EngineBound(log)), options)?;
+    if let Some(lead) = lead {
+        steady.set_correction(lead.as_nanos() as i128);
+    } else if let Some(expected) = clock.physical_by_uptime() {
+        // CL3 also holds for a step between two runs. A step back costs nothing if the bound has passed all the same.
+        steady.hold();
+        let step = i128::from(clock.physical()) - i128::from(expected);
+        if steady.is_large(step) && (step > 0 || clock.wait_until_safe().is_some()) {
+            steady.set_correction(-step);
+        }
     }
-
-    fn uptime(&self) -> Option<Uptime> {
-        self.0.clock().uptime()
-    }
+    Ok((clock, steady))
 }
 
 /// Stores the clock's next bound well before the present one is reached, until `stop`. Tasks that need a timestamp do not
@@ -158,7 +191,7 @@ mod tests {
         wall.0.store(1_000_000_000, Ordering::SeqCst);
         let env = Env::new(wall.clone(), 1, Blocking::Inline);
         let engine = MemEngine::new();
-        let clock = open(&env, Arc::new(engine.clone()), Duration::from_millis(250)).unwrap();
+        let (clock, _) = open(&env, Arc::new(engine.clone()), Duration::from_millis(250), None).unwrap();
         clock.extend().unwrap();
         clock.now().unwrap();
         engine.set_capacity(Some(0));
@@ -170,7 +203,7 @@ mod tests {
         clock.extend().unwrap();
         let now = clock.now().unwrap();
         engine.crash();
-        let again = open(&env, Arc::new(engine), Duration::from_millis(250)).unwrap();
+        let (again, _) = open(&env, Arc::new(engine), Duration::from_millis(250), None).unwrap();
         assert!(again.wait_until_safe().is_some(), "the bound is on disk");
         again.extend().unwrap();
         assert!(again.now().unwrap() > now);

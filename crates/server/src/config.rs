@@ -8,6 +8,7 @@ use base::version::Version;
 use external_storage::Stores;
 use security::Security;
 
+use crate::clock::ClockConfig;
 use crate::cluster::Identity;
 use crate::descriptors::Shares;
 use crate::placement::{Limits, Locality};
@@ -46,6 +47,8 @@ pub struct Config {
     pub identity: Option<Identity>,
     /// The cluster version is not raised above this one, so that nodes can go back to an older binary.
     pub hold_version: Option<Version>,
+    /// How the time of the node relates to the clock of its machine.
+    pub clock: ClockConfig,
     /// When a node has been silent for this long, its replicas are rebuilt on other nodes.
     pub dead_after: Duration,
     /// Where this node is. The replicas of a range are on nodes that are far from each other.

@@ -30,6 +30,7 @@ pub mod repair;
 pub mod telemetry;
 
 pub use backup::Limits as BackupLimits;
+pub use clock::{ClockConfig, ClockReading};
 pub use cluster::Identity;
 pub use config::Config;
 pub use exec::Destinations;

@@ -1,6 +1,12 @@
-//! Planted bugs of the calls between nodes, which [`base::planted`] explains.
+//! Planted bugs of a node's clock and of the calls between nodes, which [`base::planted`] explains.
 
 base::planted_bugs! {
     /// Against W1: the commands of a forwarded commit are sent although a validation has failed.
     ForwardIgnoresValidation,
+    /// Against CL3: a node follows a large step of its machine's clock at once.
+    FollowClockStep,
+    /// Against CL4: a leader keeps its leases after a step that it has not followed.
+    LeaseSurvivesClockStep,
+    /// Against CL5: a node that starts does not ask the others for their time.
+    StartWithoutComparingClocks,
 }

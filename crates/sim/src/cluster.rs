@@ -452,6 +452,8 @@ fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &Webhoo
         bootstrap_expect: Some(3),
         identity: None,
         hold_version: None,
+        // Longer than most faults, and short enough for a run.
+        clock: server::ClockConfig { lead: None, step_wait: Duration::from_secs(8) },
         dead_after: settings.dead_after,
         locality: Locality::default(),
         range_limits: settings.range_limits,

@@ -236,6 +236,23 @@ fn a_stop_without_a_timestamp_keeps_what_earlier_runs_gave_out() {
     assert_eq!(world.bound(), bound);
 }
 
+#[test]
+fn the_next_run_knows_the_time_by_the_uptime_until_the_machine_restarts() {
+    for stops_cleanly in [false, true] {
+        let world = World::at(100);
+        let clock = world.start();
+        world.pass(SECOND);
+        if stops_cleanly {
+            clock.stop().unwrap();
+        }
+        world.set(5000 * SECOND);
+        world.pass(30 * SECOND);
+        assert_eq!(world.open().physical_by_uptime(), Some(131 * SECOND));
+        world.reboot();
+        assert_eq!(world.open().physical_by_uptime(), None);
+    }
+}
+
 /// A disk with slow syncs. During a sync, `meanwhile` is called every tenth of a second.
 struct Slow {
     disk: Arc<Counted>,

@@ -1,12 +1,12 @@
 //! Prepares engines without an identity: new ones, and those whose first start was interrupted.
 //!
 //! ```text
-//!   clock's bound ─► first range, or marks of a joining node ─► identity ─► count of starts ─► Raft logs, rows
-//!   (log engine)     (data engine)                              (log engine)
+//!   first range, or marks of a joining node ─► identity ─► clock's bound ─► count of starts ─► Raft logs, rows
+//!   (data engine)                              (log engine)
 //! ```
 //!
-//! Each step is durable before the next begins. So engines without an identity contain at most the first two, and no
-//! rows. The second step is undone, because the node may join another cluster this time. If the engines contain
+//! Each step is durable before the next begins; older releases stored the bound first. So engines without an identity
+//! contain no rows. The first step is undone, because the node may join another cluster this time. If the engines contain
 //! anything else, the log engine has lost records: the node must not start, and nothing is removed.
 
 use base::env::Env;

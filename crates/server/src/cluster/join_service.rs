@@ -17,6 +17,7 @@ use super::admin;
 use super::bootstrap::{Bootstrap, Founder};
 use super::identity::Identity;
 use super::upgrade::{self, VersionReport};
+use crate::clock::{self, ClockReading, SteadyClock};
 use crate::placement::departures::{self, Member};
 use crate::placement::overview::{Overview, Summary};
 use crate::repair::{Repair, RepairAnswer, RepairQuestion};
@@ -62,6 +63,8 @@ pub enum Question {
     Repair(RepairQuestion),
     /// Asks for the filter of the log, after this change.
     LogFilter(LogChange),
+    /// Asks for the time of the node and of its machine.
+    Clock,
 }
 
 impl Question {
@@ -74,6 +77,7 @@ impl Question {
             | Question::Nodes
             | Question::Drain => Version::INITIAL,
             Question::Repair(RepairQuestion::LegacyObjects) => Version::RELEASE_0_3,
+            Question::Clock => Version::RELEASE_0_4,
             Question::Placement
             | Question::SetLeaving(..)
             | Question::Versions
@@ -113,6 +117,8 @@ pub enum Answer {
     Repair(RepairAnswer),
     /// Answers [`Question::LogFilter`].
     LogFilter(String),
+    /// Answers [`Question::Clock`]. A founder has no identity yet.
+    Clock(Option<Identity>, ClockReading),
 }
 
 /// The state of a node, as another one sees it.
@@ -144,6 +150,7 @@ pub struct JoinService {
     /// Set when the replicas are open, also if their ranges have no quorum.
     repair: Mutex<Option<Repair>>,
     log_filter: Mutex<Option<Arc<dyn LogFilter>>>,
+    clock: Mutex<Option<(Arc<SteadyClock>, Option<Identity>)>>,
 }
 
 impl Default for JoinService {
@@ -156,6 +163,7 @@ impl Default for JoinService {
             overview: Mutex::default(),
             repair: Mutex::default(),
             log_filter: Mutex::default(),
+            clock: Mutex::default(),
         }
     }
 }
@@ -193,6 +201,18 @@ impl JoinService {
         *self.log_filter.lock() = filter;
     }
 
+    /// Lets other nodes read this clock, or none.
+    pub(crate) fn set_clock(&self, steady: Option<Arc<SteadyClock>>, identity: Option<Identity>) {
+        *self.clock.lock() = steady.map(|steady| (steady, identity));
+    }
+
+    fn read_clock(&self) -> Answer {
+        match &*self.clock.lock() {
+            Some((steady, identity)) => clock::answer(steady, *identity),
+            None => Answer::Refused("the node is starting".to_owned()),
+        }
+    }
+
     fn change_log_filter(&self, change: LogChange) -> Answer {
         let filter =
             self.log_filter.lock().clone().ok_or_else(|| "the log filter cannot be changed".to_owned());
@@ -217,6 +237,10 @@ impl JoinService {
         if let Question::LogFilter(change) = question {
             return self.change_log_filter(change);
         }
+        // Nodes that start together ask each other.
+        if matches!(question, Question::Clock) {
+            return self.read_clock();
+        }
         let member = match &*self.role.lock() {
             Role::Starting => None,
             Role::Bootstrap(bootstrap) => return bootstrap.answer(question),
@@ -239,6 +263,7 @@ impl JoinService {
                 }
             }
             Question::LogFilter(change) => self.change_log_filter(change),
+            Question::Clock => self.read_clock(),
             Question::Versions => Answer::Versions(upgrade::report(&network)),
             Question::Nodes => {
                 let status = |entry: NodeEntry| NodeStatus { live: network.is_live(entry.node), entry };

@@ -10,6 +10,7 @@ use proto::RangeMode;
 use rpc::Network;
 use storage::Engines;
 
+use crate::clock::SteadyClock;
 use crate::cluster::peers::Peers;
 use crate::cluster::range_status::RangeStatuses;
 use crate::metrics::Sampler;
@@ -17,6 +18,7 @@ use crate::metrics::Sampler;
 /// Updates the gauges of the connections to the other nodes.
 pub fn cluster_gauges(
     network: &Network,
+    clock: Arc<SteadyClock>,
     max_offset: Duration,
     metrics: &Registry,
 ) -> impl Fn() + Send + use<> {
@@ -32,7 +34,8 @@ pub fn cluster_gauges(
         let connected = nodes.iter().filter(|node| network.is_live(**node)).count();
         live.set(connected as i64);
         silent.set((nodes.len() - connected) as i64);
-        offset.set(network.clock_ahead() as f64 / 1e9);
+        // With a step that the node has not followed, so that the alert fires for it too.
+        offset.set((i128::from(network.clock_ahead()) - clock.correction()) as f64 / 1e9);
     }
 }
 

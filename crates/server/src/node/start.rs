@@ -237,6 +237,7 @@ struct Member {
     processes: (ProcessId, ProcessId),
     history: DiskHistory,
     clock: Clock,
+    steady: Arc<clock::SteadyClock>,
     peers: Peers,
 }
 
@@ -295,19 +296,13 @@ impl Start {
             rpc::serve(env.clone(), rpc_port.listener, pending, admin, open.subscribe(), self.stop()),
         );
 
-        let history = DiskHistory::open(&env, &log).await?;
-        let clock = clock::open(&env, log.clone(), self.config.max_offset)
+        let (clock, steady) = clock::open(&env, log.clone(), self.config.max_offset, self.config.clock.lead)
             .map_err(|e| StartError::Clock(e.to_string()))?;
-        while let Some(wait) = clock.wait_until_safe() {
-            // T12: all timestamps that earlier runs may have issued must be in the past before this run serves.
-            if wait > Duration::from_secs(1) {
-                let seconds = wait.as_secs_f64();
-                tracing::info!("waiting {seconds:.1} s until the clock has passed its stored bound");
-            }
-            self.health.set_stage("waiting until the clock has passed its stored bound");
-            tokio::time::sleep(wait).await;
-        }
-        self.spawn("clock-bound", clock::keep_bound(env.clone(), clock.clone(), self.stop()));
+        // From here on, all parts of the node have its time instead of the machine's.
+        let env = env.with_clock(steady.clone());
+        self.env = env.clone();
+        let history = DiskHistory::open(&env, &log).await?;
+        self.join_service.set_clock(Some(steady.clone()), None);
 
         let addr = self.config.advertise_addr.clone().unwrap_or(rpc_port.addr);
         self.health.set_stage(match self.config.bootstrap_expect {
@@ -325,7 +320,21 @@ impl Start {
             identify,
         )
         .await?;
+        let check = clock::StartCheck {
+            env: &env,
+            steady: &steady,
+            clock: &clock,
+            me: identity,
+            known: &known,
+            has_lead: self.config.clock.lead.is_some(),
+            join_service: &self.join_service,
+            health: &self.health,
+        };
+        check.run().await.map_err(StartError::Failed)?;
+        self.spawn("clock-bound", clock::keep_bound(env.clone(), clock.clone(), self.stop()));
         self.health.set_stage("opening the replicas");
+        // Replicas and transactions expect that the first bound is on disk.
+        clock.wait_now().await.map_err(|e| StartError::Clock(e.to_string()))?;
         let processes = history.start_run().await?;
         let (last_clocks, routes) = (identity::load_clocks(&*log)?, identity::load_routes(&*log)?);
         let network = Network::start(rpc::Parts {
@@ -342,7 +351,15 @@ impl Start {
             timing: rpc::Timing::default(),
         });
         network.learn_routes(routes);
-        self.health.add_gauges(health::cluster_gauges(&network, self.config.max_offset, &self.metrics));
+        self.health.add_gauges(health::cluster_gauges(
+            &network,
+            steady.clone(),
+            self.config.max_offset,
+            &self.metrics,
+        ));
+        let step_wait = self.config.clock.step_wait;
+        let watching = clock::watch_steps(env.clone(), steady.clone(), identity, network.clone(), step_wait);
+        self.spawn_until_stop("clock-steps", watching);
         self.spawn("routes", identity::keep_routes(env.clone(), log.clone(), network.clone(), self.stop()));
         self.join_service.set_member(identity, network.clone());
         open.send_replace(Some(network.clone()));
@@ -355,12 +372,12 @@ impl Start {
         let rediscovering =
             rediscovery::run(env.child(), identity.cluster, network.clone(), join, self.stop());
         self.spawn("rediscovery", rediscovering);
-        Ok(Member { identity, processes, history, clock, peers: Peers::new(network) })
+        Ok(Member { identity, processes, history, clock, steady, peers: Peers::new(network) })
     }
 
     /// Opens the replicas of this node, and waits until their ranges are served.
     async fn open_ranges(&mut self, member: &Member) -> Result<LocalRanges, StartError> {
-        let Member { identity, processes: (earlier, _), history, clock, peers } = member;
+        let Member { identity, processes: (earlier, _), history, clock, steady, peers } = member;
         let lease_outlives = READ_LEASE + self.config.max_offset * 2;
         let txns = Arc::new(TxnStatus { peers: peers.clone(), sql: LocalSql::default(), lease_outlives });
         let admission = self.admission.clone();
@@ -427,7 +444,9 @@ impl Start {
             metrics: self.metrics.clone(),
         });
         self.join_service.set_repair(repair.clone());
-        let stores = Arc::new(NodeStores::new(self.env.clone(), &self.config, peers.clone()));
+        // The age of a file is measured with the clock that has dated it.
+        let files_env = self.env.clone().with_clock(steady.machine().clone());
+        let stores = Arc::new(NodeStores::new(files_env, &self.config, peers.clone()));
         self.running.calls.open(Handlers {
             batches: crate::cluster::batches::BatchService::new(store.clone()),
             stores: stores.clone(),

@@ -77,6 +77,7 @@ pub async fn start(
         bootstrap_expect: Some(1),
         identity: None,
         hold_version: None,
+        clock: server::ClockConfig::default(),
         dead_after: Duration::from_secs(300),
         locality: Locality::default(),
         range_limits: Limits::default(),

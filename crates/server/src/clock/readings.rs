@@ -1,0 +1,82 @@
+//! Asks the other nodes for their time. This is an admin call, so it needs neither a timestamp nor a stored bound.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use base::env::Env;
+use hybrid_clock::Offset;
+use rpc::NodeEntry;
+use serde::{Deserialize, Serialize};
+
+use super::SteadyClock;
+use crate::cluster::Identity;
+use crate::cluster::admin::{self, AdminError};
+use crate::cluster::join_service::{Answer, Question};
+
+/// Enough for a new connection with TLS to a node that is 300 ms away.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// The times of a node and of its machine, in nanoseconds since the Unix epoch. It is a message, and never changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClockReading {
+    /// The time from which the node makes timestamps.
+    pub node: u64,
+    /// The wall clock of its machine.
+    pub machine: u64,
+    /// Whether the node keeps to its time. `false` while it starts with a clock that it has not checked.
+    pub is_held: bool,
+}
+
+/// What another node has answered.
+pub(super) enum Reply {
+    Time(OtherClock),
+    /// Its binary does not know the question.
+    TooOld,
+    Silent,
+}
+
+/// The clocks of another node, compared with the wall clock of this machine.
+pub(super) struct OtherClock {
+    pub node: Offset,
+    pub machine: Offset,
+    /// How far that node is ahead of its machine, if it keeps to its time.
+    pub correction: Option<i128>,
+}
+
+/// The answer to [`Question::Clock`].
+pub fn answer(clock: &SteadyClock, identity: Option<Identity>) -> Answer {
+    Answer::Clock(identity, clock.reading())
+}
+
+/// The addresses of the other nodes. A node that has replaced another one at its address counts once.
+pub(super) fn addresses(nodes: &[NodeEntry], me: Identity) -> BTreeSet<String> {
+    let is_own = |addr: &str| nodes.iter().any(|entry| entry.node == me.node && entry.addr == addr);
+    nodes.iter().filter(|entry| !is_own(&entry.addr)).map(|entry| entry.addr.clone()).collect()
+}
+
+/// Whether this node and `agreeing` of the `others` are a majority.
+pub(super) fn is_majority(agreeing: usize, others: usize) -> bool {
+    (agreeing + 1) * 2 > others + 1
+}
+
+pub(super) async fn ask(env: &Env, clock: &SteadyClock, me: Identity, addr: &str) -> Reply {
+    let began = clock.machine().monotonic();
+    let reading = match admin::ask(env, addr, Question::Clock, ANSWER_WITHIN).await {
+        // The address may belong to this node by now, or to another cluster.
+        Ok(Answer::Clock(Some(from), _)) if from.cluster != me.cluster || from.node == me.node => {
+            return Reply::Silent;
+        }
+        Ok(Answer::Clock(_, reading)) => reading,
+        Err(AdminError::TooOld { .. }) => return Reply::TooOld,
+        _ => return Reply::Silent,
+    };
+    // Counted back from the answer, because the wall clock may have been set since the question.
+    let answered = clock.machine().wall();
+    let asked = answered.saturating_sub(clock.machine().monotonic().saturating_sub(began).as_nanos() as u64);
+    let offset = |there| Offset::measure(asked, there, answered);
+    let Some((node, machine)) = offset(reading.node).zip(offset(reading.machine)) else {
+        return Reply::Silent;
+    };
+    let correction = reading.is_held.then(|| i128::from(reading.node) - i128::from(reading.machine));
+    Reply::Time(OtherClock { node, machine, correction })
+}
