@@ -33,6 +33,9 @@ pub trait Gateways: Send + Sync {
     /// Sends notifications to the listeners of all other nodes, in order, without waiting.
     fn notify(&self, outgoing: Outgoing);
 
+    /// Waits a limited time until the nodes that can be reached have all those notifications.
+    fn flush_notifications(&self) -> BoxFuture<'_, ()>;
+
     /// The statement statistics of each other node.
     fn statements(&self) -> BoxFuture<'_, Gathered<Vec<StatementReport>>>;
 

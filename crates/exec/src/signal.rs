@@ -74,6 +74,15 @@ impl Node {
         }
     }
 
+    /// Before the node stops: see [`Gateways::flush_notifications`].
+    pub fn flush_notifications(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Some(gateways) = self.gateways.get() {
+                gateways.flush_notifications().await;
+            }
+        })
+    }
+
     /// Delivers notifications of another node to the sessions of this one. Returns false, and delivers none, if these
     /// have too many unread ones.
     pub fn notify_here(&self, notifications: &[Notification]) -> bool {

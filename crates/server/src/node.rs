@@ -258,6 +258,7 @@ impl Node {
                 "the last counts of this node for pg_stat_user_tables and pg_stat_database are lost"
             );
         }
+        self.sql.flush_notifications().await;
         // Another node may have failed meanwhile.
         wait_for_quorum().await;
         // Commits whose clients have disconnected, and the resolution of intents. If that takes too long, recovery does

@@ -162,6 +162,10 @@ impl exec::Gateways for OtherGateways {
         })
     }
 
+    fn flush_notifications(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.0.notifications.flush())
+    }
+
     fn notify(&self, outgoing: Outgoing) {
         self.0.notifications.send(outgoing);
     }
