@@ -24,7 +24,7 @@ impl Shares {
     pub fn of(options: &StartOptions, cgroup_bytes: Option<u64>) -> Shares {
         let limit = options.process_bytes.or(cgroup_bytes);
         let share = |parts: u64, unlimited: u64| limit.map_or(unlimited, |bytes| bytes / parts);
-        let statement_bytes = share(64, u64::MAX).clamp(1 << 20, 64 << 20) as usize;
+        let statement_bytes = share(64, u64::MAX).clamp(1 << 20, 128 << 20) as usize;
         Shares {
             process_bytes: limit,
             query_bytes: options.memory_bytes.unwrap_or(share(5, 2 << 30)),
@@ -112,9 +112,9 @@ mod tests {
                 .map(|bytes| bytes >> 20)
         };
         let none = StartOptions::default();
-        assert_eq!(sizes(&none, None), [2048, 512, 32, 64]);
+        assert_eq!(sizes(&none, None), [2048, 512, 32, 128]);
         assert_eq!(sizes(&none, Some(512 << 20)), [102, 64, 8, 8]);
-        assert_eq!(sizes(&none, Some(40 << 30)), [8192, 5120, 32, 64]);
+        assert_eq!(sizes(&none, Some(40 << 30)), [8192, 5120, 32, 128]);
         let threads = |cpus, limit| Shares::of(&none, limit).threads(cpus);
         assert_eq!(
             [threads(1, None), threads(64, None), threads(6, Some(2 << 30)), threads(64, Some(2 << 30))],

@@ -182,7 +182,7 @@ pub struct StartOptions {
     /// Greatest number of client connections [default: 10000].
     #[arg(long, env = "HOLDFAST_MAX_CONNECTIONS", value_name = "N")]
     pub max_connections: Option<usize>,
-    /// Greatest size of a statement in bytes [default: 67108864; less in a container below 4 GiB].
+    /// Greatest size of a statement in bytes [default: 134217728; less in a container below 8 GiB].
     #[arg(long, env = "HOLDFAST_MAX_STATEMENT_BYTES", value_name = "BYTES")]
     pub max_statement_bytes: Option<usize>,
     /// Memory of the whole process in bytes, from which the other sizes follow [default: the limit of its cgroup].

@@ -182,7 +182,7 @@ impl Core {
                     *kept = false;
                     self.locks.release_keys(txn.id, std::slice::from_ref(key));
                 } else if intents.len() < self.settings.intents_max {
-                    intents.push((key.clone(), intent));
+                    intents.push((key.clone(), storage::mvcc::blocker(intent)));
                 }
                 continue;
             }

@@ -80,7 +80,7 @@ pub struct Settings {
     pub scan_helpers: Option<ScanHelpers>,
     /// The memory for changed keys, and the metrics of exports.
     pub exports: Exports,
-    /// The largest effect of a command: it is one log entry.
+    /// The largest effect of a command: it is one log entry. Only a command with a very wide row comes near it.
     pub command_bytes_max: u64,
     /// Locks that one incarnation keeps. They are in memory.
     pub locks_max: usize,
@@ -114,7 +114,7 @@ impl Default for Settings {
             scanned_keys: Counter::default(),
             scan_helpers: None,
             exports: Exports::default(),
-            command_bytes_max: 16 << 20,
+            command_bytes_max: 128 << 20,
             locks_max: 200_000,
             decided_max: 16_384,
             intents_max: 4_096,

@@ -239,8 +239,14 @@ impl Router {
             let keys = items.iter().map(|(_, key)| key.clone()).collect();
             Request::Get(GetRequest { keys, read: read.clone() })
         };
+        let bytes_max = if values.len() > 1 { self.0.settings.get_bytes_max } else { u64::MAX };
+        let mut bytes: u64 = 0;
         let take = |answer, items: Vec<(usize, Key)>| match answer {
             Response::Get(found) if found.len() == items.len() => {
+                bytes += found.iter().flatten().map(|value| value.len() as u64).sum::<u64>();
+                if bytes > bytes_max {
+                    return Err(KvError::TooLarge { bytes, bytes_max });
+                }
                 for ((i, _), value) in items.into_iter().zip(found) {
                     values[i] = value;
                 }

@@ -18,6 +18,8 @@ pub struct Settings {
     pub cuts_max: u32,
     /// Parts of one request that are sent at once.
     pub parallel_max: usize,
+    /// A read of several keys is refused if all ranges together answer more. Its sender then asks for fewer keys.
+    pub get_bytes_max: u64,
     /// How long a batch waits for a node. Its work is small, and nobody may need its answers.
     pub batch_wait_max: Duration,
 }
@@ -31,6 +33,7 @@ impl Default for Settings {
             backoff_max: Duration::from_millis(100),
             cuts_max: 32,
             parallel_max: 16,
+            get_bytes_max: 64 << 20,
             batch_wait_max: Duration::from_secs(2),
         }
     }

@@ -107,3 +107,11 @@ impl From<base::encoding::DecodeError> for ReadError {
         ReadError::Engine(e.into())
     }
 }
+
+/// An intent as it is reported to a request that it blocks: a wide value is replaced by an empty one. The sender only
+/// needs to know whom to wait for, and thousands of wide rows would not fit into an answer.
+pub fn blocker(intent: Intent) -> Intent {
+    const VALUE_BYTES_MAX: usize = 4 << 10;
+    let is_wide = intent.value.as_ref().is_some_and(|value| value.len() > VALUE_BYTES_MAX);
+    if is_wide { Intent { value: Some(bytes::Bytes::new()), ..intent } } else { intent }
+}

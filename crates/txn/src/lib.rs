@@ -49,6 +49,7 @@ mod skip_locked;
 mod temp_room;
 mod transaction;
 mod update;
+mod wide_rows;
 
 pub use buffer::{OwnWrites, Savepoint, WriteBuffer};
 pub use claim::RowOf;
@@ -74,6 +75,7 @@ pub use skip_locked::SKIPPED_MAX;
 pub use temp_room::{TempFile, TempRoom};
 pub use transaction::{Committed, FirstAttempt, Transaction, TxnOptions};
 pub use update::UpdateOptions;
+pub use wide_rows::{PartSize, WideReadRefusal};
 
 /// The result of an operation of a transaction.
 pub type Result<T> = std::result::Result<T, Error>;

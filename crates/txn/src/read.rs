@@ -381,7 +381,11 @@ impl Transaction {
             read.stale_ok &= lock.is_none() && !met_intents;
             read.lock = lock.map(|lock| self.stated(lock));
             let has_begun = read.begun.is_some();
-            match self.coordinator.send(request(read)).await {
+            let mut answer = self.coordinator.send(request(read.clone())).await;
+            if let Err(refusal @ KvError::TooLarge { .. }) = answer {
+                answer = Box::pin(self.read_in_parts(request(read), refusal)).await;
+            }
+            match answer {
                 // The read may have ignored versions that are uncertain now.
                 Ok(_) if self.follow_clock_step() => {}
                 Ok(response) => return Ok(response),

@@ -119,7 +119,11 @@ impl Transaction {
                 }
                 _ => (Request::Get(get), keys.len()),
             };
-            match self.coordinator.send(request).await {
+            let mut answer = self.coordinator.send(request.clone()).await;
+            if let Err(refusal @ proto::KvError::TooLarge { .. }) = answer {
+                answer = Box::pin(self.read_in_parts(request, refusal)).await;
+            }
+            match answer {
                 Ok(Response::Get(found)) if (least..=keys.len()).contains(&found.len()) => return Ok(found),
                 Ok(_) => return Err(unexpected("get")),
                 Err(error) => self.absorb(error, as_of, &mut tries).await?,

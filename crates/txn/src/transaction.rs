@@ -1,7 +1,8 @@
 //! [`Transaction`]: the state of a session between BEGIN and COMMIT.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::memory::Account;
@@ -97,6 +98,8 @@ pub struct Transaction {
     pub(crate) check_memory: Option<Box<Memory>>,
     pub(crate) wanted: Option<Box<Wanted>>,
     pub(crate) dry_run: Option<DryRun>,
+    /// See [`Transaction::refuse_wide_reads`].
+    pub(crate) wide_read_refusal: Weak<AtomicBool>,
 }
 
 /// The snapshot that a transaction reads.
@@ -145,6 +148,7 @@ impl Transaction {
             check_memory: None,
             wanted: None,
             dry_run: None,
+            wide_read_refusal: Weak::new(),
             coordinator,
         }
     }
@@ -242,9 +246,10 @@ impl Transaction {
     /// Writes a value at COMMIT.
     ///
     /// # Errors
-    /// If memory and temporary files are exhausted, or the transaction is read-only.
+    /// If memory and temporary files are exhausted, the value is too large, or the transaction is read-only.
     pub fn put(&mut self, key: Key, value: Bytes) -> Result<(), Error> {
         self.check_writable()?;
+        self.check_row_size(value.len())?;
         self.overwrite_deferred(&key);
         self.footprint.note(&key);
         self.buffer.put(key, Some(value))

@@ -30,6 +30,8 @@ pub struct UpdateOptions {
 
 /// How often an update at an exact timestamp is tried again because the row has changed in between.
 const MOVES_MAX: u32 = 3;
+/// On a slow link, a larger update may not reach the leaseholder before its deadline.
+const WIDE_BYTES: usize = 1 << 20;
 
 impl Coordinator {
     /// Changes one row at its newest version, as a separate transaction.
@@ -38,7 +40,7 @@ impl Coordinator {
     /// - `Conflict` if one of the other reads has changed.
     /// - `Locked`, after a short time, if another transaction holds a lock on the row. Also if the other reads lie in
     ///   another range, and the row changes all the time. A transaction should then lock and change the row, because
-    ///   that wait can be cancelled.
+    ///   that wait can be cancelled. The same for a wide row, which needs the longer deadline of a large commit.
     /// - `Unknown` if the update was committed and its result is lost, or if the outcome cannot be known.
     /// - `User` if an expression or check has failed.
     pub async fn update_row(
@@ -47,6 +49,9 @@ impl Coordinator {
         update: Arc<RowUpdate>,
         options: UpdateOptions,
     ) -> Result<UpdateResponse, Error> {
+        if update.insert.iter().flatten().map(datum::Datum::memory_size).sum::<usize>() > WIDE_BYTES {
+            return Err(Error::Locked { key, holder: TxnId::default() });
+        }
         let started = tokio::time::Instant::now();
         let start_ts = self.clock.wait_now().await?;
         let txn = self.fresh_ref(options.age.unwrap_or(start_ts));
@@ -200,7 +205,7 @@ impl Coordinator {
                     continue;
                 }
                 // The row changes all the time: a transaction that locks it can change it.
-                Judgement::Final if moved => {
+                Judgement::Final if moved || is_too_wide(&request.update, &error) => {
                     return Err(Error::Locked { key: request.key.clone(), holder: TxnId::default() });
                 }
                 Judgement::Final
@@ -240,4 +245,13 @@ impl Coordinator {
 /// The request was not evaluated, and may be served in a moment.
 fn not_served(error: &KvError) -> bool {
     matches!(error, KvError::Unavailable { .. } | KvError::RangeChanged { .. } | KvError::NotLeader { .. })
+}
+
+/// Whether the size of the update, or of its row, explains this error.
+fn is_too_wide(update: &RowUpdate, error: &KvError) -> bool {
+    match error {
+        KvError::TooLarge { .. } => true,
+        KvError::DeadlinePassed { .. } => datum::wire::Wire::to_bytes(update).len() > WIDE_BYTES,
+        _ => false,
+    }
 }

@@ -42,6 +42,8 @@ struct Current {
     /// The row that is being joined, and whether it has matched.
     at: usize,
     matched: bool,
+    /// The rows before this one are ready to be joined, see [`Open::begin`].
+    end: usize,
 }
 
 struct Open {
@@ -125,17 +127,25 @@ impl<'p> LookupJoin<'p> {
 }
 
 impl Open {
-    /// Begins a batch of left rows.
-    async fn begin(&mut self, plan: &Scan, keys: &[Option<Vec<Datum>>], cx: &mut Cx<'_>) -> Result<()> {
+    /// Begins with left rows. Returns how many of them are ready to be joined: all, unless the right rows are wide.
+    async fn begin(&mut self, plan: &Scan, keys: &[Option<Vec<Datum>>], cx: &mut Cx<'_>) -> Result<usize> {
         self.found.clear();
         self.found_bytes = 0;
-        let Source::Points { fetcher, filter } = &self.source else { return Ok(()) };
-        let mut wanted =
-            keys.iter().flatten().map(|key| self.layout.key_of(key)).collect::<Result<Vec<_>>>()?;
-        wanted.sort_unstable();
-        wanted.dedup();
-        let mut rows = fetcher.fetch(&wanted, cx).await?;
-        cx.counters().scanned(ScanTarget::lookup(plan), wanted.len() as u64, rows.len() as u64);
+        let Source::Points { fetcher, filter } = &mut self.source else { return Ok(keys.len()) };
+        let (mut rows, count) = loop {
+            let count = fetcher.part.of(keys.len());
+            let mut wanted = keys[..count]
+                .iter()
+                .flatten()
+                .map(|key| self.layout.key_of(key))
+                .collect::<Result<Vec<_>>>()?;
+            wanted.sort_unstable();
+            wanted.dedup();
+            if let Some(rows) = fetcher.fetch(&wanted, cx).await? {
+                cx.counters().scanned(ScanTarget::lookup(plan), wanted.len() as u64, rows.len() as u64);
+                break (rows, count);
+            }
+        };
         if let Some(filter) = filter {
             rows = filter_batch(rows, filter, cx).await?;
         }
@@ -145,7 +155,7 @@ impl Open {
             self.found
                 .insert(self.layout.key_ordinals.iter().map(|o| row[*o].clone()).collect(), Arc::new(one));
         }
-        Ok(())
+        Ok(count)
     }
 
     /// The first rows of a key, or with [`Open::has_more`] its next ones. `later` are the keys of the next left rows.
@@ -212,8 +222,7 @@ impl LookupJoin<'_> {
         for (row, key) in batch.rows().zip(&mut keys) {
             *key = cx.waiting(|cx| key_values(index, exprs, preconditions, row, &cx.eval())).await?;
         }
-        open.begin(self.right, &keys, cx).await?;
-        Ok(Some(Current { batch, keys, at: 0, matched: false }))
+        Ok(Some(Current { batch, keys, at: 0, matched: false, end: 0 }))
     }
 
     /// Joins left rows until the batch ends or the output is full.
@@ -221,12 +230,19 @@ impl LookupJoin<'_> {
         let (semi, residual, right_width) = (self.is_semi(), self.residual, self.right.output.len());
         let mut out = Batch::new(self.left_width + if semi { 0 } else { right_width });
         let mut pair = Vec::with_capacity(self.left_width + right_width);
-        while current.at < current.batch.len() && out.len() < BATCH_ROWS {
+        if current.at == current.end {
+            current.end += open.begin(self.right, &current.keys[current.at..], cx).await?;
+        }
+        // Rows that are read by whole keys are in memory already.
+        let is_scanned = matches!(open.source, Source::Index { .. });
+        let mut scanned_bytes = 0;
+        while current.at < current.end && out.len() < BATCH_ROWS && scanned_bytes < BATCH_BYTES as u64 {
             let left = current.batch.row(current.at);
             let rows = match &current.keys[current.at] {
                 Some(key) => open.rows(self.right, key, &current.keys[current.at + 1..], cx).await?,
                 None => None,
             };
+            scanned_bytes += rows.as_deref().filter(|_| is_scanned).map_or(0, batch_bytes);
             for right in rows.iter().flat_map(|rows| rows.rows()) {
                 pair.clear();
                 pair.extend_from_slice(left);

@@ -18,7 +18,7 @@ use datum::row::Decoder;
 use datum::{Batch, Expr, Program, Result};
 use proto::{LockOptions, LockStrength, LockWait, ScanRows};
 use sql::plan::{self, LockWaitPolicy, RowLock};
-use txn::{ScanOptions, ScanStream};
+use txn::{PartSize, ScanOptions, ScanStream};
 
 use super::ahead::{Window, gathers, want_spans};
 use super::filter::filter_batch;
@@ -132,6 +132,8 @@ pub(super) struct Open {
     program: Option<Arc<Program>>,
     /// Reads the rows by the primary keys that the program returns.
     fetcher: Option<Fetcher>,
+    /// The primary keys of the last page of the index whose rows are not read yet.
+    unfetched: Vec<Key>,
     /// The rest of the filter, over the fetched columns.
     residual: Option<Expr>,
     /// Fetched rows, if that filter must see them one by one.
@@ -216,6 +218,7 @@ impl Open {
                 unfiltered: PendingRows::default(),
                 projection: Some(plan.output.clone()),
                 fetcher: Some(fetcher),
+                unfetched: Vec::new(),
                 untracked: plan.skips_locked,
                 limit,
                 first_rows: 0,
@@ -252,6 +255,7 @@ impl Open {
         (self.limit, self.first_rows) = (limit, first_rows);
         self.unfiltered = PendingRows::default();
         self.window = Window::default();
+        self.unfetched.clear();
     }
 
     /// The options for its next span.
@@ -334,6 +338,7 @@ impl Open {
             lock,
             program: Some(Arc::new(program)),
             fetcher,
+            unfetched: Vec::new(),
             residual,
             unfiltered: PendingRows::default(),
             projection,
@@ -363,6 +368,7 @@ impl Open {
         match &self.source {
             _ if self.limit == Some(0) => true,
             _ if !self.unfiltered.is_empty() => false,
+            _ if !self.unfetched.is_empty() => false,
             Source::Points(keys) => keys.len() == 0,
             Source::Spans { left, stream } => {
                 left.len() == 0 && stream.as_ref().is_none_or(|stream| stream.remaining().is_none())
@@ -410,19 +416,26 @@ impl Open {
         let (mut options, mut gathered) = (self.options(), None::<Batch>);
         match &mut self.source {
             Source::Points(keys) => {
-                let chunk: Vec<Key> = keys.by_ref().take(BATCH_ROWS).collect();
-                let Some(fetcher) = self.fetcher.as_ref().filter(|_| !chunk.is_empty()) else {
+                let chunk = &keys.as_slice()[..keys.len().min(BATCH_ROWS)];
+                let Some(fetcher) = self.fetcher.as_mut().filter(|_| !chunk.is_empty()) else {
                     return Ok(None);
                 };
-                let rows = fetcher.fetch(&chunk, cx).await?;
+                let (rows, count) = fetcher.fetch_first(chunk, cx).await?;
+                keys.by_ref().take(count).for_each(drop);
                 match self.target {
                     // A search has found the keys.
                     ScanTarget::Index(_) => cx.counters().fetched(self.target, rows.len()),
-                    target => cx.counters().scanned(target, chunk.len() as u64, rows.len() as u64),
+                    target => cx.counters().scanned(target, count as u64, rows.len() as u64),
                 }
                 Ok(Some(rows))
             }
             Source::Spans { left, stream } => loop {
+                if let Some(fetcher) = self.fetcher.as_mut().filter(|_| !self.unfetched.is_empty()) {
+                    let (rows, count) = fetcher.fetch_first(&self.unfetched, cx).await?;
+                    self.unfetched.drain(..count);
+                    cx.counters().fetched(self.target, count);
+                    return Ok(Some(rows));
+                }
                 if stream.is_none() {
                     let Some(span) = left.next() else { return Ok(None) };
                     if want_spans(&mut self.window, &span, left.as_slice(), &options, cx) {
@@ -467,13 +480,13 @@ impl Open {
                     cx.yield_point().await?;
                     continue;
                 }
-                let Some(fetcher) = &self.fetcher else { return Ok(Some(batch)) };
-                let mut keys = Vec::with_capacity(batch.len());
-                for row in batch.rows() {
-                    keys.push(self.layout.key_of(row)?);
+                if self.fetcher.is_none() {
+                    return Ok(Some(batch));
                 }
-                cx.counters().fetched(self.target, keys.len());
-                return fetcher.fetch(&keys, cx).await.map(Some);
+                self.unfetched.reserve(batch.len());
+                for row in batch.rows() {
+                    self.unfetched.push(self.layout.key_of(row)?);
+                }
             },
         }
     }
@@ -486,6 +499,8 @@ pub(crate) struct Fetcher {
     lock: Option<LockOptions>,
     untracked: bool,
     path: AccessPath,
+    /// How many rows it reads at once.
+    pub part: PartSize,
 }
 
 impl Fetcher {
@@ -503,7 +518,14 @@ impl Fetcher {
             needed[ordinal] = true;
         }
         let path = AccessPath::new(&layout.table, &needed);
-        Fetcher { decoder: layout.primary.decoder(Some(&needed)), width, lock, untracked: false, path }
+        Fetcher {
+            decoder: layout.primary.decoder(Some(&needed)),
+            width,
+            lock,
+            untracked: false,
+            path,
+            part: PartSize::default(),
+        }
     }
 
     /// Sets whether reads without a lock are kept out of the read set.
@@ -511,20 +533,40 @@ impl Fetcher {
         Fetcher { untracked, ..self }
     }
 
-    /// The existing rows of these keys, in the same order, with all columns.
-    pub async fn fetch(&self, keys: &[Key], cx: &mut Cx<'_>) -> Result<Batch> {
+    /// The existing rows of the first keys, and the number of these keys. That is all of them, unless the rows are wide.
+    async fn fetch_first(&mut self, keys: &[Key], cx: &mut Cx<'_>) -> Result<(Batch, usize)> {
+        loop {
+            let count = self.part.of(keys.len());
+            if let Some(rows) = self.fetch(&keys[..count], cx).await? {
+                return Ok((rows, count));
+            }
+        }
+    }
+
+    /// The existing rows of these keys, in the same order, with all columns. `None` if they are too large to be read at
+    /// once: [`Fetcher::part`] then allows fewer keys.
+    pub async fn fetch(&mut self, keys: &[Key], cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        // A lock settles postponed checks first, whose reads must not be refused.
+        let may_refuse = keys.len() > 1 && !(self.lock.is_some() && cx.txn.has_postponed());
+        let refusal = may_refuse.then(|| cx.txn.inner().refuse_wide_reads());
         let values = match self.lock {
-            Some(lock) if cx.txn.is_relaxed() => Box::pin(cx.txn.lock_newest(keys, lock)).await?,
-            Some(_) => cx.txn.get(keys, self.lock).await?,
-            None if self.untracked => cx.txn.get_untracked(keys).await?,
-            None => get_rows(self.path, keys, cx).await?,
+            Some(lock) if cx.txn.is_relaxed() => Box::pin(cx.txn.lock_newest(keys, lock)).await,
+            Some(_) => cx.txn.get(keys, self.lock).await,
+            None if self.untracked => cx.txn.get_untracked(keys).await,
+            None => get_rows(self.path, keys, cx).await,
         };
+        if values.is_err() && refusal.is_some_and(|refusal| refusal.has_happened()) {
+            self.part.refused(keys.len());
+            return Ok(None);
+        }
+        let values = values?;
+        self.part.answered(&values);
         let mut out = Batch::with_capacity(self.width, keys.len());
         for (key, value) in keys.iter().zip(&values) {
             if let Some(value) = value {
                 self.decoder.push_to(key.as_bytes(), value, &mut out)?;
             }
         }
-        Ok(out)
+        Ok(Some(out))
     }
 }

@@ -94,7 +94,9 @@ impl Claimant<'_> {
                     met.retain(|(_, intent)| intent.txn.id != txn.id && matters(&intent.value));
                     let is_taken = !met.is_empty();
                     if intents.len() < core.settings.intents_max {
-                        intents.extend(met);
+                        intents.extend(
+                            met.into_iter().map(|(key, intent)| (key, storage::mvcc::blocker(intent))),
+                        );
                     }
                     is_taken
                 }

@@ -201,7 +201,10 @@ impl<'a> Evaluation<'a> {
             if let Some(intent) = intent.filter(|intent| intent.txn.id != writer)
                 && !planted::on(Bug::OverwriteForeignIntent)
             {
-                if let Some(decision) = self.core.decided.recorded(intent.txn.id) {
+                // A resolution copies the value. If there is no room for that, the sender resolves the intent.
+                let bytes = self.batch.byte_len() + intent.value.as_ref().map_or(0, |value| value.len());
+                let recorded = self.core.decided.recorded(intent.txn.id);
+                if let Some(decision) = recorded.filter(|_| bytes <= super::resolve::EFFECT_BYTES) {
                     // The coordinator of that transaction would do the same a moment later (T3), so the writer need
                     // not wait.
                     self.resolve(key, &intent, decision);
@@ -211,7 +214,7 @@ impl<'a> Evaluation<'a> {
                         newest_ts = newest_ts.max(commit_ts);
                     }
                 } else {
-                    intents.push((key.clone(), intent));
+                    intents.push((key.clone(), storage::mvcc::blocker(intent)));
                     if intents.len() >= self.core.settings.intents_max {
                         break;
                     }

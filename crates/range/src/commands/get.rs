@@ -10,7 +10,8 @@ use crate::promises::Promises;
 use crate::read::{Extent, ReadSpec, read_at};
 use crate::settings::Settings;
 
-/// An answer to Get may be this many times as large as one page of a scan, since it cannot be resumed.
+/// An answer to Get may be this many times as large as one page of a scan, since it cannot be resumed. After
+/// a refusal the sender asks for fewer keys, so a single key is always answered.
 const ANSWER_FACTOR: u64 = 16;
 /// For this many ascending keys, one seek first finds out whether they are all new, as in a bulk load.
 pub(super) const ASCENDING_MIN: usize = 32;
@@ -102,11 +103,12 @@ pub(crate) fn answer(
                 }
                 // Collect them all, so that the caller can push all of their transactions at once.
                 Err(storage::ReadError::Intents(met)) if intents.len() < settings.intents_max => {
-                    intents.extend(met);
+                    intents
+                        .extend(met.into_iter().map(|(key, intent)| (key, storage::mvcc::blocker(intent))));
                 }
                 Err(e) => return Err(e.into_kv(range)),
             }
-            if bytes > bytes_max {
+            if bytes > bytes_max && keys.len() > 1 {
                 return Err(KvError::TooLarge { bytes, bytes_max });
             }
         }

@@ -156,7 +156,7 @@ impl<'a> GuardCheck<'a> {
         }
         // A decided intent is read as the version that it becomes.
         let head = reader.settled_head(key.as_bytes(), self.txn).map_err(|e| e.into_kv(range))?;
-        self.intents.extend(head.intent.map(|intent| (key.clone(), intent)));
+        self.intents.extend(head.intent.map(|intent| (key.clone(), storage::mvcc::blocker(intent))));
         match head.newest.filter(|newest| newest.txn == intent.txn.id) {
             Some(newest) if guard.since < newest.ts && newest.ts <= self.upto => conflict(newest.ts),
             _ => Ok(()),

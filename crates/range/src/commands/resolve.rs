@@ -3,6 +3,7 @@
 //! through the transaction's intents, resolved or not.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use admission::Cost;
 use base::{Key, Span, Timestamp, TxnId};
@@ -18,6 +19,8 @@ use crate::read::Extent;
 
 /// A command takes no more single keys once their values have this size.
 const BYTES_PER_COMMAND: usize = 1 << 20;
+/// A command resolves no more intents once its effect has this size. The values in a span are not known before.
+pub(super) const EFFECT_BYTES: usize = 4 << 20;
 
 /// Keys with intents of one transaction.
 struct Resolution {
@@ -46,6 +49,8 @@ struct Resolutions {
     keys: usize,
     bytes: usize,
     patient: bool,
+    /// The last evaluation has reached [`EFFECT_BYTES`], so some of the keys may still have their intents.
+    is_cut: AtomicBool,
 }
 
 /// `patient`: no request waits for it.
@@ -102,9 +107,15 @@ async fn resolve(core: &Arc<Core>, found: Resolutions) -> Result<u64, KvError> {
     if found.keys == 0 {
         return Ok(0);
     }
-    match core.write(&found).await? {
-        Response::Resolved(count) => Ok(count),
-        _ => Err(KvError::Corrupt("unexpected response to a resolution".into())),
+    let mut resolved = 0;
+    loop {
+        let Response::Resolved(count) = core.write(&found).await? else {
+            return Err(KvError::Corrupt("unexpected response to a resolution".into()));
+        };
+        resolved += count;
+        if !found.is_cut.load(Ordering::Relaxed) {
+            return Ok(resolved);
+        }
     }
 }
 
@@ -187,11 +198,21 @@ impl Write for Resolutions {
                     }
                     is_own
                 };
-                let resolved = resolve_intents(&mut eval.batch, &**snapshot, &of.keys, of.decision, chosen);
+                let resolved = resolve_intents(
+                    &mut eval.batch,
+                    &**snapshot,
+                    &of.keys,
+                    of.decision,
+                    EFFECT_BYTES,
+                    chosen,
+                );
                 count += resolved.map_err(|e| eval.error(e))?;
                 continue;
             }
             for key in &of.keys {
+                if eval.batch.byte_len() >= EFFECT_BYTES {
+                    break;
+                }
                 let intent = eval.reader.intent(key.as_bytes()).map_err(|e| eval.error(e))?;
                 if let Some(intent) = intent.filter(own) {
                     eval.resolve(key, &intent, of.decision);
@@ -199,6 +220,7 @@ impl Write for Resolutions {
                 }
             }
         }
+        self.is_cut.store(eval.batch.byte_len() >= EFFECT_BYTES, Ordering::Relaxed);
         Ok(Response::Resolved(count))
     }
 }

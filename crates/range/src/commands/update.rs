@@ -12,6 +12,9 @@ use crate::in_flight::Footprint;
 use crate::latch::{LatchSet, Mode};
 use crate::pushdown;
 
+/// A transaction must write a larger row: its gateway knows the limit that holds at the cluster version.
+const ROW_BYTES_MAX: u64 = 16 << 20;
+
 impl Write for UpdateRequest {
     fn latches(&self, set: &mut LatchSet) {
         set.key(&self.key, Mode::Exclusive);
@@ -69,6 +72,9 @@ impl Write for UpdateRequest {
         eval.raise_bound(commit_ts)?;
         let commit_ts = match changed.write {
             None => None,
+            Some(Some(value)) if value.len() as u64 > ROW_BYTES_MAX => {
+                return Err(KvError::TooLarge { bytes: value.len() as u64, bytes_max: ROW_BYTES_MAX });
+            }
             Some(value) => {
                 write::put_version(&mut eval.batch, self.key.as_bytes(), commit_ts, txn, value.as_deref());
                 Some(commit_ts)

@@ -80,7 +80,8 @@ pub fn bulk_writes_equal_single_ones(harness: &mut dyn Harness, rng: &Rng) {
     let own = |intent: &Intent| intent.txn.id == TxnId(3);
     let (mut bulk, mut single) = (WriteBatch::new(), WriteBatch::new());
     let snapshot = engines[0].snapshot().expect("a snapshot");
-    let count = resolve_intents(&mut bulk, &*snapshot, &keys, decision, own).expect("a resolution");
+    let count =
+        resolve_intents(&mut bulk, &*snapshot, &keys, decision, usize::MAX, own).expect("a resolution");
     let reader = Reader::new(snapshot);
     for key in &keys {
         if let Some(intent) = reader.intent(key.as_bytes()).expect("a read").filter(own) {

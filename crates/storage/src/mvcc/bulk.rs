@@ -40,7 +40,7 @@ pub fn put_intents<'a>(
 }
 
 /// Resolves the intents on these ascending keys for which `chosen` returns true. The intent that it gets has no value.
-/// Returns their number.
+/// Returns their number. If it has stopped before the last key, the batch has at least `bytes_max` bytes.
 ///
 /// No entry between the first and the last key may be written between `snapshot` and `batch`.
 pub fn resolve_intents(
@@ -48,6 +48,7 @@ pub fn resolve_intents(
     snapshot: &dyn Snapshot,
     keys: &[Key],
     decision: Decision,
+    bytes_max: usize,
     mut chosen: impl FnMut(&Intent) -> bool,
 ) -> Result<u64> {
     let (Some(first), Some(last)) = (keys.first(), keys.last()) else { return Ok(0) };
@@ -59,6 +60,9 @@ pub fn resolve_intents(
     let (mut run, mut versions) = (0..0, WriteBatch::new());
     let mut count = 0;
     for (at, key) in keys.iter().enumerate() {
+        if batch.byte_len().max(versions.byte_len()) >= bytes_max {
+            break;
+        }
         set_intent_key(&mut entry, key.as_bytes());
         let follows = run.end == at && cursor.valid() && cursor.key() == entry;
         if !follows {

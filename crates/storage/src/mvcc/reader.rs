@@ -391,7 +391,7 @@ impl Look<'_> {
             let (intent, _) = walk.intent_ref()?;
             if self.own != Some(intent.txn.id) && intent.prepare_ts <= self.upto {
                 match self.decided.and_then(|decided| decided.version_of(intent)) {
-                    None => intents.push((walk.key()?, walk.intent()?)),
+                    None => intents.push((walk.key()?, super::blocker(walk.intent()?))),
                     Some(Some(ts)) if self.after < ts && ts <= self.upto => {
                         let meta = VersionMeta { ts, txn: intent.txn.id };
                         return Ok(Some(ValidationConflict::Version { key: walk.key()?, meta }));

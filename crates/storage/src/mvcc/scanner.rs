@@ -242,7 +242,7 @@ impl Scanner {
             }
             IntentView::Uncertain(ts) => self.uncertain(ts).map(Some),
             IntentView::Blocks => {
-                self.intents.push((self.walk.key()?, self.walk.intent()?));
+                self.intents.push((self.walk.key()?, super::blocker(self.walk.intent()?)));
                 Ok(None)
             }
         }

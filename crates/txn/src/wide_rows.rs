@@ -1,0 +1,165 @@
+//! Wide rows: the limit on one row, and point reads whose values are too large for one answer.
+//!
+//! A reader knows how many keys it asks for, but not how wide their rows are. So it asks for all of them, which costs
+//! narrow rows nothing. If the answer would be too large, it is refused with `TooLarge`; that of a single key never is.
+//! The keys are then read in parts:
+//! - by a caller that can use the rows part by part, and need not hold them all ([`Transaction::refuse_wide_reads`]);
+//! - otherwise here, within the memory of the node.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use base::version::Version;
+use bytes::Bytes;
+use datum::error::sqlstate;
+use proto::{GetRequest, KvError, LockPurpose, Request, Response};
+
+use crate::error::Error;
+use crate::transaction::Transaction;
+
+/// The largest stored row. One command of a range and one block of a backup have room for it beside smaller rows, and a
+/// line of COPY for its hexadecimal form.
+const ROW_BYTES_MAX: usize = 100 << 20;
+/// The same before cluster version 7. An older leaseholder could not resolve the intent of a larger row.
+const OLDER_ROW_BYTES_MAX: usize = (16 << 20) - (4 << 10);
+/// The size of the values that a part aims at.
+const PART_BYTES: usize = 8 << 20;
+/// A refused part is divided by this. Each refusal has read a whole answer in vain, so halving would be slow.
+const PART_DIVISOR: usize = 8;
+
+/// How many keys to read at once. It follows the width of the rows so far, and has no limit at first.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PartSize {
+    keys_max: Option<usize>,
+}
+
+impl PartSize {
+    /// How many of so many keys belong to the next part.
+    pub fn of(self, keys: usize) -> usize {
+        self.keys_max.map_or(keys, |keys_max| keys.min(keys_max))
+    }
+
+    /// The answer for so many keys was too large.
+    pub fn refused(&mut self, keys: usize) {
+        self.keys_max = Some((keys / PART_DIVISOR).max(1));
+    }
+
+    /// A part has had these values.
+    pub fn answered(&mut self, values: &[Option<Bytes>]) {
+        let bytes = value_bytes(values);
+        if bytes > PART_BYTES {
+            self.keys_max = Some((values.len().saturating_mul(PART_BYTES) / bytes).max(1));
+        } else if bytes <= PART_BYTES / 2 {
+            self.keys_max = self.keys_max.map(|keys_max| keys_max.max(2 * values.len()));
+        }
+    }
+}
+
+fn value_bytes(values: &[Option<Bytes>]) -> usize {
+    values.iter().flatten().map(Bytes::len).sum()
+}
+
+/// While this exists, a point read whose answer is too large fails instead of being divided.
+pub struct WideReadRefusal(Arc<AtomicBool>);
+
+impl WideReadRefusal {
+    /// Whether a read has failed for that reason. It may be repeated with fewer keys.
+    pub fn has_happened(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+impl Transaction {
+    /// For a caller that divides its next read itself.
+    pub fn refuse_wide_reads(&mut self) -> WideReadRefusal {
+        let has_happened = Arc::new(AtomicBool::new(false));
+        self.wide_read_refusal = Arc::downgrade(&has_happened);
+        WideReadRefusal(has_happened)
+    }
+
+    /// Fails with 54000 if a row is too large to be stored.
+    pub(crate) fn check_row_size(&self, bytes: usize) -> Result<(), Error> {
+        let too_big = |bytes_max: usize| {
+            let message = format!("row is too big: size {bytes}, maximum size {bytes_max}");
+            datum::Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message)
+        };
+        if bytes > ROW_BYTES_MAX {
+            return Err(Error::User(too_big(ROW_BYTES_MAX)));
+        }
+        if bytes > OLDER_ROW_BYTES_MAX && !self.coordinator.settings.version.is_active(Version::RELEASE_0_4) {
+            let hint = "Larger rows need cluster version 7. Finish the upgrade of the cluster.";
+            return Err(Error::User(too_big(OLDER_ROW_BYTES_MAX).hint(hint)));
+        }
+        Ok(())
+    }
+
+    /// Sends a point read in parts, after it has got `refusal` as a whole. The parts have one snapshot, and take their
+    /// locks in the order of the keys in the request.
+    pub(crate) async fn read_in_parts(
+        &mut self,
+        request: Request,
+        refusal: KvError,
+    ) -> Result<Response, KvError> {
+        let GetRequest { keys, read } = match request {
+            Request::Get(get) => get,
+            // Its answer may end after any key, and must not lock more rows than are wanted.
+            Request::LockFree(mut free) => {
+                free.get.keys.truncate(free.wanted.max(1) as usize);
+                free.get
+            }
+            _ => return Err(refusal),
+        };
+        if let Some(has_happened) = self.wide_read_refusal.upgrade() {
+            has_happened.store(true, Ordering::Relaxed);
+            return Err(refusal);
+        }
+        let needs_only_presence = read.lock.is_some_and(|lock| lock.purpose == LockPurpose::Reference);
+        let mut reservation = self.coordinator.memory.reservation();
+        let mut values: Vec<Option<Bytes>> = Vec::with_capacity(keys.len());
+        let mut size = PartSize::default();
+        size.refused(keys.len());
+        while values.len() < keys.len() {
+            let rest = &keys[values.len()..];
+            let count = size.of(rest.len());
+            let part = GetRequest { keys: rest[..count].to_vec(), read: read.clone() };
+            match self.coordinator.send(Request::Get(part)).await {
+                Ok(Response::Get(mut found)) if found.len() == count => {
+                    size.answered(&found);
+                    if needs_only_presence {
+                        found.iter_mut().flatten().for_each(|value| *value = Bytes::new());
+                    }
+                    reservation.grow(value_bytes(&found) as u64).map_err(|error| {
+                        KvError::Eval(datum::Error::new(sqlstate::OUT_OF_MEMORY, error.to_string()))
+                    })?;
+                    values.append(&mut found);
+                }
+                Ok(_) => return Err(KvError::Corrupt("unexpected response to a get".into())),
+                Err(KvError::TooLarge { .. }) if count > 1 => size.refused(count),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(Response::Get(values))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_follow_the_width_of_the_rows() {
+        let rows = |count: usize, bytes: usize| vec![Some(Bytes::from(vec![0u8; bytes])); count];
+        let mut size = PartSize::default();
+        size.answered(&rows(3, 100));
+        assert_eq!(size.of(1024), 1024);
+        size.refused(1024);
+        assert_eq!(size.of(1024), 128);
+        size.answered(&rows(128, 256 << 10));
+        assert_eq!(size.of(1024), 32);
+        size.answered(&rows(32, 100));
+        assert_eq!((size.of(1024), size.of(5)), (64, 5));
+        size.refused(2);
+        size.answered(&rows(1, 2 * PART_BYTES));
+        assert_eq!(size.of(1024), 1);
+    }
+}
