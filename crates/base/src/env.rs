@@ -5,6 +5,7 @@
 
 mod net;
 pub mod os;
+mod socket;
 
 use std::fmt;
 use std::future::Future;
@@ -13,10 +14,12 @@ use std::time::Duration;
 
 use hybrid_clock::Uptime;
 use parking_lot::Mutex;
+use rand::rngs::OsRng;
 use rand::{Rng as _, RngCore, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 pub use net::{Io, Listener, Net, NoNet, Stream};
+pub use socket::{Keepalive, Socket};
 
 /// Readings of a physical clock.
 pub trait PhysicalClock: Send + Sync + 'static {
@@ -50,6 +53,8 @@ pub trait Lag: Send + Sync + 'static {
 pub struct Env {
     clock: Arc<dyn PhysicalClock>,
     rng: Rng,
+    /// Only a real process has one.
+    system_rng: Option<Rng>,
     blocking: Blocking,
     lag: Option<Arc<dyn Lag>>,
     net: Arc<dyn Net>,
@@ -58,7 +63,7 @@ pub struct Env {
 impl Env {
     /// An environment of these parts, without a network.
     pub fn new(clock: Arc<dyn PhysicalClock>, seed: u64, blocking: Blocking) -> Env {
-        Env { clock, rng: Rng::new(seed), blocking, lag: None, net: Arc::new(NoNet) }
+        Env { clock, rng: Rng::new(seed), system_rng: None, blocking, lag: None, net: Arc::new(NoNet) }
     }
 
     /// The same environment, in which blocking work on the calling thread takes as long as `lag` says.
@@ -91,7 +96,13 @@ impl Env {
         self.blocking
     }
 
-    /// The random number generator of this environment.
+    /// The generator for what nobody may guess: tokens, salts and keys. In a real process it is the operating system's.
+    /// In the simulator it is [`Env::rng`], so that a seed still determines the run.
+    pub fn secret_rng(&self) -> &Rng {
+        self.system_rng.as_ref().unwrap_or(&self.rng)
+    }
+
+    /// The random number generator of this environment. Its seed has only 64 bits, so it must not make secrets.
     pub fn rng(&self) -> &Rng {
         &self.rng
     }
@@ -150,43 +161,77 @@ impl fmt::Debug for Env {
     }
 }
 
-/// A seeded random number generator. Clones share one stream; children have their own.
+/// A random number generator. Clones of a seeded one share one stream; children have their own.
 #[derive(Clone)]
-pub struct Rng(Arc<Mutex<ChaCha12Rng>>);
+pub struct Rng(Source);
+
+#[derive(Clone)]
+enum Source {
+    Seeded(Arc<Mutex<ChaCha12Rng>>),
+    /// Each draw asks the operating system, so the process has no state that could leak or be copied.
+    System,
+}
 
 impl Rng {
     /// A generator with this seed.
     pub fn new(seed: u64) -> Rng {
-        Rng(Arc::new(Mutex::new(ChaCha12Rng::seed_from_u64(seed))))
+        Rng(Source::Seeded(Arc::new(Mutex::new(ChaCha12Rng::seed_from_u64(seed)))))
     }
 
-    /// A new generator, seeded from this one.
+    /// A new generator, seeded from this one. The child of the system's generator is the system's generator.
     pub fn child(&self) -> Rng {
-        Rng::new(self.next_u64())
+        match self.0 {
+            Source::Seeded(_) => Rng::new(self.next_u64()),
+            Source::System => self.clone(),
+        }
     }
 
     /// The next 64 random bits.
     pub fn next_u64(&self) -> u64 {
-        self.0.lock().next_u64()
+        self.draw(|source| source.next_u64())
     }
 
     /// The next 128 random bits.
     pub fn next_u128(&self) -> u128 {
-        self.0.lock().random()
+        let mut bytes = [0; 16];
+        self.fill(&mut bytes);
+        u128::from_le_bytes(bytes)
     }
 
     /// Uniform in `[0, 1)`.
     pub fn next_f64(&self) -> f64 {
-        self.0.lock().random()
+        self.draw(|source| source.random())
     }
 
     /// Uniform in `[0, bound)`; 0 when `bound` is 0.
     pub fn below(&self, bound: u64) -> u64 {
-        if bound == 0 { 0 } else { self.0.lock().random_range(0..bound) }
+        if bound == 0 { 0 } else { self.draw(|source| source.random_range(0..bound)) }
     }
 
     /// Fills the buffer with random bytes.
     pub fn fill(&self, buf: &mut [u8]) {
-        self.0.lock().fill_bytes(buf);
+        self.draw(|source| source.fill_bytes(buf));
+    }
+
+    fn draw<T>(&self, from: impl FnOnce(&mut dyn RngCore) -> T) -> T {
+        match &self.0 {
+            Source::Seeded(stream) => from(&mut *stream.lock()),
+            // The system's generator does not fail once it has worked, and `os::env` has used it.
+            Source::System => from(&mut rand::TryRngCore::unwrap_err(OsRng)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_seed_determines_secrets_only_outside_of_a_real_process() {
+        let secret = |env: Env| env.child().secret_rng().child().next_u128();
+        let real = || Env { rng: Rng::new(1), ..os::env() };
+        assert_ne!(secret(real()), secret(real()));
+        let simulated = || Env::new(Arc::new(os::OsClock::new()), 1, Blocking::Inline);
+        assert_eq!(secret(simulated()), secret(simulated()));
     }
 }

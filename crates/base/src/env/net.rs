@@ -5,6 +5,8 @@ use std::io;
 use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use super::Socket;
+
 /// A stream of bytes in both directions.
 pub trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
 
@@ -17,6 +19,12 @@ pub type Stream = Box<dyn Io>;
 pub trait Listener: Send {
     /// The next connection and the peer's address. Cancel-safe: dropping the future loses no connection.
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Stream, String)>>;
+
+    /// The same, with a handle for the options of the connection.
+    fn accept_with_socket(&mut self) -> BoxFuture<'_, io::Result<(Stream, String, Socket)>> {
+        let accepting = self.accept();
+        Box::pin(async move { accepting.await.map(|(stream, peer)| (stream, peer, Socket::default())) })
+    }
 
     /// The listening address. If port 0 was asked for, it contains the port that was chosen.
     fn addr(&self) -> io::Result<String>;

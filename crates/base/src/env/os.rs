@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use hybrid_clock::Uptime;
 use tokio::net::{TcpListener, TcpStream};
 
-use super::{Blocking, Env, Listener, Net, PhysicalClock, Stream};
+use super::{Blocking, Env, Listener, Net, PhysicalClock, Rng, Socket, Source, Stream};
 
 /// The operating system's clock.
 pub struct OsClock {
@@ -98,6 +98,15 @@ impl Listener for TcpListener {
         })
     }
 
+    fn accept_with_socket(&mut self) -> BoxFuture<'_, io::Result<(Stream, String, Socket)>> {
+        Box::pin(async move {
+            let (stream, peer) = TcpListener::accept(self).await?;
+            stream.set_nodelay(true)?;
+            let (stream, socket) = Socket::of(stream);
+            Ok((stream, peer.to_string(), socket))
+        })
+    }
+
     fn addr(&self) -> io::Result<String> {
         Ok(self.local_addr()?.to_string())
     }
@@ -106,5 +115,6 @@ impl Listener for TcpListener {
 /// The environment of a real process: its clock, its entropy, tokio's blocking pool, TCP.
 pub fn env() -> Env {
     let seed = rand::random::<u64>();
-    Env::new(Arc::new(OsClock::new()), seed, Blocking::Pool).with_net(Arc::new(Tcp))
+    let seeded = Env::new(Arc::new(OsClock::new()), seed, Blocking::Pool).with_net(Arc::new(Tcp));
+    Env { system_rng: Some(Rng(Source::System)), ..seeded }
 }
