@@ -9,6 +9,7 @@ use crate::datetime::{MICROS_PER_DAY, is_date, is_infinite, is_timestamp};
 use crate::error::{Error, Result, sqlstate};
 use crate::numeric::Groups;
 use crate::value::{Array, Record};
+use crate::value_limit::BuildMemory;
 use crate::{Datum, Interval, Jsonb, Numeric, Type, json};
 
 /// Types from this OID on are user-defined.
@@ -294,8 +295,9 @@ fn array(reader: &mut Reader<'_>, element: Type) -> Result<Datum> {
     }
     let count = crate::arrays::item_count(&shape)?;
     let mut items = Vec::with_capacity(count.min(reader.0.len() / 4));
+    let mut memory = BuildMemory::default();
     for i in 0..count {
-        items.push(match sized(reader)? {
+        let item = match sized(reader)? {
             None => Datum::Null,
             Some(bytes) => from_binary(bytes, element).map_err(|error| {
                 if error.code() == sqlstate::INVALID_BINARY_REPRESENTATION
@@ -306,7 +308,8 @@ fn array(reader: &mut Reader<'_>, element: Type) -> Result<Datum> {
                     error
                 }
             })?,
-        });
+        };
+        items.push(memory.counted(item)?);
     }
     Ok(Array::shaped(element, &shape, items).into())
 }

@@ -12,6 +12,7 @@ use crate::datetime;
 use crate::error::{Error, Result, sqlstate};
 use crate::function::Volatility;
 use crate::settings::FormatSettings;
+use crate::value_limit::collect_values;
 use crate::{ColumnType, Datum, Interval, Jsonb, Numeric, Type, text};
 
 /// Where a cast is applied.
@@ -326,7 +327,7 @@ pub fn apply_typmod(datum: Datum, ty: ColumnType, explicit: bool) -> Result<Datu
         (Datum::Array(array), Type::Array(element)) => {
             let element = ColumnType::with_typmod(*element, ty.typmod);
             let items = array.items.iter().map(|item| apply_typmod(item.clone(), element, explicit));
-            array.with_items(array.element, items.collect::<Result<_>>()?).into()
+            array.with_items(array.element, collect_values(items)?).into()
         }
         (other, _) => other,
     })
@@ -483,7 +484,7 @@ fn convert(datum: Datum, from: Type, to: ColumnType, explicit: bool, s: &FormatS
             let element = ColumnType::with_typmod(*element, to.typmod);
             let items =
                 array.items.iter().map(|item| cast(item.clone(), array.element, element, explicit, s));
-            array.with_items(element.ty, items.collect::<Result<_>>()?).into()
+            array.with_items(element.ty, collect_values(items)?).into()
         }
         (other, _) => return through_text(&other, from, to, explicit, s),
     })

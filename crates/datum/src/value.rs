@@ -421,7 +421,7 @@ impl Datum {
     }
 
     /// The number of nested rows in this value.
-    fn row_depth(&self) -> usize {
+    pub(crate) fn row_depth(&self) -> usize {
         match self {
             Datum::Record(record) => record.depth,
             Datum::Array(array) if array.element.is_row() => {

@@ -53,6 +53,9 @@ impl Shares {
 
     /// Limits the size of a value in this process, and logs the sizes.
     pub fn apply(&self, threads: usize) {
+        // A function needs its argument and its result at once. The default leaves PostgreSQL's limit of 1 GiB.
+        datum::value_limit::lower(size(self.query_bytes / 2));
+        datum::value_limit::limit_builds(self.query_bytes);
         let Shares { process_bytes: Some(process_bytes), query_bytes, cache_bytes, .. } = *self else {
             return;
         };

@@ -14,6 +14,7 @@ use crate::search::types::malformed;
 use crate::search::vector::take;
 use crate::types::Type;
 use crate::value::{Array, Datum};
+use crate::value_limit::{BuildMemory, collect_rows};
 
 const TYPE: Type = Type::Builtin(Builtin::Hstore);
 
@@ -124,7 +125,7 @@ pub(crate) fn populate_record(args: &[Datum], types: &[Type], ctx: &EvalContext<
 
 fn rows(args: &[Datum], row: fn(Pair<'_>) -> Vec<Datum>) -> Result<Vec<Vec<Datum>>> {
     let [h] = args else { return Err(arity("each")) };
-    Ok(pairs(h)?.into_iter().map(row).collect())
+    collect_rows(pairs(h)?.into_iter().map(row).map(Ok))
 }
 
 pub(crate) fn each(args: &[Datum], _: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
@@ -298,7 +299,10 @@ fn parse(text: &str) -> Result<Vec<(String, Option<String>)>> {
         pairs.push((key, Some(value).filter(|value| is_quoted || !value.eq_ignore_ascii_case("null"))));
         (skip_spaces(chars).is_none() || chars.next_if_eq(&',').is_some()).then_some(())
     };
+    let mut memory = BuildMemory::default();
     while skip_spaces(&mut chars).is_some() {
+        // Two short strings need as much again for their allocations and for the list of `pack`.
+        memory.grow(2 * size_of::<(String, Option<String>)>())?;
         if next_pair(&mut chars).is_none() {
             let place = chars.peek().map_or("at the end".to_owned(), |c| format!("near \"{c}\""));
             return Err(Error::new(sqlstate::SYNTAX_ERROR, format!("syntax error in hstore {place}")));

@@ -8,6 +8,7 @@ use crate::expr::EvalContext;
 use crate::functions::{gather, get, invalid, scalars, to_text, too_large, value_bytes_max};
 use crate::types::Type;
 use crate::value::{Array, Datum};
+use crate::value_limit::collect_rows;
 
 scalars! {
     arraycontains(a: arr, b: arr) => contains(a, b);
@@ -295,6 +296,6 @@ pub(crate) fn subscripts(args: &[Datum], _: &EvalContext<'_>) -> Result<Vec<Vec<
     let array = get::arr(array)?;
     let Some(found) = rest.first().and_then(|n| dimension(array, n.as_i64()?)) else { return Ok(Vec::new()) };
     let reverse = rest.get(1).and_then(Datum::as_bool) == Some(true);
-    let all = (found.lower..=found.upper()).map(|i| vec![Datum::Int4(i)]);
-    Ok(if reverse { all.rev().collect() } else { all.collect() })
+    let all = (found.lower..=found.upper()).map(|i| Ok(vec![Datum::Int4(i)]));
+    if reverse { collect_rows(all.rev()) } else { collect_rows(all) }
 }

@@ -176,10 +176,11 @@ pub(crate) fn written(j: &Jsonb) -> String {
     String::from_utf8_lossy(&out).into_owned()
 }
 
-fn pretty(j: &Jsonb) -> String {
+fn pretty(j: &Jsonb) -> Result<String> {
+    crate::value_limit::check_bytes(j.indentation_bytes(0))?;
     let mut out = Vec::new();
     j.write_pretty(&mut out);
-    String::from_utf8_lossy(&out).into_owned()
+    Ok(String::from_utf8_lossy(&out).into_owned())
 }
 
 /// As `->>` gives it.

@@ -14,6 +14,7 @@ use crate::numeric::Numeric;
 use crate::settings::{DateOrder, DateStyle, FormatSettings};
 use crate::types::Type;
 use crate::value::{Array, Datum};
+use crate::value_limit::BuildMemory;
 
 scalars! {
     json_build_array_noargs() => Datum::Json("[]".into());
@@ -141,13 +142,17 @@ pub(crate) fn to_jsonb_value(value: &Datum, ty: Type, ctx: &EvalContext<'_>) -> 
         Datum::Json(s) => Jsonb::parse(s)?,
         Datum::Packed(Builtin::Hstore, _) => Jsonb::parse(&hstore::object_text(value)?)?,
         Datum::Jsonb(j) => (**j).clone(),
-        Datum::Array(array) => Jsonb::Array(
-            array
-                .members()
-                .iter()
-                .map(|item| with_stack(|| to_jsonb_value(item, array.element, ctx)))
-                .collect::<Result<_>>()?,
-        ),
+        Datum::Array(array) => {
+            let mut memory = BuildMemory::default();
+            let members = array.members();
+            let mut items = Vec::with_capacity(members.len());
+            for member in members.iter() {
+                let item = with_stack(|| to_jsonb_value(member, array.element, ctx))?;
+                memory.grow(item.memory_size())?;
+                items.push(item);
+            }
+            Jsonb::Array(items)
+        }
         Datum::Record(record) => Jsonb::object(
             record
                 .fields
@@ -163,11 +168,9 @@ pub(crate) fn to_jsonb_value(value: &Datum, ty: Type, ctx: &EvalContext<'_>) -> 
 
 /// The same for a part of a larger document. `bytes` counts those of the whole document.
 fn member(value: &Datum, ty: Type, bytes: &mut usize, ctx: &EvalContext<'_>) -> Result<Jsonb> {
-    *bytes += value.memory_size();
-    if *bytes > value_bytes_max() {
-        return Err(too_large());
-    }
-    to_jsonb_value(value, ty, ctx)
+    let member = to_jsonb_value(value, ty, ctx)?;
+    *bytes += member.memory_size();
+    if *bytes > value_bytes_max() { Err(too_large()) } else { Ok(member) }
 }
 
 fn declared(types: &[Type], i: usize, value: &Datum) -> Type {

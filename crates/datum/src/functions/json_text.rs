@@ -6,6 +6,7 @@
 use smol_str::SmolStr;
 
 use crate::error::{Error, Result, sqlstate};
+use crate::value_limit::BuildMemory;
 
 /// A value as a part of the text.
 #[derive(Clone, Copy, Debug)]
@@ -120,12 +121,14 @@ impl<'t> Raw<'t> {
     /// Elements of an array.
     pub fn elements(self) -> Result<Vec<Raw<'t>>> {
         let mut items = Vec::new();
+        let mut memory = BuildMemory::default();
         let mut rest = skip_blanks(self.0.strip_prefix('[').ok_or_else(broken)?);
         if rest.starts_with(']') {
             return Ok(items);
         }
         loop {
             let len = value_len(rest)?;
+            memory.grow(size_of::<Raw<'_>>())?;
             items.push(Raw(&rest[..len]));
             rest = skip_blanks(&rest[len..]);
             match rest.as_bytes().first() {
@@ -139,6 +142,7 @@ impl<'t> Raw<'t> {
     /// Fields of an object, in order, duplicates included.
     pub fn fields(self) -> Result<Vec<(SmolStr, Raw<'t>)>> {
         let mut fields = Vec::new();
+        let mut memory = BuildMemory::default();
         let mut rest = skip_blanks(self.0.strip_prefix('{').ok_or_else(broken)?);
         if rest.starts_with('}') {
             return Ok(fields);
@@ -148,6 +152,7 @@ impl<'t> Raw<'t> {
             let key = unescape(&rest[..len])?;
             rest = skip_blanks(skip_blanks(&rest[len..]).strip_prefix(':').ok_or_else(broken)?);
             let len = value_len(rest)?;
+            memory.grow(size_of::<(SmolStr, Raw<'_>)>())?;
             fields.push((key, Raw(&rest[..len])));
             rest = skip_blanks(&rest[len..]);
             match rest.as_bytes().first() {

@@ -48,6 +48,7 @@ use crate::numeric::Numeric;
 use crate::semantics::Semantics;
 use crate::types::{ColumnType, Type};
 use crate::value::Datum;
+use crate::value_limit::{BuildMemory, check_bytes, check_quoting};
 pub(crate) use crate::value_limit::{too_large, value_bytes_max};
 
 /// Defines scalar functions, each with the code that unpacks its arguments and converts its result.
@@ -199,10 +200,10 @@ answers! {
     f64: x => Datum::Float8(x);
     Numeric: x => Datum::Numeric(x);
     Interval: x => Datum::Interval(x);
-    String: x => Datum::Text(SmolStr::from(x));
+    String: x => { check_bytes(x.len())?; Datum::Text(SmolStr::from(x)) };
     SmolStr: x => Datum::Text(x);
     &str: x => Datum::Text(SmolStr::new(x));
-    Vec<u8>: x => Datum::Bytea(x.into());
+    Vec<u8>: x => { check_bytes(x.len())?; Datum::Bytea(x.into()) };
     Datum: x => x;
 }
 
@@ -249,10 +250,12 @@ pub(crate) fn gather<T>(items: impl Iterator<Item = T>) -> Result<Vec<T>> {
 
 fn gather_up_to<T>(max: usize, items: impl Iterator<Item = T>) -> Result<Vec<T>> {
     let mut out = Vec::new();
+    let mut memory = BuildMemory::default();
     for item in items {
         if out.len() >= max {
             return Err(too_large());
         }
+        memory.grow(size_of::<T>())?;
         out.push(item);
     }
     Ok(out)
@@ -267,7 +270,7 @@ pub(crate) fn to_text(value: &Datum, ty: Type, ctx: &EvalContext<'_>) -> Result<
                 return Ok(s.to_string());
             }
         }
-        _ => {}
+        _ => check_quoting(value)?,
     }
     Ok(crate::text::to_string(value, type_of(value, ty), ctx.settings()))
 }
@@ -354,7 +357,18 @@ pub(crate) fn cast_value(
     if from.innermost().is_textual() && ctx.session.semantics() == Semantics::Legacy {
         return Semantics::Legacy.scope(|| crate::cast::cast(value, from, to, explicit, ctx.settings()));
     }
-    crate::cast::cast(value, from, to, explicit, ctx.settings())
+    // These casts make a value that is larger than their operand.
+    let adds_escapes = matches!(value, Datum::Record(_) | Datum::Array(_) | Datum::Bytea(_))
+        && to.ty.innermost().is_textual();
+    let parses_long_text = value.as_str().is_some_and(|text| text.len() > crate::json::LONG_TEXT_BYTES);
+    if adds_escapes {
+        check_quoting(&value)?;
+    }
+    let result = crate::cast::cast(value, from, to, explicit, ctx.settings())?;
+    if adds_escapes {
+        check_bytes(result.memory_size())?;
+    }
+    if parses_long_text { result.bounded() } else { Ok(result) }
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use crate::functions::{gather, invalid, pattern, scalars, too_large, value_bytes
 use crate::semantics::{self, Semantics};
 use crate::types::Type;
 use crate::value::Datum;
+use crate::value_limit::collect_values;
 
 scalars! {
     textregexeq(s: txt, p: txt) => compile(p, "")?.is_match(s);
@@ -119,7 +120,7 @@ pub(crate) fn all_matches(s: &str, pattern: &str, flags: &str) -> Result<Vec<Dat
     let (flags, global) = split_flags(flags);
     let regex = compile(pattern, &flags)?;
     let limit = if global { usize::MAX } else { 1 };
-    gather(regex.matches(s, 0).take(limit).map(|c| c.map(|c| groups(&c))))?.into_iter().collect()
+    collect_values(regex.matches(s, 0).take(limit).map(|c| c.map(|c| groups(&c))))
 }
 
 /// Appends a replacement: `\1` to `\9`, `\&`, `\\`.

@@ -9,6 +9,7 @@ use crate::functions::series::Series;
 use crate::functions::{arity, array, get, invalid, regexp};
 use crate::json::Jsonb;
 use crate::value::Datum;
+use crate::value_limit::collect_rows;
 
 pub(crate) use crate::search::functions::ts_token_type;
 
@@ -28,8 +29,8 @@ pub(crate) fn check_rows(rows: usize) -> Result<()> {
     Ok(())
 }
 
-fn one_column(items: impl IntoIterator<Item = Datum>) -> Vec<Vec<Datum>> {
-    items.into_iter().map(|d| vec![d]).collect()
+fn one_column(items: impl IntoIterator<Item = Datum>) -> Rows {
+    collect_rows(items.into_iter().map(|d| Ok(vec![d])))
 }
 
 /// generate_series of every type, with all rows in memory. Prefer
@@ -47,7 +48,7 @@ pub(crate) fn generate_series(args: &[Datum], ctx: &EvalContext<'_>) -> Rows {
 /// unnest(anyarray)
 pub(crate) fn unnest(args: &[Datum], _: &EvalContext<'_>) -> Rows {
     let [array] = args else { return Err(arity("unnest")) };
-    Ok(one_column(get::arr(array)?.items.iter().cloned()))
+    one_column(get::arr(array)?.items.iter().cloned())
 }
 
 /// regexp_matches
@@ -57,7 +58,7 @@ pub(crate) fn regexp_matches(args: &[Datum], _: &EvalContext<'_>) -> Rows {
         [s, pattern, flags] => (s, pattern, get::txt(flags)?),
         _ => return Err(arity("regexp_matches")),
     };
-    Ok(one_column(regexp::all_matches(get::txt(s)?, get::txt(pattern)?, flags)?))
+    one_column(regexp::all_matches(get::txt(s)?, get::txt(pattern)?, flags)?)
 }
 
 /// regexp_split_to_table
@@ -67,7 +68,7 @@ pub(crate) fn regexp_split_to_table(args: &[Datum], _: &EvalContext<'_>) -> Rows
         [s, pattern, flags] => (s, pattern, get::txt(flags)?),
         _ => return Err(arity("regexp_split_to_table")),
     };
-    Ok(one_column(regexp::split(get::txt(s)?, get::txt(pattern)?, flags, "regexp_split_to_table")?))
+    one_column(regexp::split(get::txt(s)?, get::txt(pattern)?, flags, "regexp_split_to_table")?)
 }
 
 /// string_to_table
@@ -79,7 +80,7 @@ pub(crate) fn string_to_table(args: &[Datum], _: &EvalContext<'_>) -> Rows {
     };
     match s {
         Datum::Null => Ok(Vec::new()),
-        s => Ok(one_column(array::pieces(get::txt(s)?, delimiter, null)?)),
+        s => one_column(array::pieces(get::txt(s)?, delimiter, null)?),
     }
 }
 
@@ -99,20 +100,20 @@ fn raw_fields<'t>(args: &'t [Datum], function: &str) -> Result<Vec<(SmolStr, Raw
 /// json_each
 pub(crate) fn json_each(args: &[Datum], _: &EvalContext<'_>) -> Rows {
     let fields = raw_fields(args, "json_each")?;
-    Ok(fields.into_iter().map(|(k, v)| vec![Datum::Text(k), Datum::Json(v.0.into())]).collect())
+    collect_rows(fields.into_iter().map(|(k, v)| Ok(vec![Datum::Text(k), Datum::Json(v.0.into())])))
 }
 
 /// json_each_text
 pub(crate) fn json_each_text(args: &[Datum], _: &EvalContext<'_>) -> Rows {
-    raw_fields(args, "json_each_text")?
-        .into_iter()
-        .map(|(k, v)| Ok(vec![Datum::Text(k), v.text()?.map_or(Datum::Null, Datum::Text)]))
-        .collect()
+    let fields = raw_fields(args, "json_each_text")?;
+    collect_rows(
+        fields.into_iter().map(|(k, v)| Ok(vec![Datum::Text(k), v.text()?.map_or(Datum::Null, Datum::Text)])),
+    )
 }
 
 /// json_object_keys
 pub(crate) fn json_object_keys(args: &[Datum], _: &EvalContext<'_>) -> Rows {
-    Ok(one_column(raw_fields(args, "json_object_keys")?.into_iter().map(|(k, _)| Datum::Text(k))))
+    one_column(raw_fields(args, "json_object_keys")?.into_iter().map(|(k, _)| Datum::Text(k)))
 }
 
 fn raw_elements<'t>(args: &'t [Datum], function: &str) -> Result<Vec<Raw<'t>>> {
@@ -127,15 +128,13 @@ fn raw_elements<'t>(args: &'t [Datum], function: &str) -> Result<Vec<Raw<'t>>> {
 /// json_array_elements
 pub(crate) fn json_array_elements(args: &[Datum], _: &EvalContext<'_>) -> Rows {
     let items = raw_elements(args, "json_array_elements")?;
-    Ok(one_column(items.into_iter().map(|v| Datum::Json(v.0.into()))))
+    one_column(items.into_iter().map(|v| Datum::Json(v.0.into())))
 }
 
 /// json_array_elements_text
 pub(crate) fn json_array_elements_text(args: &[Datum], _: &EvalContext<'_>) -> Rows {
-    raw_elements(args, "json_array_elements_text")?
-        .into_iter()
-        .map(|v| Ok(vec![v.text()?.map_or(Datum::Null, Datum::Text)]))
-        .collect()
+    let elements = raw_elements(args, "json_array_elements_text")?;
+    collect_rows(elements.into_iter().map(|v| Ok(vec![v.text()?.map_or(Datum::Null, Datum::Text)])))
 }
 
 fn fields<'j>(args: &'j [Datum], function: &str) -> Result<&'j [(SmolStr, Jsonb)]> {
@@ -152,18 +151,20 @@ fn fields<'j>(args: &'j [Datum], function: &str) -> Result<&'j [(SmolStr, Jsonb)
 /// jsonb_each
 pub(crate) fn jsonb_each(args: &[Datum], _: &EvalContext<'_>) -> Rows {
     let fields = fields(args, "jsonb_each")?;
-    Ok(fields.iter().map(|(k, v)| vec![Datum::Text(k.clone()), Datum::jsonb(v.clone())]).collect())
+    collect_rows(fields.iter().map(|(k, v)| Ok(vec![Datum::Text(k.clone()), Datum::jsonb(v.clone())])))
 }
 
 /// jsonb_each_text
 pub(crate) fn jsonb_each_text(args: &[Datum], _: &EvalContext<'_>) -> Rows {
     let text = |v: &Jsonb| super::json::text_of(v).map_or(Datum::Null, Datum::Text);
-    Ok(fields(args, "jsonb_each_text")?.iter().map(|(k, v)| vec![Datum::Text(k.clone()), text(v)]).collect())
+    collect_rows(
+        fields(args, "jsonb_each_text")?.iter().map(|(k, v)| Ok(vec![Datum::Text(k.clone()), text(v)])),
+    )
 }
 
 /// jsonb_object_keys
 pub(crate) fn jsonb_object_keys(args: &[Datum], _: &EvalContext<'_>) -> Rows {
-    Ok(one_column(fields(args, "jsonb_object_keys")?.iter().map(|(k, _)| Datum::Text(k.clone()))))
+    one_column(fields(args, "jsonb_object_keys")?.iter().map(|(k, _)| Datum::Text(k.clone())))
 }
 
 fn elements<'j>(args: &'j [Datum], function: &str) -> Result<&'j [Jsonb]> {
@@ -176,20 +177,20 @@ fn elements<'j>(args: &'j [Datum], function: &str) -> Result<&'j [Jsonb]> {
 
 /// jsonb_array_elements
 pub(crate) fn jsonb_array_elements(args: &[Datum], _: &EvalContext<'_>) -> Rows {
-    Ok(one_column(elements(args, "jsonb_array_elements")?.iter().map(|v| Datum::jsonb(v.clone()))))
+    one_column(elements(args, "jsonb_array_elements")?.iter().map(|v| Datum::jsonb(v.clone())))
 }
 
 /// jsonb_array_elements_text
 pub(crate) fn jsonb_array_elements_text(args: &[Datum], _: &EvalContext<'_>) -> Rows {
     let text = |v: &Jsonb| super::json::text_of(v).map_or(Datum::Null, Datum::Text);
-    Ok(one_column(elements(args, "jsonb_array_elements_text")?.iter().map(text)))
+    one_column(elements(args, "jsonb_array_elements_text")?.iter().map(text))
 }
 
 /// information_schema._pg_expandarray: elements with their numbers from 1.
 pub(crate) fn pg_expandarray(args: &[Datum], _: &EvalContext<'_>) -> Rows {
     let [array] = args else { return Err(arity("_pg_expandarray")) };
     let items = &get::arr(array)?.items;
-    Ok(items.iter().zip(1..).map(|(item, n)| vec![item.clone(), Datum::Int4(n)]).collect())
+    collect_rows(items.iter().zip(1..).map(|(item, n)| Ok(vec![item.clone(), Datum::Int4(n)])))
 }
 
 /// Set-returning functions of session or catalog state: the session gives an array of texts or of rows.

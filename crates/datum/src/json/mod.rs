@@ -17,6 +17,8 @@ use crate::numeric::Numeric;
 
 /// Most levels of a document. They are limited because the parser and all code that walks the tree recurse.
 pub(crate) const DEPTH_MAX: usize = 1000;
+/// What is parsed from a longer text may be so large that its memory matters more than the speed.
+pub(crate) const LONG_TEXT_BYTES: usize = 64 << 10;
 
 /// jsonb: a JSON document in normal form.
 #[derive(Clone, Debug)]
@@ -144,6 +146,16 @@ impl Jsonb {
     /// Appends the text as jsonb_pretty gives it: indented by four.
     pub fn write_pretty(&self, out: &mut Vec<u8>) {
         self.write_indented(0, out);
+    }
+
+    /// The blanks that [`Jsonb::write_pretty`] puts before the members of a value at this depth.
+    pub(crate) fn indentation_bytes(&self, depth: usize) -> usize {
+        let of_member = |member: &Jsonb| 4 * (depth + 1) + member.indentation_bytes(depth + 1);
+        match self {
+            Jsonb::Array(items) => items.iter().map(of_member).sum(),
+            Jsonb::Object(fields) => fields.iter().map(|(_, value)| of_member(value)).sum(),
+            _ => 0,
+        }
     }
 
     fn write_indented(&self, depth: usize, out: &mut Vec<u8>) {

@@ -3,10 +3,11 @@
 
 use smol_str::SmolStr;
 
-use super::{DEPTH_MAX, Jsonb};
+use super::{DEPTH_MAX, Jsonb, LONG_TEXT_BYTES};
 use crate::error::{Error, Result, sqlstate};
 use crate::functions::{too_large, value_bytes_max};
 use crate::numeric::Numeric;
+use crate::value_limit::BuildMemory;
 
 /// Most members of a document. A member needs more memory than its text, so the limit follows from the largest size of
 /// a value.
@@ -50,6 +51,7 @@ struct Parser<'a, const BUILD: bool> {
     line_start: usize,
     /// The current string without its escapes, if building.
     string: String,
+    memory: BuildMemory,
 }
 
 impl<'a, const BUILD: bool> Parser<'a, BUILD> {
@@ -63,6 +65,7 @@ impl<'a, const BUILD: bool> Parser<'a, BUILD> {
             line: 1,
             line_start: 0,
             string: String::new(),
+            memory: BuildMemory::default(),
         }
     }
 
@@ -123,6 +126,7 @@ impl<'a, const BUILD: bool> Parser<'a, BUILD> {
                     if fields.len() >= members_max::<(SmolStr, Jsonb)>() {
                         return Err(too_many("object pairs", fields.len()));
                     }
+                    self.memory.grow(size_of::<SmolStr>() + key.len() + own_bytes(&value))?;
                     fields.push((key, value));
                 }
                 match self.token {
@@ -134,7 +138,7 @@ impl<'a, const BUILD: bool> Parser<'a, BUILD> {
             _ => return Err(self.expected("Expected string or \"}\"")),
         }
         self.advance()?;
-        Ok(if BUILD { Jsonb::object(fields) } else { Jsonb::Null })
+        Ok(if BUILD { Jsonb::object(self.compact(fields)) } else { Jsonb::Null })
     }
 
     fn array(&mut self, depth: usize) -> Result<Jsonb> {
@@ -147,6 +151,7 @@ impl<'a, const BUILD: bool> Parser<'a, BUILD> {
                     if items.len() >= members_max::<Jsonb>() {
                         return Err(too_many("array elements", items.len()));
                     }
+                    self.memory.grow(own_bytes(&value))?;
                     items.push(value);
                 }
                 match self.token {
@@ -157,7 +162,15 @@ impl<'a, const BUILD: bool> Parser<'a, BUILD> {
             }
         }
         self.advance()?;
-        Ok(if BUILD { Jsonb::Array(items) } else { Jsonb::Null })
+        Ok(if BUILD { Jsonb::Array(self.compact(items)) } else { Jsonb::Null })
+    }
+
+    /// A vector has room for at least four members, so a document of short lists would take several times what is counted.
+    fn compact<Member>(&self, mut members: Vec<Member>) -> Vec<Member> {
+        if self.text.len() > LONG_TEXT_BYTES {
+            members.shrink_to_fit();
+        }
+        members
     }
 
     /// Moves to the next token.
@@ -416,6 +429,11 @@ impl<'a, const BUILD: bool> Parser<'a, BUILD> {
             Some(format!("JSON data, line {}: {before}{}{after}", self.line, &self.text[start..end]));
         error
     }
+}
+
+/// The memory of a value without its members, which have been counted.
+fn own_bytes(value: &Jsonb) -> usize {
+    if value.is_scalar() { value.memory_size() } else { size_of::<Jsonb>() }
 }
 
 #[cold]

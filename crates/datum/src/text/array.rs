@@ -6,6 +6,7 @@ use crate::arrays::{Dimension, check_dimensions, item_count};
 use crate::error::{Error, Result, sqlstate};
 use crate::settings::FormatSettings;
 use crate::value::{Array, Record};
+use crate::value_limit::BuildMemory;
 use crate::{ColumnType, Datum, Type};
 
 /// An array: `{a,"b c",NULL}` or `{{1,2},{3,4}}`, with bounds before it if they are unusual: `[0:1]={a,b}`.
@@ -24,9 +25,10 @@ pub fn parse(text: &str, element: ColumnType, settings: &FormatSettings) -> Resu
     };
     parser.at = start;
     let mut items = Vec::with_capacity(item_count(&dimensions)?);
+    let mut memory = BuildMemory::default();
     parser.list(1, &mut |item| {
         items.push(match item {
-            Some(bytes) => from_text(as_str(bytes)?, element, settings)?,
+            Some(bytes) => memory.counted(from_text(as_str(bytes)?, element, settings)?)?,
             None => Datum::Null,
         });
         Ok(())

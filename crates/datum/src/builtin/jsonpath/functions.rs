@@ -11,6 +11,7 @@ use crate::error::{Error, Result, sqlstate};
 use crate::expr::EvalContext;
 use crate::functions::{Answer, arity, get, invalid};
 use crate::json::Jsonb;
+use crate::value_limit::collect_rows;
 
 /// The variants of a function.
 #[derive(Clone, Copy)]
@@ -46,11 +47,11 @@ pub(crate) fn jsonb_path_match_tz(args: &[Datum], ctx: &EvalContext<'_>) -> Resu
 }
 
 pub(crate) fn jsonb_path_query(args: &[Datum], _: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
-    query(args, Mode::Plain).map(rows)
+    query(args, Mode::Plain).and_then(rows)
 }
 
 pub(crate) fn jsonb_path_query_tz(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
-    query(args, Mode::WithZone(ctx)).map(rows)
+    query(args, Mode::WithZone(ctx)).and_then(rows)
 }
 
 pub(crate) fn jsonb_path_query_array(args: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
@@ -69,8 +70,8 @@ pub(crate) fn jsonb_path_query_first_tz(args: &[Datum], ctx: &EvalContext<'_>) -
     query(args, Mode::WithZone(ctx))?.into_iter().next().map(Datum::jsonb).answer()
 }
 
-fn rows(values: Vec<Jsonb>) -> Vec<Vec<Datum>> {
-    values.into_iter().map(|value| vec![Datum::jsonb(value)]).collect()
+fn rows(values: Vec<Jsonb>) -> Result<Vec<Vec<Datum>>> {
+    collect_rows(values.into_iter().map(|value| Ok(vec![Datum::jsonb(value)])))
 }
 
 fn exists(args: &[Datum], mode: Mode<'_>) -> Result<Datum> {
