@@ -15,7 +15,7 @@ use catalog::keys;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use proto::BoxFuture;
-use security::sealing::{self, Secret};
+use security::sealing::Secret;
 use serde::{Deserialize, Serialize};
 use txn::{CommitStatus, SentCommit, TxnOptions};
 
@@ -158,12 +158,7 @@ impl Node {
     /// The stored form of a new secret.
     fn new_secret(&self) -> bytes::Bytes {
         let mut stored = vec![SECRET_FORMAT];
-        // The generator of `Env` has a short seed. But the simulator needs it, and an insecure node lets anybody be root.
-        if self.config.secure {
-            stored.extend(sealing::random::<32>());
-        } else {
-            stored.extend([(); 2].into_iter().flat_map(|()| self.env.rng().next_u128().to_be_bytes()));
-        }
+        stored.extend([(); 2].into_iter().flat_map(|()| self.env.secret_rng().next_u128().to_be_bytes()));
         stored.into()
     }
 }

@@ -230,7 +230,7 @@ impl Node {
         };
         let replays = ReplayCounters::new(registry);
         let statement_metrics = StatementMetrics::new(registry);
-        let digest_key = DigestKey(parts.env.rng().next_u128());
+        let digest_key = DigestKey(parts.env.secret_rng().next_u128());
         let started = to_postgres(parts.env.clock().wall());
         let advisory = Manager::new(&parts.coordinator, parts.env.clone(), parts.version.clone());
         let waits = lock_waits::Waits::new(parts.coordinator.node(), parts.env.clone(), registry);

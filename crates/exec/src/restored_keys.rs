@@ -92,7 +92,7 @@ async fn run(node: &Arc<Node>, catalog: &Snapshot, table: &TableName, key: &str)
         settings: SETTINGS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
         ..Startup::default()
     };
-    let secret = node.env.rng().next_u64() as i32;
+    let secret = node.env.secret_rng().next_u64() as i32;
     let mut session = Session::open(node.clone(), startup, node.background_pid(), secret).await?;
     let (schema, name, key) = (quote_name(&table.schema), quote_name(&table.name), quote_name(key));
     let statement = format!("ALTER TABLE {schema}.{name} VALIDATE CONSTRAINT {key}");

@@ -12,13 +12,6 @@ pub fn generate() -> Option<String> {
     Some(URL_SAFE_NO_PAD.encode(bytes))
 }
 
-/// 128 bits of real entropy; `None` if the system has none.
-pub fn secret_bytes() -> Option<[u8; 16]> {
-    let mut bytes = [0; 16];
-    SystemRandom::new().fill(&mut bytes).ok()?;
-    Some(bytes)
-}
-
 /// What is kept in place of a token. The time of a lookup by it tells nothing about the token.
 pub fn digest(token: &str) -> Vec<u8> {
     digest::digest(&digest::SHA256, token.as_bytes()).as_ref().to_vec()

@@ -152,7 +152,7 @@ impl datum::expr::Session for StatementSession {
 
     fn random_uuid(&self) -> [u8; 16] {
         self.recorded.uuid(|| {
-            let mut bytes = self.node.env.rng().next_u128().to_be_bytes();
+            let mut bytes = self.node.env.secret_rng().next_u128().to_be_bytes();
             bytes[6] = bytes[6] & 0x0f | 0x40;
             bytes[8] = bytes[8] & 0x3f | 0x80;
             bytes

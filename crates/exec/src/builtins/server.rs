@@ -84,10 +84,8 @@ fn version() -> String {
 }
 
 fn secret_bytes(call: &Call<'_>) -> Result<Datum> {
-    // The generator of `Env` has a seed of only 64 bits, so secrets come from the operating system.
-    let new = security::token::secret_bytes();
-    let new = new.ok_or_else(|| Error::internal("could not generate random values"))?;
-    Ok(Datum::Uuid(call.session.recorded.uuid(|| new)))
+    let session = &call.session;
+    Ok(Datum::Uuid(session.recorded.uuid(|| session.node.env.secret_rng().next_u128().to_be_bytes())))
 }
 
 fn may_reset_statements(call: &Call<'_>) -> Result<Datum> {

@@ -205,7 +205,8 @@ impl Ddl<'_> {
         } else if !self.stores_access()? {
             warn("passwords are not stored until the upgrade of all nodes is finished");
         } else {
-            let new = || Verifier::new(password.as_bytes(), self.node.env.rng().next_u128().to_be_bytes());
+            let new =
+                || Verifier::new(password.as_bytes(), self.node.env.secret_rng().next_u128().to_be_bytes());
             return Ok(Some(Verifier::parse(password).unwrap_or_else(new).to_string()));
         }
         Ok(None)

@@ -76,7 +76,7 @@ pub async fn run(options: &Options) -> Result<()> {
     if !plan.is_like(&shown) {
         bail!("the ranges have changed since the plan was made, and nothing was done: run the command again");
     }
-    let cluster = base::env::os::env().rng().next_u128();
+    let cluster = base::env::os::env().secret_rng().next_u128();
     let last_node =
         survivors.iter().map(|entry| entry.node).chain(lost.iter().copied()).max().unwrap_or(NodeId(0));
     for entry in &survivors {

@@ -223,7 +223,7 @@ impl Bootstrap {
         }
         // Further nodes get their replicas like nodes that join later.
         let founders = founders.min(catalog::zone::Zone::default().num_replicas as u32);
-        let identity = Identity { cluster: env.rng().next_u128(), node: NodeId(1), founders };
+        let identity = Identity { cluster: env.secret_rng().next_u128(), node: NodeId(1), founders };
         // Process 0 means that the node has not run yet.
         let entry = |(node, founder): (u64, Founder)| NodeEntry {
             node: NodeId(node),

@@ -696,7 +696,7 @@ impl Start {
         };
         let publisher = publisher::Service::new(node.clone(), Arc::new(peers.clone()), identity.cluster);
         self.spawn_until_stop("replication slots", publisher.clone().keep());
-        let gateway = Gateway::new(node.clone(), limits, self.env.rng().child());
+        let gateway = Gateway::new(node.clone(), limits, self.env.secret_rng().child());
         let gateway = Arc::new(gateway.with_replication(publisher.clone()));
         self.health.add_gauges(health::node_gauges(&status, &self.engines, &gateway, &memory, &self.metrics));
         let pages = console::router(console::Parts {
