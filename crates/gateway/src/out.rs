@@ -156,14 +156,14 @@ impl Out {
                     continue;
                 }
                 value.clear();
-                match format_of(formats, i) {
-                    Format::Text => datum::text::to_text(datum, ty.ty, settings, &mut value),
-                    Format::Binary => {
-                        if let Err(error) = datum::binary::to_binary(datum, ty.ty, &mut value) {
-                            self.buf.truncate(start);
-                            return Err(error);
-                        }
-                    }
+                let written = match format_of(formats, i) {
+                    Format::Text => datum::value_limit::check_quoting(datum)
+                        .map(|()| datum::text::to_text(datum, ty.ty, settings, &mut value)),
+                    Format::Binary => datum::binary::to_binary(datum, ty.ty, &mut value),
+                };
+                if let Err(error) = written {
+                    self.buf.truncate(start);
+                    return Err(error);
                 }
                 if let Some(encoding) = self.encoding {
                     match text::value_to_client(&value, ty.ty, format_of(formats, i), encoding) {

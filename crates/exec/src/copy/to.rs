@@ -60,6 +60,7 @@ impl Session {
                     write_binary(row, &types, encoding, &mut out)?;
                 } else {
                     let start = out.len();
+                    row.iter().try_for_each(datum::value_limit::check_quoting)?;
                     write_line(row, &types, options, &settings, &mut out);
                     encode_from(start, encoding, &mut out)?;
                 }

@@ -73,13 +73,14 @@ impl Interpreter<'_, '_> {
         Ok(())
     }
 
-    fn store(&mut self, id: VariableId, value: Value) -> Result<()> {
+    pub(super) fn store(&mut self, id: VariableId, value: Value) -> Result<()> {
         let variable = &self.program.variables[id];
         if variable.not_null && value.datum.is_null() {
             let name = &variable.name;
             let message = format!("null value cannot be assigned to variable \"{name}\" declared NOT NULL");
             return Err(Error::new(sqlstate::NULL_VALUE_NOT_ALLOWED, message));
         }
+        self.variable_memory.assign(id, &value.datum, self.frame.memory())?;
         self.variables[id] = value;
         Ok(())
     }
@@ -148,9 +149,9 @@ impl Interpreter<'_, '_> {
             (Datum::Record(_), None) if to.ty == Type::Record => return Ok(value.datum),
             _ if has_cast => Expr::Const(value.datum, value.ty),
             // Only a cast can look up the names of objects.
-            _ if to.ty.innermost().is_object() => Expr::Const(Datum::text(self.format(&value)), Type::Text),
+            _ if to.ty.innermost().is_object() => Expr::Const(Datum::text(self.format(&value)?), Type::Text),
             _ => {
-                let (text, session) = (self.format(&value), self.frame.session());
+                let (text, session) = (self.format(&value)?, self.frame.session());
                 Expr::Const(datum::text::from_text(&text, to.ty.into(), &session.format)?, to.ty)
             }
         };
@@ -182,15 +183,16 @@ impl Interpreter<'_, '_> {
     }
 
     /// The text format of a value that is not NULL.
-    pub(super) fn format(&mut self, value: &Value) -> String {
+    pub(super) fn format(&mut self, value: &Value) -> Result<String> {
         if let (Datum::Text(text), true) = (&value.datum, value.ty != Type::Char) {
-            return text.to_string();
+            return Ok(text.to_string());
         }
+        datum::value_limit::check_quoting(&value.datum)?;
         let session = self.frame.session();
         if !value.ty.innermost().is_object() {
-            return datum::text::to_string(&value.datum, value.ty, &session.format);
+            return Ok(datum::text::to_string(&value.datum, value.ty, &session.format));
         }
         let named = system_views::named_object(&session.catalog, value.ty, &value.datum);
-        datum::text::to_string(&named, value.ty, &session.format)
+        Ok(datum::text::to_string(&named, value.ty, &session.format))
     }
 }

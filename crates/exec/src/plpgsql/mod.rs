@@ -33,14 +33,26 @@ use self::variables::FieldCollations;
 use crate::api::Severity;
 use crate::session::Frame;
 use crate::state::call_stack::{CallStack, Place, StackEntry};
+use crate::state::variable_memory::VariableMemory;
 use crate::state::{Invocation, StatementSession, TriggerData};
+
+/// Arguments count as memory of a routine when so many others are running, as in a recursion. A query may call the
+/// outer ones with the same large array for each row, and measuring it each time would take longer than the calls.
+const COUNTED_ARGUMENTS_DEPTH: usize = 2;
 
 /// Runs a routine. Returns one value for each row of its result.
 pub(crate) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Datum>> {
     let session = frame.session();
     let code = compiled(frame, call, &session)?;
     let mut variables: Vec<Value> = code.program.variables.iter().map(|v| Value::null(v.ty.ty)).collect();
-    for (variable, arg) in variables.iter_mut().zip(&call.args) {
+    let mut variable_memory = VariableMemory::new(session.shared.clone());
+    let counts_arguments = session.shared.call_stack.depth() >= COUNTED_ARGUMENTS_DEPTH;
+    for (id, (variable, arg)) in variables.iter_mut().zip(&call.args).enumerate() {
+        if counts_arguments {
+            variable_memory.assign(id, arg, frame.memory())?;
+        } else {
+            variable_memory.lend(id, arg, frame.memory())?;
+        }
         variable.datum = arg.clone();
     }
     if let (Some(first), Some(trigger)) = (code.program.trigger, call.trigger) {
@@ -55,6 +67,7 @@ pub(crate) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result
         program: &code.program,
         plans: &code.plans,
         variables,
+        variable_memory,
         field_collations: FieldCollations::default(),
         place: Place::Outside,
         loop_cursors: Vec::new(),
@@ -103,6 +116,7 @@ struct Interpreter<'a, 'f> {
     plans: &'a [Mutex<Option<Arc<Plan>>>],
     /// The values of [`Program::variables`].
     variables: Vec<Value>,
+    variable_memory: VariableMemory,
     field_collations: FieldCollations,
     /// What runs now. After an error: what has failed.
     place: Place,

@@ -94,7 +94,7 @@ impl Interpreter<'_, '_> {
     /// The text format of an expression's value, unless it is NULL.
     pub(super) async fn eval_text(&mut self, sql: &Sql) -> Result<Option<String>> {
         let value = self.eval(sql).await?;
-        Ok((!value.datum.is_null()).then(|| self.format(&value)))
+        (!value.datum.is_null()).then(|| self.format(&value)).transpose()
     }
 
     /// The plan of a statement. It is bound again if the catalog, the settings or the type of a record have changed.
@@ -237,7 +237,7 @@ impl Interpreter<'_, '_> {
         }
         let show = |(name, value): &(String, Value)| match value.datum {
             Datum::Null => format!("{name} = NULL"),
-            _ => format!("{name} = '{}'", self.format(value).replace('\'', "''")),
+            _ => format!("{name} = '{}'", self.format(value).as_deref().unwrap_or("...").replace('\'', "''")),
         };
         error.detail(format!("parameters: {}", params.iter().map(show).collect::<Vec<_>>().join(", ")))
     }

@@ -35,6 +35,9 @@ impl Interpreter<'_, '_> {
             for statement in list {
                 self.place = Place::Statement(statement.line, statement.action.name());
                 flow = self.statement(&statement.action).await?;
+                if self.frame.has_many_notices() {
+                    Box::pin(self.frame.spill_notices()).await?;
+                }
                 if flow != Flow::Next {
                     break;
                 }
@@ -142,7 +145,8 @@ impl Interpreter<'_, '_> {
 
     async fn case(&mut self, case: &Case) -> Result<Flow> {
         if let Some((variable, operand)) = &case.operand {
-            self.variables[*variable] = self.eval(operand).await?;
+            let value = self.eval(operand).await?;
+            self.store(*variable, value)?;
         }
         for (condition, body) in &case.branches {
             if self.holds(condition).await? {

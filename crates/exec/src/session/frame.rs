@@ -33,8 +33,6 @@ use crate::state::{Invocation, StatementSession};
 
 /// How deep routines can call each other.
 const DEPTH_MAX: u32 = 1000;
-/// Notices wait in memory until the client's statement ends. Further ones are dropped.
-const NOTICES_MAX: usize = 100_000;
 /// Most open cursors. No memory account knows them, and a loop could open them without end.
 const CURSORS_MAX: usize = 10_000;
 /// The name of the savepoints of subtransactions. No statement can name it.
@@ -571,14 +569,20 @@ impl<'a> Frame<'a> {
     }
 
     pub fn notice(&self, severity: Severity, notice: Error) {
-        let shared = &self.session.shared;
-        let waiting = shared.notices.lock().len();
-        if waiting < NOTICES_MAX {
-            shared.notice(severity, notice);
-        } else if waiting == NOTICES_MAX {
-            let message = format!("a statement sends at most {NOTICES_MAX} notices; the others are dropped");
-            shared.notice(Severity::Warning, Error::new(sqlstate::WARNING, message));
-        }
+        self.session.shared.notice(severity, notice);
+    }
+
+    /// Whether it is time for [`Frame::spill_notices`].
+    pub fn has_many_notices(&self) -> bool {
+        self.session.shared.notices.lock().should_spill()
+    }
+
+    /// Moves the notices that wait for the end of the client's statement to a temporary file.
+    pub async fn spill_notices(&mut self) -> Result<()> {
+        let shared = self.session.shared.clone();
+        let node = self.session.node.clone();
+        let memory = self.session.memory.clone();
+        shared.spill_notices(&node, &memory).await
     }
 
     /// Returns an error if the statement was cancelled, and yields to other tasks from time to time.

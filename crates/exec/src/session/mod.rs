@@ -658,7 +658,7 @@ impl Session {
             let round_trips = self.shared.round_trips.clone();
             let ended = round_trips.scope(std::pin::pin!(self.end_implicit())).await;
             self.wait_for_unlock().await;
-            self.flush_notices(sink);
+            self.flush_notices(sink).await;
             self.note_idle();
             ended
         })
@@ -684,7 +684,7 @@ impl Session {
             };
             let simple = copy.simple;
             let rows = trace::scope(self.observer.context(), self.take_data(None)).await;
-            self.flush_notices(sink);
+            self.flush_notices(sink).await;
             let completion = copied(rows?);
             if !simple {
                 return Ok(completion);
@@ -818,12 +818,12 @@ impl Session {
     }
 
     /// Sends collected notices and changed settings to the client.
-    fn flush_notices(&mut self, sink: &mut dyn Sink) {
+    async fn flush_notices(&mut self, sink: &mut dyn Sink) {
         for notice in self.shared.take_told() {
             sink.tell(&notice);
         }
-        for (severity, notice) in std::mem::take(&mut *self.shared.notices.lock()) {
-            sink.notice(severity, &notice);
+        if let Some(notices) = self.shared.take_notices() {
+            Box::pin(notices.send(&self.node, sink)).await;
         }
         let generation = self.shared.change_settings(|settings| settings.generation);
         if generation != self.reported.0 {

@@ -138,7 +138,8 @@ impl<'r, 's> Output<'r, 's> {
         let settings = self.columns.as_ref().map_or_else(Arc::default, |(_, settings)| settings.clone());
         // A slow client keeps the values, their text, and the buffer of its connection.
         let bytes = std::mem::take(&mut self.held_bytes);
-        let memory = self.memory.as_ref().filter(|_| bytes > LARGE_BYTES);
+        // After the commit, an error would tell the client that its statement had no effect.
+        let memory = self.memory.as_ref().filter(|_| bytes > LARGE_BYTES && !self.sink.is_stopped());
         let _sending = memory.map(|memory| memory.reserve(bytes * 3)).transpose().map_err(out_of_memory)?;
         for batch in std::mem::take(&mut self.held) {
             let mut rows = Rows::new(&batch, &self.types, &self.formats, &settings);

@@ -138,7 +138,7 @@ impl ReplicaSession {
                 replica::write(copy_of(&bound)?, changes, &mut cx).await?
             };
             tx.notifications.append(&mut state.session.notifications.lock());
-            session.flush_notices(&mut NullSink);
+            session.flush_notices(&mut NullSink).await;
             Ok(inserted)
         })
     }
@@ -149,7 +149,7 @@ impl ReplicaSession {
             let session = &mut self.0.0;
             let has_written = session.parts()?.0.statements > 0;
             let committed = session.commit_log().await;
-            session.flush_notices(&mut NullSink);
+            session.flush_notices(&mut NullSink).await;
             if has_written {
                 // The node collects only from the sessions that it lists.
                 session.node.keep_counts(&session.shared);

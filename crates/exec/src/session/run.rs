@@ -121,7 +121,7 @@ impl Session {
             }
         }
         self.shared.show_build(None);
-        self.flush_notices(&mut recorder);
+        self.flush_notices(&mut recorder).await;
         let after = clock.monotonic();
         let took = after.saturating_sub(before);
         self.node.counters.seconds.observe(took);

@@ -74,7 +74,8 @@ pub struct SessionShared {
     /// See [`SessionShared::is_audited`].
     audited: AtomicBool,
     settings: Mutex<Settings>,
-    pub(crate) notices: Mutex<Vec<(Severity, Error)>>,
+    pub(crate) notices: Mutex<super::notices::Notices>,
+    pub(super) held_values: Mutex<super::variable_memory::HeldValues>,
     pub(super) told: super::told::Told,
     pub(super) build: super::build_progress::ShownBuild,
     /// The settings at the start of the transaction, and those that apply if it commits.
@@ -154,6 +155,7 @@ impl SessionShared {
             audited: AtomicBool::new(settings.fast().audit != Classes::default()),
             settings: Mutex::new(settings),
             notices: Mutex::default(),
+            held_values: Mutex::default(),
             told: Default::default(),
             build: Default::default(),
             frame: Mutex::default(),
@@ -350,7 +352,7 @@ impl SessionShared {
 
     pub(crate) fn notice(&self, severity: Severity, notice: Error) {
         if self.shows(severity) {
-            self.notices.lock().push((severity, notice));
+            self.notices.lock().push(severity, notice);
         }
     }
 

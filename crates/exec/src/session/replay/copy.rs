@@ -5,7 +5,7 @@ use datum::{Error, Result};
 
 use super::log::StepKind;
 use super::{NullSink, Recorder, is_outside};
-use crate::api::{Completion, Sink as _};
+use crate::api::Completion;
 use crate::error::is_retryable;
 use crate::session::run::guard;
 use crate::session::{Block, Session, copied};
@@ -46,7 +46,7 @@ impl Session {
         let data = std::mem::take(&mut self.log.copied);
         let open = self.block != Block::None;
         let completion = result.clone().map(copied);
-        let said = self.digest_of(&completion);
+        let said = self.digest_of(&completion).await;
         self.audit_copy(completion.as_ref().err());
         match &completion {
             Ok(_) => self.copy_ended(),
@@ -61,12 +61,11 @@ impl Session {
     }
 
     /// The digest of the result of a COPY and of the collected notices.
-    fn digest_of(&self, completion: &Result<Completion>) -> u128 {
+    async fn digest_of(&mut self, completion: &Result<Completion>) -> u128 {
         let mut null = NullSink;
         let mut recorder = Recorder::new(&mut null, self.node.digest_key);
-        for (severity, notice) in &*self.shared.notices.lock() {
-            recorder.notice(*severity, notice);
-        }
+        let notices = self.shared.notices.lock().clone();
+        notices.send(&self.node, &mut recorder).await;
         recorder.finish(completion)
     }
 

@@ -59,7 +59,10 @@ impl Digest {
     /// A row of a result. The text of a user's type depends on the catalog, which may be another one in a replay.
     pub fn typed_row(&mut self, row: &[Datum], types: &[ColumnType], settings: &FormatSettings) {
         for (value, ty) in row.iter().zip(types) {
-            if (catalog::is_users(ty.ty) || ty.ty.innermost() == Type::Record) && !value.is_null() {
+            if (catalog::is_users(ty.ty) || ty.ty.innermost() == Type::Record)
+                && !value.is_null()
+                && datum::value_limit::check_quoting(value).is_ok()
+            {
                 self.bytes(datum::text::to_string(value, ty.ty, settings).as_bytes());
             }
         }

@@ -42,7 +42,7 @@ use super::output::Output;
 use super::portal::{Portal, Progress};
 use super::run::Run;
 use super::{Block, Session};
-use crate::api::{Completion, Sink};
+use crate::api::Completion;
 use crate::conflict::{explain, serialization_failure};
 use crate::error::is_retryable;
 use crate::hot_rows::{Guard, ReadKeys};
@@ -480,8 +480,8 @@ impl Session {
                 return Ok(());
             }
         };
-        for (severity, notice) in std::mem::take(&mut *self.shared.notices.lock()) {
-            recorder.notice(severity, &notice);
+        if let Some(notices) = self.shared.take_notices() {
+            Box::pin(notices.send(&self.node, &mut recorder)).await;
         }
         if let Err(error) = &result
             && (is_retryable(error) || is_outside(error))

@@ -74,6 +74,11 @@ impl<'s> Recorder<'s> {
         if self.differs { Err(ClientGone) } else { Ok(()) }
     }
 
+    /// Whether the results are final: their transaction has committed, or they go to no client.
+    pub fn is_stopped(&self) -> bool {
+        self.stopped
+    }
+
     /// No digest is needed from now on.
     pub fn stop(&mut self) {
         self.stopped = true;
