@@ -26,6 +26,8 @@ pub struct Startup {
     pub is_replication: bool,
     /// Peer address, for pg_stat_activity.
     pub peer: String,
+    /// The connection, which gets the keepalives of the session.
+    pub socket: base::env::Socket,
     /// The result of the TLS handshake, if there was one.
     pub tls: Option<security::Encrypted>,
     /// The catalog of the client's credentials, if it was authenticated.

@@ -36,6 +36,8 @@ pub struct Credentials {
     pub password: Option<Verifier>,
     /// The role and all roles that it is a member of, for rules that name a group.
     pub roles: Vec<String>,
+    /// The role is a superuser.
+    pub is_superuser: bool,
     /// For [`Startup::catalog`].
     pub catalog: LoginCatalog,
 }
@@ -63,12 +65,18 @@ impl Node {
 
     pub(crate) fn credentials_in(&self, catalog: Arc<Snapshot>, user: &str) -> Credentials {
         let Some(role) = catalog.role(user) else {
-            return Credentials { password: None, roles: Vec::new(), catalog: LoginCatalog(catalog) };
+            return Credentials {
+                password: None,
+                roles: Vec::new(),
+                is_superuser: false,
+                catalog: LoginCatalog(catalog),
+            };
         };
         let password = role.password.as_deref().filter(|_| !self.has_expired(role)).and_then(Verifier::parse);
         let roles = catalog.roles_of(role.id, DescriptorId(0), false).into_iter();
         Credentials {
             password,
+            is_superuser: role.superuser,
             roles: roles.filter_map(|id| Some(catalog.role_by_id(id)?.name.clone())).collect(),
             catalog: LoginCatalog(catalog),
         }

@@ -3,6 +3,7 @@
 //! The value of a setting comes from SET LOCAL, SET, the start-up packet, or the default, in this order. A rollback of
 //! the transaction or to a savepoint restores the old values.
 
+mod connection;
 mod identity;
 pub(crate) mod units;
 
@@ -20,6 +21,7 @@ use sql::statement::IsolationLevel;
 
 use crate::audit::Classes;
 use crate::time::{from_decimal, to_decimal};
+pub(crate) use connection::is_unknown_to_release_0_3;
 pub use identity::{Identity, Role};
 
 /// The valid values of a setting.
@@ -31,6 +33,8 @@ pub enum Kind {
     Int(i64, i64),
     /// An integer number of milliseconds, at least this many, with an optional time unit.
     Millis(i64),
+    /// An integer number of seconds, with an optional time unit.
+    Seconds,
     /// A number of kilobytes, with an optional memory unit.
     Kilobytes,
     /// A number.
@@ -99,6 +103,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("bytea_output", "hex", Kind::Enum(&["hex", "escape"]), "Sets the output format for bytea."),
     s("change_stream_delay", "100ms", Kind::Millis(0), "Sets how far a replication stream stays behind the clock. A commit that takes longer has to move to a later timestamp."),
     s("check_function_bodies", "on", Kind::Bool, "CREATE FUNCTION and CREATE PROCEDURE check the body."),
+    s("client_connection_check_interval", "10s", Kind::Millis(0), "Sets the time between checks for a lost client while a statement runs and much of the client's input is unread. Otherwise the loss is noticed at once."),
     r("client_encoding", "UTF8", Kind::Special, "Sets the client's character set encoding."),
     s("client_min_messages", "notice", Kind::Enum(MESSAGE_LEVELS), "Sets the message levels that are sent to the client."),
     s("commit_delay", "0", Kind::Int(0, 100_000), "Accepted and ignored."),
@@ -227,11 +232,13 @@ pub static DEFINITIONS: &[Definition] = &[
     s("ssl", "off", Kind::Fixed, "Shows whether connections may be encrypted."),
     r("standard_conforming_strings", "on", Kind::Enum(&["on"]), "Causes '...' strings to treat backslashes literally."),
     s("statement_timeout", "0", Kind::Millis(0), "Sets the maximum allowed duration of any statement."),
+    s("superuser_reserved_connections", "3", Kind::Fixed, "Shows the number of connection slots reserved for superusers."),
     s("synchronize_seqscans", "on", Kind::Bool, "Accepted and ignored."),
     s("synchronous_commit", "on", Kind::Enum(&["on", "off", "local", "remote_write", "remote_apply"]), "Accepted; commits are always durable."),
-    s("tcp_keepalives_count", "0", Kind::Int(0, i32::MAX as i64), "Accepted and ignored."),
-    s("tcp_keepalives_idle", "0", Kind::Int(0, i32::MAX as i64), "Accepted and ignored."),
-    s("tcp_keepalives_interval", "0", Kind::Int(0, i32::MAX as i64), "Accepted and ignored."),
+    s("tcp_keepalives_count", "6", Kind::Int(0, i32::MAX as i64), "Sets the number of unanswered TCP keepalives after which the session ends. 0 uses the system default."),
+    s("tcp_keepalives_idle", "60", Kind::Seconds, "Sets the seconds of silence before the first TCP keepalive. 0 uses the system default."),
+    s("tcp_keepalives_interval", "10", Kind::Seconds, "Sets the seconds between TCP keepalives. 0 uses the system default."),
+    s("tcp_user_timeout", "0", Kind::Millis(0), "Sets how long sent data may stay unacknowledged before the session ends. 0 uses the system default."),
     s("temp_buffers", "8MB", Kind::Kilobytes, "Accepted and ignored."),
     s("temp_tablespaces", "", Kind::Text, "Accepted and ignored."),
     r("TimeZone", "UTC", Kind::Special, "Sets the time zone for displaying and interpreting time stamps."),
@@ -502,6 +509,7 @@ impl Settings {
             Some(d) => check(d, value)?,
             None => value.to_owned(),
         };
+        self.check_size(&key, &value)?;
         let before = Arc::make_mut(&mut self.values).insert(key.clone(), value);
         if let Err(error) = self.changed(&key) {
             let values = Arc::make_mut(&mut self.values);
@@ -512,6 +520,19 @@ impl Settings {
             return Err(error);
         }
         Ok(key)
+    }
+
+    /// No memory account knows the settings. With their copies in a transaction, they may be as large as one value.
+    fn check_size(&self, key: &str, value: &str) -> Result<()> {
+        let bytes_max = datum::value_limit::value_bytes_max() / 4;
+        let others = self.values.iter().filter(|(name, _)| name.as_str() != key);
+        if others.map(|(name, own)| name.len() + own.len()).sum::<usize>() + key.len() + value.len()
+            <= bytes_max
+        {
+            return Ok(());
+        }
+        let message = format!("out of memory: the settings of a session are limited to {bytes_max} bytes");
+        Err(Error::new(sqlstate::OUT_OF_MEMORY, message))
     }
 
     /// Sets the value that RESET restores: it comes from the start-up packet.
@@ -695,6 +716,9 @@ fn check(d: &'static Definition, value: &str) -> Result<String> {
             let max = i64::from(i32::MAX);
             in_range(d, value, units::TIME.parse(value), min, max, Some(&units::TIME))
         }
+        Kind::Seconds => {
+            in_range(d, value, units::SECONDS.parse(value), 0, i64::from(i32::MAX), Some(&units::SECONDS))
+        }
         Kind::Kilobytes => {
             let max = i64::from(i32::MAX);
             in_range(d, value, units::MEMORY.parse(value), 64, max, Some(&units::MEMORY))
@@ -734,6 +758,8 @@ fn in_range(
         None => invalid(d, value),
     })?;
     if (min..=max).contains(&number) {
+        // PostgreSQL shows the options of the socket without a unit.
+        let units = units.filter(|_| !d.name.starts_with("tcp_"));
         return Ok(units.map_or_else(|| number.to_string(), |units| units.show(number)));
     }
     let unit = units.map(|units| format!(" {}", units.base)).unwrap_or_default();

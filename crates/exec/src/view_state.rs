@@ -172,6 +172,7 @@ fn setting(d: &Definition, value: &str, after_reset: &str) -> Setting {
         Kind::Bool => ("bool", None),
         Kind::Int(..) => ("integer", None),
         Kind::Millis(_) => ("integer", Some("ms")),
+        Kind::Seconds => ("integer", Some("s")),
         Kind::Kilobytes => ("integer", Some("kB")),
         Kind::Real => ("real", None),
         Kind::Enum(_) => ("enum", None),
@@ -199,6 +200,7 @@ fn setting(d: &Definition, value: &str, after_reset: &str) -> Setting {
     let limits = match d.kind {
         Kind::Int(low, high) => Some((low, high)),
         Kind::Millis(low) => Some((low, i64::from(i32::MAX))),
+        Kind::Seconds => Some((0, i64::from(i32::MAX))),
         Kind::Kilobytes => Some((64, i64::from(i32::MAX))),
         _ => None,
     };

@@ -17,7 +17,7 @@ use datum::Error;
 use datum::error::sqlstate;
 use exec::api::{ClientGone, Completion, Format};
 use exec::state::SessionShared;
-use exec::{CancelHandle, Session, Sink as _, TxnStatus};
+use exec::{CancelHandle, Session, Sink as _, Startup, TxnStatus};
 use pgwire::messages::extendedquery::{Bind, Describe, Parse};
 use pgwire::messages::startup::{Authentication, BackendKeyData, SecretKey};
 use pgwire::messages::{PgWireBackendMessage, PgWireFrontendMessage};
@@ -46,8 +46,9 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
     let Authenticated { stream, buf, startup } = client;
     let (reader, writer) = tokio::io::split(stream);
     let mut sink = ClientSink::new(writer);
-    let Some(entry) = gateway.registry.enter() else {
-        return refuse(&mut sink, &too_many_clients()).await;
+    let entry = match enter(gateway, &startup).await {
+        Ok(entry) => entry,
+        Err(error) => return refuse(&mut sink, &error).await,
     };
     if gateway.draining() {
         return refuse(&mut sink, &no_new_sessions()).await;
@@ -97,6 +98,22 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
         sink.shutdown().await;
     }
     drop(entry);
+}
+
+/// Takes a place among the connections. An ordinary role never has a reserved one, not even while it is being refused:
+/// an application that connects again and again must not keep a superuser out.
+async fn enter(gateway: &Gateway, startup: &Startup) -> Result<Entry, Error> {
+    if let Some(entry) = gateway.registry.enter_leaving(gateway.config.connections_reserved) {
+        return Ok(entry);
+    }
+    if gateway.registry.len() >= gateway.config.connections_max {
+        return Err(too_many_clients());
+    }
+    if startup.is_replication || !gateway.node.credentials(&startup.user).await?.is_superuser {
+        let message = "remaining connection slots are reserved for non-replication superuser connections";
+        return Err(Error::new(sqlstate::TOO_MANY_CONNECTIONS, message));
+    }
+    gateway.registry.enter().ok_or_else(too_many_clients)
 }
 
 async fn refuse<W: AsyncWrite + Unpin + Send>(sink: &mut ClientSink<W>, error: &Error) {
@@ -151,7 +168,8 @@ macro_rules! watched {
             () = async {
                 tokio::select! {
                     biased;
-                    () = disconnected(reader, buf) => {}
+                    // A busy statement has used up the task's cooperative budget whenever this is polled.
+                    () = tokio::task::coop::unconstrained(disconnected(reader, buf, shared)) => {}
                     () = wire.pass_notices(shared, encoding) => {}
                 }
             } => {
@@ -485,14 +503,22 @@ where
 }
 
 /// Resolves when the client has disconnected. Keeps what it sends until then in `buf`, up to a limit.
-async fn disconnected<R: AsyncRead + Unpin>(reader: &mut R, buf: &mut BytesMut) {
+async fn disconnected<R: AsyncRead + Unpin>(reader: &mut R, buf: &mut BytesMut, session: &SessionShared) {
     while buf.len() < READ_AHEAD_BYTES {
         match reader.read_buf(buf).await {
             Ok(n) if n > 0 => {}
             _ => return,
         }
     }
-    std::future::pending().await
+    // The end of the stream is behind input that is not read now.
+    let interval = session.settings().connection_check_interval();
+    let Some(interval) = interval else { return std::future::pending().await };
+    loop {
+        tokio::time::sleep(interval).await;
+        if session.socket.is_peer_gone() {
+            return;
+        }
+    }
 }
 
 /// Resolves with the error that ends the session when the client has been idle for longer than the limit.

@@ -22,7 +22,7 @@ mod wire;
 
 use std::sync::Arc;
 
-use base::env::Stream;
+use base::env::{Socket, Stream};
 use futures::future::BoxFuture;
 use security::{Pending, Security, Throttle};
 use tokio_util::sync::CancellationToken;
@@ -36,6 +36,8 @@ pub use watched::Watched;
 pub struct Config {
     /// The greatest number of connections. Further ones are refused with 53300.
     pub connections_max: usize,
+    /// The last so many of them are only for superusers.
+    pub connections_reserved: usize,
     /// The greatest number of connections together with those that have not logged in.
     pub sockets_max: usize,
     /// The greatest size of a message in bytes. A longer one fails with 54000, and the session continues.
@@ -51,6 +53,7 @@ impl Default for Config {
         // 10,000 idle connections need about 100 MB. PostgreSQL drivers send no statements near 64 MiB.
         Config {
             connections_max: 10_000,
+            connections_reserved: 3,
             sockets_max: usize::MAX,
             statement_bytes_max: 64 << 20,
             security: None,
@@ -74,7 +77,7 @@ pub struct Gateway {
 }
 
 impl Gateway {
-    /// A gateway for this node.
+    /// A gateway for this node. `rng` makes the secrets of cancel requests.
     pub fn new(node: Arc<exec::Node>, config: Config, rng: base::env::Rng) -> Gateway {
         let registry = Registry::new(node.coordinator.node(), config.connections_max, rng);
         // Without authentication, only the sockets limit how many clients can connect at the same moment.
@@ -97,10 +100,16 @@ impl Gateway {
         Gateway { replication: Some(replication), ..self }
     }
 
-    /// Serves one connection to its end.
+    /// Serves a stream without TCP below it to its end.
     pub fn serve(&self, stream: Stream, peer: String) -> BoxFuture<'_, ()> {
+        self.serve_socket(stream, peer, Socket::default())
+    }
+
+    /// Serves one connection to its end.
+    pub fn serve_socket(&self, stream: Stream, peer: String, socket: Socket) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            if let Some(client) = handshake::run(self, stream, peer).await {
+            if let Some(mut client) = handshake::run(self, stream, peer).await {
+                client.startup.socket = socket;
                 // Boxed, so that a connection that never logs in does not have the memory of a session.
                 Box::pin(conn::serve(self, client)).await;
             }

@@ -38,10 +38,15 @@ impl Registry {
 
     /// Adds a connection; `None` if there are too many.
     pub fn enter(&self) -> Option<Entry> {
+        self.enter_leaving(0)
+    }
+
+    /// The same, if `reserved` places stay free.
+    pub fn enter_leaving(&self, reserved: usize) -> Option<Entry> {
         let shared = &*self.0;
         let secret = shared.rng.next_u64() as i32;
         let mut open = shared.open.lock();
-        if open.len() >= shared.connections_max {
+        if open.len() >= shared.connections_max.saturating_sub(reserved) {
             return None;
         }
         let pid = loop {

@@ -182,6 +182,9 @@ pub struct StartOptions {
     /// Greatest number of client connections [default: 10000].
     #[arg(long, env = "HOLDFAST_MAX_CONNECTIONS", value_name = "N")]
     pub max_connections: Option<usize>,
+    /// How many of these connections only superusers get [default: 3; at most half of them].
+    #[arg(long, env = "HOLDFAST_SUPERUSER_RESERVED_CONNECTIONS", value_name = "N")]
+    pub superuser_reserved_connections: Option<usize>,
     /// Greatest size of a statement in bytes [default: 134217728; less in a container below 8 GiB].
     #[arg(long, env = "HOLDFAST_MAX_STATEMENT_BYTES", value_name = "BYTES")]
     pub max_statement_bytes: Option<usize>,
@@ -300,6 +303,9 @@ impl StartOptions {
             external_io_dir: self.external_io_dir.or(file.external_io_dir),
             allowed_destinations: self.allowed_destinations.or(file.allowed_destinations),
             max_connections: self.max_connections.or(file.max_connections),
+            superuser_reserved_connections: self
+                .superuser_reserved_connections
+                .or(file.superuser_reserved_connections),
             max_statement_bytes: self.max_statement_bytes.or(file.max_statement_bytes),
             process_bytes: self.process_bytes.or(file.process_bytes),
             memory_bytes: self.memory_bytes.or(file.memory_bytes),

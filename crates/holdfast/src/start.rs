@@ -74,6 +74,7 @@ struct NodeSettings {
     join: Vec<String>,
     max_offset: Duration,
     connections_max: usize,
+    connections_reserved: Option<usize>,
     descriptors: descriptors::Shares,
     memory: Shares,
     gc_ttl: Duration,
@@ -124,6 +125,10 @@ impl NodeSettings {
         if range_max_bytes < RANGE_BYTES_MIN {
             return Err(wrong("--range-max-bytes must be at least 1048576"));
         }
+        let connections_max = options.max_connections.unwrap_or(10_000);
+        if options.superuser_reserved_connections.is_some_and(|reserved| reserved >= connections_max) {
+            return Err(wrong("--superuser-reserved-connections must be less than --max-connections"));
+        }
         let hold_version = options.hold_version.map(Version);
         if hold_version.is_some_and(|hold| hold < Version::OLDEST) {
             return Err(wrong(&format!("--hold-version must be at least {}", Version::OLDEST)));
@@ -162,7 +167,8 @@ impl NodeSettings {
             bootstrap_expect: options.bootstrap_expect,
             join: options.join.clone(),
             max_offset: max_offset.unwrap_or(Duration::from_millis(250)),
-            connections_max: options.max_connections.unwrap_or(10_000),
+            connections_max,
+            connections_reserved: options.superuser_reserved_connections,
             descriptors: descriptors::Shares::of(descriptors_max),
             memory: Shares::of(options, crate::cgroup::memory_limit()),
             gc_ttl: gc_ttl.unwrap_or(Duration::from_secs(4 * 3600)),
@@ -380,6 +386,7 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         check_interval: settings.check_interval,
         max_offset: settings.max_offset,
         connections_max: settings.connections_max,
+        connections_reserved: settings.connections_reserved,
         descriptors: settings.descriptors,
         statement_bytes_max: settings.memory.statement_bytes,
         memory_bytes: settings.memory.query_bytes,

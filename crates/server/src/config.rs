@@ -63,6 +63,8 @@ pub struct Config {
     pub max_offset: Duration,
     /// The greatest number of connections.
     pub connections_max: usize,
+    /// How many of them are only for superusers, unless it is the default.
+    pub connections_reserved: Option<usize>,
     /// The file descriptors for each purpose. They may allow fewer connections.
     pub descriptors: Shares,
     /// The greatest size of a client message in bytes.
@@ -105,6 +107,12 @@ impl Config {
     /// The greatest number of SQL sessions.
     pub(crate) fn sessions_max(&self) -> usize {
         self.connections_max.min(self.descriptors.sessions)
+    }
+
+    /// The number of SQL sessions that only superusers get. Other roles can always have one.
+    pub(crate) fn sessions_reserved(&self) -> usize {
+        let all = self.sessions_max();
+        self.connections_reserved.unwrap_or((all / 2).min(3)).min(all.saturating_sub(1))
     }
 
     /// The greatest number of connections at the SQL port, with those that have not logged in.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use base::env::{Listener, Stream};
+use base::env::{Listener, Socket, Stream};
 use proto::BoxFuture;
 use security::{PENDING_MAX, Pending};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -71,10 +71,14 @@ struct BoundedListener {
 
 impl Listener for BoundedListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Stream, String)>> {
+        Box::pin(async move { self.accept_with_socket().await.map(|(stream, peer, _)| (stream, peer)) })
+    }
+
+    fn accept_with_socket(&mut self) -> BoxFuture<'_, io::Result<(Stream, String, Socket)>> {
         Box::pin(async move {
             let permit = self.permits.clone().acquire_owned().await.map_err(io::Error::other)?;
-            let (stream, peer) = loop {
-                match self.plain.accept().await {
+            let (stream, peer, socket) = loop {
+                match self.plain.accept_with_socket().await {
                     Ok(accepted) => break accepted,
                     Err(error) if self.logged.is_none_or(|at| at.elapsed() > LOG_EVERY) => {
                         self.logged = Some(Instant::now());
@@ -87,8 +91,8 @@ impl Listener for BoundedListener {
             };
             let stream: Stream = Box::new(CountedStream { stream, _permit: permit });
             Ok(match &self.displacing {
-                Some(pending) => (pending.enter(&peer).attach(stream), peer),
-                None => (stream, peer),
+                Some(pending) => (pending.enter(&peer).attach(stream), peer, socket),
+                None => (stream, peer, socket),
             })
         })
     }

@@ -95,17 +95,17 @@ pub async fn sql(
         let accepted = tokio::select! {
             biased;
             () = stop.cancelled() => return,
-            accepted = listener.accept() => accepted,
+            accepted = listener.accept_with_socket() => accepted,
         };
         match accepted {
-            Ok((stream, peer)) => {
+            Ok((stream, peer, socket)) => {
                 let (gateway, cut) = (gateway.clone(), connections.cut.clone());
                 connections.tasks.spawn(async move {
                     let mut cut = gateway::Watched::new(&cut);
                     tokio::select! {
                         biased;
                         () = cut.cancelled() => {}
-                        () = gateway.serve(stream, peer) => {}
+                        () = gateway.serve_socket(stream, peer, socket) => {}
                     }
                 });
             }

@@ -461,6 +461,7 @@ fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &Webhoo
         check_interval: Duration::from_secs(3),
         max_offset: settings.max_offset,
         connections_max: 100,
+        connections_reserved: None,
         descriptors: server::descriptors::Shares::of(usize::MAX),
         statement_bytes_max: 64 << 20,
         memory_bytes: 1 << 30,

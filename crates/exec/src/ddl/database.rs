@@ -139,6 +139,9 @@ impl Ddl<'_> {
             "schema_change_online_rows",
             "wal_sender_timeout",
         ];
+        if crate::settings::is_unknown_to_release_0_3(name, value) {
+            self.node.require_version(Version::RELEASE_0_4, "a default for this setting")?;
+        }
         let has_zone_rules = name.eq_ignore_ascii_case("timezone") && value.contains(',');
         if has_zone_rules || NEW.iter().any(|new| name.eq_ignore_ascii_case(new)) {
             self.node.require_version(Version::RELEASE_0_3, "a default for this setting")?;

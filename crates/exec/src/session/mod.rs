@@ -829,6 +829,7 @@ impl Session {
         if generation != self.reported.0 {
             let settings = self.shared.settings();
             self.observer.follow(settings.fast());
+            settings.apply_to(&self.shared.socket);
             let now = settings.reported();
             for ((name, value), (_, before)) in now.iter().zip(&self.reported.1) {
                 if value != before {

@@ -25,6 +25,13 @@ pub(crate) static TIME: Units = Units {
     hint: "Valid units for this parameter are \"us\", \"ms\", \"s\", \"min\", \"h\", and \"d\".",
 };
 
+/// Time in seconds.
+pub(crate) static SECONDS: Units = Units {
+    base: "s",
+    sizes: &[("d", 86_400.0), ("h", 3600.0), ("min", 60.0), ("s", 1.0), ("ms", 0.001), ("us", 0.000_001)],
+    hint: TIME.hint,
+};
+
 /// Memory in kilobytes.
 pub(crate) static MEMORY: Units = Units {
     base: "kB",

@@ -62,6 +62,8 @@ pub struct SessionShared {
     pub database_name: String,
     /// Peer address.
     pub peer: String,
+    /// The connection of its client.
+    pub socket: base::env::Socket,
     /// How the connection is encrypted.
     pub tls: Option<security::Encrypted>,
     /// It is a replication connection.
@@ -140,6 +142,7 @@ impl SessionShared {
         advisory: SessionLocks,
         table_locks: table_locks::SessionLocks,
     ) -> SessionShared {
+        settings.apply_to(&startup.socket);
         SessionShared {
             pid,
             secret,
@@ -147,6 +150,7 @@ impl SessionShared {
             database,
             database_name,
             peer: startup.peer.clone(),
+            socket: startup.socket.clone(),
             tls: startup.tls.clone(),
             is_replication: startup.is_replication,
             started,
@@ -292,6 +296,9 @@ impl SessionShared {
         let name = self.settings.lock().set(name, value)?;
         if name == catalog::AUDIT_LOG {
             self.start_auditing();
+        }
+        if name.starts_with("tcp_") {
+            self.settings.lock().apply_to(&self.socket);
         }
         if name == "transaction_timeout" {
             self.cancel.limit_transaction(self.settings.lock().fast().transaction_timeout);

@@ -575,6 +575,7 @@ impl Start {
                     ("listen_addresses", host.trim_matches(['[', ']']).to_owned()),
                     ("max_connections", config.sessions_max().to_string()),
                     ("port", port.to_owned()),
+                    ("superuser_reserved_connections", config.sessions_reserved().to_string()),
                 ],
                 traces: config.telemetry.traces.clone(),
                 zone: Zone {
@@ -689,6 +690,7 @@ impl Start {
         let (store, network, stop) = (status.store.clone(), peers.network().clone(), self.stop());
         let limits = gateway::Config {
             connections_max: self.config.sessions_max(),
+            connections_reserved: self.config.sessions_reserved(),
             sockets_max: self.config.sql_sockets_max(),
             statement_bytes_max: self.config.statement_bytes_max,
             security: self.config.security.clone(),

@@ -88,6 +88,7 @@ pub async fn start(
         http_addr: any(),
         max_offset: Duration::from_millis(20),
         connections_max: 100,
+        connections_reserved: None,
         descriptors: server::descriptors::Shares::of(usize::MAX),
         statement_bytes_max: 64 << 20,
         memory_bytes: 1 << 30,
