@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail};
 use security::client::Verify;
 use security::files::{CA_CERTIFICATE, pair, read};
+use security::libpq;
 use tokio_postgres::Config;
-use tokio_postgres::config::SslMode;
+use tokio_postgres::config::{ChannelBinding, SslMode};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 /// Settings that the driver lacks. Each has a variable too, such as PGSSLMODE.
@@ -29,10 +30,16 @@ impl Url {
     /// If it is neither.
     pub fn parse(url: &str) -> Result<Url> {
         let (rest, mut tls) = split(url);
+        let mut config: Config = rest.parse().context("--url is not a connection string")?;
+        // The driver has read a spelling that `split` has left to it, such as `sslmode = require`.
+        match config.get_ssl_mode() {
+            SslMode::Require => tls[0] = tls[0].take().or(Some("require".to_owned())),
+            SslMode::Disable => tls[0] = tls[0].take().or(Some("disable".to_owned())),
+            _ => {}
+        }
         for (name, value) in NAMES.iter().zip(&mut tls) {
             *value = value.take().or_else(|| std::env::var(format!("PG{}", name.to_uppercase())).ok());
         }
-        let mut config: Config = rest.parse().context("--url is not a connection string")?;
         if let (None, Ok(password)) = (config.get_password(), std::env::var("PGPASSWORD")) {
             config.password(password);
         }
@@ -80,7 +87,13 @@ impl Url {
             bail!("--url: sslcert and sslkey belong together");
         }
         let identity = certificate.as_deref().zip(key.as_deref());
-        let tls = security::client::config(verify, &authority.unwrap_or_default(), identity)?;
+        let requires_binding = config.get_channel_binding() == ChannelBinding::Require;
+        let tls = libpq::config(&libpq::Options {
+            verify,
+            authorities: authority.as_deref(),
+            identity,
+            requires_binding,
+        })?;
         Ok((config, MakeRustlsConnect::new(tls)))
     }
 }

@@ -87,7 +87,8 @@ pub fn flaw_of_chain(chain: &[Facts], authorities: &[Facts]) -> Option<String> {
     own.flaw().or_else(of_intermediates).or_else(of_root)
 }
 
-fn unsupported_key(certificate: &X509Certificate<'_>) -> Option<&'static str> {
+/// The kind of its key, if ring has no code for it.
+pub fn unsupported_key(certificate: &X509Certificate<'_>) -> Option<&'static str> {
     let algorithm = &certificate.public_key().algorithm;
     let curve = algorithm.parameters.as_ref().and_then(|any| any.as_oid().ok()).map(|oid| oid.to_id_string());
     match (algorithm.algorithm.to_id_string().as_str(), curve.as_deref()) {
@@ -107,6 +108,8 @@ fn signature_hash(certificate: &X509Certificate<'_>) -> Option<&'static digest::
     };
     // With RSA, with ECDSA, and alone.
     match algorithm.as_str() {
+        // RFC 5929 replaces MD5 and SHA-1.
+        "1.2.840.113549.1.1.4" | "1.2.840.113549.1.1.5" | "1.2.840.10045.4.1" => Some(&SHA256),
         "1.2.840.113549.1.1.11" | "1.2.840.10045.4.3.2" | "2.16.840.1.101.3.4.2.1" => Some(&SHA256),
         "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" | "2.16.840.1.101.3.4.2.2" => Some(&SHA384),
         "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" | "2.16.840.1.101.3.4.2.3" => Some(&SHA512),

@@ -58,16 +58,21 @@ pub fn config(verify: Verify, authorities: &[u8], identity: Option<(&[u8], &[u8]
 /// # Errors
 /// If `SSL_CERT_FILE` or the identity cannot be read.
 pub fn system_config(verify: Verify, identity: Option<(&[u8], &[u8])>) -> Result<ClientConfig> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(system_authorities()?);
+    trusting(verify, Arc::new(roots), identity)
+}
+
+pub(crate) fn system_authorities() -> Result<Vec<CertificateDer<'static>>> {
     let mut files = Vec::from_iter(SYSTEM_AUTHORITIES.iter().find_map(|path| std::fs::read(path).ok()));
     if let Some(path) = std::env::var_os("SSL_CERT_FILE").filter(|path| !path.is_empty()).map(PathBuf::from) {
         let unreadable = |error| Error(format!("cannot read SSL_CERT_FILE {}: {error}", path.display()));
         files.push(std::fs::read(&path).map_err(unreadable)?);
     }
-    let mut roots = RootCertStore::empty();
-    for pem in &files {
-        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).map_while(|found| found.ok()));
-    }
-    trusting(verify, Arc::new(roots), identity)
+    Ok(files
+        .iter()
+        .flat_map(|pem| CertificateDer::pem_slice_iter(pem).map_while(|found| found.ok()))
+        .collect())
 }
 
 /// The handshake with a server. Also returns the hash of its certificate, for the channel binding of SCRAM.
@@ -92,14 +97,20 @@ fn trusting(
     identity: Option<(&[u8], &[u8])>,
 ) -> Result<ClientConfig> {
     let verifier = Verifier { verify, roots, algorithms: provider().signature_verification_algorithms };
+    let identity =
+        identity.map(|(certificate, key)| certified_key(certificate, key, "the client's certificate"));
+    with_verifier(Arc::new(verifier), identity.transpose()?)
+}
+
+pub(crate) fn with_verifier(
+    verifier: Arc<dyn ServerCertVerifier>,
+    identity: Option<CertifiedKey>,
+) -> Result<ClientConfig> {
     let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let builder = builder.map_err(|error| Error(error.to_string()))?;
-    let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+    let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
     let mut config = match identity {
-        Some((certificate, key)) => {
-            let identity = certified_key(certificate, key, "the client's certificate")?;
-            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
-        }
+        Some(identity) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity))),
         None => builder.with_no_client_auth(),
     };
     config.resumption = Resumption::disabled();

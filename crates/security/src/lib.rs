@@ -15,6 +15,7 @@ mod client_verifier;
 pub mod files;
 pub mod hba;
 pub mod issue;
+pub mod libpq;
 pub mod net;
 mod pending;
 mod reload;

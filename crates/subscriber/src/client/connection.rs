@@ -38,6 +38,8 @@ pub(crate) struct Connection {
     memory: Reservation,
     /// The major version of the server.
     pub version: u32,
+    /// The server has refused the role or its password, with an error of class 28.
+    pub(super) is_login_refused: bool,
 }
 
 /// 08006.
@@ -52,7 +54,14 @@ fn silence(limit: Duration) -> Error {
 impl Connection {
     pub(super) fn new(stream: Stream, memory: &Account) -> Connection {
         let (input, output) = (BytesMut::new(), BytesMut::new());
-        Connection { stream, input, output, memory: memory.reservation(), version: 0 }
+        Connection {
+            stream,
+            input,
+            output,
+            memory: memory.reservation(),
+            version: 0,
+            is_login_refused: false,
+        }
     }
 
     /// Sends the message that `write` makes. If the future is dropped, the next call sends the rest.
@@ -76,7 +85,11 @@ impl Connection {
                 continue;
             };
             match message.tag {
-                b'E' => return Err(remote_error(Reader(message.body))?),
+                b'E' => {
+                    self.is_login_refused =
+                        message.body.split(|byte| *byte == 0).any(|field| field.starts_with(b"C28"));
+                    return Err(remote_error(Reader(message.body))?);
+                }
                 b'S' => self.note_setting(Reader(message.body))?,
                 b'N' | b'A' => {}
                 _ => return Ok(message),

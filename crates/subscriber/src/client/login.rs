@@ -12,6 +12,7 @@ use postgres_protocol::authentication::sasl::{
 };
 use postgres_protocol::message::frontend;
 use security::client::{self as tls, Verify};
+use security::libpq;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::connection::{Connection, SILENCE_MAX, failure};
@@ -57,6 +58,22 @@ pub(crate) async fn connect(node: &Node, text: &str, user: &str, application: &s
     }
 }
 
+/// Why an attempt to log in, with or without TLS, has failed.
+struct Failure {
+    error: Error,
+    /// libpq would fail too, and would try the other way under `allow` and `prefer`. What fails only here, such as a
+    /// cipher that rustls lacks, must never lead to clear text.
+    may_try_other_way: bool,
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        Failure { error, may_try_other_way: false }
+    }
+}
+
+type Attempt<T> = std::result::Result<T, Failure>;
+
 struct Login<'a> {
     node: &'a Node,
     string: &'a ConnectionString,
@@ -95,7 +112,7 @@ impl<'a> Login<'a> {
         })
     }
 
-    /// As libpq, `allow` and `prefer` try the other way if the first one fails.
+    /// As libpq, `allow` and `prefer` try the other way if the first one is refused.
     async fn at(&self, endpoint: &Endpoint) -> Result<Connection> {
         let mut wants_tls = !matches!(self.sslmode, "disable" | "allow");
         let mut stream = self.dial(endpoint).await?;
@@ -105,15 +122,20 @@ impl<'a> Login<'a> {
             }
             wants_tls = false;
         }
+        let has_other_way = matches!((self.sslmode, wants_tls), ("allow", false) | ("prefer", true));
         let first = match self.log_in(stream, endpoint, wants_tls).await {
-            Err(error) if matches!((self.sslmode, wants_tls), ("allow", false) | ("prefer", true)) => error,
-            done => return done,
+            Err(Failure { error, may_try_other_way: true }) if has_other_way => error,
+            done => return done.map_err(|failed| failed.error),
         };
         let mut stream = self.dial(endpoint).await?;
         if !wants_tls && !offers_tls(&mut stream).await? {
             return Err(first);
         }
-        self.log_in(stream, endpoint, !wants_tls).await.map_err(|_| first)
+        let Ok(connection) = self.log_in(stream, endpoint, !wants_tls).await else { return Err(first) };
+        if wants_tls {
+            tracing::warn!(host = %endpoint.host, reason = %first, "a subscription with sslmode=prefer has fallen back to clear text");
+        }
+        Ok(connection)
     }
 
     async fn dial(&self, Endpoint { address, port, .. }: &Endpoint) -> Result<Stream> {
@@ -122,7 +144,7 @@ impl<'a> Login<'a> {
         self.node.env.net().connect(&to).await.map_err(failure)
     }
 
-    async fn log_in(&self, stream: Stream, endpoint: &Endpoint, has_tls: bool) -> Result<Connection> {
+    async fn log_in(&self, stream: Stream, endpoint: &Endpoint, has_tls: bool) -> Attempt<Connection> {
         let (stream, end_point) =
             if has_tls { self.encrypt(stream, endpoint).await? } else { (stream, None) };
         let mut connection = Connection::new(stream, &self.node.memory);
@@ -135,7 +157,14 @@ impl<'a> Login<'a> {
         ];
         parameters.extend(self.string.get("options").map(|options| ("options", options)));
         connection.send(|out| frontend::startup_message(parameters, out)).await?;
-        self.authenticate(&mut connection, end_point).await?;
+        if let Err(error) = self.authenticate(&mut connection, end_point).await {
+            return Err(Failure { error, may_try_other_way: connection.is_login_refused });
+        }
+        Ok(self.check_server(connection).await?)
+    }
+
+    /// Waits for the end of the startup, and checks the version and `target_session_attrs`.
+    async fn check_server(&self, mut connection: Connection) -> Result<Connection> {
         while connection.receive().await?.tag != b'Z' {}
         if connection.version < VERSION_MIN {
             return Err(failure(format!("the server is older than PostgreSQL {VERSION_MIN}")));
@@ -155,29 +184,29 @@ impl<'a> Login<'a> {
         }
     }
 
-    async fn encrypt(&self, stream: Stream, endpoint: &Endpoint) -> Result<(Stream, Option<Vec<u8>>)> {
+    async fn encrypt(&self, stream: Stream, endpoint: &Endpoint) -> Attempt<(Stream, Option<Vec<u8>>)> {
         let pem = |key: &str| self.string.get(key).filter(|pem| *pem != "system").map(str::to_owned);
         let (authorities, certificate, key) = (pem("sslrootcert"), pem("sslcert"), pem("sslkey"));
         let verify = match self.sslmode {
             "verify-full" => Verify::Host,
             "verify-ca" if authorities.is_none() => {
-                return Err(failure("sslmode=verify-ca needs sslrootcert"));
+                return Err(failure("sslmode=verify-ca needs sslrootcert").into());
             }
             _ if authorities.is_some() => Verify::Authority,
             _ => Verify::Nothing,
         };
+        let requires_binding = self.channel_binding == "require";
         let configure = move || {
             let identity =
                 certificate.as_ref().map(|it| (it.as_bytes(), key.as_deref().unwrap_or("").as_bytes()));
-            match (verify, authorities) {
-                (Verify::Host, None) => tls::system_config(verify, identity),
-                (_, authorities) => tls::config(verify, authorities.unwrap_or_default().as_bytes(), identity),
-            }
+            let authorities = authorities.as_deref().map(str::as_bytes);
+            libpq::config(&libpq::Options { verify, authorities, identity, requires_binding })
         };
         let config = self.node.env.run_blocking(configure).await.map_err(failure)?;
-        tls::connect(stream, &endpoint.host, config)
-            .await
-            .map_err(|error| failure(format!("SSL error: {error}")))
+        tls::connect(stream, &endpoint.host, config).await.map_err(|error| Failure {
+            may_try_other_way: libpq::fails_in_libpq_too(&error),
+            error: failure(format!("SSL error: {error}")),
+        })
     }
 
     async fn authenticate(&self, connection: &mut Connection, end_point: Option<Vec<u8>>) -> Result<()> {
