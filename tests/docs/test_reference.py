@@ -203,7 +203,7 @@ def default_of(setting: dict[str, Any]) -> str:
     """The built-in default, which no flag of the node changes."""
     value = setting["boot_val"]
     if setting["unit"] and int(value) > 0:
-        units = {"ms": TIME_UNITS, "kB": MEMORY_UNITS}[setting["unit"]]
+        units = {"ms": TIME_UNITS, "s": [("s", 1)], "kB": MEMORY_UNITS}[setting["unit"]]
         value = next(f"{int(value) // size}{unit}" for unit, size in units if int(value) % size == 0)
     return code(value) or "empty"
 
@@ -213,7 +213,7 @@ def values_of(setting: dict[str, Any]) -> str:
     if setting["enumvals"]:
         return ", ".join(map(code, setting["enumvals"]))
     if setting["unit"]:
-        return {"ms": "time", "kB": "size"}[setting["unit"]]
+        return {"ms": "time", "s": "time", "kB": "size"}[setting["unit"]]
     if low is not None:
         return f"{low} or more" if high == INT_MAX else f"{low} to {high}"
     return {"bool": "`on`, `off`", "real": "number", "string": "text"}[setting["vartype"]]
