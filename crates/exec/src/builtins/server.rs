@@ -56,7 +56,7 @@ fn start_time(call: &Call<'_>) -> Result<Datum> {
 }
 
 fn pg_notify(call: &Call<'_>) -> Result<Datum> {
-    call.session.notify(call.text(0), call.text(1));
+    call.session.notify(call.text(0), call.text(1))?;
     Ok(void())
 }
 

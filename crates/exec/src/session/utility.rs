@@ -208,7 +208,7 @@ impl Session {
                 }
                 Statement::Notify { channel, payload } => {
                     self.ensure_tx().await?;
-                    let notification = self.shared.notification(channel, payload);
+                    let notification = self.shared.notification(&self.node, channel, payload)?;
                     if let Some(tx) = &mut self.tx {
                         tx.notifications.push(notification);
                     }

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use base::TxnId;
 use base::map::HashMap;
+use base::memory::Reservation;
 use base::round_trips::RoundTrips;
 use catalog::DescriptorId;
 use datum::Error;
@@ -17,6 +18,7 @@ use crate::api::{Severity, Startup};
 use crate::audit::Classes;
 use crate::cancel::CancelHandle;
 use crate::counters::SessionCounters;
+use crate::node::Node;
 use crate::notify::{Channel, Listening, Mailbox};
 use crate::settings::{Identity, Settings};
 
@@ -87,6 +89,7 @@ pub struct SessionShared {
     pub(crate) domains: crate::domains::DomainCache,
     pub(crate) lastval: Mutex<Option<DescriptorId>>,
     pub(crate) mailbox: Arc<Mailbox>,
+    notification_memory: Mutex<Option<Reservation>>,
     pub(crate) listening: Mutex<Listening>,
     /// The prepared statements, by name.
     pub(crate) prepared: Mutex<BTreeMap<String, Arc<super::ListedStatement>>>,
@@ -167,6 +170,7 @@ impl SessionShared {
             domains: crate::domains::DomainCache::default(),
             lastval: Mutex::default(),
             mailbox: Arc::default(),
+            notification_memory: Mutex::default(),
             listening: Mutex::default(),
             prepared: Mutex::default(),
             seeded: Mutex::default(),
@@ -195,14 +199,27 @@ impl SessionShared {
         }
     }
 
-    /// A notification from this session on a channel of its database.
-    pub(crate) fn notification(&self, channel: &str, payload: &str) -> Notification {
-        Notification {
+    /// A notification from this session on a channel of its database. Its memory counts until the transaction ends.
+    pub(crate) fn notification(
+        &self,
+        node: &Node,
+        channel: &str,
+        payload: &str,
+    ) -> datum::Result<Notification> {
+        let first =
+            || node.memory.child("NOTIFY in one transaction", node.config.session_bytes_max).reservation();
+        let bytes = (size_of::<Notification>() + channel.len() + payload.len()) as u64;
+        self.notification_memory
+            .lock()
+            .get_or_insert_with(first)
+            .grow(bytes)
+            .map_err(crate::error::out_of_memory)?;
+        Ok(Notification {
             pid: self.pid,
             database: self.database.0,
             channel: channel.to_owned(),
             payload: payload.to_owned(),
-        }
+        })
     }
 
     /// Whether its statements may need audit records: it has had an `audit_log`, or has used an audited table.
@@ -329,6 +346,7 @@ impl SessionShared {
     /// Restores the settings from the start of the transaction.
     pub(crate) fn rewind_frame(&self) {
         self.transaction_ids.lock().rewind();
+        *self.notification_memory.lock() = None;
         if let Some(frame) = &mut *self.frame.lock() {
             (frame.at_commit, frame.channels) = (frame.at_start.clone(), None);
             let mut settings = self.settings.lock();
@@ -346,6 +364,7 @@ impl SessionShared {
         self.table_locks.end_transaction();
         self.builds.end_transaction(committed);
         self.transaction_ids.lock().clear();
+        *self.notification_memory.lock() = None;
         if let Some(frame) = self.frame.lock().take() {
             let mut settings = self.settings.lock();
             let generation = settings.generation;

@@ -285,8 +285,10 @@ impl StatementSession {
         }
     }
 
-    pub fn notify(&self, channel: &str, payload: &str) {
-        self.notifications.lock().push(self.shared.notification(channel, payload));
+    pub fn notify(&self, channel: &str, payload: &str) -> Result<()> {
+        let notification = self.shared.notification(&self.node, channel, payload)?;
+        self.notifications.lock().push(notification);
+        Ok(())
     }
 
     /// Returns 25006 in a read-only transaction, except for temporary sequences.
