@@ -30,7 +30,7 @@ pub mod repair;
 pub mod telemetry;
 
 pub use backup::Limits as BackupLimits;
-pub use clock::{ClockConfig, ClockReading};
+pub use clock::{ClockConfig, ClockReading, stored_bound};
 pub use cluster::Identity;
 pub use config::Config;
 pub use exec::Destinations;

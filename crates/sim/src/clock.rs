@@ -47,6 +47,11 @@ impl SimClock {
         self.boot_at.store(time::now().as_nanos() as u64, Ordering::Relaxed);
     }
 
+    /// Notes that the uptime has not counted this time.
+    pub fn lose_uptime(&self, by: Duration) {
+        self.boot_at.fetch_add(by.as_nanos() as u64, Ordering::Relaxed);
+    }
+
     /// Notes that the machine was suspended for this time.
     pub fn suspend(&self, by: Duration) {
         self.suspended.fetch_add(by.as_nanos() as u64, Ordering::Relaxed);

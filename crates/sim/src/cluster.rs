@@ -26,6 +26,9 @@ use crate::{time, workload};
 /// The names of the nodes. The first three create the cluster. Each node has the same index as its host in the network.
 pub const NODES: [&str; 4] = ["n1", "n2", "n3", "n4"];
 
+/// `--clock-step-wait`: short enough for a run.
+pub const CLOCK_STEP_WAIT: Duration = Duration::from_secs(8);
+
 /// A node that has stopped by itself is restarted after this time.
 const RESTART_AFTER: Duration = Duration::from_secs(1);
 /// Pause between two attempts to change whether a node leaves.
@@ -52,6 +55,8 @@ pub struct Cluster {
     /// Those of all nodes.
     pub settings: Settings,
     machines: Vec<Machine>,
+    /// See [`Cluster::report`].
+    violation: Option<String>,
     bucket: Bucket,
     journal: Rc<Journal>,
     temp_dir: PathBuf,
@@ -103,6 +108,8 @@ struct Machine {
     is_member: Rc<Cell<bool>>,
     /// The node has served with the disk that it has now.
     has_served: Rc<Cell<bool>>,
+    /// The last process has finished its start.
+    has_started: Rc<Cell<bool>>,
 }
 
 /// How a node has stopped.
@@ -142,6 +149,7 @@ impl Cluster {
             excused: Duration::ZERO,
             is_member: Rc::default(),
             has_served: Rc::default(),
+            has_started: Rc::default(),
         };
         let machines = (0..nodes).map(machine).collect();
         Cluster {
@@ -153,6 +161,7 @@ impl Cluster {
             leftovers: Leftovers::new(),
             webhook: Webhook::default(),
             machines,
+            violation: None,
             bucket,
             journal,
             temp_dir: temp_dir.to_owned(),
@@ -178,6 +187,21 @@ impl Cluster {
     /// The disk of a node.
     pub fn disk(&self, node: Host) -> &Disk {
         &self.machines[node].disk
+    }
+
+    /// The clock of a node's machine.
+    pub fn clock(&self, node: Host) -> &SimClock {
+        &self.machines[node].clock
+    }
+
+    /// Whether the node runs, and has finished its start.
+    pub fn is_serving(&self, node: Host) -> bool {
+        self.machines[node].process.is_some() && self.machines[node].has_started.get()
+    }
+
+    /// Ends the run, because a fault has seen this node violate an invariant.
+    pub fn report(&mut self, node: Host, what: &str) {
+        self.violation.get_or_insert_with(|| format!("{} {what}", NODES[node]));
     }
 
     /// Starts a node, unless it is running.
@@ -209,11 +233,14 @@ impl Cluster {
         let (is_member, transfer) = (machine.is_member.clone(), machine.transfer.clone());
         let (has_served, mut leaving) = (machine.has_served.clone(), machine.leaving.subscribe());
         let (process, leftovers) = (Process::new(), self.leftovers.clone());
+        let has_started = machine.has_started.clone();
+        has_started.set(false);
         process.spawn(async move {
             let end = match Node::start(env, config, engines, Box::new(|_| Ok(()))).await {
                 Ok(running) => {
                     is_member.set(true);
                     has_served.set(true);
+                    has_started.set(true);
                     journal.note(NODES[node], "serves");
                     let transferring = async {
                         loop {
@@ -379,8 +406,11 @@ impl Cluster {
     /// Runs every node for one tick.
     ///
     /// # Errors
-    /// If a node has stopped although no fault explains it.
+    /// If a node has stopped although no fault explains it, or after [`Cluster::report`].
     pub fn tick(&mut self) -> Result<(), String> {
+        if let Some(violation) = self.violation.take() {
+            return Err(violation);
+        }
         let now = time::now();
         for (node, name) in NODES.iter().enumerate().take(self.machines.len()) {
             let machine = &mut self.machines[node];
@@ -452,8 +482,7 @@ fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &Webhoo
         bootstrap_expect: Some(3),
         identity: None,
         hold_version: None,
-        // Longer than most faults, and short enough for a run.
-        clock: server::ClockConfig { lead: None, step_wait: Duration::from_secs(8) },
+        clock: server::ClockConfig { lead: None, step_wait: CLOCK_STEP_WAIT },
         dead_after: settings.dead_after,
         locality: Locality::default(),
         range_limits: settings.range_limits,

@@ -9,9 +9,13 @@ mod bad_clock;
 mod blackout;
 mod broken_disk;
 pub mod clock_jump;
+mod clock_step;
 mod departure;
+mod distance;
+mod far_bad_clock;
 mod fast_leader;
 mod firewall;
+mod frozen_machine;
 mod full_disk;
 mod held;
 mod isolation;
@@ -55,6 +59,10 @@ pub trait Fault {
     fn echoes(&self) -> Duration {
         Duration::ZERO
     }
+    /// How long the nodes put off their reaction on purpose. The check of progress goes on for that much longer.
+    fn takes_effect_after(&self) -> Duration {
+        Duration::ZERO
+    }
     /// The duration of the fault.
     fn lasts(&self, rng: &Rng) -> Duration {
         Duration::from_millis([200, 1500, 6000][rng.below(3) as usize] + rng.below(500))
@@ -71,6 +79,8 @@ pub enum Part {
     Log,
     /// The data that the other nodes could rebuild.
     Backup,
+    /// Its distance from the other machines.
+    Place,
 }
 
 /// Creates a fault of one kind, with random parameters.
@@ -110,6 +120,9 @@ const BESIDE: &[(&str, fn(u64) -> bool, Draw)] = &[
     ("closed-port", |seed| seed % 31 % 5 == 1, firewall::draw_closed_port),
     ("no-egress", |seed| seed % 37 % 7 == 4, firewall::draw_no_egress),
     ("closed-link", |seed| seed % 41 % 6 == 2, firewall::draw_closed_link),
+    ("distance", |seed| seed % 43 % 9 == 7, distance::draw),
+    ("clock-step", |seed| seed % 47 % 6 == 3, clock_step::draw_brief),
+    ("frozen-machine", |seed| seed % 53 % 15 == 12, frozen_machine::draw),
 ];
 
 /// It needs a large `--max-offset` to do more than `kill`. So a run has it only if it is named.

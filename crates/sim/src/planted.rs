@@ -138,10 +138,20 @@ const BUGS: &[(&str, &str, fn())] = &[
         txn(txn::planted::Bug::UnknownIsFailed)
     }),
     ("forward-ignores-validation", "--faults hand-over --workloads on-call,append", || {
-        std::mem::forget(server::planted::plant(server::planted::Bug::ForwardIgnoresValidation));
+        server(server::planted::Bug::ForwardIgnoresValidation)
     }),
     ("serve-unreachable-caller", "--outage closed-port", || rpc(rpc::planted::Bug::ServeUnreachableCaller)),
     ("trust-mute-node", "--outage no-egress", || rpc(rpc::planted::Bug::TrustMuteNode)),
+    ("slow-clock-sample-dropped", "--outage far-bad-clock --max-offset 250", || {
+        rpc(rpc::planted::Bug::SlowClockSampleDropped)
+    }),
+    ("follow-clock-step", "--outage clock-step", || server(server::planted::Bug::FollowClockStep)),
+    ("lease-survives-clock-step", "--faults frozen-machine --workloads register", || {
+        server(server::planted::Bug::LeaseSurvivesClockStep)
+    }),
+    ("start-without-comparing-clocks", "--outage wrong-clock-at-boot", || {
+        server(server::planted::Bug::StartWithoutComparingClocks)
+    }),
     ("forget-missed-name", "--faults hand-over --workloads ddl-objects", || {
         catalog(catalog::planted::Bug::ForgetMissedName)
     }),
@@ -290,6 +300,12 @@ fn jobs(bug: jobs::planted::Bug) {
 #[cfg(debug_assertions)]
 fn rpc(bug: rpc::planted::Bug) {
     std::mem::forget(rpc::planted::plant(bug));
+}
+
+/// Activates a bug of `server` until the program ends.
+#[cfg(debug_assertions)]
+fn server(bug: server::planted::Bug) {
+    std::mem::forget(server::planted::plant(bug));
 }
 
 /// Activates a bug of `txn` until the program ends.

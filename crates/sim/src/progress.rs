@@ -73,7 +73,9 @@ pub fn check(
     driver.wait(PAUSE.mul_f64(dice.rng.next_f64()))?;
 
     fault.begin(driver.cluster);
-    let rounds = driver.run(Some(&mut fault), try_join_all(healthy.into_iter().map(Prober::keep_probing)))?;
+    let last_from = time::now() + fault.takes_effect_after() + LAST_ROUND_AFTER;
+    let probing = healthy.into_iter().map(move |prober| prober.keep_probing(last_from));
+    let rounds = driver.run(Some(&mut fault), try_join_all(probing))?;
     if is_victim_out {
         let prober = at_victim.clone();
         driver.run(Some(&mut fault), async move { prober.await_readiness(false, time::now()).await })?;
@@ -138,8 +140,7 @@ struct Prober {
 
 impl Prober {
     /// Runs rounds from the start of the fault on. Returns the time of the slowest one.
-    async fn keep_probing(self) -> Result<Duration, String> {
-        let last_from = time::now() + LAST_ROUND_AFTER;
+    async fn keep_probing(self, last_from: Duration) -> Result<Duration, String> {
         let mut slowest = Duration::ZERO;
         loop {
             let begun = time::now();

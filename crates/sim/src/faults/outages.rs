@@ -1,6 +1,9 @@
 //! [`Outage`]: a fault of one node that lasts for the whole check of [`crate::progress`].
 
-use super::{Draw, firewall, isolation, kill, one_way, pause, power};
+use super::{
+    Draw, clock_step, distance, far_bad_clock, firewall, frozen_machine, isolation, kill, one_way, pause,
+    power,
+};
 
 /// A fault under which the cluster must go on serving. Its *victim* is the node of the first part that it reserves.
 pub struct Outage {
@@ -32,6 +35,12 @@ const OUTAGES: &[Outage] = &[
     Outage { name: "one-way", draw: one_way::draw, fate: Fate::Serves },
     Outage { name: "pause", draw: pause::draw, fate: Fate::Returns },
     Outage { name: "kill", draw: kill::draw, fate: Fate::Returns },
+    Outage { name: "distance", draw: distance::draw, fate: Fate::Serves },
+    Outage { name: "far-bad-clock", draw: far_bad_clock::draw, fate: Fate::Returns },
+    Outage { name: "clock-step", draw: clock_step::draw_brief, fate: Fate::Serves },
+    Outage { name: "lasting-clock-step", draw: clock_step::draw_lasting, fate: Fate::Serves },
+    Outage { name: "wrong-clock-at-boot", draw: clock_step::draw_wrong_boot, fate: Fate::Returns },
+    Outage { name: "frozen-machine", draw: frozen_machine::draw, fate: Fate::Returns },
 ];
 
 impl Outage {

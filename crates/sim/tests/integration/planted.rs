@@ -46,6 +46,24 @@ fn locks_that_stay_with_a_node_that_cannot_call_out_are_found() {
     is_found("trust-mute-node", 3, &["--outage", "no-egress"]);
 }
 
+/// CL1.
+#[test]
+fn a_clock_guard_that_ignores_far_nodes_is_found() {
+    is_found("slow-clock-sample-dropped", 3, &["--outage", "far-bad-clock"]);
+}
+
+/// CL3.
+#[test]
+fn a_wrong_clock_step_that_is_followed_is_found() {
+    is_found("follow-clock-step", 3, &["--outage", "clock-step"]);
+}
+
+/// CL5.
+#[test]
+fn a_start_with_an_unchecked_clock_is_found() {
+    is_found("start-without-comparing-clocks", 3, &["--outage", "wrong-clock-at-boot"]);
+}
+
 /// T6.
 #[test]
 fn a_command_applied_after_a_gap_is_found() {
