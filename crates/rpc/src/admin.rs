@@ -24,6 +24,8 @@ use tonic::{Request, Response, Status};
 use crate::codec::Protobuf;
 
 const ASK: &str = "/holdfast.rpc.Node/Ask";
+/// Some answers grow with the number of ranges, so the 4 MiB that gRPC allows by default are too few.
+const ANSWER_BYTES_MAX: usize = 1 << 30;
 
 /// Answers operators, and nodes that want to join the cluster.
 pub trait Admin: Send + Sync + 'static {
@@ -57,7 +59,7 @@ pub async fn ask(env: &Env, addr: &str, question: Vec<u8>, within: Duration) -> 
         let endpoint = Endpoint::from_static("http://node");
         let channel = endpoint.connect_with_connector(Connect(connect)).await.map_err(|e| error(full(&e)))?;
         let codec: Protobuf<AskRequest, AskResponse> = Protobuf::default();
-        let mut grpc = tonic::client::Grpc::new(channel);
+        let mut grpc = tonic::client::Grpc::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
         grpc.ready().await.map_err(|e| error(full(&e)))?;
         let request = Request::new(AskRequest { question: question.into() });
         let answer = grpc.unary(request, PathAndQuery::from_static(ASK), codec).await;

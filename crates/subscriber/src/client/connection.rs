@@ -18,8 +18,8 @@ use super::reader::{Reader, violation};
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// What is read at once. Longer messages count as memory of the node.
 const READ_BYTES: usize = 64 << 10;
-/// As for a row of COPY FROM.
-const MESSAGE_BYTES_MAX: usize = 256 << 20;
+/// As in PostgreSQL. An update can have the old and the new row, each in hexadecimal form.
+const MESSAGE_BYTES_MAX: usize = 1 << 30;
 const RESULT_BYTES_MAX: usize = 32 << 20;
 
 /// The values of a row as texts.
