@@ -3,6 +3,10 @@
 base::planted_bugs! {
     /// Against W1: the commands of a forwarded commit are sent although a validation has failed.
     ForwardIgnoresValidation,
+    /// Against NT1: notifications count as delivered although their call has failed.
+    NotifyOnce,
+    /// Against NT1: a node delivers the notifications of a repeated message again.
+    NotifyTwice,
     /// Against CL3: a node follows a large step of its machine's clock at once.
     FollowClockStep,
     /// Against CL4: a leader keeps its leases after a step that it has not followed.

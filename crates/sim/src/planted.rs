@@ -137,6 +137,12 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("unknown-is-failed", "--faults isolation --workloads append", || {
         txn(txn::planted::Bug::UnknownIsFailed)
     }),
+    ("notify-once", "--faults isolation,one-way,pause --workloads notify", || {
+        std::mem::forget(server::planted::plant(server::planted::Bug::NotifyOnce));
+    }),
+    ("notify-twice", "--faults isolation,one-way,pause --workloads notify", || {
+        std::mem::forget(server::planted::plant(server::planted::Bug::NotifyTwice));
+    }),
     ("forward-ignores-validation", "--faults hand-over --workloads on-call,append", || {
         server(server::planted::Bug::ForwardIgnoresValidation)
     }),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use base::env::Rng;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
-use tokio_postgres::{Client, Config, Error, NoTls, SimpleQueryMessage};
+use tokio_postgres::{AsyncMessage, Client, Config, Error, NoTls, SimpleQueryMessage};
 
 use crate::cluster::NODES;
 use crate::journal::Journal;
@@ -71,6 +71,8 @@ pub struct Session {
     journal: Rc<Journal>,
     /// The DETAIL of the last error from the server.
     detail: RefCell<String>,
+    /// The payloads of the notifications that have arrived.
+    notifications: Rc<RefCell<Vec<String>>>,
 }
 
 impl Session {
@@ -111,7 +113,16 @@ impl Session {
             let stream = network.connect(CLIENTS, &format!("{}:5432", NODES[node])).await.ok()?;
             let mut config = Config::new();
             config.user("root").dbname(database);
-            let (connection, driving) = config.connect_raw(stream, NoTls).await.ok()?;
+            let (connection, mut socket) = config.connect_raw(stream, NoTls).await.ok()?;
+            let notifications: Rc<RefCell<Vec<String>>> = Rc::default();
+            let arrived = notifications.clone();
+            let driving = async move {
+                while let Some(Ok(message)) = std::future::poll_fn(|cx| socket.poll_message(cx)).await {
+                    if let AsyncMessage::Notification(notification) = message {
+                        arrived.borrow_mut().push(notification.payload().to_owned());
+                    }
+                }
+            };
             let (driver, network) = (tokio::task::spawn_local(driving).abort_handle(), network.clone());
             Some(Session {
                 client,
@@ -123,6 +134,7 @@ impl Session {
                 node,
                 journal,
                 detail: RefCell::default(),
+                notifications,
             })
         };
         timeout(ANSWER_TIMEOUT, connecting).await.ok()?
@@ -151,6 +163,11 @@ impl Session {
     /// The DETAIL of the last error from the server.
     pub fn last_detail(&self) -> String {
         self.detail.borrow().clone()
+    }
+
+    /// The payloads of the notifications since the last call.
+    pub fn take_notifications(&self) -> Vec<String> {
+        self.notifications.take()
     }
 
     /// Runs a statement.

@@ -17,6 +17,7 @@ mod deadlocks;
 mod export;
 mod history;
 mod levels;
+mod notify;
 mod on_call;
 mod online_ddl;
 mod payments;
@@ -116,6 +117,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("batches", |seed| seed % 29 % 7 == 3, || Box::new(batches::Batches)),
     ("causality", |seed| seed % 19 % 5 == 2, || Box::new(causality::Causality::default())),
     ("commutative", |seed| seed % 23 % 6 == 4, || Box::new(commutative::Commutative::default())),
+    ("notify", |seed| seed % 43 % 11 == 9, || Box::new(notify::Notify::default())),
     ("payments", |seed| seed % 29 % 7 == 1, || Box::new(payments::Payments::default())),
 ];
 

@@ -23,6 +23,7 @@ use tokio::time::Instant;
 
 use super::calls::Call;
 use super::peers::Peers;
+use crate::planted::{self, Bug};
 
 /// A message takes more notifications until it has this size.
 const MESSAGE_BYTES: u64 = 1 << 20;
@@ -132,7 +133,7 @@ async fn deliver(all: Weak<Notifications>, to: NodeId) {
         if answer.is_ok() {
             answered_at = Instant::now();
         }
-        if answer == Ok(true) {
+        if answer == Ok(true) || planted::on(Bug::NotifyOnce) {
             all.with_queue(to, |queue| queue.accepted(count));
             bytes_max = MESSAGE_BYTES;
             continue;
@@ -247,7 +248,7 @@ impl Received {
         let Some((_, next)) = position else { return true };
         let known = usize::try_from(next.saturating_sub(notices.first)).unwrap_or(usize::MAX);
         let new = notices.notifications.get(known..).unwrap_or_default();
-        let is_taken = take(new);
+        let is_taken = take(if planted::on(Bug::NotifyTwice) { &notices.notifications[..] } else { new });
         if is_taken {
             *next = next.saturating_add(new.len() as u64);
         }
