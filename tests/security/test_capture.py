@@ -3,14 +3,12 @@
 A relay stands before each port, because a packet capture needs root.
 """
 
-import contextlib
-import socket
 import struct
-import threading
 
 import psycopg
 import pytest
 from conftest import Founder, holdfast
+from relay import Relay
 from test_logins import SSL_REQUEST
 
 from chaos.cluster import MARKER, RPC_PORTS, own_host
@@ -19,43 +17,6 @@ CHANGE_CIPHER_SPEC, HANDSHAKE, APPLICATION_DATA = 20, 22, 23
 CLIENT_HELLO, SERVER_HELLO = 1, 2
 # What each kind of port shows without TLS.
 READABLE = {"rpc": MARKER.encode(), "sql": MARKER.encode(), "http": b"sql_logins_total"}
-
-
-class Relay:
-    """Passes connections on to an address. `streams` has the bytes of each direction of each connection."""
-
-    def __init__(self, target):
-        host, _, port = target.rpartition(":")
-        self.target, self.streams = (host, int(port)), []
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.addr = f"127.0.0.1:{self.listener.getsockname()[1]}"
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        with contextlib.suppress(OSError):
-            while True:
-                threading.Thread(target=self.serve, args=self.listener.accept()[:1], daemon=True).start()
-
-    def serve(self, client):
-        with contextlib.suppress(OSError), client, socket.create_connection(self.target) as server:
-            back = threading.Thread(target=self.copy, args=(server, client), daemon=True)
-            back.start()
-            self.copy(client, server)
-            back.join()
-
-    def copy(self, source, sink):
-        self.streams.append(seen := bytearray())
-        with contextlib.suppress(OSError):
-            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(1 << 16):
-                seen += data
-                sink.sendall(data)
-        with contextlib.suppress(OSError):
-            sink.shutdown(socket.SHUT_WR)
-
-    def close(self):
-        self.listener.shutdown(socket.SHUT_RDWR)
-        self.listener.close()
 
 
 def is_tls(stream):
