@@ -6,7 +6,7 @@ use catalog::TableDescriptor;
 use datum::{Datum, Expr, Result};
 
 use crate::dml::existing_rows::contains_nulls;
-use crate::operators::{Cx, eval_rows};
+use crate::operators::{AsOwner, Cx, eval_rows};
 
 /// Turns old rows into rows of a table in another format.
 pub(crate) struct RowMapper {
@@ -34,15 +34,15 @@ impl RowMapper {
                         None => Datum::Int8(node.next_rowid()),
                     });
                 }
-                for (at, expr) in &self.generated {
-                    row[*at] = expr.eval(&row, eval)?;
-                }
                 session.row_done();
                 rows.push(row);
             }
             Ok(())
         })
         .await?;
+        if !self.generated.is_empty() {
+            self.generate(rows, cx).await?;
+        }
         let null_in = |row: &Vec<Datum>| {
             self.table.columns.iter().zip(row).position(|(column, value)| value.is_null() && !column.nullable)
         };
@@ -50,5 +50,27 @@ impl RowMapper {
         let Some((at, column)) = found else { return Ok(()) };
         rows.truncate(at);
         Err(contains_nulls(&self.table, &self.table.columns[column].name, cx))
+    }
+
+    /// Computes the generated columns as the owner, who has chosen their expressions. After an error, `rows` ends before
+    /// the row that has failed.
+    async fn generate(&self, rows: &mut Vec<Vec<Datum>>, cx: &mut Cx<'_>) -> Result<()> {
+        let mut owner = AsOwner::restricted(&self.table, cx);
+        let session = owner.cx().session().clone();
+        let mut done: usize = 0;
+        let computed = eval_rows(owner.cx(), |eval| {
+            while let Some(row) = rows.get_mut(done) {
+                for (at, expr) in &self.generated {
+                    let value = expr.eval(row, eval)?;
+                    row[*at] = value;
+                }
+                session.row_done();
+                done += 1;
+            }
+            Ok(())
+        })
+        .await;
+        rows.truncate(done);
+        computed
     }
 }

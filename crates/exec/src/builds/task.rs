@@ -16,8 +16,7 @@ use crate::dml::routing::PartitionConstraint;
 use crate::dml::writer::row_value;
 use crate::dml::{RowWriter, exclusion, foreign_keys, inverted, unique, violation};
 use crate::error::corrupt;
-use crate::operators::Cx;
-use crate::state::FixedRole;
+use crate::operators::{AsOwner, Cx};
 use crate::state::builds::records::{Step, Work};
 
 /// So many rows are evaluated between two yields.
@@ -129,7 +128,8 @@ impl<'c> Task<'c> {
             }
             return Ok(());
         };
-        let _owner = FixedRole::owner_of(&self.table, cx.session());
+        let mut owner = AsOwner::restricted(&self.table, cx);
+        let cx = owner.cx();
         let ordered: Vec<_> = layout.secondary.iter().filter(|index| ids.contains(&index.id)).collect();
         let terms: Vec<_> = layout.inverted.iter().filter(|index| ids.contains(&index.id)).collect();
         for (at, row) in (first..).zip(&rows) {
@@ -169,8 +169,8 @@ impl<'c> Task<'c> {
         let index =
             self.written.indexes.iter().filter(|index| index.unique).map(|index| index.id).find(has_key);
         let Some((index, row)) = index.zip(rows.first()) else { return Ok(self.differs()) };
-        let _owner = FixedRole::owner_of(&self.written, cx.session());
-        cx.waiting(|cx| duplicated(&self.written, index, row, cx)).await
+        let mut owner = AsOwner::restricted(&self.written, &mut cx);
+        owner.cx().waiting(|cx| duplicated(&self.written, index, row, cx)).await
     }
 
     /// The error for a target that has other keys than its source gives.
@@ -222,7 +222,9 @@ impl<'c> Task<'c> {
                 }
             }
             Work::Neighbours(index) => {
-                let (layout, _owner) = (cx.layout(table)?, FixedRole::owner_of(table, cx.session()));
+                let mut owner = AsOwner::restricted(table, cx);
+                let cx = owner.cx();
+                let layout = cx.layout(table)?;
                 let index = layout.index(*index).ok_or_else(|| corrupt("a checked index does not exist"))?;
                 for row in &rows {
                     let Some(key) = unique::prefix(table, index, row, cx).await? else { continue };

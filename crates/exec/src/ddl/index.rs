@@ -15,8 +15,8 @@ use super::create::{not_indexable, undefined_key_column};
 use super::names::joined;
 use crate::dml::existing_rows::duplicated;
 use crate::dml::{RowWriter, exclusion, unique, writer::Entry};
-use crate::operators::Cx;
-use crate::state::{BlockingBuild, FixedRole};
+use crate::operators::{AsOwner, Cx};
+use crate::state::BlockingBuild;
 
 impl Ddl<'_> {
     /// CREATE INDEX.
@@ -142,7 +142,8 @@ impl Ddl<'_> {
 
 /// Writes the entries of an index for all existing rows. Its functions run as the owner of the table.
 async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &mut Cx<'_>) -> Result<()> {
-    let _owner = FixedRole::owner_of(table, cx.session());
+    let mut owner = AsOwner::restricted(table, cx);
+    let cx = owner.cx();
     let layout = cx.layout(table)?;
     let mut scan = super::rewrite::TableScan::new(table, cx)?;
     let (mut prefixes, mut memory) = (HashSet::default(), cx.state.memory.reservation());

@@ -11,6 +11,7 @@ use sql::statement::Refresh;
 use super::Ddl;
 use crate::dml::RowWriter;
 use crate::operators::{Operator as _, PastQuery, PastScan, Running};
+use crate::state::FixedRole;
 
 impl Ddl<'_> {
     /// REFRESH MATERIALIZED VIEW. Other sessions read the old rows until the commit, with or without CONCURRENTLY.
@@ -65,6 +66,8 @@ impl Ddl<'_> {
 
     /// Inserts the result of a query into a table with a hidden key. Returns the number of rows.
     pub(super) async fn fill(&mut self, table: &Arc<TableDescriptor>, query: Arc<Query>) -> Result<u64> {
+        // The same restrictions as in REFRESH, so that no view is created that cannot be refreshed.
+        let _role = table.materialized.is_some().then(|| FixedRole::current(self.shared).restricted());
         self.fill_from(table, query, None).await
     }
 

@@ -15,8 +15,7 @@ use crate::counters::ScanTarget;
 use crate::dml::RowWriter;
 use crate::dml::existing_rows::{as_existing_duplicate, contains_nulls};
 use crate::error::corrupt;
-use crate::operators::Cx;
-use crate::state::FixedRole;
+use crate::operators::{AsOwner, Cx};
 use crate::state::builds::records::Work;
 
 /// The current rows of a table, batch by batch, including the transaction's own writes.
@@ -127,8 +126,8 @@ impl Ddl<'_> {
             mapper.map(&batch.rows().collect::<Vec<_>>(), &mut rows, &mut cx).await?;
             let all: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
             // For the functions of indexes.
-            let _owner = FixedRole::owner_of(&new, cx.session());
-            writer.insert(&all, &mut cx).await.map_err(as_existing_duplicate)?;
+            let mut owner = AsOwner::restricted(&new, &mut cx);
+            writer.insert(&all, owner.cx()).await.map_err(as_existing_duplicate)?;
         }
         Ok(new)
     }

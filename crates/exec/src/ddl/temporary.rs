@@ -20,6 +20,7 @@ impl Ddl<'_> {
         if name.schema != SESSION_SCHEMA {
             return Ok(name.schema);
         }
+        self.shared.refuse_if_restricted("create temporary table")?;
         let id = match self.shared.temporary() {
             Some(id) => id,
             None => {

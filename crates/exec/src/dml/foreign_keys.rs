@@ -20,7 +20,7 @@ use super::{RowWriter, erased, postponed, routing, target, unique, violation};
 use crate::counters::ScanTarget;
 use crate::error::corrupt;
 use crate::operators::scan::lock_options;
-use crate::operators::{Cx, eval_rows};
+use crate::operators::{AsOwner, Cx, eval_rows};
 use crate::state::StatementSession;
 use crate::state::deferred::{Check, RemovedKey, UnreferencedKey};
 use crate::triggers;
@@ -163,6 +163,7 @@ async fn refers(
     }
     let deferred = cx.session().deferred.clone();
     if deferred.lock().is_deferred(key) {
+        triggers::check_may_defer(cx)?;
         deferred.lock().checks.extend(checks);
     } else if may_get_target(table, key, cx)
         || cx.session().catalog.snapshot.partitioned_ancestors(table).any(|above| above.id == key.target)
@@ -530,6 +531,7 @@ async fn act(
                 let what = UnreferencedKey { child: child.clone(), constraint: key.oid, values: old };
                 let deferred = cx.session().deferred.clone();
                 if deferred.lock().is_deferred(key) {
+                    triggers::check_may_defer(cx)?;
                     deferred.lock().unreferenced.push(what);
                 } else {
                     unreferenced.push(what);
@@ -561,6 +563,12 @@ async fn act(
                 if rows.is_empty() && !has_triggers {
                     continue;
                 }
+                let sets_columns = action != ReferentialAction::Cascade || new.is_some();
+                let runs_code = has_triggers
+                    || action == ReferentialAction::SetDefault
+                    || has_expressions(&child, sets_columns, cx)?;
+                let mut owner = AsOwner::for_action(&child, runs_code, cx);
+                let cx = owner.cx();
                 let written = if child.is_partitioned() { child.tree() } else { child.clone() };
                 let is_partial = new.is_none() && !key.delete_columns.is_empty();
                 let columns = if is_partial { &key.delete_columns } else { &key.columns };
@@ -595,6 +603,34 @@ fn has_triggers(table: &TableDescriptor, cx: &Cx<'_>) -> bool {
     let partitions = || cx.session().catalog.snapshot.with_descendants(table.id);
     !table.triggers.is_empty()
         || table.is_partitioned() && partitions().iter().any(|partition| !partition.triggers.is_empty())
+}
+
+/// Whether a change of rows in a table or its partitions evaluates expressions for which the role can matter.
+fn has_expressions(table: &TableDescriptor, sets_columns: bool, cx: &Cx<'_>) -> Result<bool> {
+    let catalog = &cx.session().catalog.snapshot;
+    for part in catalog.with_descendants(table.id) {
+        let has_computed_column = || {
+            part.columns
+                .iter()
+                .any(|column| column.ty.has_domains() || matches!(column.generated, Generated::Stored { .. }))
+        };
+        if sets_columns && (!part.checks.is_empty() || has_computed_column()) {
+            return Ok(true);
+        }
+        if catalog.has_routines() && !part.is_partitioned() {
+            let layout = cx.layout(&part)?;
+            let ordered =
+                layout.secondary.iter().flat_map(|index| index.exprs.iter().chain(&index.predicate));
+            let inverted = layout
+                .inverted
+                .iter()
+                .flat_map(|index| index.keys.iter().map(|(key, _)| key).chain(&index.predicate));
+            if ordered.chain(inverted).any(datum::Expr::calls_routine) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 async fn delete_rows(table: &Arc<TableDescriptor>, rows: &[Vec<Datum>], cx: &mut Cx<'_>) -> Result<()> {

@@ -18,7 +18,7 @@ use super::target_scan::has_room;
 use super::{RowWriter, foreign_keys};
 use crate::error::corrupt;
 use crate::operators::scan::lock_options;
-use crate::operators::{Cx, eval_rows};
+use crate::operators::{AsOwner, Cx, eval_rows};
 
 /// Changes of different rows of one table. Rows that do not exist are ignored.
 pub enum ReplicaChanges {
@@ -58,6 +58,8 @@ pub(crate) async fn write(copy: &CopyWhat, changes: ReplicaChanges, cx: &mut Cx<
     let CopyWhat::From { table, columns, row, checks, .. } = copy else {
         return Err(Error::internal("a replica writes without COPY FROM"));
     };
+    let mut owner = AsOwner::in_subscription(table, cx);
+    let cx = owner.cx();
     let mut target = Target::new(table, checks, &[], cx)?;
     target.assign(columns.iter().copied());
     let Some(writer) = &target.writer else { return Err(Error::internal("a replica writes to a view")) };

@@ -15,7 +15,6 @@ use super::changed::{ReadAt, require_same_layout};
 use super::tree_triggers::TreeTriggers;
 use super::{RowWriter, foreign_keys, violation};
 use crate::operators::{Cx, build, eval_rows};
-use crate::state::FixedRole;
 use crate::state::deferred::{Check, RemovedKey};
 use crate::triggers::Operation;
 
@@ -283,14 +282,12 @@ fn queued_since((checks, gone): (usize, usize), cx: &mut Cx<'_>) -> (Vec<Check>,
 }
 
 /// The action of a foreign key on a table with triggers: sets these columns of the rows, or deletes the rows.
-/// BEFORE triggers run as the owner of the table.
 pub(super) async fn act_on(
     table: &Arc<TableDescriptor>,
     rows: &[Vec<Datum>],
     set: Option<(&[ColumnId], &[Datum])>,
     cx: &mut Cx<'_>,
 ) -> Result<()> {
-    let _owner = FixedRole::owner_of(table, cx.session());
     let read_at = ReadAt::now(cx);
     let (mut checks, mut assignments) = (Vec::new(), Vec::new());
     if let Some((columns, values)) = set {

@@ -9,6 +9,7 @@ mod ahead;
 mod append;
 mod apply;
 mod arguments;
+mod as_owner;
 mod catalog_join;
 mod catalog_keys;
 mod catalog_links;
@@ -62,6 +63,7 @@ use datum::{Batch, Datum, EvalContext, Expr, Result};
 use proto::BoxFuture;
 use sql::plan::{Plan, PlanKind};
 
+pub(crate) use as_owner::AsOwner;
 use catalog_join::with_catalog_keys;
 pub(crate) use context::{Cx, Profile, StatementState, eval_row, eval_rows, node_id};
 pub(crate) use mass_change::SHORT_DRAIN;

@@ -154,7 +154,7 @@ impl Session {
         let hints: Vec<Option<Type>> =
             hints.iter().map(|hint| hint.map(|ty| snapshot.present_type(ty))).collect();
         let context = session.bind_context(&hints);
-        let (mut statement, uses) = {
+        let (statement, uses) = {
             let tables =
                 self.nesting.tables.iter().map(|table| (table.name.as_str(), table.columns.as_slice()));
             let names = sql::RoutineNames {
@@ -165,6 +165,8 @@ impl Session {
             };
             sql::bind_in_routine(parsed, &session.catalog, &context, &names)?
         };
+        let as_owner = super::refresh::bind_as_owner(&statement, &session)?;
+        let (mut statement, uses, rights) = as_owner.unwrap_or((statement, uses, session.rights.clone()));
         if matches!(statement, Statement::CreateView(_) | Statement::Policy(_))
             && uses.tables.iter().any(|used| system_views::is_reported(used.table))
         {
@@ -187,7 +189,7 @@ impl Session {
             self.node.require_version(Version::RELEASE_0_3, "the system column xmin")?;
         }
         self.node.counters.plans.inc();
-        let denied = privileges::check(&statement, &uses, &session.rights);
+        let denied = privileges::check(&statement, &uses, &rights);
         let denied = denied.and_then(|()| super::replica_identity::check(&statement, snapshot)).err();
         let objects = self.audit_objects(&statement, &uses, &session);
         if let Statement::Query(query) = &mut statement

@@ -6,17 +6,41 @@
 use std::sync::Arc;
 
 use base::version::Version;
-use catalog::RelationKind;
+use catalog::access::Rights;
+use catalog::{RelationKind, SessionCatalog};
 use datum::function::Volatility;
 use datum::{Datum, Error, Result};
-use sql::Statement;
 use sql::statement::Refresh;
+use sql::{Statement, Uses};
 
 use super::Session;
 use crate::error::from_txn;
 use crate::hot_rows::Guard;
 use crate::operators::PastQuery;
-use crate::state::FixedRole;
+use crate::state::{FixedRole, StatementSession};
+
+/// Binds a REFRESH again with the rights of the view's owner, and returns these too. The current user matters inside of
+/// views with `security_invoker`, and for the privilege EXECUTE. `None` if the first binding holds.
+pub(super) fn bind_as_owner(
+    statement: &Statement,
+    caller: &StatementSession,
+) -> Result<Option<(Statement, Uses, Arc<Rights>)>> {
+    let Statement::Refresh(refresh) = statement else { return Ok(None) };
+    let view = &refresh.view;
+    let Some(mut owner) = caller.of_owner(view).filter(|_| refresh.with_data) else { return Ok(None) };
+    let SessionCatalog { snapshot, database, temporary, .. } = &caller.catalog;
+    let path = caller.shared.change_settings(|settings| settings.fast().search_path.clone());
+    owner.catalog = SessionCatalog::new(snapshot.clone(), *database, &owner.user, &path, *temporary)
+        .with_rights(owner.rights.clone());
+    // The name that the caller has written may mean another view to the owner.
+    let schema = snapshot.schema_by_id(view.schema).map_or("", |schema| &schema.name);
+    let mode = if refresh.concurrently { "CONCURRENTLY " } else { "" };
+    let text = format!("REFRESH MATERIALIZED VIEW {mode}{}", sql::deparse::qualified(schema, &view.name));
+    let parsed = sql::parse(&text)?.pop().ok_or_else(|| Error::internal("a REFRESH has no text"))?;
+    let names = sql::RoutineNames { variables: None, tables: Vec::new(), is_qualified: true, inlines: true };
+    let (statement, uses) = sql::bind_in_routine(&parsed, &owner.catalog, &owner.bind_context(&[]), &names)?;
+    Ok(Some((statement, uses, owner.rights.clone())))
+}
 
 impl Session {
     /// Runs REFRESH MATERIALIZED VIEW, which is `statement`.
@@ -28,7 +52,7 @@ impl Session {
     ) -> Result<()> {
         let ddl = self.ddl_context(statement, params.clone()).await?;
         ddl.rights().require_owner(refresh.view.id)?;
-        let _owner = FixedRole::owner_of(&refresh.view, &ddl.state.session);
+        let _owner = FixedRole::owner_of(&refresh.view, &ddl.state.session).restricted();
         drop(ddl);
         let past = match self.refreshes_beside_writers(refresh).await? {
             true => self.fix_sources(refresh).await?,

@@ -1,6 +1,7 @@
 //! [`ReplicaSession`]: the session in which a subscription writes what it has received.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use catalog::access::Privileges;
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
@@ -60,7 +61,9 @@ impl ReplicaSession {
     ) -> Result<ReplicaSession> {
         let role =
             catalog.role_by_id(role).ok_or_else(|| corrupt("the owner of a subscription does not exist"))?;
-        OwnerSession::of_role(node, catalog, database, role, SETTINGS).map(ReplicaSession)
+        let session = OwnerSession::of_role(node, catalog, database, role, SETTINGS)?;
+        session.0.shared.is_subscription.store(true, Ordering::Relaxed);
+        Ok(ReplicaSession(session))
     }
 
     /// Begins a transaction, in place of any that is open. Constraints that can be deferred are.

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 
 use catalog::{DescriptorId, TableDescriptor};
 
+use super::restriction::Restriction;
 use super::{SessionShared, StatementSession};
 use crate::settings::Identity;
 
@@ -16,6 +17,7 @@ use crate::settings::Identity;
 pub(crate) struct FixedRole {
     shared: Arc<SessionShared>,
     before: Arc<Identity>,
+    restriction: Option<Box<Restriction>>,
 }
 
 impl FixedRole {
@@ -25,7 +27,7 @@ impl FixedRole {
         if shared.fixed_roles.fetch_add(1, Ordering::Relaxed) == 0 {
             shared.outer_role.store(before.current().id.0, Ordering::Relaxed);
         }
-        FixedRole { shared: shared.clone(), before }
+        FixedRole { shared: shared.clone(), before, restriction: None }
     }
 
     /// Takes the role of a table's owner. A table of the first release can have an owner that is not a role. Then the
@@ -39,6 +41,33 @@ impl FixedRole {
             fixed.shared.change_settings(|settings| settings.set_identity(identity));
         }
         fixed
+    }
+
+    /// Makes it a [security-restricted operation](super::restriction).
+    pub fn restricted(mut self) -> FixedRole {
+        self.restriction = Some(Box::new(Restriction::begin(&self.shared)));
+        self
+    }
+}
+
+impl StatementSession {
+    /// The same statement with the privileges of a table's owner. Names keep their meaning. `None` if the owner is its
+    /// role already, or is not a role.
+    pub fn of_owner(&self, table: &TableDescriptor) -> Option<StatementSession> {
+        let owner =
+            self.catalog.snapshot.role(&table.owner).filter(|owner| owner.id != self.rights.user.role.id)?;
+        let mut rights = (*self.rights).clone();
+        rights.user = self.rights.of(owner.id);
+        let mut copy = self.for_dry_run();
+        copy.is_dry_run = self.is_dry_run;
+        copy.is_in_block = self.is_in_block;
+        copy.shares_snapshot = self.shares_snapshot;
+        copy.has_written = self.has_written;
+        copy.snapshot = self.snapshot.clone();
+        copy.recorded = self.recorded.clone();
+        copy.user = owner.name.clone();
+        copy.rights = Arc::new(rights);
+        Some(copy)
     }
 }
 
@@ -54,6 +83,8 @@ impl SessionShared {
 
 impl Drop for FixedRole {
     fn drop(&mut self) {
+        // First, because the settings that it restores contain the role of the owner.
+        drop(self.restriction.take());
         self.shared.fixed_roles.fetch_sub(1, Ordering::Relaxed);
         if !Arc::ptr_eq(&self.before, &self.shared.identity()) {
             self.shared.change_settings(|settings| settings.set_identity((*self.before).clone()));

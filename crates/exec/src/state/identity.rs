@@ -58,6 +58,7 @@ impl StatementSession {
         let session = self.shared.identity().session.clone();
         let identity = match (name.to_ascii_lowercase().as_str(), value) {
             ("role" | "session_authorization", _) if self.shared.fixed_roles.load(Ordering::Relaxed) > 0 => {
+                self.shared.refuse_if_restricted(&format!("set parameter \"{name}\""))?;
                 return Err(denied(format!(
                     "cannot set parameter \"{name}\" within security-definer function"
                 )));

@@ -26,6 +26,7 @@ mod own_catalog;
 mod publisher_calls;
 pub(crate) mod read_only;
 mod recorded_values;
+mod restriction;
 mod routine_cache;
 pub(crate) mod seeded_random;
 mod shared;

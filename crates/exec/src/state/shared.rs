@@ -128,6 +128,10 @@ pub struct SessionShared {
     pub(super) fixed_roles: std::sync::atomic::AtomicU32,
     /// The id of the current role before the first of them.
     pub(super) outer_role: std::sync::atomic::AtomicU32,
+    /// The number of security-restricted operations under way.
+    pub(super) restrictions: std::sync::atomic::AtomicU32,
+    /// It applies the changes of a subscription.
+    pub(crate) is_subscription: AtomicBool,
     /// The class of an audited change that a nested session has made in the current transaction.
     pub(crate) nested_change: Mutex<Option<crate::audit::Class>>,
 }
@@ -195,6 +199,8 @@ impl SessionShared {
             trigger_depth: Default::default(),
             fixed_roles: Default::default(),
             outer_role: Default::default(),
+            restrictions: Default::default(),
+            is_subscription: AtomicBool::new(false),
             nested_change: Mutex::default(),
         }
     }

@@ -7,7 +7,7 @@ use catalog::{FIRST_USER_ID, TableDescriptor, TriggerDescriptor, TriggerEvent, T
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 
-use crate::operators::Cx;
+use crate::operators::{AsOwner, Cx};
 use crate::state::{SessionShared, TransitionTable, TriggerData};
 
 const TRIGGER_PROTOCOL_VIOLATED: &str = "39P01";
@@ -49,6 +49,8 @@ pub(super) async fn call(
     };
     let depth = Depth(cx.session().shared.clone());
     depth.0.trigger_depth.fetch_add(1, Ordering::Relaxed);
+    let mut owner = AsOwner::in_subscription(table, cx);
+    let cx = owner.cx();
     let returned = cx.state.calls.runner.call_trigger(cx, trigger.function, &data).await?;
     if trigger.timing == TriggerTiming::Before && !trigger.for_each_row && !returned.is_null() {
         return Err(Error::new(TRIGGER_PROTOCOL_VIOLATED, "BEFORE STATEMENT trigger cannot return a value"));

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use catalog::{ColumnId, TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
 use datum::{Datum, Expr, Result};
 
-use crate::operators::{Cx, eval_rows};
+use crate::operators::{AsOwner, Cx, eval_rows};
 
 /// What a statement does to a table: it decides which triggers fire.
 #[derive(Clone, Copy)]
@@ -28,6 +28,16 @@ pub(crate) struct Operation<'a> {
     pub event: TriggerEvent,
     /// The columns that UPDATE assigns.
     pub assigned: &'a [ColumnId],
+}
+
+/// Returns 42501 if a routine in a security-restricted operation leaves a trigger to COMMIT, where it would run as the
+/// caller. As in PostgreSQL, the check of a foreign key counts as a trigger. The rows of a subscription itself may do
+/// that: their triggers take the role of the owner again.
+pub(crate) fn check_may_defer(cx: &Cx<'_>) -> Result<()> {
+    match cx.state.calls.is_nested() {
+        true => cx.session().shared.refuse_if_restricted("fire deferred trigger"),
+        false => Ok(()),
+    }
 }
 
 /// Whether `session_replication_role` is `replica`.
@@ -114,7 +124,8 @@ impl Operation<'_> {
                 [old, new].map(|side| side.map_or(Datum::Null, |side| call::record(self.table, side, cx))),
             );
         }
-        eval_rows(cx, |eval| condition.eval_bool(&row, eval)).await
+        let mut owner = AsOwner::in_subscription(self.table, cx);
+        eval_rows(owner.cx(), |eval| condition.eval_bool(&row, eval)).await
     }
 
     /// The WHEN of a trigger. A statement binds it once.

@@ -200,6 +200,7 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
                 let deferred = cx.session().deferred.clone();
                 let constraint = event.trigger().constraint.filter(|constraint| constraint.deferrable);
                 if constraint.is_some_and(|c| deferred.lock().defers(c.oid, c.initially_deferred)) {
+                    super::check_may_defer(cx)?;
                     deferred.lock().triggers.push(event);
                     continue;
                 }
