@@ -76,6 +76,13 @@ impl Notifications {
         let outgoing = Arc::new(outgoing);
         let nodes = self.peers.members();
         let mut queues = self.queues.lock();
+        // A node that was taken for lost can return, and must then learn of the gap (NT3).
+        for (_, queue) in queues.iter_mut().filter(|(node, _)| !nodes.contains(*node)) {
+            queue.transactions.push_back((Instant::now(), outgoing.clone()));
+            if !queue.has_task {
+                queue.give_up();
+            }
+        }
         for node in nodes.into_iter().filter(|node| *node != self.peers.me().node) {
             if queues.entry(node).or_default().push(outgoing.clone()) {
                 tokio::spawn(deliver(Arc::downgrade(self), node));
