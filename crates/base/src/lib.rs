@@ -8,6 +8,7 @@ pub mod exhaustive;
 pub mod ids;
 mod invariant;
 pub mod key;
+pub mod key_map;
 pub mod map;
 pub mod memory;
 pub mod metrics;

@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use proto::wire::replication::{HeldLock, TransferState};
 use proto::{Grant, TxnRef};
 
-use crate::lock_table::LockTable;
+use crate::lock_table::{LockTable, PackedLocks};
 
 /// Row locks by key.
 pub(crate) type Locks = Vec<(Key, Vec<(TxnRef, Grant)>)>;
@@ -34,17 +34,24 @@ pub struct HandoffState {
     parent: Option<RangeId>,
     mark: Timestamp,
     locks: Locks,
+    packed: Vec<PackedLocks>,
 }
 
 impl HandoffState {
-    pub(crate) fn new(parent: RangeId, mark: Timestamp, locks: Locks) -> HandoffState {
-        HandoffState { parent: Some(parent), mark, locks }
+    pub(crate) fn new(
+        parent: RangeId,
+        mark: Timestamp,
+        locks: Locks,
+        packed: Vec<PackedLocks>,
+    ) -> HandoffState {
+        HandoffState { parent: Some(parent), mark, locks, packed }
     }
 
     /// The state that an earlier leaseholder of the same range has written into the log.
     pub fn from_transfer(state: &TransferState) -> HandoffState {
         let lock = |lock: &HeldLock| (lock.key.clone(), vec![(lock.txn.clone(), lock.grant)]);
-        HandoffState { parent: None, mark: state.mark, locks: state.locks.iter().map(lock).collect() }
+        let locks = state.locks.iter().map(lock).collect();
+        HandoffState { parent: None, mark: state.mark, locks, packed: Vec::new() }
     }
 
     /// At or above the timestamp of every read in the span before this incarnation.
@@ -75,7 +82,7 @@ impl HandoffStates {
     /// An incarnation begins, with the hand-off state that it has received, if any.
     pub(crate) fn begin(&self, range: RangeId, table: &Arc<LockTable>, handoff: Option<HandoffState>) {
         if let Some(handoff) = handoff {
-            table.take_over(handoff.parent, handoff.locks);
+            table.take_over(handoff.parent, handoff.locks, handoff.packed);
         }
         let mut inner = self.inner.lock();
         inner.tables.retain(|_, table| table.strong_count() > 0);
@@ -104,6 +111,7 @@ impl HandoffStates {
             let mut inner = self.inner.lock();
             if let Some(handoff) = inner.states.get_mut(&range) {
                 handoff.locks.iter_mut().for_each(|(_, held)| held.retain(|(owner, _)| owner.id != txn));
+                handoff.packed.retain(|locks| locks.txn.id != txn);
             }
             inner.tables.get(&range).and_then(Weak::upgrade)
         };

@@ -95,7 +95,7 @@ pub(crate) struct Core {
     pub changed_keys: ChangedKeys,
 }
 
-/// At most this many row locks go to the next leaseholder. Losing the rest costs conflicts only.
+/// At most this many row locks go to the next leaseholder. The rest is lost, as in a crash.
 const TRANSFER_LOCKS_MAX: usize = 10_000;
 
 impl Leaseholder {
@@ -248,6 +248,11 @@ impl Leaseholder {
     /// The row locks that are held here, for the next leaseholder. Call it before [`Leaseholder::close`].
     pub fn held_locks(&self) -> Vec<HeldLock> {
         self.0.locks.all(TRANSFER_LOCKS_MAX)
+    }
+
+    /// Whether [`Leaseholder::held_locks`] would leave out locks that clients have asked for.
+    pub fn would_lose_locks(&self) -> bool {
+        self.0.locks.has_more_holds_than(TRANSFER_LOCKS_MAX)
     }
 
     /// Adds the row locks that are waited for, with their holders. Other locks are added while `room` lasts.

@@ -11,29 +11,34 @@
 //! A waiter waits for holders of conflicting locks, and for earlier waiters that want a conflicting lock. An upgrade
 //! overtakes them, except for an equal upgrade. The node's [`WaitGraph`] knows all waits, and refuses one that would
 //! close a cycle. A lock is void if the process of its transaction's coordinator is gone.
+//!
+//! The locks of a large transaction are [`packed`], and get a queue only when another transaction wants them.
 
 mod claims;
 mod grants;
 mod overtake;
+mod packed;
 mod queue;
+mod transfer;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::map::{HashMap, HashSet};
+use base::memory::Account;
 use base::trace::{self, Kind};
 use base::{Key, RangeId, TxnId};
 use lock_waits::{Mailbox, Verdict};
 use parking_lot::Mutex;
-use proto::wire::replication::HeldLock;
 use proto::{Grant, KvError, LockStrength, LockWait, RowLockStatus, TxnRef};
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use self::grants::Grants;
+pub(crate) use self::packed::PackedLocks;
 use self::queue::{Holder, Queue, Waiter};
 use crate::lease_handoff::{HandoffStates, Locks};
 use crate::rmw_queue::RmwQueue;
@@ -68,8 +73,12 @@ pub(crate) struct LockTable {
     handoffs: Arc<HandoffStates>,
     coordinators: Arc<dyn Coordinators>,
     locks_max: usize,
-    /// The number of locked keys, and of transactions with locks in other ranges. Commits look at this before they
-    /// take the mutex.
+    /// See [`Settings::queued_locks_max`].
+    queued_max: usize,
+    /// The memory for packed locks.
+    memory: Account,
+    /// The number of queues, and of transactions with packed locks or with locks in other ranges. Commits look at
+    /// this before they take the mutex.
     keys: AtomicUsize,
     inner: Mutex<Inner>,
     /// Queues of transactions that read a row and then write it. They are not locks, but end with them.
@@ -86,6 +95,8 @@ struct Inner {
     /// such a transaction may reach only one of them. (If another node leads the other range, the locks there are
     /// lost already. The entry may then stay until this incarnation ends.)
     elsewhere: HashMap<TxnId, SmallVec<[RangeId; 1]>>,
+    packed: BTreeMap<TxnId, PackedLocks>,
+    /// The number of locks in `queues`.
     held: usize,
     closed: bool,
 }
@@ -111,6 +122,11 @@ pub(crate) enum LockOutcome {
 }
 
 impl Inner {
+    /// Whether a transaction holds or waits for a lock on this key.
+    fn is_locked(&self, key: &Key) -> bool {
+        self.queues.contains_key(key) || self.packed.values().any(|locks| locks.grants(key).is_some())
+    }
+
     /// Notes that a transaction does not hold this key any more.
     fn forget_key(&mut self, txn: TxnId, key: &Key) {
         if let Some(locks) = self.by_txn.get_mut(&txn) {
@@ -145,6 +161,8 @@ impl LockTable {
             handoffs,
             coordinators,
             locks_max: settings.locks_max,
+            queued_max: settings.queued_locks_max,
+            memory: settings.lock_memory.clone(),
             keys,
             inner,
             rmw_queue,
@@ -166,6 +184,7 @@ impl LockTable {
     ///
     /// # Errors
     /// `LockNotAvailable` (NOWAIT, or the wait timed out), `Deadlock`, or `NotLeader` when the incarnation ends.
+    /// 53200 if a large transaction finds the memory for locks exhausted.
     pub(crate) async fn acquire_grant(
         self: &Arc<Self>,
         key: &Key,
@@ -180,13 +199,14 @@ impl LockTable {
                 if inner.closed {
                     return Err(self.ended());
                 }
-                if inner.held >= self.locks_max {
-                    return Err(KvError::Unavailable {
-                        range: self.range,
-                        why: "it holds too many row locks".into(),
-                    });
+                if wait == LockWait::SkipLocked && self.skips_packed(&inner, key, txn.id, strength) {
+                    return Ok(LockOutcome::Skip);
                 }
+                self.unpack_blockers(&mut inner, key, txn.id, strength);
                 self.release_gone(&mut inner, key, strength);
+                if self.pack(&mut inner, key, txn, grant)? {
+                    return Ok(LockOutcome::Held { waited: false });
+                }
                 let queue = inner.queues.entry(key.clone()).or_default();
                 let holder = queue.conflicting_holders(txn.id, strength).next().map(|held| held.txn.id);
                 if holder.is_none() && !queue.is_behind(txn, strength) {
@@ -227,6 +247,7 @@ impl LockTable {
         }
         let mut inner = self.inner.lock();
         for (key, strength) in wanted {
+            self.unpack_blockers(&mut inner, key, txn, strength);
             self.release_gone(&mut inner, key, strength);
             let Some(queue) = inner.queues.get(key) else { continue };
             if let Some(held) = queue.conflicting_holders(txn, strength).next() {
@@ -249,6 +270,7 @@ impl LockTable {
             if inner.closed {
                 return Err(self.ended());
             }
+            self.unpack_blockers(&mut inner, key, txn.id, strength);
             match inner.queues.get(key) {
                 Some(queue) if queue.conflicting_holders(txn.id, strength).next().is_some() => {}
                 _ => return Ok(()),
@@ -269,8 +291,11 @@ impl LockTable {
             self.release_one(&mut inner, &key, txn);
         }
         let elsewhere = inner.elsewhere.remove(&txn);
+        let packed = inner.packed.remove(&txn);
         self.count(&inner);
         drop(inner);
+        // Outside of the mutex, because there may be millions.
+        drop(packed);
         for range in elsewhere.unwrap_or_default() {
             self.handoffs.release(range, txn);
         }
@@ -280,13 +305,13 @@ impl LockTable {
     pub(crate) fn are_wanted(&self, keys: &[Key]) -> bool {
         self.keys.load(Ordering::Acquire) != 0 && {
             let inner = self.inner.lock();
-            keys.iter().any(|key| inner.queues.contains_key(key))
+            keys.iter().any(|key| inner.is_locked(key))
         }
     }
 
     /// The keys from `at` on now belong to another range. Returns their locks, and sends their waiters there with the
     /// error `changed`.
-    pub(crate) fn split_off(&self, at: &Key, to: RangeId, changed: &KvError) -> Locks {
+    pub(crate) fn split_off(&self, at: &Key, to: RangeId, changed: &KvError) -> (Locks, Vec<PackedLocks>) {
         self.rmw_queue.close_from(at);
         let mut inner = self.inner.lock();
         let gone: Vec<Key> = inner.queues.keys().filter(|key| *key >= at).cloned().collect();
@@ -305,18 +330,11 @@ impl LockTable {
             locks.push((key, queue.holders.iter().flat_map(Holder::each_grant).collect()));
         }
         inner.announced.retain(|key| key < at);
+        let upper = inner.packed.values_mut().map(|packed| packed.split_off(at, &self.memory));
+        let packed: Vec<PackedLocks> = upper.filter(|packed| packed.count() > 0).collect();
+        packed.iter().for_each(|packed| inner.note_elsewhere(packed.txn.id, to));
         self.count(&inner);
-        locks
-    }
-
-    /// At most `max` of the locks that are held.
-    pub(crate) fn all(&self, max: usize) -> Vec<HeldLock> {
-        let inner = self.inner.lock();
-        let each = inner.queues.iter().flat_map(|(key, queue)| {
-            let lock = move |(txn, grant)| HeldLock { key: key.clone(), txn, grant };
-            queue.holders.iter().flat_map(Holder::each_grant).map(lock)
-        });
-        each.take(max).collect()
+        (locks, packed)
     }
 
     /// Adds the holders and waiters of each key that has waiters. Other locks are added while `room` lasts.
@@ -324,7 +342,8 @@ impl LockTable {
         if self.keys.load(Ordering::Acquire) == 0 {
             return;
         }
-        for (key, queue) in &self.inner.lock().queues {
+        let inner = self.inner.lock();
+        for (key, queue) in &inner.queues {
             if queue.waiters.is_empty() {
                 let Some(left) = room.checked_sub(queue.holders.len()) else { continue };
                 *room = left;
@@ -334,11 +353,26 @@ impl LockTable {
             let status = |(txn, strength, waited)| RowLockStatus { key: key.clone(), txn, strength, waited };
             out.extend(held.chain(waiting).map(status));
         }
+        for (txn, packed) in &inner.packed {
+            for (key, grants) in packed.iter().take(*room) {
+                *room -= 1;
+                out.extend(grants.strength().map(|strength| RowLockStatus {
+                    key,
+                    txn: *txn,
+                    strength,
+                    waited: None,
+                }));
+            }
+        }
     }
 
     /// Takes over locks that were held before: at an earlier leaseholder, or while these keys belonged to `parent`.
-    pub(crate) fn take_over(&self, parent: Option<RangeId>, locks: Locks) {
+    pub(crate) fn take_over(&self, parent: Option<RangeId>, locks: Locks, packed: Vec<PackedLocks>) {
         let mut inner = self.inner.lock();
+        for packed in packed {
+            parent.into_iter().for_each(|parent| inner.note_elsewhere(packed.txn.id, parent));
+            inner.packed.insert(packed.txn.id, packed);
+        }
         for (key, held) in locks {
             if !held.is_empty() {
                 inner.queues.entry(key.clone()).or_default();
@@ -358,6 +392,9 @@ impl LockTable {
         }
         let mut inner = self.inner.lock();
         for key in keys {
+            if let Some(packed) = inner.packed.get_mut(&txn) {
+                packed.remove(key);
+            }
             inner.forget_key(txn, key);
             self.release_one(&mut inner, key, txn);
         }
@@ -370,6 +407,7 @@ impl LockTable {
         let mut inner = self.inner.lock();
         inner.closed = true;
         inner.by_txn.clear();
+        inner.packed.clear();
         inner.announced.clear();
         inner.elsewhere.clear();
         inner.held = 0;
@@ -384,7 +422,8 @@ impl LockTable {
 
     /// The number of locks held.
     pub(crate) fn held(&self) -> usize {
-        self.inner.lock().held
+        let inner = self.inner.lock();
+        inner.held + inner.packed.values().map(PackedLocks::count).sum::<usize>()
     }
 
     /// Releases the locks on a key whose transactions are over although this range was never told. It asks their
@@ -413,7 +452,7 @@ impl LockTable {
     }
 
     fn count(&self, inner: &Inner) {
-        self.keys.store(inner.queues.len() + inner.elsewhere.len(), Ordering::Release);
+        self.keys.store(inner.queues.len() + inner.packed.len() + inner.elsewhere.len(), Ordering::Release);
     }
 
     fn enqueue(
@@ -424,6 +463,7 @@ impl LockTable {
         strength: LockStrength,
         takes: Option<Grant>,
     ) -> QueuePlace {
+        self.unpack(inner, key);
         let (answer, received) = oneshot::channel();
         let (wait, verdicts) = self.waits.begin(txn, key, strength);
         let queue = inner.queues.entry(key.clone()).or_default();
@@ -498,6 +538,7 @@ impl LockTable {
             .map(|held| held.txn.id)
             .collect();
         for txn in gone {
+            inner.packed.remove(&txn);
             for key in inner.by_txn.remove(&txn).unwrap_or_default().keys {
                 self.release_one(inner, &key, txn);
             }
@@ -621,6 +662,8 @@ impl Drop for QueuePlace {
     }
 }
 
+#[cfg(test)]
+mod packed_tests;
 #[cfg(test)]
 mod queue_tests;
 #[cfg(test)]

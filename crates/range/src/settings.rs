@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admission::Admission;
+use base::memory::Account;
 use base::metrics::Counter;
 use base::{Key, NodeId, ProcessId, Timestamp};
 use proto::{BoxFuture, TxnRef};
@@ -82,8 +83,13 @@ pub struct Settings {
     pub exports: Exports,
     /// The largest effect of a command: it is one log entry. Only a command with a very wide row comes near it.
     pub command_bytes_max: u64,
-    /// Locks that one incarnation keeps. They are in memory.
+    /// The size of the lock table of an incarnation, without packed locks. From a quarter of it on, all but small
+    /// transactions pack their locks. From half of it on, new keys are not claimed.
     pub locks_max: usize,
+    /// A transaction with so many locks in a range packs its further ones. That saves memory, and changes no answer.
+    pub queued_locks_max: usize,
+    /// The memory for the packed locks of all ranges of the node.
+    pub lock_memory: Account,
     /// Decided transactions that are remembered, so that readers do not wait until their intents are resolved.
     pub decided_max: usize,
     /// Intents that one answer contains, and that one command resolves.
@@ -116,6 +122,8 @@ impl Default for Settings {
             exports: Exports::default(),
             command_bytes_max: 128 << 20,
             locks_max: 200_000,
+            queued_locks_max: 1_024,
+            lock_memory: Account::root("row locks", 256 << 20),
             decided_max: 16_384,
             intents_max: 4_096,
             lock_wait_max: Duration::from_secs(10),

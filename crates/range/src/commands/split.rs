@@ -108,8 +108,8 @@ impl Core {
             // before.
             let read = core.ts_cache.highest().max(core.thresholds.lock().closed);
             let mark = if planted::on(Bug::SplitForgetsReads) { base::Timestamp::ZERO } else { read };
-            let locks = core.locks.split_off(&at, child, &changed);
-            core.handoffs.put(child, HandoffState::new(core.id, mark, locks));
+            let (locks, packed) = core.locks.split_off(&at, child, &changed);
+            core.handoffs.put(child, HandoffState::new(core.id, mark, locks, packed));
         })
     }
 }

@@ -14,7 +14,7 @@ const LISTED_MAX: usize = 1024;
 impl LockTable {
     /// Whether there is room for locks that no statement depends on. Half of the table is left to the others.
     pub(crate) fn has_room_for_claims(&self) -> bool {
-        self.held() < self.locks_max / 2
+        self.inner.lock().held < self.locks_max / 2
     }
 
     /// Waits while another transaction changes the row or has claimed its key. It takes no lock.
@@ -29,6 +29,10 @@ impl LockTable {
         }
         let writer = {
             let mut inner = self.inner.lock();
+            let mut others = inner.packed.values().filter(|locks| locks.txn.id != txn.id);
+            if others.any(|locks| locks.grants(key).is_some_and(|grants| grants.is_writer())) {
+                self.unpack(&mut inner, key);
+            }
             self.release_gone(&mut inner, key, LockStrength::Share);
             let Some(queue) = inner.queues.get(key) else { return Ok(()) };
             let mut holders = queue.conflicting_holders(txn.id, LockStrength::Share);
@@ -51,7 +55,7 @@ impl LockTable {
         };
         let around = inner.announced.range(span.start.clone()..).take_while(|key| **key < span.end);
         let others = around.filter(|key| is_foreign(key)).take(LISTED_MAX).cloned().collect();
-        if !inner.closed && inner.held < self.locks_max / 2 && !inner.queues.contains_key(key) {
+        if !inner.closed && inner.held < self.locks_max / 2 && !inner.is_locked(key) {
             inner.queues.entry(key.clone()).or_default();
             inner.announced.insert(key.clone());
             self.grant(inner, key, txn, grant);

@@ -17,7 +17,7 @@ use crate::planted::{self, Bug};
 const NUMBERED_MAX: usize = 8;
 
 /// The grants of one holder, the oldest first.
-#[derive(Clone, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Grants(SmallVec<[Grant; 1]>);
 
 impl Grants {
@@ -65,6 +65,20 @@ impl Grants {
         Some(a.numbers.first.max(b.numbers.first)).filter(|number| !self.begins_at(*number))
     }
 
+    /// Removes the grants that have these numbers.
+    pub fn release(&mut self, numbers: LockNumbers) {
+        self.0.retain(|grant| !numbers.contains(grant.numbers));
+    }
+
+    /// Whether these are the same grants as the others, except that they may be older.
+    pub fn stands_for(&self, others: &Grants) -> bool {
+        self.0.len() == others.0.len()
+            && self.iter().zip(others.iter()).all(|(own, other)| {
+                let is_older = own.since.is_some() == other.since.is_some() && own.since <= other.since;
+                is_older && *own == Grant { since: own.since, ..*other }
+            })
+    }
+
     fn begins_at(&self, number: u64) -> bool {
         self.iter().any(|grant| grant.numbers.first == number)
     }
@@ -75,8 +89,11 @@ impl LockTable {
     /// holds no lock on the key.
     pub(crate) fn held_since(&self, txn: TxnId, key: &Key) -> Option<Timestamp> {
         let inner = self.inner.lock();
-        let holder = inner.queues.get(key)?.holder(txn)?;
-        Some(holder.grants.iter().filter_map(|grant| grant.since).min().unwrap_or(Timestamp::MAX))
+        let grants = match inner.queues.get(key).and_then(|queue| queue.holder(txn)) {
+            Some(holder) => &holder.grants,
+            None => inner.packed.get(&txn)?.grants(key)?,
+        };
+        Some(grants.iter().filter_map(|grant| grant.since).min().unwrap_or(Timestamp::MAX))
     }
 
     /// Frees the grants of a transaction that have these numbers. Its requests with these numbers that still wait for
@@ -89,6 +106,12 @@ impl LockTable {
         for key in keys {
             self.withdraw(&mut inner, key, txn, numbers);
         }
+        if let Some(packed) = inner.packed.get_mut(&txn) {
+            packed.release_numbers(numbers);
+            if packed.count() == 0 {
+                inner.packed.remove(&txn);
+            }
+        }
         let entries: Vec<(u64, Key)> = (inner.by_txn.get(&txn).into_iter())
             .flat_map(|locks| locks.numbered.range((numbers.first, Key::MIN)..))
             .take_while(|(number, _)| *number <= numbers.last)
@@ -98,7 +121,7 @@ impl LockTable {
             let (number, key) = &entry;
             let Some(queue) = inner.queues.get_mut(key) else { continue };
             let Some(mut holder) = queue.release(txn) else { continue };
-            holder.grants.0.retain(|grant| !numbers.contains(grant.numbers));
+            holder.grants.release(numbers);
             let (is_left, is_held) = (holder.grants.begins_at(*number), holder.grants.strength().is_some());
             queue.hold(holder);
             if !is_left && let Some(locks) = inner.by_txn.get_mut(&txn) {
@@ -179,7 +202,7 @@ mod tests {
         old.acquire_grant(&k, &a, grant(Share, 0), NoWait).await.unwrap();
         old.acquire_grant(&k, &a, grant(Update, 3), NoWait).await.unwrap();
         let locks = old.all(10).into_iter().map(|lock| (lock.key, vec![(lock.txn, lock.grant)]));
-        new.take_over(None, locks.collect());
+        new.take_over(None, locks.collect(), Vec::new());
         new.release_numbers(a.id, &[], LockNumbers::of(3));
         assert_eq!(new.all(10).iter().map(|lock| lock.grant).collect::<Vec<_>>(), [grant(Share, 0)]);
     }

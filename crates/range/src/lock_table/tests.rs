@@ -16,7 +16,7 @@ pub(super) fn txn(id: u128, age: u64) -> TxnRef {
     }
 }
 
-fn table_with(settings: Settings) -> Arc<LockTable> {
+pub(super) fn table_with(settings: Settings) -> Arc<LockTable> {
     Arc::new(LockTable::new(RangeId(1), Arc::default(), Arc::new(HandoffStates::new()), &settings))
 }
 
