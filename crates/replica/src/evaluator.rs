@@ -33,6 +33,11 @@ pub trait Evaluator: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// See [`Leaseholder::would_lose_locks`].
+    fn would_lose_locks(&self) -> bool {
+        false
+    }
+
     /// See [`Leaseholder::report_locks`].
     fn report_locks(&self, _room: &mut usize, _out: &mut Vec<RowLockStatus>) {}
 
@@ -176,6 +181,10 @@ impl Evaluator for Leaseholder {
 
     fn held_locks(&self) -> Vec<HeldLock> {
         Leaseholder::held_locks(self)
+    }
+
+    fn would_lose_locks(&self) -> bool {
+        Leaseholder::would_lose_locks(self)
     }
 
     fn report_locks(&self, room: &mut usize, out: &mut Vec<RowLockStatus>) {

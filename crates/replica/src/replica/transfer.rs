@@ -34,6 +34,11 @@ impl Replica {
         drop(env.spawn("leadership-transfer", async move { self.transfer(target).await }).await);
     }
 
+    /// See [`range::Leaseholder::would_lose_locks`].
+    pub(crate) fn would_lose_locks(&self) -> bool {
+        self.incarnation().is_some_and(|incarnation| incarnation.evaluator.would_lose_locks())
+    }
+
     async fn transfer(&self, target: NodeId) {
         // A new instance would not know of the transfer.
         let _awake = self.group.stay_awake().await;

@@ -101,6 +101,11 @@ impl Store {
         }
     }
 
+    /// Whether clients hold more row locks in a range than a transfer of its leadership carries.
+    pub fn would_lose_locks(&self, range: RangeId) -> bool {
+        self.0.get(range).is_some_and(|replica| replica.would_lose_locks())
+    }
+
     /// Transfers the leadership of one range to another voter.
     pub async fn transfer_leadership(&self, range: RangeId, to: NodeId) {
         if let Some(replica) = self.0.get(range) {

@@ -395,7 +395,8 @@ impl Start {
             ),
             scan_helpers: Some(range::ScanHelpers::new(self.env.clone(), self.config.scan_helpers)),
             exports: range::Exports::new(self.config.memory_bytes / 16, &self.metrics),
-            ..range::Settings::default()
+lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
+..range::Settings::default()
         };
         let retention = settings.retention();
         let evaluators = Ranges::new(clock.clone(), settings);

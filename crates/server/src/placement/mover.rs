@@ -37,6 +37,18 @@ impl Mover {
     /// If the range has changed since the move was planned, or the new replica cannot be added.
     pub async fn execute(&self, step: &Move) -> Result<(), String> {
         let here = self.store.node();
+        let moves_leader = match step.change {
+            Change::Leader { .. } => true,
+            Change::Replica { from, .. } => from == here,
+            Change::Merge { .. } => false,
+        };
+        // A node that leaves does not wait for a transaction, which may be idle.
+        if (moves_leader || step.via.is_some())
+            && step.reason != Reason::Leaving
+            && self.store.would_lose_locks(step.range)
+        {
+            return Err("transactions hold more row locks in it than a transfer carries".to_owned());
+        }
         if let Some(via) = step.via {
             let claimed = self.claim(step.range, step.generation)?;
             self.check_target(step, via).await?;
