@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   02 a c <node>                  the challenge of a node that has advisory locks and does not answer
+//!   02 a b                         only deleted: the fence for commits that are dated back (`txn::backdating`)
 //!   02 a d                         the nodes that leave or have left the cluster
 //!   02 a h                         the secret that seals the handles of unknown commits
 //!   02 a i                         the next free id
@@ -15,6 +16,7 @@
 //!   02 a q <id>                    the state of a sequence
 //!   02 a s <id>, 02 a t <id>       statistics of a table that were taken in the background, and their time
 //!   02 a u <scope> <node> <id>     what a node has counted of a table, an index or a database
+//!   02 a v <row or table>          only deleted: a row has got another primary key
 //!   02 a w <node>                  sessions of the node that wait for advisory locks, and the locks that they hold
 //!   02 a x <name>                  an external connection
 //!   02 a n <node>                  the last heartbeat of a gateway node with temporary schemas
@@ -146,6 +148,18 @@ pub fn stream_notes() -> Key {
 /// A replication slot. Without a name it is the prefix of all.
 pub fn replication_slot(name: &str) -> Key {
     Key::from([&apart(b'p'), b"s".as_slice(), name.as_bytes()].concat())
+}
+
+/// The key that a transaction deletes when it moves the row with this key to another one.
+pub fn moved_row(row: &Key) -> Key {
+    Key::from([apart(b'v').as_slice(), row.as_bytes()].concat())
+}
+
+/// The same for any number of rows in the table of this row.
+pub fn moved_rows(row: &Key) -> Key {
+    let mut key = apart(b'v');
+    key.extend(row.as_bytes().iter().take(1 + size_of::<u32>()));
+    Key::from(key)
 }
 
 /// An external connection.

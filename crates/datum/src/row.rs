@@ -315,6 +315,17 @@ impl RowLayout {
     }
 }
 
+/// Appends a NULL to an encoded value. Its column id is the next after that of the last entry.
+pub fn append_null(value: &mut Vec<u8>) {
+    codec::put_entry(value, 1, &Datum::Null);
+}
+
+/// Whether an encoded value has an entry for this column.
+pub fn has_entry(value: &[u8], id: u32) -> bool {
+    EntryCursor::new(value, 0, value.len())
+        .is_some_and(|mut entries| matches!(entries.find(value, id), Ok(Some(_))))
+}
+
 /// Checks the types of every row that is written. The bytes do not contain the type: a value of another type than its
 /// column could not be read again, or would be read as another value.
 fn check_type(datum: &Datum, ty: Type) -> Result<()> {

@@ -7,6 +7,7 @@ mod ahead;
 mod deferred;
 mod postponed;
 mod read_committed;
+mod row_identity;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -57,6 +58,12 @@ pub(crate) struct Txn {
     conflict: Option<txn::Error>,
     /// The number of puts and deletes.
     pub writes: u64,
+    /// Some of them are deletes.
+    has_deleted: bool,
+    /// See [`Txn::note_moved`].
+    moved_rows: usize,
+    /// See [`Txn::fence_exported_snapshot`].
+    is_export_fenced: bool,
     /// The snapshot was taken for the current statement.
     fresh: bool,
     /// What it has read by key, see [`crate::hot_rows`].
@@ -104,6 +111,9 @@ impl Txn {
             inner,
             conflict: None,
             writes: 0,
+            has_deleted: false,
+            moved_rows: 0,
+            is_export_fenced: false,
             fresh: false,
             seen: ReadKeys::default(),
             usage: TableUsage::default(),
@@ -165,7 +175,7 @@ impl Txn {
     }
 
     fn add_guarded(&mut self, keys: &[Key], env: &Env) {
-        if self.locks {
+        if self.locks || self.inner.has_holds() {
             return;
         }
         self.inner.forget_locks();
@@ -195,9 +205,36 @@ impl Txn {
     /// A statement requests a lock: from now on all locks are kept until the end.
     fn keep(&mut self) {
         (self.locks, self.only_keys_at) = (true, None);
+        self.keep_guarded();
+    }
+
+    /// The early release of unrequested locks would free the requested ones in their ranges too.
+    fn keep_guarded(&self) {
         if let Some(guarded) = &self.guarded {
             *guarded.lock() = None;
         }
+    }
+
+    /// See [`Transaction::note_holds`].
+    pub fn note_holds(&mut self, keys: &[Key]) -> Result<()> {
+        self.keep_guarded();
+        let noted = self.inner.note_holds(keys);
+        self.note(noted)
+    }
+
+    /// See [`Transaction::has_only_holds`].
+    pub fn has_only_holds(&self) -> bool {
+        self.inner.has_only_holds()
+    }
+
+    /// After the statement that has exported the snapshot: the work that keeps later commits out of it (T14).
+    pub fn fence_exported_snapshot(&mut self) -> Option<proto::BoxFuture<'_, ()>> {
+        if !self.snapshot.is_exported.load(Ordering::Relaxed)
+            || std::mem::replace(&mut self.is_export_fenced, true)
+        {
+            return None;
+        }
+        Some(Box::pin(self.inner.coordinator().fence_commits()))
     }
 
     /// Rows are about to be read by key, without a lock.
@@ -537,6 +574,7 @@ impl Txn {
         self.seen.change(&key);
         self.usage.write(&key);
         self.writes += 1;
+        self.has_deleted = true;
         let deleted = self.inner.delete(key);
         self.note(deleted)
     }

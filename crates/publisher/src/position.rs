@@ -8,11 +8,13 @@ use crate::{Service, to_sql};
 
 impl Service {
     /// A boundary above all that was committed before this call, and below all that begins after it, at any node (P2).
-    /// It takes two round trips and the rest of a cell. If a node does not answer, it takes twice `--max-offset`.
+    /// It takes two round trips, the rest of a cell and a small commit. If a node does not answer, it takes twice
+    /// `--max-offset`.
     pub(crate) async fn present_boundary(&self) -> Result<Lsn> {
         let coordinator = &self.node.coordinator;
         let boundary = Lsn::above(coordinator.above_all_commits().await.map_err(to_sql)?);
         coordinator.wait_out(Timestamp::new(boundary.0, 0)).await;
+        Box::pin(coordinator.fence_commits()).await;
         Ok(boundary)
     }
 

@@ -64,6 +64,8 @@ pub struct Coordinator {
     pub(crate) live: Registry,
     pub(crate) promises: Promises,
     pub(crate) rounds: Rounds,
+    /// See [`Coordinator::fence_local_commits`].
+    pub(crate) local_fence_ts: parking_lot::Mutex<Timestamp>,
     pub(crate) footprints: Footprints,
     /// Transactions that have ended without writing, and are still releasing their locks.
     pub(crate) unlocking: Registry,
@@ -98,6 +100,7 @@ impl Coordinator {
             live: Registry::default(),
             promises: Promises::default(),
             rounds: Rounds::default(),
+            local_fence_ts: parking_lot::Mutex::default(),
             footprints: Footprints::default(),
             unlocking: Registry::default(),
             peers: parts.peers,

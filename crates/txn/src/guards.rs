@@ -14,7 +14,7 @@ use crate::transaction::Transaction;
 
 /// Further guards are joined as the spans of a read set are, which can cause conflicts but cannot hide one.
 const EXACT_MAX: usize = 50_000;
-/// Only so many locks are guarded: a transfer of the leadership does not carry more.
+/// Only so many locks are guarded. With more, the [holds](crate::holds) are checked before the commit.
 const LOCKS_MAX: usize = 10_000;
 /// With more locks than this, those on written rows are not guarded. The rows themselves are.
 const WRITTEN_LOCKS_MAX: usize = 1_000;
@@ -55,6 +55,11 @@ impl Guards {
     /// Whether the next guard keeps its kind.
     pub fn has_room(&self) -> bool {
         self.exact.len() + self.late.len() < EXACT_MAX
+    }
+
+    /// Whether there are too many locks to guard them all.
+    pub fn omits_locks(&self) -> bool {
+        self.locks > LOCKS_MAX
     }
 
     /// Adds a span to [`Guards::long`].
@@ -155,6 +160,11 @@ impl Transaction {
     /// About how many rows a READ COMMITTED transaction has locked.
     pub fn locked_rows(&self) -> usize {
         self.guards.locks
+    }
+
+    /// Whether further guards will soon be joined, so that they cover rows which the transaction has not locked.
+    pub fn is_short_of_guards(&self) -> bool {
+        self.guards.exact.len() + self.guards.late.len() >= EXACT_MAX - EXACT_MAX / 20
     }
 
     /// The present position among the guards.

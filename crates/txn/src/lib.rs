@@ -16,6 +16,7 @@
 
 mod ahead;
 mod as_of;
+mod backdating;
 pub mod buffer;
 mod claim;
 mod claim_ahead;
@@ -27,6 +28,7 @@ mod error;
 mod export;
 mod footprint;
 mod guards;
+mod holds;
 mod intent_resolver;
 mod key_checks;
 mod known;

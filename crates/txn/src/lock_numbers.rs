@@ -44,7 +44,8 @@ impl Numbering {
         Some(number)
     }
 
-    fn current(&self) -> u64 {
+    /// The number of the locks that are taken now.
+    pub fn current(&self) -> u64 {
         self.savepoints.last().map_or(0, |(_, number)| *number)
     }
 }
@@ -74,6 +75,7 @@ impl Transaction {
         self.locks.claims.forget_last();
         self.forget_claims_ahead();
         self.forget_locks();
+        self.holds.release_from(first);
         if self.locks.numbering.last_used < first || !self.states_locks() {
             return false;
         }

@@ -132,12 +132,12 @@ impl Transaction {
                     locked
                 }
             };
+            let rows: Vec<&Key> =
+                locked.iter().filter(|(_, value)| value.is_some()).map(|(i, _)| &keys[*i]).collect();
+            self.track_all_locked(&rows, lock.strength);
             for (i, value) in locked {
                 match value {
-                    Some(value) => {
-                        self.track_locked(&keys[i], lock.strength);
-                        found.push((i, Some(value)));
-                    }
+                    Some(value) => found.push((i, Some(value))),
                     // With SKIP LOCKED only the returned rows count as read.
                     None if lock.wait == LockWait::SkipLocked => found.push((i, None)),
                     None => absent.push(i),
@@ -239,6 +239,26 @@ impl Transaction {
             Err(Error::Conflict { .. }) => plain(self).await,
             Err(error) => Err(error),
         }
+    }
+
+    /// Whether another transaction has written or deleted one of these keys above `since_ts`, or is committing such a
+    /// write. The snapshot does not move, and the read is not recorded.
+    ///
+    /// # Errors
+    /// If the keys are unavailable.
+    pub async fn is_any_written_above(&mut self, keys: &[Key], since_ts: Timestamp) -> Result<bool, Error> {
+        // Each newer version counts as uncertain.
+        let snapshot = Snapshot { read_ts: since_ts, limit: Timestamp::MAX };
+        let read = ReadOptions { begun: None, stale_ok: false, ..self.read_options(snapshot) };
+        let request = GetRequest { keys: keys.to_vec(), read };
+        let mut tries = Tries::start();
+        while let Err(error) = self.coordinator.send(Request::Get(request.clone())).await {
+            match self.absorb(error, since_ts, &mut tries).await {
+                Err(Error::Conflict { .. }) => return Ok(true),
+                absorbed => absorbed?,
+            }
+        }
+        Ok(false)
     }
 
     /// Locks keys, with or without rows.

@@ -18,7 +18,7 @@ use proto::{GetRequest, GuardKind, LockOptions, LockStrength, Request, Response}
 use crate::buffer;
 use crate::error::Error;
 use crate::memory::Memory;
-use crate::read_set::ReadSet;
+use crate::read_set::{ReadSet, is_successor};
 use crate::transaction::{Snapshot, Transaction};
 
 /// What a statement sees, kept for later.
@@ -250,28 +250,27 @@ impl Transaction {
         }
     }
 
+    /// The same for many rows. Consecutive keys share a span, so that a mass change needs few guards.
+    pub(crate) fn track_all_locked(&mut self, keys: &[&Key], strength: LockStrength) {
+        for run in keys.chunk_by(|a, b| is_successor(a, b)) {
+            match run {
+                [first, .., last] if strength != LockStrength::KeyShare && self.is_relaxed() => {
+                    self.track(Span::new(Key::clone(first), last.next()), Some(GuardKind::Unchanged));
+                    run.iter().for_each(|key| self.guard_lock(key));
+                }
+                _ => run.iter().for_each(|key| self.track_locked(key, strength)),
+            }
+        }
+    }
+
     /// Records that a locking read has found no row. Only a check depends on that.
     pub(crate) fn track_absent(&mut self, key: &Key) {
         let is_check = matches!(self.mode, ReadMode::Latest { is_check: true, .. });
         self.track(Span::point(key.clone()), is_check.then_some(GuardKind::Unchanged));
     }
 
-    /// Under READ COMMITTED: locks rows, and reads their newest versions. The statement keeps its snapshot (RC1).
-    ///
-    /// # Errors
-    /// As [`Transaction::get`].
-    pub async fn lock_newest(
-        &mut self,
-        keys: &[Key],
-        lock: LockOptions,
-    ) -> Result<Vec<Option<Bytes>>, Error> {
-        match self.lock_in_snapshot(keys, lock).await? {
-            Some(values) => Ok(values),
-            None => Box::pin(self.lock_latest(keys, lock)).await,
-        }
-    }
-
-    /// The same for rows that the statement has read. Returns only those that differ from its snapshot.
+    /// Under READ COMMITTED: locks rows that the statement has read. Returns the newest versions of those that differ
+    /// from its snapshot, which it keeps (RC1).
     ///
     /// # Errors
     /// As [`Transaction::get`].
@@ -294,8 +293,11 @@ impl Transaction {
         Ok(changed)
     }
 
-    /// `None` if one of the rows has a version above the snapshot.
-    async fn lock_in_snapshot(
+    /// Locks rows and reads them. `None` if one of them has a version above the snapshot.
+    ///
+    /// # Errors
+    /// As [`Transaction::get`].
+    pub async fn lock_in_snapshot(
         &mut self,
         keys: &[Key],
         lock: LockOptions,
@@ -309,7 +311,15 @@ impl Transaction {
         }
     }
 
-    async fn lock_latest(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>, Error> {
+    /// Locks rows, and reads their newest versions. The statement keeps its snapshot (RC1).
+    ///
+    /// # Errors
+    /// As [`Transaction::get`].
+    pub async fn lock_latest(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+    ) -> Result<Vec<Option<Bytes>>, Error> {
         self.read_latest(false)?;
         let got = self.get(keys, Some(lock)).await;
         self.end_check();
@@ -317,7 +327,10 @@ impl Transaction {
     }
 
     /// The stored values at read_ts, without an uncertainty interval. The read is not recorded.
-    pub(crate) async fn read_exactly(
+    ///
+    /// # Errors
+    /// As [`Transaction::get`].
+    pub async fn read_exactly(
         &mut self,
         keys: &[Key],
         lock: Option<LockOptions>,

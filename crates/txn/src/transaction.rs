@@ -19,6 +19,7 @@ use crate::deferred::Deferred;
 use crate::error::Error;
 use crate::footprint::Footprint;
 use crate::guards::Guards;
+use crate::holds::Holds;
 use crate::leased::{CommitLease, LeasedKey};
 use crate::lock_numbers::Numbering;
 use crate::memory::Memory;
@@ -89,6 +90,7 @@ pub struct Transaction {
     /// See [`Transaction::set_counted`].
     is_counted: bool,
     pub(crate) locks: Locks,
+    pub(crate) holds: Holds,
     pub(crate) footprint: Footprint,
     /// See [`Transaction::note_pause`].
     pub(crate) paused_at: Option<Timestamp>,
@@ -142,6 +144,7 @@ impl Transaction {
             deferred: Deferred::default(),
             is_counted: false,
             locks: Locks::default(),
+            holds: Holds::new(account),
             paused_at: None,
             rows_read: 0,
             memory: None,
@@ -241,6 +244,14 @@ impl Transaction {
     /// If a temporary file cannot be read.
     pub fn is_written_after(&self, key: &Key, sequence: u64) -> Result<bool, Error> {
         self.buffer.is_written_after(key, sequence)
+    }
+
+    /// Whether the transaction's last write of a key is a deletion.
+    ///
+    /// # Errors
+    /// If a temporary file cannot be read.
+    pub fn has_deleted(&self, key: &Key) -> Result<bool, Error> {
+        Ok(matches!(self.buffer.get(key, self.buffer.read_sequence(OwnWrites::All))?, Some(None)))
     }
 
     /// Writes a value at COMMIT.
@@ -392,6 +403,9 @@ impl Transaction {
         self.end_check();
         if !self.deferred.is_empty() {
             self.settle_undone().await?;
+        }
+        if self.is_read_committed() && self.guards.omits_locks() {
+            Box::pin(self.check_holds()).await?;
         }
         self.seal_guards()?;
         self.coordinator.footprints.add(&mut self.footprint);

@@ -1,7 +1,7 @@
 //! The system column xmin: the low 32 bits of the id of the transaction that has written a row.
 //!
-//! It is the last entry of the row's value, under an id that no other column has. Stored descriptors do not contain it,
-//! so only the statements that name it decode it.
+//! It follows the columns in the row's value, under an id that no other column has. Stored descriptors do not contain it,
+//! so only the statements that name it decode it. Only the mark of a [reinserted](is_reinserted) row comes after it.
 
 use std::sync::Arc;
 
@@ -18,6 +18,18 @@ pub const XMIN_ID: ColumnId = 1 << 24;
 
 /// Its value in rows that were written without it. PostgreSQL has this id for frozen rows.
 pub const FROZEN_XMIN: u32 = 2;
+
+/// Whether the transaction that has inserted this value had deleted a row with the same key. An update drops the mark.
+pub fn is_reinserted(value: &[u8]) -> bool {
+    datum::row::has_entry(value, XMIN_ID + 1)
+}
+
+/// A value that ends with xmin, with the mark of [`is_reinserted`]. It needs cluster version 7.
+pub fn reinserted(value: &[u8]) -> Vec<u8> {
+    let mut marked = value.to_vec();
+    datum::row::append_null(&mut marked);
+    marked
+}
 
 impl TableDescriptor {
     /// Whether this is a descriptor that [`TableDescriptor::with_xmin`] has made.
@@ -66,5 +78,9 @@ mod tests {
         assert_eq!((bytes[length] >> 3, &bytes[length + 1..]), (31, &[255, 255, 63, 18][..]));
         assert_eq!(bytes, versioned.encode_value(&[Datum::Int4(5), Datum::Oid(9)]).unwrap());
         assert_eq!(decoded(&plain, &bytes), [Datum::Int4(5)]);
+        let marked = reinserted(&bytes);
+        assert_eq!(marked[bytes.len()..], [8]);
+        assert!(is_reinserted(&marked) && !is_reinserted(&bytes) && !is_reinserted(&bytes[..length]));
+        assert_eq!(decoded(&versioned, &marked), [Datum::Int4(5), Datum::Oid(9)]);
     }
 }

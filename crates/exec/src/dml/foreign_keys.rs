@@ -437,10 +437,9 @@ pub(super) fn missing_target(check: &Check, session: &StatementSession) -> Error
     }
 }
 
-/// The maximum number of targets that a statement locks at once: a bulk load would fill the lock table.
+/// The most targets that a serializable statement locks at once: locks would slow a bulk load down. READ COMMITTED,
+/// whose clients do not expect conflicts, has no such limit.
 const LOCKED_TARGETS_MAX: usize = 64;
-/// A READ COMMITTED transaction, whose client does not expect conflicts, locks more at once until it has so many.
-const READ_COMMITTED_TARGETS_MAX: usize = 10_000;
 
 /// Whether the rows or index entries of these keys exist. If there are few of them, they are locked. Then a transaction
 /// that wants to delete one waits, and gets a foreign key error, instead of causing a conflict with this one.
@@ -450,7 +449,7 @@ async fn find_targets(checks: &[Check], keys: &[Key], cx: &mut Cx<'_>) -> Result
     distinct.sort_unstable();
     distinct.dedup();
     let are_few = distinct.len() <= LOCKED_TARGETS_MAX
-        || cx.txn.is_relaxed() && cx.txn.locked_rows() < READ_COMMITTED_TARGETS_MAX;
+        || cx.txn.is_relaxed() && cx.txn.locked_rows() < crate::operators::recheck::LOCKED_ROWS_MAX;
     if cx.txn.postpones(keys) && erased(postponed::targets(checks, keys, are_few, cx)).await? {
         return Ok(vec![true; keys.len()]);
     }

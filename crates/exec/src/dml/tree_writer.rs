@@ -215,6 +215,7 @@ impl TreeWriter {
                 updated.push(&to, (old, new));
             } else {
                 cx.waiting(|cx| from.delete(old, Some((to.table(), &new)), cx)).await?;
+                cx.txn.note_moved(&from.writer.layout.row_key(old)?)?;
                 moved.push(&to, new);
             }
         }

@@ -236,7 +236,12 @@ impl RowWriter {
             if self.hidden_key.is_none() {
                 uniques.push((None, i, puts.len()));
             }
-            puts.push((self.layout.row_key(row)?, row_value(&self.layout, row, xmin, &mut buffer)?));
+            let key = self.layout.row_key(row)?;
+            let mut value = row_value(&self.layout, row, xmin, &mut buffer)?;
+            if xmin.is_some() && cx.txn.reinserts(&key)? {
+                value = catalog::reinserted(&value).into();
+            }
+            puts.push((key, value));
             for (at, index) in self.layout.secondary.iter().enumerate() {
                 if index.state == IndexState::DeleteOnly {
                     continue;
@@ -367,6 +372,7 @@ impl RowWriter {
                 let written = puts.len() + deletes.len();
                 let (old_key, new_key) = (self.layout.row_key(old)?, self.layout.row_key(new)?);
                 if old_key != new_key {
+                    cx.txn.note_moved(&old_key)?;
                     deletes.push(old_key);
                     checks.push((new_key.clone(), i, None));
                 }

@@ -51,26 +51,6 @@ impl Txn {
         self.note(got)
     }
 
-    /// Locks rows by key, and reads their newest versions.
-    pub async fn lock_newest(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>> {
-        self.before_lock().await?;
-        self.wait_for_last_txn(lock).await;
-        let got = self.inner.lock_newest(keys, lock).await;
-        self.note_locking(got, Some(lock))
-    }
-
-    /// See [`txn::Transaction::lock_and_compare`].
-    pub async fn lock_and_compare(
-        &mut self,
-        keys: &[Key],
-        lock: LockOptions,
-    ) -> Result<Vec<(Key, Option<Bytes>)>> {
-        self.before_lock().await?;
-        self.wait_for_last_txn(lock).await;
-        let changed = self.inner.lock_and_compare(keys, lock).await;
-        self.note_locking(changed, Some(lock))
-    }
-
     /// See [`txn::Transaction::are_present`].
     pub async fn are_present(&mut self, keys: &[Key], lock: Option<LockOptions>) -> Result<Vec<bool>> {
         self.settle_checks().await?;

@@ -153,6 +153,9 @@ impl Operator for LockRows<'_> {
                     }
                     let rows = input.next(cx).await;
                     cx.state.rows_wanted = u64::MAX;
+                    if let Ok(Some(rows)) = &rows {
+                        note_holds(rows, self.targets, cx)?;
+                    }
                     return rows;
                 }
                 Stage::Open { input, rest, as_of } => (input, rest, as_of),
@@ -180,12 +183,24 @@ impl Operator for LockRows<'_> {
                 };
                 *rest = later;
                 if !locked.is_empty() {
+                    note_holds(&locked, self.targets, cx)?;
                     return Ok(Some(locked));
                 }
                 cx.yield_point().await?;
             }
         })
     }
+}
+
+/// Tells the transaction that the client relies on the locks of these rows.
+fn note_holds(rows: &Batch, targets: &[LockTarget], cx: &mut Cx<'_>) -> Result<()> {
+    for target in targets {
+        let layout = (!target.table.is_tree()).then(|| cx.layout(&target.table)).transpose()?;
+        let keys = rows.rows().filter_map(|row| row_key(row, target, layout.as_deref(), cx).transpose());
+        let keys = keys.collect::<Result<Vec<Key>>>()?;
+        cx.txn.note_holds(&keys)?;
+    }
+    Ok(())
 }
 
 /// The key of a row of a partition or child, from the OID of that table and a record of the primary key.

@@ -131,6 +131,10 @@ impl Open {
     async fn begin(&mut self, plan: &Scan, keys: &[Option<Vec<Datum>>], cx: &mut Cx<'_>) -> Result<usize> {
         self.found.clear();
         self.found_bytes = 0;
+        if cx.state.substitutes.as_ref().is_some_and(|substitutes| substitutes.replace(plan)) {
+            self.found = Box::pin(super::recheck::looked_up(plan, keys, cx)).await?;
+            return Ok(());
+        }
         let Source::Points { fetcher, filter } = &mut self.source else { return Ok(keys.len()) };
         let (mut rows, count) = loop {
             let count = fetcher.part.of(keys.len());

@@ -2,30 +2,36 @@
 //! changed since. PostgreSQL calls this EvalPlanQual.
 //!
 //! ```text
-//!   the locked row is         the plan takes its rows from one table         the plan has joins
-//!   unchanged                 it is returned                                 it is returned
-//!   changed                   the plan runs again on its newest version      the statement runs again
-//!   deleted, or has moved     the statement runs again                       the statement runs again
+//!   the locked row is         then
+//!   unchanged                 it is returned
+//!   changed                   mostly the plan runs again on its newest version: see `Strategy`
+//!   deleted                   it is left out
+//!   moved to another key      the statement runs again
 //! ```
-//! Subqueries of a recheck read the statement's snapshot. A row that no longer qualifies stays locked.
+//! A recheck reads all other rows at the statement's snapshot. A row that no longer qualifies stays locked.
+
+mod strategy;
+mod substitutes;
 
 use base::Key;
-use base::map::HashMap;
+use base::map::{HashMap, HashSet};
 use bytes::Bytes;
 use catalog::TableDescriptor;
 use datum::{Batch, Datum, Result};
 use proto::LockOptions;
-use sql::plan::{ApplyKind, JoinKind, Plan, PlanKind, Scan};
+use sql::plan::{Plan, PlanKind, Scan};
 
-use super::filter::filter_batch;
-use super::{BoxOperator, Cx, Next, Operator, build, eval_rows};
-use crate::dml::RowWriter;
+use self::strategy::Strategy;
+pub(crate) use self::substitutes::{Substitutes, looked_up, substituted};
+use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, build};
 use crate::error::not_obtained_in;
 use crate::planted::{self, Bug};
-use crate::{bounds, pushdown};
 
-/// A range refuses locks at some point. A transaction with more than these locks the tables that it changes instead.
-pub(crate) const LOCKED_ROWS_MAX: usize = 40_000;
+/// Row locks take memory. A transaction with more than these locks the tables that it changes in bulk instead.
+pub(crate) const LOCKED_ROWS_MAX: usize = 1_000_000;
+/// Each recheck reads the other side of a join again. After so many, UPDATE and DELETE collect the changed rows of
+/// several batches.
+const PROMPT_RECHECKS_MAX: usize = 2;
 
 /// Finds the key of a table's row in a row of a plan. `None` on the outer side of a join.
 pub(crate) type KeyOf<'p> = Box<dyn Fn(&[Datum], &Cx<'_>) -> Result<Option<Key>> + Send + Sync + 'p>;
@@ -46,22 +52,6 @@ pub(crate) enum Purpose {
     Change,
 }
 
-/// The newest versions of changed rows, and the scans that return them in place of their tables.
-pub(crate) struct Substitutes {
-    scans: Vec<usize>,
-    rows: Vec<(Key, Bytes)>,
-}
-
-impl Substitutes {
-    pub fn replace(&self, scan: &Scan) -> bool {
-        self.scans.contains(&address(scan))
-    }
-}
-
-fn address(scan: &Scan) -> usize {
-    std::ptr::from_ref(scan) as usize
-}
-
 /// The rows of a plan, locked, and as they are then.
 pub(crate) struct LockNewest<'p> {
     plan: &'p Plan,
@@ -72,50 +62,142 @@ pub(crate) struct LockNewest<'p> {
     rest: Option<Batch>,
     /// A row because of which the statement must run again.
     stale: Option<Key>,
-    /// It has locked the table, and only guards further rows.
-    has_table: bool,
+    /// The number of rows that it has got from its input.
+    rows_found: usize,
+    has_table_lock: bool,
+    rechecks: usize,
+    /// The newest versions of locked rows that still need their recheck.
+    pending: Vec<(Key, Bytes)>,
+    is_input_done: bool,
 }
 
 impl<'p> LockNewest<'p> {
     pub fn new(plan: &'p Plan, tables: Vec<LockedTable<'p>>, purpose: Purpose) -> LockNewest<'p> {
-        LockNewest { plan, input: build(plan), tables, purpose, rest: None, stale: None, has_table: false }
+        LockNewest {
+            plan,
+            input: build(plan),
+            tables,
+            purpose,
+            rest: None,
+            stale: None,
+            rows_found: 0,
+            has_table_lock: false,
+            rechecks: 0,
+            pending: Vec::new(),
+            is_input_done: false,
+        }
     }
 
     /// Locks the rows of a batch. Returns them as they are now, unless it sets `stale`.
     async fn lock(&mut self, mut batch: Batch, cx: &mut Cx<'_>) -> Result<Batch> {
+        self.rows_found += batch.len();
         for at in 0..self.tables.len() {
             let table = &self.tables[at];
             let keys = batch.rows().filter_map(|row| (table.key)(row, cx).transpose());
             let keys = keys.collect::<Result<Vec<Key>>>()?;
-            if self.purpose == Purpose::Change && cx.txn.locked_rows() > LOCKED_ROWS_MAX && !self.has_table {
-                self.has_table = cx.lock_instead_of_rows(table.table.id).await?;
+            let has_too_many = cx.txn.locked_rows() > LOCKED_ROWS_MAX;
+            let is_bulk = self.purpose == Purpose::Change && self.rows_found >= BATCH_ROWS;
+            // Joined guards also cover the rows in between, so any writer of the table could fail the commit.
+            if is_bulk && !self.has_table_lock && (has_too_many || cx.txn.inner().is_short_of_guards()) {
+                self.has_table_lock = cx.lock_instead_of_rows(table.table.id).await?;
             }
-            if self.has_table {
+            if self.has_table_lock && has_too_many {
                 keys.into_iter().for_each(|key| cx.txn.add_read(base::Span::point(key)));
                 continue;
             }
             let changed = cx.txn.lock_and_compare(&keys, table.lock).await;
             let changed = changed.map_err(|error| not_obtained_in(error, &table.table.name))?;
-            if changed.is_empty() || self.stale.is_some() || planted::on(Bug::SkipRecheck) {
-                continue;
-            }
-            // Only a new snapshot shows whether a deleted row has another key now.
-            let deleted = changed.iter().find(|(_, value)| value.is_none()).filter(|_| cx.state.may_restart);
-            let mut scans = Vec::new();
-            let can_recheck =
-                self.tables.len() == 1 && sources(self.plan, &mut scans) && !locks_rows(self.plan);
-            if deleted.is_some() || !can_recheck {
-                self.stale = Some(deleted.unwrap_or(&changed[0]).0.clone());
-                continue;
-            }
-            let (before, first) = (batch.len(), changed[0].0.clone());
-            batch = Box::pin(recheck(self.plan, table, batch, scans, changed, cx)).await?;
-            if batch.len() < before && is_limited(self.plan) {
-                // The input lacks the row that takes this one's place.
-                self.stale = Some(first);
+            if !changed.is_empty() && self.stale.is_none() && !planted::on(Bug::SkipRecheck) {
+                batch = Box::pin(self.replace_changed(at, batch, changed, cx)).await?;
             }
         }
         Ok(batch)
+    }
+
+    /// Replaces the rows of a batch in which a row of the table at this position has changed, or leaves them out.
+    async fn replace_changed(
+        &mut self,
+        table: usize,
+        batch: Batch,
+        changed: Vec<(Key, Option<Bytes>)>,
+        cx: &mut Cx<'_>,
+    ) -> Result<Batch> {
+        let first = changed[0].0.clone();
+        let mut newest: HashMap<Key, Option<Vec<Datum>>> = HashMap::default();
+        let mut gone = Vec::new();
+        for (key, value) in changed {
+            // A join can return a row several times.
+            if newest.insert(key.clone(), None).is_none() {
+                match value {
+                    Some(value) => self.pending.push((key, value)),
+                    None => gone.push(key),
+                }
+            }
+        }
+        // Only a new snapshot shows where a row has moved to. A change that cannot restart fails, rather than miss it.
+        let follows = cx.state.may_restart || self.purpose == Purpose::Change && cx.txn.all_nodes_mark_rows();
+        if follows && cx.txn.may_have_moved(&gone).await? {
+            self.stale = gone.pop();
+            return Ok(batch);
+        }
+        if self.purpose == Purpose::Hold || self.rechecks < PROMPT_RECHECKS_MAX {
+            let rechecked = self.recheck(cx).await?;
+            for row in rechecked.into_rows() {
+                newest.extend((self.tables[table].key)(&row, cx)?.map(|key| (key, Some(row))));
+            }
+        }
+        let before = batch.len();
+        let mut out = Batch::with_capacity(batch.width(), before);
+        for row in batch.into_rows() {
+            let key = (self.tables[table].key)(&row, cx)?;
+            if let Some(row) = key.and_then(|key| newest.get_mut(&key)).map_or(Some(row), Option::take) {
+                out.push(row);
+            }
+        }
+        if out.len() < before && self.purpose == Purpose::Hold && is_limited(self.plan) {
+            // The input lacks the row that takes this one's place.
+            self.stale = Some(first);
+        }
+        Ok(out)
+    }
+
+    /// What the plan makes of the pending rows: at most one row for each. It may set `stale` instead.
+    async fn recheck(&mut self, cx: &mut Cx<'_>) -> Result<Batch> {
+        let mut out = Batch::new(self.plan.columns.len());
+        let mut rows = std::mem::take(&mut self.pending);
+        if rows.is_empty() {
+            return Ok(out);
+        }
+        let scans = match Strategy::of(self.plan, &self.tables, self.purpose) {
+            Strategy::Recheck(scans) => scans,
+            Strategy::Skip => return Ok(out),
+            Strategy::Restart => {
+                self.stale = Some(rows.swap_remove(0).0);
+                return Ok(out);
+            }
+        };
+        base::sometimes!("a locked row was evaluated again under READ COMMITTED");
+        self.rechecks += 1;
+        let mut unanswered: HashSet<Key> = rows.iter().map(|(key, _)| key.clone()).collect();
+        let outer = cx.state.substitutes.replace(Substitutes::new(&scans, rows));
+        let mut operator = build(self.plan);
+        while let Some(batch) = operator.next(cx).await? {
+            for row in batch.into_rows() {
+                if (self.tables[0].key)(&row, cx)?.is_some_and(|key| unanswered.remove(&key)) {
+                    out.push(row);
+                }
+            }
+        }
+        cx.state.substitutes = outer;
+        Ok(out)
+    }
+
+    fn is_recheck_due(&self) -> bool {
+        !self.pending.is_empty()
+            && self.stale.is_none()
+            && (self.is_input_done
+                || self.pending.len() >= BATCH_ROWS
+                || self.pending.iter().map(|(_, value)| value.len()).sum::<usize>() >= BATCH_BYTES)
     }
 }
 
@@ -126,11 +208,23 @@ impl Operator for LockNewest<'_> {
             let wanted = std::mem::replace(&mut cx.state.rows_wanted, u64::MAX);
             let wanted = if self.purpose == Purpose::Hold { wanted } else { u64::MAX };
             loop {
+                if self.is_recheck_due() {
+                    let rechecked = Box::pin(self.recheck(cx)).await?;
+                    if !rechecked.is_empty() {
+                        return Ok(Some(rechecked));
+                    }
+                }
+                if self.is_input_done {
+                    break;
+                }
                 let batch = match self.rest.take() {
                     None => self.input.next(cx).await?,
                     rest => rest,
                 };
-                let Some(batch) = batch else { break };
+                let Some(batch) = batch else {
+                    self.is_input_done = true;
+                    continue;
+                };
                 let (now, later) = super::split(batch, usize::try_from(wanted).unwrap_or(usize::MAX).max(1));
                 self.rest = later;
                 let locked = self.lock(now, cx).await?;
@@ -144,104 +238,6 @@ impl Operator for LockNewest<'_> {
             self.stale.take().map_or(Ok(None), |key| Err(cx.txn.conflict_at(key)))
         })
     }
-}
-
-/// Replaces the changed rows of a batch by what the plan makes of their newest versions.
-async fn recheck(
-    plan: &Plan,
-    table: &LockedTable<'_>,
-    batch: Batch,
-    scans: Vec<&Scan>,
-    changed: Vec<(Key, Option<Bytes>)>,
-    cx: &mut Cx<'_>,
-) -> Result<Batch> {
-    base::sometimes!("a locked row was evaluated again under READ COMMITTED");
-    let mut newest: HashMap<Key, Option<Vec<Datum>>> =
-        changed.iter().map(|(key, _)| (key.clone(), None)).collect();
-    let rows = changed.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
-    let outer =
-        cx.state.substitutes.replace(Substitutes { scans: scans.into_iter().map(address).collect(), rows });
-    let mut operator = build(plan);
-    while let Some(rows) = operator.next(cx).await? {
-        for row in rows.into_rows() {
-            newest.extend((table.key)(&row, cx)?.map(|key| (key, Some(row))));
-        }
-    }
-    cx.state.substitutes = outer;
-    let mut out = Batch::with_capacity(batch.width(), batch.len());
-    for row in batch.into_rows() {
-        let key = (table.key)(&row, cx)?;
-        if let Some(row) = key.and_then(|key| newest.remove(&key)).unwrap_or(Some(row)) {
-            out.push(row);
-        }
-    }
-    Ok(out)
-}
-
-/// What a scan returns of the [`Substitutes`]: those of its table that lie within its bounds, and pass its filter.
-pub(super) async fn substituted(plan: &Scan, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
-    let layout = cx.layout(&plan.table)?;
-    let filter = plan.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
-    let inverted = layout.inverted.iter().find(|index| index.id == plan.index);
-    let index = layout.index(plan.index).filter(|_| inverted.is_none());
-    let spans = match index {
-        Some(index) => {
-            cx.waiting(|cx| bounds::spans(&index.layout, &plan.bounds, filter.as_ref(), &cx.eval())).await?
-        }
-        None => Vec::new(),
-    };
-    let all = cx.state.substitutes.iter().flat_map(|substitutes| &substitutes.rows);
-    let own: Vec<_> =
-        all.filter(|(key, _)| key.as_bytes().starts_with(&layout.primary.prefix)).cloned().collect();
-    let mut rows = Batch::with_capacity(plan.table.columns.len(), own.len());
-    for (key, value) in own {
-        let mut row = Vec::with_capacity(plan.table.columns.len());
-        layout.primary.decoder(None).decode(key.as_bytes(), &value, &mut row)?;
-        // The primary key has not changed, so it is still within the bounds.
-        let is_found =
-            eval_rows(cx, |eval| match (index, inverted.and_then(|index| index.predicate.as_ref())) {
-                (Some(index), _) => Ok(RowWriter::entry(index, &row, eval)?
-                    .is_some_and(|entry| spans.iter().any(|span| span.contains(entry.key.as_bytes())))),
-                (None, Some(predicate)) => predicate.eval_bool(&row, eval),
-                (None, None) => Ok(true),
-            });
-        if is_found.await? {
-            rows.push(row);
-        }
-    }
-    if let Some(filter) = &filter {
-        rows = filter_batch(rows, filter, cx).await?;
-    }
-    Ok(Some(rows.pick(&plan.output)).filter(|rows| !rows.is_empty()))
-}
-
-/// Whether each row of a plan comes from one row of a scan. Adds these scans.
-fn sources<'p>(plan: &'p Plan, scans: &mut Vec<&'p Scan>) -> bool {
-    match &plan.kind {
-        PlanKind::Scan(scan) => {
-            scans.push(scan);
-            true
-        }
-        PlanKind::Filter { input, .. }
-        | PlanKind::Project { input, .. }
-        | PlanKind::Sort { input, .. }
-        | PlanKind::With { input, .. } => sources(input, scans),
-        PlanKind::Apply { input, kind, .. } => {
-            !matches!(kind, ApplyKind::Lateral { .. }) && sources(input, scans)
-        }
-        PlanKind::HashJoin { left, kind, .. }
-        | PlanKind::LookupJoin { left, kind, .. }
-        | PlanKind::NestedLoopJoin { left, kind, .. } => {
-            matches!(kind, JoinKind::Semi | JoinKind::Anti | JoinKind::NullAwareAnti) && sources(left, scans)
-        }
-        PlanKind::Append(members) => members.iter().all(|member| sources(member, scans)),
-        _ => false,
-    }
-}
-
-/// Whether a subquery locks rows. It would lock other ones if it ran again.
-fn locks_rows(plan: &Plan) -> bool {
-    plan.subtree().iter().any(|plan| matches!(plan.kind, PlanKind::LockRows { .. }))
 }
 
 /// Whether a LIMIT above the plan has been passed down into it.

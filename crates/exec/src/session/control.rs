@@ -268,6 +268,9 @@ impl Session {
         {
             return Err(self.with_conflict(error));
         }
+        if self.must_check_row_locks() {
+            crate::dml::erased(self.check_row_locks()).await.map_err(|error| (error, None))?;
+        }
         if !self.waits_out_commits()
             && let Some(tx) = self.tx.take_if(|tx| tx.changes_nothing())
         {

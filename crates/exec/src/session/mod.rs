@@ -33,6 +33,7 @@ mod jobs;
 mod limits;
 mod listen;
 mod lock_table;
+mod lost_locks;
 mod nested;
 mod observe;
 mod online;

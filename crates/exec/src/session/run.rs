@@ -118,6 +118,9 @@ impl Session {
             self.shared.cancel.end();
             if let Some(tx) = self.tx.as_mut().filter(|_| self.block == Block::Explicit) {
                 tx.txn.note_pause();
+                if let Some(fencing) = tx.txn.fence_exported_snapshot() {
+                    fencing.await;
+                }
             }
         }
         self.shared.show_build(None);

@@ -25,6 +25,8 @@ impl StatementSession {
             Some(snapshot) => *snapshot.read_ts.lock(),
             None => self.node.coordinator.clock().now().map_err(|error| from_txn(&error.into()))?,
         };
+        // The client may begin a changefeed there, or restore to that time.
+        self.node.coordinator.fence_local_commits(at);
         Ok(crate::time::to_numeric(at))
     }
 

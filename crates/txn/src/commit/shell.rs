@@ -46,9 +46,6 @@ const LISTED_PART_BYTES_MAX: u64 = 64 << 10;
 const STAGED_STEPS_MAX: usize = 2;
 /// How often one commit is planned before it fails because the ranges of its keys keep changing.
 const PLANS_MAX: u32 = 8;
-/// A commit may begin at the end of its last statement if at most its time to the deadline, divided by this, has passed
-/// since. The deadline then counts from there, so a longer pause would leave too little time.
-const PAUSE_DIVISOR: u32 = 5;
 
 type Pending = Pin<Box<dyn Future<Output = Event> + Send>>;
 
@@ -84,7 +81,7 @@ async fn run(mut txn: Transaction, answer: Answer) {
     let last = coordinator.clock.last();
     let earliest = || {
         let now = last.max(Timestamp::new(coordinator.clock.physical(), 0));
-        now.sub(coordinator.settings.commit_deadline / PAUSE_DIVISOR)
+        now.sub(coordinator.backdating_max())
     };
     txn.paused_at = txn.paused_at.filter(|at| txn.read_ts() < Some(*at) && *at >= earliest());
     // T9: every send of every plan writes above this. From the start of the transaction, the leaseholder would read
@@ -121,8 +118,7 @@ async fn run(mut txn: Transaction, answer: Answer) {
             Replan::Settled { .. } => txn.deferred.must_settle = true,
             Replan::Ranges { .. } => tokio::time::sleep(coordinator.pause(attempt)).await,
             Replan::Earlier { conflict } => {
-                // No commit goes before a change of the catalog: DDL and barriers count from when they were acknowledged.
-                if !txn.is_leased_key_unchanged().await {
+                if !Box::pin(txn.may_be_dated_back()).await {
                     txn.release_locks();
                     return tell(&mut answer, Err(conflict));
                 }
