@@ -14,6 +14,7 @@ class Relay:
         self.target = (host, int(port))
         self.bytes_per_second = bytes_per_second
         self.streams: list[bytearray] = []
+        self.is_blocked = False  # While set, each connection ends at its next bytes.
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.addr = f"127.0.0.1:{self.listener.getsockname()[1]}"
         threading.Thread(target=self.accept, daemon=True).start()
@@ -34,7 +35,7 @@ class Relay:
         self.streams.append(seen := bytearray())
         with contextlib.suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(1 << 16):
+            while (data := source.recv(1 << 16)) and not self.is_blocked:
                 seen += data
                 sink.sendall(data)
                 if self.bytes_per_second:
