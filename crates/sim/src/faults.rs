@@ -12,6 +12,7 @@ pub mod clock_jump;
 mod clock_step;
 mod departure;
 mod distance;
+mod exile;
 mod far_bad_clock;
 mod fast_leader;
 mod firewall;
@@ -117,6 +118,8 @@ const KINDS: &[(&str, Draw)] = &[
 /// Kinds that are not drawn, so that the other seeds keep their faults. A run has one of them beside the drawn kinds if
 /// its function accepts the seed, but never with `--original`.
 const BESIDE: &[(&str, fn(u64) -> bool, Draw)] = &[
+    // Half of the seeds with the workload `advisory`.
+    ("exile", |seed| seed % 43 % 8 == 3, exile::draw),
     ("closed-port", |seed| seed % 31 % 5 == 1, firewall::draw_closed_port),
     ("no-egress", |seed| seed % 37 % 7 == 4, firewall::draw_no_egress),
     ("closed-link", |seed| seed % 41 % 6 == 2, firewall::draw_closed_link),

@@ -173,6 +173,13 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("commit-after-lift", "--faults isolation --workloads table-lock", || {
         exec(exec::planted::Bug::CommitAfterLift)
     }),
+    ("holders-outlive-lease", "--faults exile --workloads advisory", || {
+        exec(exec::planted::Bug::HoldersOutliveLease)
+    }),
+    ("revoke-within-lease", "--faults exile --workloads advisory", || {
+        exec(exec::planted::Bug::RevokeWithinLease)
+    }),
+    ("lost-node-keeps-locks", "--outage power", || exec(exec::planted::Bug::LostNodeKeepsLocks)),
     ("replan-drops-table-lock", "--faults hand-over --workloads table-lock", || {
         exec(exec::planted::Bug::ReplanDropsTableLock)
     }),

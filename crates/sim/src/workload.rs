@@ -1,5 +1,6 @@
 //! Workloads: the statements that clients run, and the checks of their results.
 
+mod advisory;
 mod append;
 mod backfill;
 mod backup;
@@ -119,6 +120,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("commutative", |seed| seed % 23 % 6 == 4, || Box::new(commutative::Commutative::default())),
     ("notify", |seed| seed % 43 % 11 == 9, || Box::new(notify::Notify::default())),
     ("payments", |seed| seed % 29 % 7 == 1, || Box::new(payments::Payments::default())),
+    ("advisory", |seed| seed % 43 % 4 == 3, || Box::new(advisory::Advisory::default())),
 ];
 
 /// The workloads of release 0.2.0, in their order then.

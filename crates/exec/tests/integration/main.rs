@@ -3,6 +3,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod advisory_leases;
 mod as_of;
 mod audit;
 mod backups;

@@ -10,8 +10,12 @@ pub const TABLES: &[&str] = &[
 ];
 
 /// A session at the victim runs these before the fault, and then stays idle with its locks.
-pub const HOLDER: &[&str] =
-    &["BEGIN", "LOCK TABLE probe_gate IN EXCLUSIVE MODE", "SELECT n FROM probe_rows WHERE k = 3 FOR UPDATE"];
+pub const HOLDER: &[&str] = &[
+    "SELECT pg_advisory_lock(71, 0)",
+    "BEGIN",
+    "LOCK TABLE probe_gate IN EXCLUSIVE MODE",
+    "SELECT n FROM probe_rows WHERE k = 3 FOR UPDATE",
+];
 
 /// A commit over two ranges. The victim repeats it all the time, so that the fault may leave its intents behind.
 pub const WRITE: &str = "UPDATE probe_rows SET n = n + 1 WHERE k < 3";
@@ -23,6 +27,7 @@ pub const PROBES: &[&str] = &[
     // These need the locks of the holder.
     "BEGIN; SELECT n FROM probe_rows WHERE k = 3 FOR UPDATE; COMMIT",
     "DELETE FROM probe_gate",
+    "SELECT pg_advisory_xact_lock(71, 0)",
     // This closes a gate at each node, and writes to the catalog, on which the victim has a read lease.
     "BEGIN; LOCK TABLE probe_gate; COMMIT",
 ];

@@ -129,7 +129,7 @@ fn lock_row(table: &str, k: u64, rng: &Rng) -> String {
     )
 }
 
-/// Limits the wait for an advisory lock: a node that is down keeps these locks.
+/// Limits the wait for an advisory lock: a node that is down keeps these locks until its lease is revoked.
 fn briefly(sql: &str) -> String {
     format!("SET LOCAL lock_timeout = '1s'; {sql}; SET LOCAL lock_timeout = 0")
 }
