@@ -43,6 +43,8 @@ pub struct Notifications {
     /// No session of this node is older.
     started: Instant,
     queues: Mutex<HashMap<NodeId, Queue>>,
+    /// When the last transaction was queued.
+    last_sent: Mutex<Option<Instant>>,
     received: Mutex<Received>,
 }
 
@@ -68,7 +70,13 @@ pub struct Ages {
 impl Notifications {
     /// Without any notifications.
     pub fn new(peers: Peers) -> Notifications {
-        Notifications { peers, started: Instant::now(), queues: Mutex::default(), received: Mutex::default() }
+        Notifications {
+            peers,
+            started: Instant::now(),
+            queues: Mutex::default(),
+            last_sent: Mutex::default(),
+            received: Mutex::default(),
+        }
     }
 
     /// Queues the notifications of a transaction for all other nodes.
@@ -83,8 +91,11 @@ impl Notifications {
                 queue.give_up();
             }
         }
+        // A node without a queue was not listed during the earlier transactions. If it is new, it ignores that gap.
+        let given_up = self.last_sent.lock().replace(Instant::now());
+        let new_queue = || Queue { first: u64::from(given_up.is_some()), given_up, ..Queue::default() };
         for node in nodes.into_iter().filter(|node| *node != self.peers.me().node) {
-            if queues.entry(node).or_default().push(outgoing.clone()) {
+            if queues.entry(node).or_insert_with(new_queue).push(outgoing.clone()) {
                 tokio::spawn(deliver(Arc::downgrade(self), node));
             }
         }
