@@ -149,7 +149,7 @@ mod tests {
         outbox.push_message(Kind::Call, 2, vec![0u8; 20_000]);
         let first = drain(&outbox).await;
         assert_eq!(first[..3], [(Kind::Fragment, 1), (Kind::LastFragment, 2), (Kind::Fragment, 1)]);
-        assert_eq!(first.len(), 17, "the window is full");
+        assert_eq!(first.len(), 9, "the window is full");
         outbox.push_message(Kind::Call, 3, vec![0u8; 100]);
         assert_eq!(drain(&outbox).await, [(Kind::Call, 3)]);
         outbox.acknowledged();

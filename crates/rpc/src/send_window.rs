@@ -12,8 +12,8 @@ use tokio::time::Instant;
 
 /// A link of 10 Mbit/s sends this in 0.2 s.
 const BYTES_MIN: usize = 256 << 10;
-/// A message of this size needs no further round trip.
-const BYTES_FIRST: usize = 1 << 20;
+/// A message of this size needs no further round trip, and a link of 10 Mbit/s sends it well within a lease.
+const BYTES_FIRST: usize = 512 << 10;
 const BYTES_MAX: usize = 64 << 20;
 /// The time in queues above which the window shrinks: a small part of a lease.
 const QUEUEING_MAX: Duration = Duration::from_millis(100);
@@ -73,7 +73,7 @@ impl SendWindow {
         if queueing <= QUEUEING_MAX {
             self.in_time_at = now;
             let has_no_queue = queueing <= self.round_trip / 8 + JITTER;
-            if self.bytes_max < BYTES_FIRST || (has_more && has_no_queue) {
+            if has_more && (has_no_queue || self.bytes_max < BYTES_FIRST) {
                 self.bytes_max = (self.bytes_max + bytes / 2).min(BYTES_MAX);
             }
         } else if self.bytes_max > BYTES_MIN {
