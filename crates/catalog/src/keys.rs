@@ -25,6 +25,8 @@
 //!   02 c d <id>                    a descriptor (database, schema, table, sequence, role …)
 //!   02 c v                         the version counter of the catalog
 //!   02 c l <version>               the descriptors that this version changed
+//!   02 c m <id> <kind>             never has a value: DDL deletes it to fail READ COMMITTED users of the object
+//!   02 c i <id>                    never written: CREATE INDEX locks it to take turns on a table
 //!   02 c n <name>                  never written: DDL locks it when it gives an object this name
 //!   02 c t <id>                    the statistics of a table
 //!   02 c g <number>                a span of dropped rows, to be cleared
@@ -81,6 +83,25 @@ pub fn descriptors() -> Span {
 /// The id in the key of a descriptor.
 pub fn descriptor_id(key: &Key) -> Option<DescriptorId> {
     take_id(key).map(DescriptorId)
+}
+
+/// The key whose deletion marks a change of an object that matters to one kind of its users.
+pub fn change_marker(id: DescriptorId, kind: u8) -> Key {
+    let mut key = system(b'm', 5);
+    put_u32(&mut key, id.0);
+    key.push(kind);
+    Key::from(key)
+}
+
+/// The id in a key of [`change_marker`]. `None` for any other key.
+pub fn change_marker_id(key: &Key) -> Option<DescriptorId> {
+    let mut rest = key.as_bytes().strip_prefix(system(b'm', 0).as_slice())?;
+    take_u32(&mut rest).ok().map(DescriptorId)
+}
+
+/// The key at which the transactions that index a table take turns.
+pub fn index_turn(table: DescriptorId) -> Key {
+    with_id(b'i', table.0)
 }
 
 /// The prefix of the barriers of all tables. It is followed by a table's id.

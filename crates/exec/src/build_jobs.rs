@@ -1,7 +1,7 @@
 //! The worker for the jobs of online schema changes. [`crate::builds`] has the steps.
 //!
 //! The job copies the rows, and then waits until its session decides it. If that session is gone, a statement that was a
-//! transaction of its own runs again in a session of the job. Any other job fails.
+//! transaction of its own runs again in a session of the job, unless it converts values (S12). Any other job fails.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

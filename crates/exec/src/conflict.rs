@@ -36,7 +36,7 @@ pub(crate) fn explain(
     };
     if key.as_bytes().starts_with(&[SYSTEM_PREFIX]) {
         let is_descriptor = keys::descriptors().contains(key.as_bytes());
-        let id = is_descriptor.then(|| keys::descriptor_id(key)).flatten();
+        let id = is_descriptor.then(|| keys::descriptor_id(key)).flatten().or(keys::change_marker_id(key));
         return match id.and_then(|id| catalog.snapshot.get(id)) {
             Some(Descriptor::Table(table)) => {
                 error.detail(format!("The definition of table \"{}\" {what}.", table.name))

@@ -63,9 +63,6 @@ pub trait Gateways: Send + Sync {
     /// The index builds of all other nodes.
     fn index_builds(&self) -> BoxFuture<'_, Gathered<Vec<IndexBuild>>>;
 
-    /// [`crate::Node::writers_here`] of each other node that answers at once.
-    fn writers(&self, tables: Vec<u32>) -> BoxFuture<'_, Vec<(NodeId, Vec<(i32, i64)>)>>;
-
     /// Calls [`crate::Node::hear_advisory_requests`] at all other nodes that can be reached. Returns their answers.
     fn announce(&self, announcement: Announcement) -> BoxFuture<'_, Vec<Usage>>;
 }

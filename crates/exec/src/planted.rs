@@ -39,6 +39,10 @@ base::planted_bugs! {
     SkipLastRound,
     /// Against S6: an index has the keys of one whose build has failed.
     ReuseIndexId,
+    /// Against S9: a statement returns while its locks are suspended.
+    ReturnWithoutLocks,
+    /// Against S10: a build suspends the locks of changes that do not commute with writes.
+    SuspendAnyLock,
     /// Against G2: a transaction begins before the clock has passed its token.
     TokenNotAwaited,
     /// Against G2: the follower reads of a session stay at their usual time, although that is before its token.

@@ -90,6 +90,7 @@ pub(crate) async fn gather(
             report.sizes = session.measurements(|known| known.sizes.clone());
         }
         Topic::Sequences => {
+            session.shared.table_locks.keep_locks();
             let sequences: Vec<_> = objects.sequences().cloned().collect();
             for sequence in sequences {
                 if session.rights.require(sequence.id, Privileges::USAGE | Privileges::SELECT).is_ok() {

@@ -23,7 +23,8 @@ impl lock_waits::Sessions for Node {
     fn owners(&self) -> Vec<Owner> {
         let owner = |session: &SessionShared| {
             let (is_active, began) = session.busy_since()?;
-            let patience = is_active.then(|| session.deadlock_timeout());
+            let patience = is_active
+                .then(|| session.table_locks.patience().unwrap_or_else(|| session.deadlock_timeout()));
             Some(Owner { pid: session.pid, txn: session.txn(), age: from_postgres(began), patience })
         };
         self.sessions().iter().filter_map(|session| owner(session)).collect()

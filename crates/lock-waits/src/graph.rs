@@ -122,6 +122,19 @@ impl Graph {
         all
     }
 
+    /// The sessions that block a session, each with [`Blocker::grant`], in the order of their process ids.
+    pub(crate) fn grants_against(&self, pid: i32) -> Vec<(i32, u64)> {
+        let grant = |edge: &Edge| match edge.to {
+            Party::Session(holder) if edge.wait.1 == Party::Session(pid) => {
+                Some((holder, edge.blocker.grant))
+            }
+            _ => None,
+        };
+        let mut grants: Vec<(i32, u64)> = self.edges.iter().filter_map(grant).collect();
+        grants.sort_unstable();
+        grants
+    }
+
     /// The waits of a cycle through this transaction, one in each line.
     pub fn cycle_of(&self, txn: TxnId) -> Option<String> {
         let start = self.vertex(Party::Txn(txn));

@@ -289,6 +289,15 @@ pub struct SessionWait {
 }
 
 impl SessionWait {
+    /// The process ids of the sessions in its way at the nodes that can be reached, each with [`Blocker::grant`].
+    pub fn holders(&self) -> BoxFuture<'_, Vec<(i32, u64)>> {
+        Box::pin(async move {
+            let question = self.waits.question(Extent::Cycles, None);
+            let answers = self.waits.ask(&question).await;
+            Graph::new(&answers.reports).grants_against(self.key.0)
+        })
+    }
+
     /// Completes if the wait is part of a cycle, and has to end it. Cancel-safe, and may be called again.
     pub async fn verdict(&mut self) -> Verdict {
         self.mailbox.next().await

@@ -124,18 +124,9 @@ impl SessionLocks {
     }
 
     /// Makes an ACCESS EXCLUSIVE request without a barrier that spares pure readers: those that use
-    /// [`Self::note_to_read`] and [`Self::lock_to_read`]. Returns whether it is granted on all tables within `drain`.
-    /// Granted or not, it stays until [`Self::give_up`] or the end of the transaction. It never stands for a real lock.
+    /// [`Self::note_to_read`] and [`Self::lock_to_read`]. Returns whether it is granted on all tables.
+    /// Granted or not, it stays until [`Self::suspend`] or the end of the transaction. It never stands for a real lock.
     pub fn hold_back_blocks<'a>(
-        &'a self,
-        tables: &'a [u32],
-        drain: Duration,
-    ) -> BoxFuture<'a, Result<bool, Error>> {
-        self.hold_back_with(tables, Options { wait: Wait::Drain(drain), fence: Fence::Never, timeout: None })
-    }
-
-    /// The same with another kind of wait.
-    pub fn hold_back_with<'a>(
         &'a self,
         tables: &'a [u32],
         options: Options,

@@ -23,15 +23,17 @@ pub mod planted;
 mod queue;
 mod request;
 mod session;
+mod suspension;
 mod waiter;
 
 pub use acquire::{Error, Fence, Options, Wait};
 pub use gates::{Answer, Message, Peers};
 pub use lock_waits::Mode;
 pub use manager::{Barriers, LockStatus, Manager, Parts};
-pub use modes::{conflict, is_weak};
+pub use modes::{conflict, is_weak, stops_writers};
 pub use request::{Barrier, Owner, Request, RequestId};
 pub use session::{Noted, SessionLocks};
+pub use suspension::{Patience, StrongLock};
 
 #[cfg(test)]
 mod tests;

@@ -20,6 +20,11 @@ pub fn is_weak(mode: Mode) -> bool {
     mode <= Mode::RowExclusive
 }
 
+/// Whether a lock in this mode makes the writers of its table wait.
+pub fn stops_writers(mode: Mode) -> bool {
+    conflict(mode, Mode::RowExclusive)
+}
+
 /// The bit of a mode in a set of modes.
 pub(crate) fn bit(mode: Mode) -> u8 {
     1 << mode as u8

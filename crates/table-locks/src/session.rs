@@ -17,6 +17,7 @@ use crate::manager::{LockStatus, Manager};
 use crate::modes::{bit, is_weak};
 use crate::planted::{self, Bug};
 use crate::request::{Barrier, Owner, Request};
+use crate::suspension::{StrongLock, Suspendable};
 
 /// How long a client waits until the other nodes know that its locks have ended.
 const RELEASE_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -32,6 +33,8 @@ pub struct SessionLocks {
     has_releases: AtomicBool,
     /// The transaction has begun to set a barrier.
     pub(crate) may_have_barriers: AtomicBool,
+    /// The transaction has announced a lock that it may suspend.
+    pub(crate) has_announced: AtomicBool,
 }
 
 /// The result of [`SessionLocks::note`].
@@ -57,9 +60,13 @@ pub(crate) struct Notes {
     /// The weak request that waits, and since when.
     pub waiting: Option<(u32, Mode, u64)>,
     /// The number of savepoints.
-    depth: usize,
+    pub depth: usize,
     /// During a replay: the number of holds from before it. The savepoints of the replay do not change them.
     kept: Option<usize>,
+    /// In the order in which they were announced.
+    pub suspendable: Vec<Suspendable>,
+    /// See [`SessionLocks::set_patience`].
+    pub patience: Option<Duration>,
 }
 
 /// A weak lock that is granted, or a strong request.
@@ -115,7 +122,11 @@ impl Notes {
     }
 
     pub fn push(&mut self, table: u32, mode: Mode, strong: Option<Strong>) {
-        self.holds.push(Hold { table, mode, depth: self.depth, strong: strong.map(Box::new) });
+        let depth = match &strong {
+            Some(it) => self.depth_of(StrongLock { table, mode, spares_readers: it.request.spares_readers }),
+            None => self.depth,
+        };
+        self.holds.push(Hold { table, mode, depth, strong: strong.map(Box::new) });
         if is_weak(mode) {
             self.grant(table, mode);
         }
@@ -150,7 +161,16 @@ impl SessionLocks {
         manager.add_session(pid, notes.clone());
         let owner = Owner { node: manager.node, process: manager.process, pid };
         let (releases, has_releases, may_have_barriers) = Default::default();
-        SessionLocks { manager, owner, database, notes, releases, has_releases, may_have_barriers }
+        SessionLocks {
+            manager,
+            owner,
+            database,
+            notes,
+            releases,
+            has_releases,
+            may_have_barriers,
+            has_announced: AtomicBool::new(false),
+        }
     }
 
     /// The session, as its requests and barriers name it.
@@ -206,6 +226,13 @@ impl SessionLocks {
         self.notes.lock().holds.iter().any(|hold| hold.strong.as_ref().is_some_and(|it| it.is_explicit))
     }
 
+    /// The client relies on the strong locks on this table, as if it had taken them with LOCK TABLE.
+    pub fn make_explicit(&self, table: u32) {
+        let mut notes = self.notes.lock();
+        let holds = notes.holds.iter_mut().filter(|hold| hold.table == table);
+        holds.filter_map(|hold| hold.strong.as_deref_mut()).for_each(|strong| strong.is_explicit = true);
+    }
+
     /// Its strong requests, granted or not, that the client has not taken with LOCK TABLE.
     pub fn strong_locks(&self) -> Vec<(u32, Mode)> {
         let notes = self.notes.lock();
@@ -215,8 +242,8 @@ impl SessionLocks {
 
     /// Releases these strong requests, granted or not, unless the client has taken them with LOCK TABLE.
     /// [`Self::released`] waits until their barriers are lifted and their gates are open.
-    pub fn give_up(&self, locks: &[(u32, Mode)]) {
-        self.release(|_, hold| hold.is_strong_and_implicit() && locks.contains(&(hold.table, hold.mode)));
+    pub(crate) fn give_up(&self, locks: &[StrongLock]) {
+        self.release(|_, hold| hold.is_strong_and_implicit() && locks.contains(&hold.as_strong_lock()));
     }
 
     /// `false` if the transaction has no barrier. It takes no mutex.
@@ -249,6 +276,11 @@ impl SessionLocks {
         if std::mem::replace(&mut notes.depth, depth) > depth {
             let kept = notes.kept.unwrap_or(0);
             notes.holds.iter_mut().skip(kept).for_each(|hold| hold.depth = hold.depth.min(depth));
+            notes
+                .suspendable
+                .iter_mut()
+                .filter(|it| !it.is_ahead)
+                .for_each(|it| it.depth = it.depth.min(depth));
         }
     }
 
@@ -257,6 +289,7 @@ impl SessionLocks {
         let kept = {
             let mut notes = self.notes.lock();
             notes.depth = depth;
+            notes.suspendable.retain(|it| it.is_ahead || it.depth < depth);
             notes.kept.unwrap_or(0)
         };
         self.release(|at, hold| at >= kept && hold.depth >= depth);
@@ -268,6 +301,7 @@ impl SessionLocks {
         let count = notes.holds.len();
         notes.kept.get_or_insert(count);
         notes.depth = 0;
+        notes.rewind_suspendable();
     }
 
     /// Releases the weak locks, between two attempts. The next one takes them again.
@@ -277,7 +311,9 @@ impl SessionLocks {
 
     /// The transaction is where it was before the replay.
     pub fn end_replay(&self) {
-        self.notes.lock().kept = None;
+        let mut notes = self.notes.lock();
+        notes.kept = None;
+        notes.suspendable.iter_mut().for_each(|it| it.is_ahead = false);
     }
 
     /// Releases all locks. Call it only when the outcome of the commit is known, or cannot be known (K4).
@@ -285,6 +321,8 @@ impl SessionLocks {
         self.may_have_barriers.store(false, Ordering::Relaxed);
         let mut notes = self.notes.lock();
         (notes.depth, notes.kept) = (0, None);
+        notes.suspendable.clear();
+        self.has_announced.store(false, Ordering::Relaxed);
         let needs_queue = |hold: &Hold| hold.strong.is_some() || self.manager.may_have_queue(hold.table);
         if notes.holds.iter().any(needs_queue) {
             drop(notes);

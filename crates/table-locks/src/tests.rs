@@ -245,9 +245,15 @@ async fn a_replay_keeps_the_locks_and_their_savepoints() {
 
 const DRAIN: Duration = Duration::from_secs(1);
 const READ: [(u32, Mode); 1] = [(TABLE, AccessShare)];
+const BLOCK: Options = Options { wait: Wait::Block, fence: Fence::Never, timeout: None };
+const HOLD_BACK: StrongLock = StrongLock { table: TABLE, mode: AccessExclusive, spares_readers: true };
+
+fn strong(table: u32, mode: Mode) -> StrongLock {
+    StrongLock { table, mode, spares_readers: false }
+}
 
 async fn hold_back(session: &SessionLocks) -> bool {
-    session.hold_back_blocks(&[TABLE], DRAIN).await.unwrap()
+    session.hold_back_blocks(&[TABLE], Options { wait: Wait::Drain(DRAIN), ..BLOCK }).await.unwrap()
 }
 
 /// Whether a pure reader gets through without a wait.
@@ -267,7 +273,11 @@ async fn only_requests_that_the_client_has_not_made_are_given_up() {
     assert!(!holder.lock(&[(TABLE + 1, Exclusive)], options).await.unwrap());
     assert_eq!(holder.strong_locks(), [(TABLE, Exclusive), (TABLE + 1, Exclusive)]);
 
-    holder.give_up(&[(TABLE, ShareUpdateExclusive), (TABLE, Exclusive), (TABLE + 1, Exclusive)]);
+    holder.give_up(&[
+        strong(TABLE, ShareUpdateExclusive),
+        strong(TABLE, Exclusive),
+        strong(TABLE + 1, Exclusive),
+    ]);
     holder.released().await;
     assert!(holder.strong_locks().is_empty());
     assert_eq!(cluster.barriers.lock().len(), 1);
@@ -291,7 +301,7 @@ async fn blocks_are_held_back_and_pure_readers_are_not() {
     }
     assert!(cluster.barriers.lock().is_empty());
     assert_eq!(ddl.strong_locks(), [(TABLE, AccessExclusive)]);
-    ddl.give_up(&[(TABLE, AccessExclusive)]);
+    ddl.give_up(&[HOLD_BACK]);
     ddl.released().await;
     assert!(is_free(&remote, AccessShare).await);
 }
@@ -312,7 +322,7 @@ async fn holding_back_blocks_does_not_stand_for_a_real_lock() {
     assert!(!is_free(&reader, AccessShare).await);
 
     lock(&ddl, AccessExclusive).await;
-    ddl.give_up(&[(TABLE, AccessExclusive)]);
+    ddl.give_up(&[HOLD_BACK, strong(TABLE, AccessExclusive)]);
     ddl.released().await;
     assert!(ddl.holds(TABLE, AccessExclusive));
     assert!(!is_readable(&reader));
@@ -326,10 +336,44 @@ async fn a_second_request_goes_before_the_weak_ones_that_wait_for_the_first() {
     let mut writing = pin!(futures::future::join(lock(&remote, RowExclusive), lock(&local, RowExclusive)));
     assert!(waits(&mut writing).await);
     assert!(lock_with(&ddl, Exclusive, Wait::Drain(DRAIN)).await.unwrap());
-    ddl.give_up(&[(TABLE, AccessExclusive)]);
+    ddl.give_up(&[HOLD_BACK]);
     assert!(waits(&mut writing).await);
     end(&ddl).await;
     writing.await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lock_that_is_taken_again_belongs_to_its_first_savepoint() {
+    let (_cluster, [ddl, writer, ..]) = sessions();
+    let share = strong(TABLE, Share);
+    ddl.announce(&[share]);
+    assert!(ddl.take(share, BLOCK).await.unwrap());
+    ddl.set_savepoints(1);
+    ddl.suspend();
+    ddl.released().await;
+    assert_eq!(ddl.suspended(), [share]);
+    assert!(is_free(&writer, RowExclusive).await);
+
+    assert!(ddl.take(share, BLOCK).await.unwrap());
+    ddl.rollback_to(1);
+    ddl.released().await;
+    assert!(!is_free(&writer, RowExclusive).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replay_neither_suspends_a_kept_lock_nor_keeps_a_later_one() {
+    let (_cluster, [ddl, ..]) = sessions();
+    let [kept, later] = [strong(TABLE, Share), strong(TABLE + 1, Share)];
+    for _attempt in 0..2 {
+        ddl.announce(&[kept]);
+        assert!(ddl.take(kept, BLOCK).await.unwrap());
+        ddl.keep_locks();
+        ddl.announce(&[kept, later]);
+        assert!(ddl.take(later, BLOCK).await.unwrap());
+        assert_eq!(ddl.suspendable(), [later]);
+        assert_eq!(ddl.kept_tables(), [TABLE]);
+        ddl.begin_replay();
+    }
 }
 
 /// Whether a weak and a strong request that begin together are both granted.

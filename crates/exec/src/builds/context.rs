@@ -19,6 +19,15 @@ use crate::state::{FixedRole, SessionShared, StatementSession, Tx};
 
 /// The setting with the number of rows or keys in one transaction of a build.
 const BATCH_ROWS: &str = "schema_change_batch_rows";
+/// The errors of a function that uses a temporary object or `currval`. If they have another cause, the session meets
+/// them again.
+const MISSING_IN_JOB: [&str; 5] = [
+    sqlstate::UNDEFINED_TABLE,
+    sqlstate::UNDEFINED_FUNCTION,
+    sqlstate::UNDEFINED_OBJECT,
+    sqlstate::INVALID_SCHEMA_NAME,
+    sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
+];
 
 /// What the steps of a job are evaluated in.
 pub(crate) struct BuildContext {
@@ -140,6 +149,9 @@ impl View<'_> {
         let has_written = !self.tx.notifications.is_empty()
             || !session.notifications.lock().is_empty()
             || result.as_ref().is_err_and(|error| error.code() == sqlstate::READ_ONLY_SQL_TRANSACTION);
+        if result.as_ref().is_err_and(|error| MISSING_IN_JOB.contains(&error.code())) {
+            return Err(super::needs_session());
+        }
         match has_written || self.tx.has_used_a_table() {
             true => Err(super::needs_blocking("It calls a function that reads or writes tables.")),
             false => result,

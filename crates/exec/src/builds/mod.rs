@@ -1,9 +1,9 @@
 //! Online schema changes: the work on rows that DDL leaves to a job, so that writers go on.
-//! docs/internals/schema-changes.md has the protocol and the invariants S1 to S8.
+//! docs/internals/schema-changes.md has the protocol and the invariants S1 to S12.
 //!
 //! ```text
-//!   statement ─ steps ─► job: copy at t0, compare ─► session: rounds ─► barrier ─ last round ─ COMMIT
-//!   writers ──────────────────────────────────────────────────────────┤ they wait             ├─►
+//!   statement ─ steps ─► job: copy at t0, compare ─► session: rounds ─► locks, barrier, last round ─► … COMMIT
+//!   writers ──────────────────────────────────────────────────────────┤ they wait                          ├─►
 //! ```
 //!
 //! | file | |
@@ -13,9 +13,11 @@
 //! | `stages.rs`, `pieces.rs` | the copy: the job's runner, and its pieces |
 //! | `rounds.rs` | applies the changes of writers |
 //! | `partner.rs` | the session starts a job, waits for it, and publishes it |
-//! | `pause.rs` | it keeps the writers out for the last round |
+//! | `suspension.rs` | it lets the writers in while the job runs |
+//! | `pause.rs`, `drain.rs` | it takes its locks again, and applies the last round |
 
 mod context;
+mod drain;
 mod partner;
 mod pause;
 pub(crate) mod pieces;
@@ -23,6 +25,7 @@ pub(crate) mod portable;
 mod rounds;
 mod row_mapper;
 pub(crate) mod stages;
+mod suspension;
 mod task;
 
 use std::sync::atomic::Ordering;
@@ -36,7 +39,9 @@ use txn::ScanOptions;
 
 pub(crate) use context::{BuildContext, session_of};
 pub(crate) use partner::{Adoption, Partner, StatementBuild, give_up};
+pub(crate) use pause::max_pause;
 pub(crate) use row_mapper::RowMapper;
+pub(crate) use suspension::{locks_against_writers, split_locks};
 
 use crate::kv::Txn;
 use crate::node::Node;
@@ -104,6 +109,11 @@ pub(crate) fn is_shared(node: &Node, table: DescriptorId) -> bool {
 pub(crate) fn needs_blocking(why: impl Into<String>) -> Error {
     let error = Error::new(sqlstate::FEATURE_NOT_SUPPORTED, NEEDS_BLOCKING).detail(why);
     error.hint("Lock the table with LOCK TABLE first.")
+}
+
+/// [`needs_blocking`] for an expression that a job cannot evaluate as the statement's session would (S8).
+pub(crate) fn needs_session() -> Error {
+    needs_blocking("It calls a function that may use temporary objects or other state of the session.")
 }
 
 /// The reason in an error of [`needs_blocking`].

@@ -1,7 +1,6 @@
 //! [`Partner`]: the session's part in the jobs of its schema changes. It starts them, waits for their copies, and
 //! decides them with its commit.
 
-use std::collections::BTreeSet;
 use std::hash::Hasher as _;
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,8 +53,6 @@ pub(crate) struct StatementBuild {
     pub command: &'static str,
     /// The job that an earlier run of it has started. The draft has taken its ids.
     pub earlier: Option<Arc<OwnedJob>>,
-    /// A conflict in a table that an earlier statement has scanned would be settled by a replay.
-    pub may_replay: bool,
 }
 
 impl StatementBuild {
@@ -101,6 +98,7 @@ impl<'a> Partner<'a> {
         self.tx.add_table_reads(&tables.iter().map(|id| (*id, 0)).collect::<Vec<_>>());
         let locks: Vec<_> = tables.iter().map(|id| (*id, Mode::ShareUpdateExclusive)).collect();
         self.locker().lock(&locks, Wait::Block, Fence::Never).await?;
+        self.suspend_for(tables).await?;
         let catalog = self.tx.catalog.with_descriptors(&[]);
         self.shown = statement.draft.index.map(|(table, index)| {
             let rows = |id: &DescriptorId| catalog.statistics(*id).map_or(0, |known| known.rows as u64);
@@ -129,7 +127,11 @@ impl<'a> Partner<'a> {
         if let Err(error) = self.wait_for_copy(job.id).await {
             return Err(fail(self.node, self.shared, &job, error).await);
         }
-        self.tx.online.builds.push(Build { job, settled_at: None });
+        self.tx.online.builds.push(Build {
+            job,
+            settled_under: Vec::new(),
+            settled_at: base::Timestamp::ZERO,
+        });
         Ok(Adoption::Built)
     }
 
@@ -139,13 +141,13 @@ impl<'a> Partner<'a> {
         catalog: &Snapshot,
         definitions: u128,
     ) -> Result<Arc<OwnedJob>> {
-        let StatementBuild { draft, origin, description, may_replay, .. } = statement;
-        self.let_writers_in(may_replay).await?;
+        let StatementBuild { draft, origin, description, .. } = statement;
+        self.tell_kept_locks();
         if !self.node.is_sole_gateway() {
             // The copy has no uncertainty interval, and must not fail on a row that was repaired before the statement.
             tokio::time::sleep(self.node.coordinator.clock().max_offset()).await;
         }
-        let start = self.round(&self.connected(draft.tables.clone()).1).await?.at;
+        let start = self.round(&self.unsettled()).await?.at;
         let mut descriptors = Vec::new();
         for id in self.tx.changed() {
             descriptors.push((id.0, catalog.get(id).map(encoding::encode).transpose()?.map(Into::into)));
@@ -177,33 +179,6 @@ impl<'a> Partner<'a> {
         let job = OwnedJob::new(self.node, id, Arc::new(details), false);
         self.shared.builds.add(job.clone());
         Ok(job)
-    }
-
-    /// Puts off the locks that earlier DDL has taken until the commit, as far as the transaction does not rely on them.
-    async fn let_writers_in(&mut self, may_replay: bool) -> Result<()> {
-        let (locks, committed, mut released) =
-            (&self.shared.table_locks, self.node.catalog.latest(), Vec::new());
-        for (id, mode) in locks.strong_locks() {
-            let stops_writers = ::table_locks::conflict(mode, Mode::RowExclusive);
-            let Some(table) = committed.table_by_id(DescriptorId(id)).filter(|_| stops_writers) else {
-                continue;
-            };
-            if self.tx.online.pinned.contains(&table.id)
-                || self.shared.uses_table(id)
-                || !may_replay && !super::has_unused_rows(self.tx, table)
-            {
-                let why = "An earlier statement has locked it, and the transaction relies on that lock.";
-                super::tell_blocking(self.tx, self.shared, table.id, why);
-            } else {
-                self.tx.defer_earlier_lock(table.id);
-                released.push((id, mode));
-            }
-        }
-        let kept: Vec<_> =
-            released.iter().map(|(id, _)| (DescriptorId(*id), Mode::ShareUpdateExclusive)).collect();
-        self.locker().lock(&kept, Wait::Block, Fence::Never).await?;
-        locks.give_up(&released);
-        Ok(())
     }
 
     async fn wait_for_copy(&mut self, id: JobId) -> Result<()> {
@@ -238,29 +213,11 @@ impl<'a> Partner<'a> {
         }
     }
 
+    /// The jobs whose targets may lag behind their tables, in the order of their statements.
     pub(super) fn unsettled(&self) -> Vec<Arc<OwnedJob>> {
-        self.tx
-            .online
-            .builds
-            .iter()
-            .filter(|build| build.settled_at.is_none())
-            .map(|build| build.job.clone())
-            .collect()
-    }
-
-    /// These tables, and all that share a build with one of them. With these builds, as far as they are not settled.
-    pub(super) fn connected(
-        &self,
-        mut tables: BTreeSet<DescriptorId>,
-    ) -> (BTreeSet<DescriptorId>, Vec<Arc<OwnedJob>>) {
-        loop {
-            let (known, mut jobs) = (tables.len(), self.unsettled());
-            jobs.retain(|job| job.details.tables.iter().any(|table| tables.contains(&DescriptorId(*table))));
-            tables.extend(jobs.iter().flat_map(|job| &job.details.tables).map(|table| DescriptorId(*table)));
-            if tables.len() == known {
-                return (tables, jobs);
-            }
-        }
+        let held = self.shared.table_locks.locks_against_writers();
+        let builds = self.tx.online.builds.iter().filter(|build| !build.is_settled(&held));
+        builds.map(|build| build.job.clone()).collect()
     }
 
     /// One complete round, however long that takes.
@@ -272,15 +229,20 @@ impl<'a> Partner<'a> {
         }
     }
 
-    /// Ends a statement in a block. It gets the errors of the rows that were written while it ran.
+    /// Before an online statement returns: takes all locks that PostgreSQL would hold now (S9).
     pub async fn end_statement(&mut self) -> Result<()> {
-        let built = self.tx.online.builds.last().into_iter().flat_map(|build| &build.job.details.tables);
-        let (_, jobs) = self.connected(built.map(|table| DescriptorId(*table)).collect());
-        self.say(&jobs, "catching up with writers", Vec::new()).await;
-        self.round(&jobs).await?;
-        self.say(&jobs, "waiting for the end of its transaction", Vec::new()).await;
-        self.tx.txn.catch_up().await?;
-        self.tx.follow_catalog().await
+        if planted::on(Bug::ReturnWithoutLocks) {
+            return Ok(());
+        }
+        let jobs = self.unsettled();
+        self.resume().await?;
+        if !self.tx.online.may_suspend_later {
+            self.shared.table_locks.keep_locks();
+        }
+        if !self.tx.online.is_alone {
+            self.say(&jobs, "waiting for the end of its transaction", Vec::new()).await;
+        }
+        Ok(())
     }
 
     /// Before the commit: makes it publish the builds (S5).
@@ -291,16 +253,15 @@ impl<'a> Partner<'a> {
             }
         }
         self.tx.txn.guard_all_reads();
-        self.settle_all().await?;
+        self.resume().await?;
         if self.tx.online.builds.is_empty() {
             return Ok(());
         }
         self.tx.txn.catch_up().await?;
         let barriers = self.shared.table_locks.barriers();
-        let is_fenced =
-            |table: &u32| barriers.iter().any(|it| it.table == *table && it.mode == Mode::Exclusive);
-        for Build { job, .. } in self.tx.online.builds.clone() {
-            if !job.details.tables.iter().all(is_fenced) && !planted::on(Bug::PublishWithoutBarrier) {
+        for build in self.tx.online.builds.clone() {
+            let job = build.job.clone();
+            if !build.is_settled(&barriers) && !planted::on(Bug::PublishWithoutBarrier) {
                 return Err(serialization_failure());
             }
             match Jobs::commit_in(self.tx.txn.inner(), job.id).await.map_err(|error| from_txn(&error))? {

@@ -17,13 +17,11 @@ use catalog::{DescriptorId, RelationKind, SESSION_SCHEMA, TableDescriptor};
 use datum::Result;
 use sql::Statement;
 use sql::statement::*;
-use table_locks::conflict;
 
 use super::Ddl;
 use super::authorize::is_authorized;
 use crate::builds::{self, Partner};
 use crate::dml::erased;
-use crate::node::Node;
 use crate::operators::Cx;
 use crate::state::{StatementSession, Tx};
 use crate::table_locks::Mode::{AccessExclusive, Exclusive, Share, ShareRowExclusive, ShareUpdateExclusive};
@@ -148,7 +146,7 @@ impl LockList<'_> {
         }
     }
 
-    /// An index is a part of its table's descriptor, so two builds take turns, unlike in PostgreSQL.
+    /// An index is a part of its table's descriptor, so two builds take turns unless a replay of one is cheap.
     fn index_build(&mut self, table: &TableDescriptor, with_partitions: bool) {
         for mode in [ShareUpdateExclusive, Share] {
             self.add(table.id, with_partitions && table.is_partitioned(), mode);
@@ -220,26 +218,11 @@ fn mode_of(statement: &Statement) -> Mode {
     }
 }
 
-/// For a statement that is online: leaves the locks that keep writers out to the commit, and takes only one that keeps
-/// other DDL out. A table whose rows the transaction has used is locked at once.
-pub(crate) fn defer_locks(node: &Node, tx: &mut Tx, locks: &mut [(DescriptorId, Mode)]) {
-    let committed = node.catalog.latest();
-    for (id, mode) in locks.iter_mut().filter(|(_, mode)| conflict(*mode, Mode::RowExclusive)) {
-        let is_unused = committed.table_by_id(*id).is_some_and(|table| builds::has_unused_rows(tx, table));
-        if tx.online.pinned.contains(id) {
-            *mode = ShareUpdateExclusive;
-        } else if is_unused && builds::is_shared(node, *id) {
-            tx.online.deferred.insert(*id);
-            *mode = ShareUpdateExclusive;
-        }
-    }
-}
-
-/// Before a statement reads the rows of tables itself: settles their builds. See [`Partner::use_rows`].
+/// Before a statement reads the rows of tables itself. See [`Partner::use_rows`].
 pub(super) async fn use_rows(tables: &[(DescriptorId, bool)], cx: &mut Cx<'_>) -> Result<()> {
     let (shared, runner) = (cx.session().shared.clone(), cx.state.calls.runner);
     let tx = cx.txn.tx();
-    if !tx.online.is_open() {
+    if tx.is_as_of || !tx.online.is_open() && !shared.table_locks.has_suspendable() {
         return Ok(());
     }
     let why = why_blocking(tx);
@@ -304,8 +287,14 @@ impl Ddl<'_> {
         if locks.is_empty() {
             return Ok(());
         }
-        if self.tx.online.draft.is_some() {
-            defer_locks(self.node, self.tx, &mut locks);
+        if self.tx.online.draft.is_some() && self.tx.online.may_suspend {
+            self.shared.table_locks.announce(&builds::split_locks(self.node, self.tx, &mut locks));
+        } else if self.tx.online.may_suspend_later
+            && super::commutes(statement, self.tx) == super::Commutes::Always
+        {
+            self.shared.table_locks.announce(&builds::locks_against_writers(self.node, &locks));
+        } else {
+            self.shared.table_locks.keep_locks();
         }
         let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut *self.tx };
         locker.lock(&locks, Wait::Block, Fence::Never).await.map(drop)

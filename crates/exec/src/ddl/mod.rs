@@ -14,6 +14,7 @@ mod authorize;
 mod collations;
 mod column_names;
 mod comment;
+mod commutation;
 mod commutative;
 mod constraints;
 mod create;
@@ -22,6 +23,7 @@ mod domains;
 mod drop;
 mod extensions;
 mod grants;
+mod impact;
 mod index;
 mod inheritance;
 mod large_objects;
@@ -71,7 +73,8 @@ use crate::node::Node;
 use crate::operators::{Cx, StatementState};
 use crate::state::{SessionShared, StatementSession, Tx};
 
-pub(crate) use locks::{defer_locks, named_locks};
+pub(crate) use commutation::{Commutes, commutes, has_changed_routine, is_repeatable};
+pub(crate) use locks::named_locks;
 pub(crate) use online::{OnlineIf, also_scanned, moves_sequence, online_if};
 
 /// The context of a DDL statement.
@@ -164,6 +167,8 @@ impl Ddl<'_> {
             _ => return Err(Error::unsupported(tag)),
         }
         self.follow_row_types(&began.catalog, statement).await?;
+        let before = began.catalog.snapshot.clone();
+        self.tx.note_impact(written, &|id| impact::broken_by(statement, id, &before));
         self.lock_changed(&began, written, statement).await?;
         Ok(tag.to_owned())
     }

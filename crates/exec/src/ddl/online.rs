@@ -22,10 +22,10 @@ use crate::planted::{self, Bug};
 use crate::state::builds::ONLINE_INDEX_IDS;
 use crate::state::builds::records::{Derived, Step, Work};
 
-/// When a statement leaves its work on rows to a job, and its locks to the commit.
+/// When a statement leaves its work on rows to a job, and takes its locks in a way that holds up few other sessions.
 pub(crate) enum OnlineIf {
     Never,
-    /// Its transaction has a build already.
+    /// An earlier statement of its transaction was online.
     Building,
     /// One of the tables that it locks is large.
     Large,
@@ -45,6 +45,14 @@ pub(crate) fn online_if(statement: &Statement, is_alone: bool) -> OnlineIf {
             _ => OnlineIf::Large,
         },
         Statement::AlterTable(alter) if moves_sequence(alter) => OnlineIf::Never,
+        Statement::Drop(drop) if drop.concurrently && is_alone => OnlineIf::Always,
+        // Queries pass these locks, in case a build follows in the block.
+        Statement::Drop(drop)
+            if !is_alone && drop.objects.iter().all(|it| matches!(it, DropObject::Index(..))) =>
+        {
+            OnlineIf::Large
+        }
+        Statement::Trigger(_) | Statement::Policy(_) if !is_alone => OnlineIf::Large,
         // A build may follow in the block.
         Statement::AlterTable(alter) if !is_alone || alter.actions.iter().any(|it| reads_rows(alter, it)) => {
             OnlineIf::Large
@@ -83,10 +91,11 @@ pub(crate) fn also_scanned(statement: &Statement, catalog: &Snapshot) -> Vec<Des
 }
 
 /// Whether it changes where the values of a column come from. Such migrations read or set a sequence next, and rely on
-/// the lock to keep the writers from it.
+/// the lock to keep the writers from it. One that numbers the rows with USING expects no gaps, which a job would leave.
 pub(crate) fn moves_sequence(alter: &AlterTable) -> bool {
     alter.actions.iter().any(|action| match action {
         AlterAction::AddIdentity { .. } | AlterAction::SetIdentity { .. } => true,
+        AlterAction::SetType { using, .. } => calls(using, &["nextval"]),
         AlterAction::DropIdentity { name, .. } | AlterAction::SetDefault { name, .. } => {
             let draws = |column: &ColumnDescriptor| {
                 column.identity_sequence().is_some()
@@ -121,6 +130,25 @@ fn reads_rows(alter: &AlterTable, action: &AlterAction) -> bool {
     }
 }
 
+/// Whether an expression could have another value in the session of a job.
+fn needs_session(value: &Expr, has_temporary_objects: bool) -> bool {
+    const OF_SESSION: [&str; 7] = [
+        "currval",
+        "lastval",
+        "setval",
+        "set_config",
+        "pg_backend_pid",
+        "txid_current",
+        "pg_current_xact_id",
+    ];
+    calls(value, &OF_SESSION)
+        || has_temporary_objects && (value.calls_routine() || calls(value, &["nextval"]))
+}
+
+fn calls(expr: &Expr, names: &[&str]) -> bool {
+    expr.any(&|part| matches!(part, Expr::Call { function, .. } if names.contains(&function.name)))
+}
+
 fn rows_of(table: &TableDescriptor) -> Span {
     keys::index_span(table.storage_id, table.indexes.first().map_or(0, |index| index.id))
 }
@@ -144,8 +172,6 @@ impl Ddl<'_> {
                 "The transaction has locked table"
             } else if !builds::has_unused_rows(self.tx, table) {
                 "The transaction has used the rows of table"
-            } else if self.tx.online.pinned.contains(&table.id) {
-                "An earlier statement relies on its lock on table"
             } else {
                 return true;
             };
@@ -269,6 +295,10 @@ impl Ddl<'_> {
         new: &TableDescriptor,
         mut values: Vec<Option<Expr>>,
     ) -> Result<()> {
+        let has_temporary = self.shared.temporary().is_some();
+        if values.iter().flatten().any(|value| needs_session(value, has_temporary)) {
+            return Err(builds::needs_session());
+        }
         let is_volatile =
             |value: &Option<Expr>| value.as_ref().is_none_or(|it| it.volatility() == Volatility::Volatile);
         let has_volatile_key = layout::primary_key_ordinals(new).into_iter().any(|at| {
@@ -370,6 +400,6 @@ impl Ddl<'_> {
 
     /// Whether the committed rows of one of these tables are not all that the transaction has of it.
     pub(super) fn is_building(&self, mut tables: impl Iterator<Item = DescriptorId>) -> bool {
-        tables.any(|table| self.tx.online.is_building(table) || self.tx.online.is_drafted(table))
+        tables.any(|table| self.tx.online.has_build(table) || self.tx.online.is_drafted(table))
     }
 }

@@ -273,6 +273,13 @@ impl Cx<'_> {
             // It may wait, or do what no rollback undoes (W4).
             self.txn.settle_checks().await?;
         }
+        if !matches!(
+            operation,
+            AsyncOperation::Routine | AsyncOperation::Sleep(_) | AsyncOperation::Measure(_)
+        ) {
+            // It takes a lock, or uses state that writers change, such as a sequence (S10).
+            self.session().shared.table_locks.keep_locks();
+        }
         match operation {
             _ if self.state.dry_run.is_some() => return Err(dry_run::stopped()),
             AsyncOperation::Routine => self.state.calls.runner.call_function(self).await?,
@@ -283,11 +290,6 @@ impl Cx<'_> {
             AsyncOperation::Message => super::messages::emit(self).await?,
             AsyncOperation::ExactlyOnce => super::exactly_once::call(self).await?,
             operation => {
-                if let AsyncOperation::Look(sequence) | AsyncOperation::Set(sequence, ..) = operation
-                    && self.txn.tx().online.is_open()
-                {
-                    self.state.calls.runner.use_sequence(self, sequence).await?;
-                }
                 self.session().perform(operation).await?;
                 // Under READ COMMITTED the next statement sees what the last holder has committed.
                 if matches!(operation, AsyncOperation::Advisory(call) if call.takes())

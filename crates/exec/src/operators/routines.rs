@@ -29,9 +29,6 @@ pub(crate) trait RoutineRunner: Sync {
         data: &'a TriggerData,
     ) -> BoxFuture<'a, Result<Datum>>;
 
-    /// Before the state of a sequence is read or set in a transaction with online schema changes.
-    fn use_sequence<'a>(&self, cx: &'a mut Cx<'_>, sequence: DescriptorId) -> BoxFuture<'a, Result<()>>;
-
     /// Checks the body of a routine that is being created.
     fn validate(&self, routine: &RoutineDescriptor, session: &StatementSession) -> Result<()>;
 }

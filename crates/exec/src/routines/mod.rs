@@ -17,7 +17,6 @@ use catalog::{DescriptorId, Language, RoutineDescriptor};
 use datum::{Datum, Result};
 use proto::BoxFuture;
 
-use crate::builds::Partner;
 use crate::operators::{Cx, Deep, RoutineRunner};
 use crate::state::{StatementSession, TriggerData};
 
@@ -36,13 +35,6 @@ impl RoutineRunner for Languages {
         data: &'a TriggerData,
     ) -> BoxFuture<'a, Result<Datum>> {
         Box::pin(call::call_trigger(cx, routine, data))
-    }
-
-    fn use_sequence<'a>(&self, cx: &'a mut Cx<'_>, sequence: DescriptorId) -> BoxFuture<'a, Result<()>> {
-        Box::pin(async move {
-            let shared = cx.session().shared.clone();
-            Partner::new(cx.node, &shared, cx.txn.tx(), &Languages).use_sequence(sequence).await
-        })
     }
 
     fn validate(&self, routine: &RoutineDescriptor, session: &StatementSession) -> Result<()> {

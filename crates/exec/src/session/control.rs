@@ -369,7 +369,7 @@ impl Session {
     /// Checks constraints that were deferred.
     pub(super) async fn check_deferred(&mut self, at_commit: bool) -> Result<()> {
         if self.has_online_changes() && self.has_deferred() {
-            crate::dml::erased(self.use_rows_of_deferred()).await?;
+            crate::dml::erased(self.resume_locks()).await?;
         }
         let mut state = self.statement_state(Arc::from([]))?;
         let Some(tx) = &mut self.tx else { return Ok(()) };

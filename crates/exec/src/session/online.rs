@@ -1,6 +1,5 @@
 //! Online schema changes in the life of a session: which statements are online, their runs, and the commit.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use catalog::{DescriptorId, Snapshot};
@@ -12,7 +11,7 @@ use sql::Statement;
 use super::portal::{Bound, Prepared};
 use super::{Block, Session};
 use crate::builds::{self, Adoption, Partner, StatementBuild, give_up};
-use crate::ddl::{OnlineIf, also_scanned, moves_sequence, online_if};
+use crate::ddl::{OnlineIf, also_scanned, is_repeatable, moves_sequence, online_if};
 use crate::node::Node;
 use crate::routines::Languages;
 use crate::state::builds::records::Origin;
@@ -38,70 +37,72 @@ impl Session {
     #[inline]
     pub(super) fn has_online_changes(&self) -> bool {
         self.shared.builds.is_used()
+            || self.shared.table_locks.has_suspendable()
             || self.tx.as_ref().is_some_and(|tx| tx.online.is_open() || tx.online.is_chosen)
     }
 
     /// Whether the current statement is a transaction of its own.
-    fn is_alone(&self) -> bool {
+    pub(super) fn is_alone(&self) -> bool {
         let is_first = self.tx.as_ref().is_some_and(|tx| tx.statements == 0);
         self.autocommit && self.block == Block::Implicit && self.nesting.depth == 0 && is_first
     }
 
-    /// Decides whether a statement is online. If so, it changes the locks that the statement takes now.
+    /// Decides whether a statement with these locks is online.
     pub(super) async fn choose_way(
         &mut self,
         statement: &Statement,
-        locks: &mut [(DescriptorId, Mode)],
-    ) -> Result<()> {
+        locks: &[(DescriptorId, Mode)],
+    ) -> Result<bool> {
         let when = online_if(statement, self.is_alone());
-        let Some(tx) = self.tx.as_mut().filter(|tx| !tx.is_as_of && !tx.is_detached) else { return Ok(()) };
-        if tx.online.draft.is_some() {
-            // The statement of a function, which must not undo the choice of its caller.
-            return Ok(());
+        let Some(tx) = self.tx.as_mut() else { return Ok(false) };
+        if std::mem::take(&mut tx.online.is_chosen) && !locks.is_empty() && !matches!(when, OnlineIf::Never) {
+            // It was bound again after a wait, and has announced its locks.
+            tx.online.is_chosen = true;
+            return Ok(true);
         }
-        (tx.online.is_chosen, tx.online.obstacle) = (false, None);
-        if !builds::is_available(&self.node) {
-            return Ok(());
+        if locks.is_empty() && !matches!(statement, Statement::Reindex(_)) {
+            return Ok(false);
         }
-        let rows = match when {
-            OnlineIf::Never => {
-                if matches!(statement, Statement::AlterTable(alter) if moves_sequence(alter)) {
-                    tx.online.pinned.extend(locks.iter().map(|(table, _)| *table));
-                    tx.online.obstacle = Some("The statement changes the sequence of a column.".to_owned());
-                }
-                return Ok(());
-            }
-            _ if !self.shared.builds.all().is_empty() => Some(0),
-            OnlineIf::Building => None,
-            OnlineIf::Large => builds::large_rows(&self.shared),
-            OnlineIf::Filled => builds::large_rows(&self.shared).map(|rows| rows.min(1)),
-            OnlineIf::Always => builds::large_rows(&self.shared).map(|_| 0),
-        };
-        let Some(rows) = rows else { return Ok(()) };
         let mut tables: Vec<DescriptorId> = locks.iter().map(|(table, _)| *table).collect();
         tables.extend(also_scanned(statement, &tx.catalog));
         tables.retain(|table| builds::is_shared(&self.node, *table));
         tables.sort_unstable();
         tables.dedup();
-        let mut missing = rows;
+        let is_related = |job: &Arc<OwnedJob>| {
+            job.is_inherited || tables.iter().any(|table| job.details.tables.contains(&table.0))
+        };
+        let rows = match when {
+            OnlineIf::Never => {
+                if matches!(statement, Statement::AlterTable(alter) if moves_sequence(alter)) {
+                    tx.online.obstacle = Some("The statement changes the sequence of a column.".to_owned());
+                }
+                None
+            }
+            _ if self.shared.builds.all().iter().any(is_related) => Some(0),
+            // A scan of a small table would make the transaction keep its locks on the large ones.
+            _ if tx.online.is_open() && self.shared.table_locks.has_suspendable() => Some(0),
+            OnlineIf::Building => None,
+            OnlineIf::Large => builds::large_rows(&self.shared),
+            OnlineIf::Filled => builds::large_rows(&self.shared).map(|rows| rows.min(1)),
+            OnlineIf::Always => builds::large_rows(&self.shared).map(|_| 0),
+        };
+        let Some(mut missing) = rows else { return Ok(false) };
         for id in tables {
             let Some(table) = tx.catalog.table_by_id(id).cloned().filter(|_| missing > 0) else { continue };
             missing -= builds::count_rows(&mut tx.txn, &table, missing).await?;
         }
-        if missing > 0 {
-            return Ok(());
+        tx.online.is_chosen = missing == 0;
+        Ok(missing == 0)
+    }
+
+    /// Between statements: takes the locks that a stopped build has left suspended, after a rollback to a savepoint.
+    /// Returns whether the snapshot has moved.
+    pub(super) async fn resume_locks(&mut self) -> Result<bool> {
+        let is_between = self.tx.as_ref().is_some_and(|tx| !tx.online.is_chosen && tx.online.draft.is_none());
+        if !is_between || !self.has_online_changes() {
+            return Ok(false);
         }
-        tx.online.is_chosen = true;
-        crate::ddl::defer_locks(&self.node, tx, locks);
-        // Where writers must wait from now on, queries need not.
-        let mut held_back = Vec::new();
-        for (table, mode) in locks.iter_mut().filter(|(_, mode)| *mode == Mode::AccessExclusive) {
-            if builds::is_shared(&self.node, *table) {
-                held_back.push(table.0);
-                *mode = Mode::Exclusive;
-            }
-        }
-        self.locker()?.hold_back_blocks(&held_back).await
+        crate::dml::erased(self.partner()?.resume()).await
     }
 
     /// Runs a statement online, if that was chosen. `None` if it must run in the blocking way.
@@ -111,7 +112,8 @@ impl Session {
         (prepared, params): (&Prepared, &Arc<[Datum]>),
         tag: &str,
     ) -> Result<Option<String>> {
-        let (node, is_alone) = (self.node.clone(), self.is_alone());
+        let node = self.node.clone();
+        let outlives_session = self.is_alone() && is_repeatable(statement);
         loop {
             let (tx, _) = self.parts()?;
             let (mark, building) = (tx.mark_ddl(), tx.online.builds.clone());
@@ -125,7 +127,7 @@ impl Session {
                 biased;
                 outcome = self.run_draft(statement, (prepared, params), tag, earlier) => outcome,
                 // The job goes on at another node.
-                () = node.draining(), if is_alone => {
+                () = node.draining(), if outlives_session => {
                     Err(Error::new(sqlstate::ADMIN_SHUTDOWN, "terminating connection because the node stops"))
                 }
             };
@@ -133,7 +135,14 @@ impl Session {
             tx.online.draft = None;
             let obstacle = outcome.as_ref().err().and_then(builds::obstacle);
             if obstacle.is_none() && !matches!(outcome, Ok(None)) {
-                tx.keep_ddl(mark);
+                let is_recoverable = !tx.savepoints.is_empty() && outcome.as_ref().is_err_and(is_about_rows);
+                if is_recoverable {
+                    // The transaction may go on, and then needs the locks of its earlier statements (S9).
+                    tx.undo_ddl(mark);
+                    self.resume_locks().await?;
+                } else {
+                    tx.keep_ddl(mark);
+                }
                 return outcome;
             }
             tx.undo_ddl(mark);
@@ -142,6 +151,9 @@ impl Session {
             self.shared.counters.rollback_to(&counted);
             if obstacle.is_some() {
                 base::sometimes!("a schema change fell back to keeping its writers out");
+                self.resume_locks().await?;
+                self.shared.table_locks.keep_locks();
+                self.parts()?.0.online.may_suspend_later = false;
                 return Ok(None);
             }
         }
@@ -156,6 +168,11 @@ impl Session {
         earlier: Option<Arc<OwnedJob>>,
     ) -> Result<Option<String>> {
         if let Some(job) = earlier.as_ref().filter(|job| job.is_inherited) {
+            if !is_repeatable(statement) {
+                // Release 0.3.0 has started this job.
+                let message = "a conversion of values is not finished without its session";
+                return Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+            }
             let (began, begun) = job.details.origin.times;
             (self.began, self.recorded) = (began, Arc::default());
             self.recorded.begun(|| begun);
@@ -165,15 +182,16 @@ impl Session {
         let tag = self.ddl_context(statement, params.clone()).await?.run(statement, tag).await?;
         self.parts()?.0.online.draft = None;
         self.claim_names().await?;
-        let (mut draft, is_alone) = (std::mem::take(&mut *draft.lock()), self.is_alone());
+        let mut draft = std::mem::take(&mut *draft.lock());
         if draft.steps.is_empty() {
+            self.partner()?.end_statement().await?;
             return Ok(Some(tag));
         }
         let (session, settings) = (self.statement_session(), self.shared.settings());
         let identity = settings.identity();
         let origin = Origin {
             statement: text_of(prepared).to_owned(),
-            is_alone,
+            is_alone: self.is_alone() && is_repeatable(statement),
             database: self.shared.database.0,
             roles: (identity.session.id.0, identity.role.as_ref().map(|role| role.id.0)),
             settings: settings.chosen(),
@@ -189,18 +207,16 @@ impl Session {
         };
         let description =
             prepared.parsed.as_ref().map(|it| it.normalized(TEXT_BYTES_MAX)).unwrap_or_default();
-        let may_replay = self.log.wanted && self.log.barred.is_none() && !self.shared.is_read_committed();
         let mut partner = self.partner()?;
-        let build = StatementBuild { draft, origin, description, command, earlier, may_replay };
+        let build = StatementBuild { draft, origin, description, command, earlier };
         match partner.build(build).await? {
             Adoption::Differs => return Ok(None),
-            Adoption::Built if is_alone => partner.settle_all().await?,
             Adoption::Built => partner.end_statement().await?,
         }
         Ok(Some(tag))
     }
 
-    /// Before a statement runs in a transaction with online changes: keeps the writers out of those that it can reach.
+    /// Before a statement runs in a transaction with online changes, or with locks that it may suspend.
     pub(super) async fn use_rows_of(&mut self, bound: &Bound) -> Result<()> {
         let Some(weak) = bound.weak_locks.get() else { return Ok(()) };
         let tables: Vec<_> = weak.tables().collect();
@@ -208,28 +224,8 @@ impl Session {
             // The snapshot may move, and the plan must still be valid there.
             self.parts()?.0.add_plan_reads(query);
         }
+        self.resume_locks().await?;
         self.partner()?.use_rows(&tables, "A statement uses its rows after a change of its schema.").await
-    }
-
-    /// Before deferred constraints are checked. Trigger functions run statements, which see to their own tables.
-    pub(super) async fn use_rows_of_deferred(&mut self) -> Result<()> {
-        let (tx, _) = self.parts()?;
-        let mut roots = BTreeSet::new();
-        {
-            let deferred = tx.deferred.lock();
-            let checks = deferred.checks.iter().map(|check| (&check.table, check.constraint));
-            for (table, constraint) in
-                checks.chain(deferred.unreferenced.iter().map(|key| (&key.child, key.constraint)))
-            {
-                let keys = table.foreign_keys.iter().filter(|key| key.oid == constraint);
-                roots.extend(keys.map(|key| key.target).chain([table.id]));
-            }
-        }
-        let tables = roots.into_iter().flat_map(|root| tx.catalog.with_descendants(root));
-        let tables: Vec<_> = tables.map(|table| (table.id, false)).collect();
-        self.partner()?
-            .use_rows(&tables, "A deferred foreign key is checked after a change of its schema.")
-            .await
     }
 
     /// Before a commit.
@@ -262,6 +258,11 @@ impl Session {
         }
         error
     }
+}
+
+/// Whether a build has failed on a row. After a timeout or a cancel request the client must not wait for locks.
+fn is_about_rows(error: &Error) -> bool {
+    !["40", "53", "55", "57", "58", "XX"].iter().any(|class| error.code().starts_with(class))
 }
 
 fn text_of(prepared: &Prepared) -> &str {

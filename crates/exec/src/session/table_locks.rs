@@ -13,7 +13,7 @@ use super::{Block, Session};
 use crate::conflict::serialization_failure;
 use crate::planted::{self, Bug};
 use crate::state::Tx;
-use crate::table_locks::{Locker, LostLock, Mode, Noted, Wait, WeakLocks};
+use crate::table_locks::{Locker, LostLock, Noted, Wait, WeakLocks};
 
 impl Session {
     /// Takes table locks for the current transaction.
@@ -37,7 +37,9 @@ impl Session {
         if let Some(noted) = self.begin_weak_locks(bound, true) {
             Box::pin(self.finish_as_bound(bound, noted)).await?;
         }
-        if self.tx.as_ref().is_some_and(|tx| tx.online.is_open()) {
+        if self.tx.as_ref().is_some_and(|tx| {
+            tx.online.is_open() || self.shared.table_locks.has_suspendable() && !tx.is_as_of
+        }) {
             crate::dml::erased(self.use_rows_of(bound)).await?;
         }
         Ok(())
@@ -63,6 +65,9 @@ impl Session {
 
     fn begin_weak_locks(&mut self, bound: &Bound, runs: bool) -> Option<Noted> {
         let tx = self.tx.as_mut().filter(|tx| !tx.is_as_of && self.block != Block::Failed)?;
+        if !self.is_nested {
+            tx.is_last_statement = self.autocommit && self.log.barred.is_none();
+        }
         let owner = self.shared.table_locks.owner();
         let weak = bound.weak_locks.get_or_init(|| match (&bound.statement, bound.plan()) {
             (_, Some(query)) => WeakLocks::of_query(query, &tx.catalog, owner),
@@ -105,10 +110,14 @@ impl Session {
         if stores || bound.plan().is_none_or(|query| query.writes) {
             return false;
         }
-        if self.shared.is_read_only() || self.shared.is_read_committed() {
+        // Under READ COMMITTED a later statement would see the changed table.
+        let is_read_committed = self.shared.is_read_committed();
+        if self.shared.is_read_only() && !is_read_committed {
             return true;
         }
-        let is_last = if self.is_nested {
+        let is_last = if self.is_nested && is_read_committed {
+            self.tx.as_ref().is_some_and(|tx| tx.is_last_statement)
+        } else if self.is_nested {
             // The client's statement is one that guards none of its reads.
             !self.log.wanted
         } else if self.shared.cancel.is_running() {
@@ -133,7 +142,7 @@ impl Session {
     }
 
     /// Whether this error cannot be settled by a replay. The victim of a deadlock must free its table locks, and
-    /// nobody may get one in between if the client has taken it with LOCK TABLE.
+    /// nobody may get one in between if the client has taken it with LOCK TABLE, TRUNCATE or DROP TABLE.
     pub(super) fn must_keep_table_locks(&self, error: &Error) -> bool {
         error.code() == sqlstate::DEADLOCK_DETECTED && self.shared.table_locks.has_explicit()
     }
@@ -144,16 +153,6 @@ impl Session {
         if error.code() == sqlstate::DEADLOCK_DETECTED || planted::on(Bug::ReplanDropsTableLock) {
             locks.end_transaction();
             locks.released().await;
-        }
-        if self.shared.builds.all().iter().any(|job| !job.details.origin.is_alone) {
-            // The replay of a block may be long, and takes the locks of its online changes again at its end.
-            let mut paused = locks.strong_locks();
-            paused.retain(|(table, mode)| {
-                matches!(mode, Mode::Exclusive | Mode::AccessExclusive)
-                    && locks.holds(*table, Mode::ShareUpdateExclusive)
-                    && !self.shared.uses_table(*table)
-            });
-            locks.give_up(&paused);
         }
         locks.begin_replay();
     }

@@ -8,7 +8,7 @@
 //! ```
 //! docs/internals/catalog-changes.md has the invariants C1 to C5.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use proto::{LockOptions, LockStrength, LockWait};
 use txn::TxnOptions;
 
-use super::{StatementSession, Tx};
+use super::{Dependence, StatementSession, Tx};
 use crate::node::Node;
 use crate::stored_catalog::{self, changed_concurrently};
 
@@ -36,6 +36,8 @@ pub(super) struct OwnCatalog {
     changes: OwnChanges,
     /// The id of each descriptor that it has written or removed, in that order. A rollback leaves them.
     written: Vec<DescriptorId>,
+    /// By position in `written`: the weakest dependence that the write breaks, if its statement has said so.
+    broken: BTreeMap<usize, Dependence>,
     /// The last number for [`Snapshot::local`]. None is used twice, not even after a rollback to a savepoint.
     last_local: u64,
     /// What its DDL has read, from the first such statement on.
@@ -73,6 +75,7 @@ impl OwnCatalog {
             base_ts,
             changes: OwnChanges::default(),
             written: Vec::new(),
+            broken: BTreeMap::new(),
             last_local: 0,
             lookups: None,
             unclaimed: Vec::new(),
@@ -110,6 +113,28 @@ impl Tx {
     /// The descriptors that it has written or removed, in that order. The list only grows.
     pub fn written_descriptors(&self) -> &[DescriptorId] {
         &self.own.written
+    }
+
+    /// After a statement: notes the weakest dependence that each of its writes breaks. They begin at position `first` of
+    /// [`Tx::written_descriptors`]. A statement inside of it has noted its own writes before.
+    pub fn note_impact(&mut self, first: usize, broken_by: &dyn Fn(DescriptorId) -> Dependence) {
+        for (at, id) in self.own.written.iter().enumerate().skip(first) {
+            if self.own.base.get(*id).is_some() {
+                self.own.broken.entry(at).or_insert_with(|| broken_by(*id));
+            }
+        }
+    }
+
+    /// Makes the commit conflict with the READ COMMITTED transactions that its DDL invalidates (RC7).
+    fn break_dependences(&mut self) -> Result<()> {
+        let mut broken = BTreeSet::new();
+        for (at, id) in self.own.written.iter().enumerate() {
+            let is_shared = self.own.base.get(*id).is_some() && !self.own.changes.private.contains(id);
+            if is_shared && self.has_changed(*id) {
+                broken.insert((*id, self.own.broken.get(&at).copied().unwrap_or(Dependence::Lookup)));
+            }
+        }
+        broken.into_iter().try_for_each(|(id, weakest)| self.break_dependence(id, weakest))
     }
 
     /// Whether it has changed this descriptor.
@@ -162,6 +187,8 @@ impl Tx {
             self.check_lookups()?;
             base::sometimes!("DDL followed a change of the catalog");
         }
+        // Under READ COMMITTED, the tables that it has written may have new partitions and foreign keys.
+        self.linked.clear();
         let former = std::mem::replace(&mut self.own.base, committed);
         if self.txn.snapshot.catalog_queries.lock().has_version(version) {
             self.own.queried.push(former);
@@ -401,6 +428,7 @@ impl Tx {
             let version = stored_catalog::lock_version(&mut self.txn).await?;
             self.rebase_on_locked(version).await?;
         }
+        self.break_dependences()?;
         let ids = self.own.changes.descriptors.union(&self.own.changes.analyzed).copied().collect();
         let mut next = self.catalog.with_descriptors(&[]);
         next.version = stored_catalog::publish(&mut self.txn, self.own.base.version, &ids)?;

@@ -304,6 +304,7 @@ impl StatementSession {
     /// The caller checks the privileges: an identity column needs none.
     pub fn nextval(&self, id: DescriptorId) -> Result<i64> {
         self.check_writable("nextval()", id)?;
+        self.shared.table_locks.keep_locks();
         let Some(counter) = self.catalog.snapshot.sequence_by_id(id).map(|sequence| sequence.counter) else {
             return Err(match self.catalog.snapshot.table_by_id(id) {
                 Some(table) => {

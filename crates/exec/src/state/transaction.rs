@@ -3,26 +3,25 @@
 
 use std::sync::Arc;
 
-use base::map::HashSet;
+use base::map::{HashMap, HashSet};
 use base::{Span, Timestamp};
 use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use parking_lot::Mutex;
 use proto::Notification;
-use sql::plan::Query;
 use txn::{FirstAttempt, TxnOptions};
 
 use super::builds::Online;
 use super::deferred::Deferred;
 use super::open_objects::OpenObjects;
 use super::own_catalog::{OwnCatalog, SavedCatalog};
-use super::{SessionShared, SettingsFrame};
+use super::{Dependence, SessionShared, SettingsFrame};
 use crate::error::{from_txn, is_retryable};
 use crate::kv::Txn;
 use crate::node::Node;
 use crate::settings::Settings;
-use crate::stored_catalog::{self, StoredCatalog};
+use crate::stored_catalog::StoredCatalog;
 
 /// The timestamp at which a transaction reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,14 +49,16 @@ pub(crate) struct Tx {
     pub(super) own: OwnCatalog,
     /// Databases whose sessions end at the commit.
     pub dropped_databases: Vec<DescriptorId>,
-    /// Tables whose descriptors are in the read set.
-    planned: HashSet<DescriptorId>,
+    /// The objects whose descriptors the commit validates, and how much of each.
+    pub(super) planned: HashMap<DescriptorId, Dependence>,
     /// The written tables among them, whose foreign keys have been followed.
-    linked: HashSet<DescriptorId>,
+    pub(super) linked: HashSet<DescriptorId>,
     /// The tables whose barriers are in the read set (K5).
     pub guarded: HashSet<u32>,
     /// A pure reader may have gone without its table locks.
     pub has_passed: bool,
+    /// The commit follows the client's current statement at once, and a conflict would be retried.
+    pub is_last_statement: bool,
     pub deferred: Arc<Mutex<Deferred>>,
     /// Spans whose rows are dropped: they are deleted once no reader needs them any more.
     pub discarded: Vec<Span>,
@@ -181,10 +182,11 @@ impl Tx {
             own,
             catalog,
             dropped_databases: Vec::new(),
-            planned: HashSet::default(),
+            planned: HashMap::default(),
             linked: HashSet::default(),
             guarded: HashSet::default(),
             has_passed: false,
+            is_last_statement: false,
             deferred: Arc::default(),
             discarded: Vec::new(),
             online: Online::default(),
@@ -211,72 +213,12 @@ impl Tx {
 
     /// Whether a statement has used or changed a table.
     pub fn has_used(&self, table: DescriptorId) -> bool {
-        self.planned.contains(&table) || self.has_changed(table)
+        self.planned.contains_key(&table) || self.has_changed(table)
     }
 
     /// Whether a statement has used a table, a view or a large object.
     pub fn has_used_a_table(&self) -> bool {
-        self.has_used_large_objects || self.planned.iter().any(|id| self.catalog.table_by_id(*id).is_some())
-    }
-
-    /// Adds the descriptors that a query depends on to the read set.
-    pub fn add_plan_reads(&mut self, query: &Query) {
-        match query.writes {
-            true => self.add_written_table_reads(&query.depends_on),
-            // No write depends on it.
-            false if self.txn.is_relaxed() => {}
-            false => self.add_table_reads(&query.depends_on),
-        }
-    }
-
-    /// Adds the descriptors of these tables to the read set.
-    pub fn add_table_reads(&mut self, tables: &[(DescriptorId, u64)]) {
-        for (table, _) in tables {
-            // System tables never change, but their rows come from the catalog of the snapshot.
-            if catalog::system::table_by_id(*table).is_some() {
-                self.txn.has_unlisted_reads = true;
-            } else if self.planned.insert(*table) {
-                self.txn.add_read_with(stored_catalog::read_span(*table), &self.stored.version);
-                if let Some(parent) =
-                    self.catalog.table_by_id(*table).filter(|table| !table.inheritance.children.is_empty())
-                {
-                    let children: Vec<_> = parent.inheritance.children.iter().map(|id| (*id, 0)).collect();
-                    self.add_table_reads(&children);
-                }
-            }
-        }
-    }
-
-    /// Like `add_table_reads`, for tables that are written. Also adds the tables that their foreign keys lead to, because rows
-    /// are looked up there: no other transaction may move these rows to another storage meanwhile.
-    pub fn add_written_table_reads(&mut self, tables: &[(DescriptorId, u64)]) {
-        self.add_table_reads(tables);
-        let catalog = self.catalog.clone();
-        let mut written: Vec<DescriptorId> = tables.iter().map(|(table, _)| *table).collect();
-        while let Some(id) = written.pop() {
-            let Some(table) = catalog.table_by_id(id) else { continue };
-            let is_linked = !table.foreign_keys.is_empty() || !table.referenced_by.is_empty();
-            let has_family = table.is_partition() || !table.inheritance.children.is_empty();
-            if !(is_linked || has_family) || !self.linked.insert(id) {
-                continue;
-            }
-            written.extend(&table.inheritance.children);
-            written.extend(
-                catalog
-                    .partitioned_ancestors(table)
-                    .filter(|above| !above.referenced_by.is_empty())
-                    .map(|above| above.id),
-            );
-            let targets = table.foreign_keys.iter().map(|key| key.target);
-            let others: Vec<_> =
-                targets.chain(table.referenced_by.iter().copied()).map(|id| (id, 0)).collect();
-            self.add_table_reads(&others);
-            // A referential action also writes the referencing table.
-            written.extend(table.referenced_by.iter().copied().filter(|child| {
-                let keys = catalog.table_by_id(*child).map(|child| child.foreign_keys.as_slice());
-                keys.unwrap_or_default().iter().any(|key| key.target == id && key.acts())
-            }));
-        }
+        self.has_used_large_objects || self.planned.keys().any(|id| self.catalog.table_by_id(*id).is_some())
     }
 
     /// Before a DDL statement. [`Tx::keep_ddl`] or [`Tx::undo_ddl`] must follow, unless the statement is stopped.
@@ -296,13 +238,6 @@ impl Tx {
         self.discarded.truncate(mark.discarded);
         self.online.builds.truncate(mark.builds);
         self.restore_catalog(mark.catalog);
-    }
-
-    /// The commit must lock a table whose lock was given up. No rollback to a savepoint brings that back.
-    pub fn defer_earlier_lock(&mut self, table: DescriptorId) {
-        for online in self.savepoints.iter_mut().map(|frame| &mut frame.online).chain([&mut self.online]) {
-            online.deferred.insert(table);
-        }
     }
 
     /// SAVEPOINT.

@@ -10,13 +10,12 @@ mod barriers;
 mod statement;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use base::version::Version;
 use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use table_locks::{Options, conflict};
+use table_locks::{Options, StrongLock, conflict};
 
 pub(crate) use barriers::StoredBarriers;
 pub(crate) use statement::WeakLocks;
@@ -93,21 +92,14 @@ impl Locker<'_> {
         Ok(is_granted)
     }
 
-    /// Waits for all users of these tables, and then keeps blocks that may write from reading them.
-    pub async fn hold_back_blocks(&self, tables: &[u32]) -> Result<()> {
-        let held =
-            self.shared.table_locks.hold_back_with(tables, self.options(Wait::Block, Fence::Never)).await;
-        held.map(drop).map_err(|error| self.explain(error))
-    }
-
-    /// Takes a strong lock without a barrier, and leaves the snapshot where it is. Returns whether it is granted within
-    /// the limit.
-    pub async fn try_lock(&self, table: u32, mode: Mode, wait: Wait, limit: Duration) -> Result<bool> {
-        let options = Options { wait, fence: Fence::Never, timeout: Some(limit) };
-        match self.shared.table_locks.lock(&[(table, mode)], options).await {
-            Err(table_locks::Error::Timeout) => Ok(false),
-            locked => locked.map_err(|error| self.explain(error)),
+    /// Waits for these locks, in this order and without barriers. Then the snapshot moves to the present.
+    pub async fn lock_strong(&mut self, locks: &[StrongLock]) -> Result<()> {
+        let options = self.options(Wait::Block, Fence::Never);
+        for lock in locks {
+            self.shared.table_locks.take(*lock, options).await.map_err(|error| self.explain(error))?;
         }
+        self.tx.txn.catch_up().await?;
+        self.tx.follow_catalog().await
     }
 
     /// Takes the weak locks of a statement, as far as that needs no waiting. If it returns something,
@@ -288,7 +280,8 @@ impl Locker<'_> {
         Options { wait, fence, timeout: self.shared.change_settings(|settings| settings.fast().lock_timeout) }
     }
 
-    fn explain(&self, error: table_locks::Error) -> Error {
+    /// The error for the client.
+    pub fn explain(&self, error: table_locks::Error) -> Error {
         match error {
             table_locks::Error::NotAvailable { table } => {
                 let table = self.tx.catalog.table_by_id(DescriptorId(table));

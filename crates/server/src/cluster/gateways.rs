@@ -144,16 +144,6 @@ impl exec::Gateways for OtherGateways {
         })
     }
 
-    fn writers(&self, tables: Vec<u32>) -> BoxFuture<'_, Vec<(NodeId, Vec<(i32, i64)>)>> {
-        Box::pin(async move {
-            let (peers, call) = (&self.0.peers, Call::Measure(Measurement::Writers(tables)));
-            let others: Vec<NodeId> = table_locks::Peers::others(peers);
-            let answers =
-                join_all(others.iter().map(|node| peers.look_up::<Vec<(i32, i64)>>(*node, &call))).await;
-            others.into_iter().zip(answers).filter_map(|(node, writers)| Some((node, writers?))).collect()
-        })
-    }
-
     fn announce(&self, announcement: AdvisoryAnnouncement) -> BoxFuture<'_, Vec<AdvisoryUsage>> {
         Box::pin(async move {
             let (peers, call) = (&self.0.peers, Call::AdvisoryRequests(announcement));

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use base::Timestamp;
 use catalog::DescriptorId;
 use parking_lot::Mutex;
+use table_locks::Barrier;
 
 pub(crate) use owned::{OwnedJob, OwnedJobs};
 use records::Step;
@@ -27,17 +28,21 @@ pub(crate) const ONLINE_INDEX_IDS: u32 = 1 << 31;
 pub(crate) struct Online {
     /// The builds that its commit publishes, in the order of their statements.
     pub builds: Vec<Build>,
-    /// The tables that it has changed without keeping their writers out so far.
-    pub deferred: BTreeSet<DescriptorId>,
-    /// The tables whose writers must stay out until the transaction ends.
-    pub pinned: BTreeSet<DescriptorId>,
+    /// The tables whose writers its online statements keep out.
+    pub tables: BTreeSet<DescriptorId>,
     /// The tables that its DDL has read in the blocking way.
     pub scanned: BTreeSet<DescriptorId>,
     /// The tables about whose waiting writers the client has been told.
     pub told: BTreeSet<DescriptorId>,
     /// The statement that has just been bound may leave its work on rows to a job.
     pub is_chosen: bool,
-    /// Why the current statement works on rows itself, if it could have been online.
+    /// The current statement is a transaction of its own.
+    pub is_alone: bool,
+    /// Its locks may be suspended while it runs (S10).
+    pub may_suspend: bool,
+    /// They may also be suspended for the builds of later statements.
+    pub may_suspend_later: bool,
+    /// Why the current statement keeps writers out while it works on rows.
     pub obstacle: Option<String>,
     /// Set while a statement runs online.
     pub draft: Option<Arc<Mutex<Draft>>>,
@@ -47,8 +52,19 @@ pub(crate) struct Online {
 #[derive(Clone)]
 pub(crate) struct Build {
     pub job: Arc<OwnedJob>,
-    /// From this time on its barriers stand, and its last round is applied. The transaction may use its targets then.
-    pub settled_at: Option<Timestamp>,
+    /// The locks under which its last round was applied. Empty before that.
+    pub settled_under: Vec<Barrier>,
+    /// A snapshot from this time on sees that round.
+    pub settled_at: Timestamp,
+}
+
+impl Build {
+    /// Whether no writer has got in since its last round, given the locks that the transaction holds now.
+    pub fn is_settled(&self, held: &[Barrier]) -> bool {
+        let has_lasted =
+            |table: &u32| self.settled_under.iter().any(|it| it.table == *table && held.contains(it));
+        self.job.details.tables.iter().all(has_lasted)
+    }
 }
 
 /// The work on rows that a statement leaves to a job.
@@ -71,17 +87,15 @@ pub(crate) struct Draft {
 }
 
 impl Online {
-    /// Whether writers may still change a table whose schema the transaction has changed.
+    /// Whether a statement of the attempt is or was online.
     #[inline]
     pub fn is_open(&self) -> bool {
-        !self.deferred.is_empty() || !self.builds.is_empty() || self.draft.is_some()
+        !self.tables.is_empty() || !self.builds.is_empty() || self.draft.is_some()
     }
 
-    /// Whether a build reads a table, and may lag behind it.
-    pub fn is_building(&self, table: DescriptorId) -> bool {
-        self.builds
-            .iter()
-            .any(|build| build.settled_at.is_none() && build.job.details.tables.contains(&table.0))
+    /// Whether a build reads a table.
+    pub fn has_build(&self, table: DescriptorId) -> bool {
+        self.builds.iter().any(|build| build.job.details.tables.contains(&table.0))
     }
 
     /// Whether the current statement has left work on a table to a job that has not begun.

@@ -31,7 +31,7 @@ pub(crate) struct Details {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Origin {
     pub statement: String,
-    /// The statement is a transaction of its own. So another session can run it again.
+    /// The statement is a transaction of its own, and repeatable (S12). So another session may finish it.
     pub is_alone: bool,
     pub database: u32,
     /// The session user, and the role of SET ROLE.
