@@ -192,6 +192,12 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("skip-last-round", "--faults clock-jump --workloads online-ddl", || {
         exec(exec::planted::Bug::SkipLastRound)
     }),
+    ("return-without-locks", "--faults clock-jump --workloads online-ddl", || {
+        exec(exec::planted::Bug::ReturnWithoutLocks)
+    }),
+    ("suspend-any-lock", "--faults clock-jump --workloads online-ddl", || {
+        exec(exec::planted::Bug::SuspendAnyLock)
+    }),
     ("reuse-index-id", "--faults clock-jump --workloads online-ddl", || {
         exec(exec::planted::Bug::ReuseIndexId)
     }),

@@ -1,4 +1,4 @@
-//! One client changes the schemas of tables online, while the others write them (S1 to S7). No write may be lost, no index
+//! One client changes the schemas of tables online, while the others write them (S1 to S11). No write may be lost, no index
 //! may differ from its table, and a migration happens completely or not at all.
 //!
 //! The writers of these tables keep all constraints that are ever added. So each violation that is reported is false.
@@ -8,10 +8,12 @@
 //! | `table.rs`, `ledger.rs` | the writers of a table, and what the clients know of its rows and its changes |
 //! | `statements.rs`, `change.rs` | the DDL; the transactions that it runs in |
 //! | `contest.rs` | another table, whose writer breaks the constraint that is being added |
+//! | `conversion.rs` | a third table, whose writer must not overtake a conversion |
 //! | `operator.rs` | pauses, cancels and judges the jobs |
 
 mod change;
 mod contest;
+mod conversion;
 mod ledger;
 mod operator;
 mod statements;
@@ -31,7 +33,7 @@ use crate::session::{Failure, Rows, Session};
 use crate::time;
 
 /// A run has time for few changes. So it begins with the kinds below this number, which show the planted bugs.
-const OPENINGS: u64 = 3;
+const OPENINGS: u64 = 4;
 
 /// The workload that changes schemas online.
 pub struct OnlineDdl {
@@ -68,7 +70,7 @@ impl OnlineDdl {
         operator::look(session).await?;
         let (rng, count) = (&session.rng, self.changes.replace(self.changes.get() + 1));
         let (is_opening, first) = (count < OPENINGS, *self.first_kind.get_or_init(|| rng.below(OPENINGS)));
-        let kind = if is_opening { (first + count) % OPENINGS } else { rng.below(14) };
+        let kind = if is_opening { (first + count) % OPENINGS } else { rng.below(15) };
         let at = usize::from(!is_opening && rng.below(3) == 0);
         let table = &self.tables[at];
         table.create(session).await?;
@@ -82,9 +84,10 @@ impl OnlineDdl {
                 0 => contest::run(&change.session, session, is_opening).await,
                 1 => change.index_after_rollback().await,
                 2 => change.rewrite_and_use().await,
-                3..5 => change.migration().await,
-                5 => change.mark().await,
-                6..9 => change.chain().await,
+                3 => conversion::run(&change.session, session, count).await,
+                4..6 => change.migration().await,
+                6 => change.mark().await,
+                7..10 => change.chain().await,
                 _ => change.alone().await,
             };
             is_over.set(true);
@@ -122,7 +125,8 @@ impl OnlineDdl {
 
 impl Workload for OnlineDdl {
     fn tables(&self) -> Vec<String> {
-        let others = table::SHARED.into_iter().chain(contest::TABLES).map(str::to_owned);
+        let others =
+            table::SHARED.into_iter().chain(contest::TABLES).chain([conversion::TABLE]).map(str::to_owned);
         others.chain(self.tables[0].definition()).collect()
     }
 

@@ -128,7 +128,7 @@ impl<'a> Change<'a> {
         (outcome, judged(done, &format!("the commit of {}", all.join("; ")), EXPLAINED))
     }
 
-    /// Settles the builds, and lets time pass. If the node is cut off meanwhile, the others open their gates. Then only the
+    /// Uses the rows of the builds, and lets time pass. If the node is cut off meanwhile, the others open their gates. Then only the
     /// barrier keeps the block from committing without the writes that get in.
     async fn use_rows(&self) -> Result<(), Failure> {
         let (name, rng) = (self.table.name, &self.session.rng);

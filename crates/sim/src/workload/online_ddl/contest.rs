@@ -37,7 +37,7 @@ const BROKEN: &str = "SELECT kind FROM (\
     WHEN 'c' THEN EXISTS (SELECT FROM guarded WHERE u + 0 < 0) \
     ELSE EXISTS (SELECT FROM guarded WHERE u + 0 IS NULL) END";
 
-/// `is_opening`: a referenced row is deleted between the copy and the commit. Otherwise chance decides what happens when.
+/// `is_opening`: a referenced row is deleted by a block that commits during the build. Otherwise chance decides what happens when.
 pub async fn run(changing: &Session, writing: &Session, is_opening: bool) -> Result<(), Failure> {
     let rng = &writing.rng;
     let ((rule, write), timing) = match is_opening {
@@ -46,21 +46,16 @@ pub async fn run(changing: &Session, writing: &Session, is_opening: bool) -> Res
     };
     let (add, write) = (format!("ALTER TABLE guarded {rule}"), format!("{write} WHERE k = {}", rng.below(5)));
     ask(writing, REPAIR, EXPLAINED).await?;
-    // The statement that publishes, and the longest time in milliseconds by which the write follows its start.
-    let (last, delay_max) = match timing {
-        0 | 1 => {
-            ask(changing, &format!("BEGIN; {add}"), EXPLAINED).await?;
-            ("COMMIT", 200)
-        }
-        _ => (add.as_str(), 2_000),
-    };
+    let add = if timing == 2 { add } else { format!("BEGIN; {add}; COMMIT") };
+    if timing == 0 {
+        // The change cannot take its locks before this block ends.
+        ask(writing, &format!("BEGIN; {write}"), EXPLAINED).await?;
+    }
     let breaking = async {
-        linger(rng, delay_max).await;
-        ask(writing, &write, EXPLAINED).await
+        linger(rng, 2_000).await;
+        ask(writing, if timing == 0 { "COMMIT" } else { write.as_str() }, EXPLAINED).await
     };
-    let publishing = ask(changing, last, EXPLAINED);
-    let ends =
-        if timing == 0 { (breaking.await, publishing.await) } else { join(breaking, publishing).await };
+    let ends = join(breaking, ask(changing, &add, EXPLAINED)).await;
     match ends {
         (Err(Failure::Wrong(what)), _) | (_, Err(Failure::Wrong(what))) => Err(Failure::Wrong(what)),
         _ => check(writing).await,

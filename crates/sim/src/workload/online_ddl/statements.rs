@@ -33,8 +33,10 @@ fn other_index(name: &str, how: &str, rng: &Rng) -> Vec<String> {
 }
 
 fn retype(name: &str, column: &str, rng: &Rng) -> String {
+    // A conversion always rewrites the table. Only a plain cast is finished without its session (S12).
+    let conversion = one_of(&[" + 0", " + 0", ""], rng);
     format!(
-        "ALTER TABLE {name} ALTER COLUMN {column} TYPE {} USING {column} + 0",
+        "ALTER TABLE {name} ALTER COLUMN {column} TYPE {} USING {column}{conversion}",
         one_of(&["int", "bigint"], rng)
     )
 }
