@@ -1,0 +1,32 @@
+"""A subscription belongs to a superuser, but the code of a table runs as the table's owner."""
+
+from conftest import eventually
+
+from streams.subscription import await_copied
+
+TABLES = """
+CREATE TABLE public.t (id int PRIMARY KEY, writer text DEFAULT current_user);
+CREATE TABLE public.seen (trigger text, role text);
+CREATE FUNCTION public.note() RETURNS trigger LANGUAGE plpgsql
+    AS 'BEGIN INSERT INTO public.seen VALUES (TG_NAME, current_user); RETURN NEW; END';
+CREATE TRIGGER early BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION note();
+CREATE CONSTRAINT TRIGGER late AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();
+CREATE TRIGGER emptied AFTER TRUNCATE ON t EXECUTE FUNCTION note();
+ALTER TABLE t ENABLE ALWAYS TRIGGER early, ENABLE ALWAYS TRIGGER late, ENABLE ALWAYS TRIGGER emptied;
+ALTER TABLE t OWNER TO tenant;
+ALTER TABLE seen OWNER TO tenant
+"""
+
+
+def test_defaults_and_triggers_run_as_the_owner_of_the_table(one_node, postgres):
+    [(database,)] = one_node.run("SELECT current_database()")
+    one_node.run(f'CREATE ROLE tenant; ALTER DATABASE "{database}" SET enforce_privileges = on; {TABLES}')
+    postgres.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE PUBLICATION p FOR TABLE t")
+    one_node.run(f"CREATE SUBSCRIPTION s CONNECTION '{postgres.url}' PUBLICATION p")
+    await_copied(one_node, 1)
+    assert one_node.rows("t") == [(1, "tenant")]
+    postgres.run("TRUNCATE t; INSERT INTO t VALUES (2)")
+    eventually(lambda: one_node.rows("t") == [(2, "tenant")])
+    assert set(one_node.rows("seen")) == {(trigger, "tenant") for trigger in ("early", "late", "emptied")}
+    one_node.run("DROP SUBSCRIPTION s")
+    one_node.run("DROP OWNED BY tenant; DROP ROLE tenant")
