@@ -164,7 +164,7 @@ def mortal(tmp_path):
 def test_a_lock_that_died_with_its_leaseholder_fails_the_commit(mortal):
     with psycopg.connect(mortal[0].url(), autocommit=True, row_factory=dict_row) as c:
         c.execute(
-            "CREATE TABLE mutex (id int PRIMARY KEY); CREATE TABLE ticket (n int); INSERT INTO mutex VALUES (1)"
+            "CREATE TABLE mutex (id int PRIMARY KEY); CREATE TABLE ticket (n int); INSERT INTO mutex VALUES (1), (2)"
         )
         leader = c.execute("SHOW RANGES FROM TABLE mutex").fetchone()["leaseholder"]
     listed = map(
@@ -178,8 +178,16 @@ def test_a_lock_that_died_with_its_leaseholder_fails_the_commit(mortal):
     with (
         psycopg.connect(first.url(), autocommit=True) as a,
         psycopg.connect(second.url(), autocommit=True) as b,
+        psycopg.connect(first.url(), autocommit=True) as serializable,
+        psycopg.connect(first.url(), autocommit=True) as relocking,
+        psycopg.connect(first.url(), autocommit=True) as undone,
     ):
-        take = "BEGIN; SELECT FROM mutex FOR UPDATE; INSERT INTO ticket SELECT count(*) FROM ticket"
+        # These three write nothing.
+        hold = "SELECT FROM mutex WHERE id = 2 FOR SHARE"
+        serializable.execute(f"BEGIN; {hold}")
+        relocking.execute(f"BEGIN; SET LOCAL isolation_levels = 'postgresql'; {hold}")
+        undone.execute(f"BEGIN; SAVEPOINT s; {hold}; ROLLBACK TO s")
+        take = "BEGIN; SELECT FROM mutex WHERE id < 2 FOR UPDATE; INSERT INTO ticket SELECT count(*) FROM ticket"
         for session in (a, b):
             session.execute(
                 "SET isolation_levels = 'postgresql'; SET transaction_replay = off"
@@ -190,3 +198,8 @@ def test_a_lock_that_died_with_its_leaseholder_fails_the_commit(mortal):
         with pytest.raises(psycopg.errors.SerializationFailure):
             a.execute("COMMIT")
         assert b.execute("SELECT n FROM ticket").fetchall() == [(0,)]
+        relocking.execute(hold)
+        for session in (serializable, relocking):
+            with pytest.raises(psycopg.errors.SerializationFailure, match="row lock was lost"):
+                session.execute("COMMIT")
+        assert undone.execute("COMMIT").statusmessage == "COMMIT"

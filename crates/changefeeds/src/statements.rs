@@ -159,7 +159,7 @@ impl Service {
     }
 
     /// A feed that begins now without a scan would miss what a node with a slower clock commits after the statement.
-    /// Any feed would miss a later commit that is dated back below its start (T14).
+    /// Any feed would miss a later commit that is dated back below its start (T1a).
     async fn wait_for_clocks(&self, request: &FeedRequest, spec: &Spec) {
         if request.cursor.is_none() && !spec.scans_first {
             tokio::time::sleep(self.max_offset()).await;

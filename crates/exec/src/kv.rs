@@ -227,7 +227,7 @@ impl Txn {
         self.inner.has_only_holds()
     }
 
-    /// After the statement that has exported the snapshot: the work that keeps later commits out of it (T14).
+    /// After the statement that has exported the snapshot: the work that keeps later commits out of it (T1a).
     pub fn fence_exported_snapshot(&mut self) -> Option<proto::BoxFuture<'_, ()>> {
         if !self.snapshot.is_exported.load(Ordering::Relaxed)
             || std::mem::replace(&mut self.is_export_fenced, true)

@@ -252,6 +252,12 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("ignore-lost-lock", "--faults isolation --workloads levels", || {
         range(range::planted::Bug::IgnoreLostLock)
     }),
+    ("holds-unchecked", "--faults isolation --workloads row-mutex", || {
+        txn(txn::planted::Bug::HoldsUnchecked)
+    }),
+    ("date-below-fence", "--faults hand-over --workloads backdating --max-offset 250", || {
+        txn(txn::planted::Bug::DateBelowFence)
+    }),
     ("grant-below-mark", "--faults fast-leader --workloads on-call --max-offset 4000", || {
         replica::plant(replica::Bug::GrantBelowMark)
     }),

@@ -2,6 +2,7 @@
 
 mod advisory;
 mod append;
+mod backdating;
 mod backfill;
 mod backup;
 mod bank;
@@ -24,6 +25,7 @@ mod online_ddl;
 mod payments;
 mod queue;
 mod register;
+mod row_mutex;
 mod sequence;
 mod set;
 mod streams;
@@ -115,12 +117,14 @@ const BACKUP: &str = "backup";
 /// Workloads that are not drawn either, so that each seed keeps those that it draws. Each runs beside them if its function
 /// accepts the seed.
 const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
+    ("backdating", |seed| seed % 47 == 21, || Box::new(backdating::Backdating::default())),
     ("batches", |seed| seed % 29 % 7 == 3, || Box::new(batches::Batches)),
     ("causality", |seed| seed % 19 % 5 == 2, || Box::new(causality::Causality::default())),
     ("commutative", |seed| seed % 23 % 6 == 4, || Box::new(commutative::Commutative::default())),
     ("notify", |seed| seed % 43 % 11 == 9, || Box::new(notify::Notify::default())),
     ("payments", |seed| seed % 29 % 7 == 1, || Box::new(payments::Payments::default())),
     ("advisory", |seed| seed % 43 % 4 == 3, || Box::new(advisory::Advisory::default())),
+    ("row-mutex", |seed| seed % 47 == 34, || Box::new(row_mutex::RowMutex::default())),
 ];
 
 /// The workloads of release 0.2.0, in their order then.

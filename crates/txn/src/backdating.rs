@@ -1,4 +1,4 @@
-//! Limits for commits that are dated back to the last statement of their transaction (T14).
+//! Limits for commits that are dated back to the last statement of their transaction (T1a).
 //!
 //! Such a commit gets a timestamp from before its COMMIT was sent. Readers of its rows are safe, because their reads
 //! push it up (T1). But a replication slot or a changefeed begins at a timestamp without reading anything, and would

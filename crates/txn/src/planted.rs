@@ -47,7 +47,7 @@ base::planted_bugs! {
     WaitSkipsNode,
     /// Against G2a: the clock is moved to a client's timestamp.
     TokenMovesClock,
-    /// Against T14: a commit is dated back although a fence has followed its last statement.
+    /// Against T1a: a commit is dated back although a fence has followed its last statement.
     DateBelowFence,
     /// Against K3a: a transaction without writes does not check its row locks.
     HoldsUnchecked,

@@ -1,4 +1,4 @@
-//! What has become of a row for which a READ COMMITTED statement has waited (RC7).
+//! What has become of a row for which a READ COMMITTED statement has waited (RC2a).
 //!
 //! The versions of a key do not tell that. A tombstone is a deletion, or an UPDATE of the primary key. A new value is
 //! an UPDATE, or a DELETE and an INSERT in one transaction. So writers of all levels mark the rarer case of each:
