@@ -79,7 +79,8 @@ async fn is_alive(
     let heard = match tx.txn.get_now(&[keys::gateway(owner.node)]).await?.pop().flatten() {
         Some(bytes) => {
             let (process, at) = decode(&bytes)?;
-            if process == owner.process { at.max(owner.since) } else { 0 }
+            // The heartbeat of an earlier run stays until the present one writes its first.
+            if process <= owner.process { at.max(owner.since) } else { 0 }
         }
         None => owner.since,
     };

@@ -102,6 +102,20 @@ async fn other_nodes_remove_temporary_tables_of_a_lost_node() {
     assert_eq!(left(&other).await, "0 0");
 }
 
+#[tokio::test]
+async fn the_heartbeat_of_an_earlier_run_does_not_make_a_node_lost() {
+    let world = World::new().await;
+    let mut before = world.client().await;
+    before.rows("CREATE TEMP TABLE t (id int)").await;
+    exec::testing::collect_garbage(&world.node).await.unwrap();
+    let restarted = world.beside(NodeId(1), ProcessId(2)).await;
+    let other = world.beside(NodeId(2), ProcessId(1)).await;
+    let mut client = restarted.client().await;
+    client.rows("CREATE TEMP TABLE u AS SELECT 7").await;
+    exec::testing::collect_garbage(&other.node).await.unwrap();
+    assert_eq!(client.one("TABLE u").await, "7");
+}
+
 /// Temporary tables conflict neither with each other nor with other DDL.
 #[tokio::test]
 async fn concurrent_transactions_create_temporary_tables() {
