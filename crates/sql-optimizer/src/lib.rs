@@ -10,6 +10,7 @@
 //! expressions that the catalog stores as text through a [`logical::BindStored`]. From `sql-parser` it takes only the
 //! row locks and the guard of the stack.
 
+pub mod effects;
 pub mod logical;
 pub mod optimize;
 pub mod plan;

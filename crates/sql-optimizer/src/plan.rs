@@ -5,6 +5,7 @@
 //! input row into registers, runs the inner plan (whose expressions read `Expr::Register`), and appends the result.
 
 mod key_search;
+mod pace;
 mod way_out;
 mod window_flow;
 
@@ -17,6 +18,7 @@ use datum::{ColumnType, Datum, Expr, Type};
 pub use sql_parser::clause::{LockWaitPolicy, RowLock};
 
 pub use self::key_search::{KeySearch, KeySource};
+pub use self::pace::Pace;
 pub use self::way_out::{EarlyEnd, WayOut};
 pub use self::window_flow::{Lookahead, WindowFlow};
 
@@ -30,8 +32,8 @@ pub struct Query {
     /// Types of the statement's parameters.
     pub params: Vec<Type>,
     /// Common table expressions that are computed once and read by `CteScan`, in order of dependence. Data-modifying
-    /// ones run to their end even if the query does not read them.
-    pub ctes: Vec<Cte>,
+    /// ones run to their end even if the query does not read them. The others run as far as they are read.
+    pub ctes: Vec<Arc<Cte>>,
     /// Tables that the plan relies on, with their versions: the plan is stale if one has changed.
     pub depends_on: Vec<(DescriptorId, u64)>,
     /// Columns of these tables that the text of the statement names.
@@ -60,6 +62,10 @@ pub struct Cte {
     pub name: String,
     /// Its plan.
     pub plan: Plan,
+    /// It is an INSERT, UPDATE or DELETE.
+    pub writes: bool,
+    /// It does not write, but locks rows or calls a function with an effect.
+    pub has_effect: bool,
 }
 
 /// An output column.
@@ -84,6 +90,10 @@ pub struct Plan {
     pub rows: f64,
     /// Estimated cost, in the unit of one row handled.
     pub cost: f64,
+    /// How far it may work ahead of its reader.
+    pub pace: Pace,
+    /// It is a volatile subquery whose rows are kept for the whole statement, even if its Apply starts again.
+    pub runs_once: bool,
 }
 
 impl Plan {
@@ -224,6 +234,8 @@ pub struct Scan {
     pub search: Option<Box<KeySearch>>,
     /// Set if its reader probably stops before its end.
     pub early_end: Option<EarlyEnd>,
+    /// That of its node.
+    pub pace: Pace,
 }
 
 /// How an Apply uses its inner rows.
@@ -452,7 +464,7 @@ pub enum PlanKind {
     CteScan(usize),
     /// Common table expressions that depend on an outer row or iteration, with the index that `CteScan` uses. They are
     /// computed each time this node starts.
-    With { ctes: Vec<(usize, Cte)>, input: Box<Plan> },
+    With { ctes: Vec<(usize, Arc<Cte>)>, input: Box<Plan> },
     /// Row locks (FOR UPDATE …): locks rows by the primary keys in these columns, and reads the rows again.
     LockRows { input: Box<Plan>, targets: Vec<LockTarget> },
     /// INSERT: input columns are `columns` (positions in the table); others get defaults. Output: `returning` over the

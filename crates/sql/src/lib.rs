@@ -31,7 +31,7 @@ use catalog::CatalogView;
 use datum::error::sqlstate;
 use datum::expr::Session;
 use datum::{Error, Expr, FormatSettings, Result, Type};
-pub use sql_optimizer::{TermSearch, plan};
+pub use sql_optimizer::{TermSearch, effects, plan};
 use sql_optimizer::{logical, optimize};
 pub use sql_parser as parse;
 pub use sql_parser::{

@@ -75,6 +75,9 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
         Some(Builtin::Session(_)) if session.is_dry_run && !WITHOUT_EFFECT.contains(&name) => {
             Err(unsupported(name))
         }
+        Some(Builtin::Session(function)) if matches!(name, "currval" | "lastval" | "pg_notify") => {
+            session.recorded.once_in_row(name, || (function.body)(&Call { session, name, args }))
+        }
         Some(Builtin::Session(function)) => (function.body)(&Call { session, name, args }),
         Some(Builtin::Catalog(function)) => {
             session.note_catalog_query(|| CatalogQuery::Call(function, args.to_vec()));
@@ -165,14 +168,18 @@ impl datum::expr::Session for StatementSession {
         if kept_apart.iter().any(|setting| name.eq_ignore_ascii_case(setting)) {
             return self.shared.shown_settings().get(name);
         }
-        self.shared.change_settings(|settings| settings.get(name))
+        let read = || {
+            Ok(self.shared.change_settings(|settings| settings.get(name)).map_or(Datum::Null, Datum::text))
+        };
+        self.recorded.once_in_row(name, read).ok()?.as_str().map(str::to_owned)
     }
 
     fn set_setting(&self, name: &str, value: &str, local: bool) -> Result<String> {
         if self.is_dry_run {
             return Err(unsupported("set_config"));
         }
-        self.set(name, Some(value), local)?;
+        self.recorded
+            .once_in_row("set_config", || self.set(name, Some(value), local).map(|_| Datum::Null))?;
         Ok(self.setting(name).unwrap_or_default())
     }
 

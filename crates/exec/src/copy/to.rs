@@ -34,7 +34,7 @@ impl Session {
         let mut state = self.statement_state(params)?;
         let (tx, node) = self.parts()?;
         tx.add_table_reads(&query.depends_on);
-        let mut running = Running::new(query.clone(), &state.memory);
+        let mut running = Running::new(query.clone());
         let encoding = encoding_of(options, &state.session.shared);
         let mut out: Vec<u8> = Vec::with_capacity(PIECE_BYTES + 4096);
         // The end of each message. The header of the binary format is sent with the first row.

@@ -79,7 +79,7 @@ impl Ddl<'_> {
     ) -> Result<u64> {
         self.refresh();
         self.tx.add_table_reads(&query.depends_on);
-        let mut running = Running::new(query, &self.state.memory);
+        let mut running = Running::new(query);
         let mut past = past.map(|past| PastScan::new(&past, &self.state));
         let mut cx = self.cx();
         let writer = RowWriter::new(table, &cx)?;

@@ -23,7 +23,7 @@ pub(super) fn scans(plan: &Plan, lock: RowLock) -> Option<(BoxOperator<'_>, Targ
         return Some((build(plan), TargetRows::Once));
     }
     let inputs = found.into_iter().rev().map(|(scan, exprs)| -> BoxOperator<'_> {
-        Box::new(Project::new(Box::new(Scan::locking(scan, lock, LockWaitPolicy::Block)), exprs))
+        Box::new(Project::new(Box::new(Scan::locking(scan, lock, LockWaitPolicy::Block)), exprs, plan.pace))
     });
     Some((Box::new(Chain(inputs.collect())), TargetRows::Locked))
 }

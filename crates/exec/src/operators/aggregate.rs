@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use catalog::streams::notes::may_write_or_emit;
 use datum::aggregate::AggregateCall;
 use datum::join::ColumnFilter;
 use datum::program::Output;
 use datum::{Batch, Datum, Expr, Program, Result};
 use proto::ScanRows;
+use sql::effects::has_effect;
 use sql::plan::{KeyBounds, Plan, PlanKind, Scan, SortKey};
 use txn::ScanOptions;
 
@@ -250,7 +250,7 @@ impl<'p> PushedAggregate<'p> {
         match &input.kind {
             PlanKind::Scan(scan) => Some((scan, None)),
             PlanKind::Project { input, exprs } => match &input.kind {
-                PlanKind::Scan(_) if exprs.iter().any(may_write_or_emit) => None,
+                PlanKind::Scan(_) if exprs.iter().any(has_effect) => None,
                 PlanKind::Scan(scan) => Some((scan, Some(exprs))),
                 _ => None,
             },

@@ -6,13 +6,16 @@ use std::sync::Arc;
 
 use base::memory::Reservation;
 use datum::error::sqlstate;
-use datum::{Batch, Datum, Error, Expr, Result};
-use sql::plan::{ApplyKind, Plan, PlanKind};
+use datum::function::Comparison;
+use datum::{Batch, Datum, Error, EvalContext, Expr, Result};
+use sql::effects::volatile;
+use sql::plan::{ApplyKind, Pace, Plan, PlanKind};
 
 use super::ahead::{Scout, is_limited};
 use super::context::Monitor;
 use super::dry_run::{Subquery, Tasks};
-use super::{BoxOperator, Cx, Next, Operator, batch_bytes, build};
+use super::held_error::HeldError;
+use super::{BoxOperator, Cx, Next, Operator, batch_bytes, build, eval_row, node_id};
 use crate::error::out_of_memory;
 
 /// The most subqueries of one row that are read ahead together.
@@ -34,6 +37,8 @@ pub(super) struct Apply<'p> {
     /// Its own subquery if that is correlated, and those directly above it that need only its input.
     subqueries: Vec<Subquery<'p>>,
     scout: Scout,
+    pace: Pace,
+    error: HeldError,
 }
 
 /// The inner rows for one input row.
@@ -48,19 +53,25 @@ struct Partners<'p> {
 }
 
 impl<'p> Apply<'p> {
-    pub fn new(input: &'p Plan, inner: &'p Plan, kind: &'p ApplyKind, bind: &'p [(usize, u32)]) -> Apply<'p> {
-        Apply::below(&[], input, Subquery { plan: inner, kind, bind })
+    pub fn new(
+        input: &'p Plan,
+        inner: &'p Plan,
+        kind: &'p ApplyKind,
+        bind: &'p [(usize, u32)],
+        pace: Pace,
+    ) -> Apply<'p> {
+        Apply::below(&[], input, Subquery { plan: inner, kind, bind }, pace)
     }
 
     /// `above`: the subqueries that will run for its output.
-    fn below(above: &[Subquery<'p>], input: &'p Plan, own: Subquery<'p>) -> Apply<'p> {
+    fn below(above: &[Subquery<'p>], input: &'p Plan, own: Subquery<'p>, pace: Pace) -> Apply<'p> {
         let (Subquery { plan: inner, kind, bind }, input_width) = (own, input.columns.len());
         let above = above.iter().copied().filter(|above| above.needs_only(input_width));
         let subqueries: Vec<Subquery<'p>> =
             (!bind.is_empty()).then_some(own).into_iter().chain(above).take(SUBQUERIES_MAX).collect();
         let input: BoxOperator<'p> = match &input.kind {
             PlanKind::Apply { input: rows, inner, kind, bind } => {
-                let below = Apply::below(&subqueries, rows, Subquery { plan: inner, kind, bind });
+                let below = Apply::below(&subqueries, rows, Subquery { plan: inner, kind, bind }, input.pace);
                 Box::new(Monitor::new(input, Box::new(below)))
             }
             _ => build(input),
@@ -77,6 +88,8 @@ impl<'p> Apply<'p> {
             partners: None,
             subqueries,
             scout: Scout::default(),
+            pace,
+            error: HeldError::default(),
         }
     }
 
@@ -102,6 +115,12 @@ impl<'p> Apply<'p> {
         if let Some((rows, _)) = &self.cached {
             return Ok(rows.clone());
         }
+        if self.inner.runs_once
+            && let Some((rows, _)) = cx.state.subquery_rows.get(&node_id(self.inner))
+        {
+            self.cached = Some((rows.clone(), cx.state.memory.reservation()));
+            return Ok(rows.clone());
+        }
         self.bind(row, cx);
         let mut memory = cx.state.memory.reservation();
         let mut operator = build(self.inner);
@@ -114,6 +133,10 @@ impl<'p> Apply<'p> {
             }
         }
         let rows = Arc::new(rows);
+        if self.inner.runs_once {
+            let kept = std::mem::replace(&mut memory, cx.state.memory.reservation());
+            cx.state.subquery_rows.insert(node_id(self.inner), (rows.clone(), kept));
+        }
         if self.bind.is_empty() {
             self.cached = Some((rows.clone(), memory));
         }
@@ -132,6 +155,39 @@ impl<'p> Apply<'p> {
         }
         memory.grow(2 * (rows.len() * size_of::<Expr>()) as u64).ok()?;
         crate::pushdown::member_of(left, function, rows.rows().map(|row| &row[column]), *ty)
+    }
+
+    /// ANY or ALL. A correlated subquery is read only until the result is known.
+    async fn compare(&mut self, test: &Expr, all: bool, row: &[Datum], cx: &mut Cx<'_>) -> Result<Datum> {
+        let Partners { mut source, mut rows, .. } = self.partners(row, cx).await?;
+        if self.member.is_none() {
+            self.member = Some(self.member_test(test).filter(|_| !all));
+        }
+        if let Some(Some(member)) = &self.member {
+            return cx.waiting(|cx| member.eval(row, &cx.eval())).await;
+        }
+        let fixed = match !all && rows.len() > 1 && volatile(test) {
+            true => Some(eval_row(cx, |eval| with_left_values(test, row, eval)).await?),
+            false => None,
+        };
+        let test = fixed.as_ref().unwrap_or(test);
+        let mut pair = row.to_vec();
+        let mut unknown = false;
+        loop {
+            for inner in rows.rows() {
+                pair.truncate(self.input_width);
+                pair.extend_from_slice(inner);
+                match cx.waiting(|cx| test.eval(&pair, &cx.eval())).await?.as_bool() {
+                    Some(holds) if holds != all => return Ok(Datum::Bool(holds)),
+                    Some(_) => {}
+                    None => unknown = true,
+                }
+            }
+            let Some(source) = &mut source else { break };
+            let Some(more) = source.next(cx).await? else { break };
+            rows = Arc::new(more);
+        }
+        Ok(if unknown { Datum::Null } else { Datum::Bool(all) })
     }
 
     /// The value of a subquery in an expression, for an input row.
@@ -156,27 +212,7 @@ impl<'p> Apply<'p> {
                 }
             }
             ApplyKind::Exists => Ok(Datum::Bool(!self.inner_rows(row, 1, cx).await?.is_empty())),
-            ApplyKind::Any { test, all } => {
-                let rows = self.inner_rows(row, usize::MAX, cx).await?;
-                if self.member.is_none() {
-                    self.member = Some(self.member_test(test).filter(|_| !*all));
-                }
-                if let Some(Some(member)) = &self.member {
-                    return cx.waiting(|cx| member.eval(row, &cx.eval())).await;
-                }
-                let mut pair = row.to_vec();
-                let mut unknown = false;
-                for inner in rows.rows() {
-                    pair.truncate(self.input_width);
-                    pair.extend_from_slice(inner);
-                    match cx.waiting(|cx| test.eval(&pair, &cx.eval())).await?.as_bool() {
-                        Some(holds) if holds != *all => return Ok(Datum::Bool(holds)),
-                        Some(_) => {}
-                        None => unknown = true,
-                    }
-                }
-                Ok(if unknown { Datum::Null } else { Datum::Bool(*all) })
-            }
+            ApplyKind::Any { test, all } => self.compare(test, *all, row, cx).await,
             ApplyKind::Array(element) => {
                 let rows = self.inner_rows(row, usize::MAX, cx).await?;
                 let values: Vec<Datum> = rows.rows().map(|row| row[0].clone()).collect();
@@ -192,9 +228,29 @@ impl<'p> Apply<'p> {
     }
 }
 
+/// The test of an uncorrelated IN, with its left side evaluated. PostgreSQL does that once for each input row.
+fn with_left_values(test: &Expr, row: &[Datum], eval: &EvalContext<'_>) -> Result<Expr> {
+    match test {
+        Expr::And(parts) => {
+            parts.iter().map(|part| with_left_values(part, row, eval)).collect::<Result<_>>().map(Expr::And)
+        }
+        Expr::Call { function, args, ty } if function.comparison == Some(Comparison::Eq) => {
+            let mut args = args.clone();
+            for arg in args.iter_mut().filter(|arg| arg.columns().iter().all(|at| (*at as usize) < row.len()))
+            {
+                *arg = Expr::Const(arg.eval(row, eval)?, arg.ty());
+            }
+            Ok(Expr::Call { function, args, ty: *ty })
+        }
+        other => Ok(other.clone()),
+    }
+}
+
 impl Operator for Apply<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
+            self.error.release()?;
+            let rows_max = cx.state.calls.batch_rows().min(cx.batch_rows(self.pace));
             let lateral = matches!(self.kind, ApplyKind::Lateral { .. });
             let extra = if lateral { self.inner.columns.len() } else { 1 };
             let mut out = Batch::new(self.input_width + extra);
@@ -223,9 +279,12 @@ impl Operator for Apply<'_> {
                 let row = batch.row(*at).to_vec();
                 let ApplyKind::Lateral { outer, on } = self.kind else {
                     *at += 1;
-                    let value = self.value(&row, cx).await?;
+                    let value = match self.value(&row, cx).await {
+                        Ok(value) => value,
+                        Err(error) => return self.error.hold(error, out.len(), cx).map(|()| Some(out)),
+                    };
                     out.push(row.into_iter().chain([value]));
-                    if cx.state.calls.is_one_by_one {
+                    if rows_max == 1 {
                         return Ok(Some(out));
                     }
                     continue;
@@ -237,12 +296,14 @@ impl Operator for Apply<'_> {
                 if partners.tried >= partners.rows.len()
                     && let Some(source) = &mut partners.source
                 {
-                    match source.next(cx).await? {
-                        Some(more) => (partners.rows, partners.tried) = (Arc::new(more), 0),
-                        None => partners.source = None,
+                    let next = source.next(cx).await;
+                    match next {
+                        Ok(Some(more)) => (partners.rows, partners.tried) = (Arc::new(more), 0),
+                        Ok(None) => partners.source = None,
+                        Err(error) => return self.error.hold(error, out.len(), cx).map(|()| Some(out)),
                     }
                 }
-                while partners.tried < partners.rows.len() && out.len() < cx.state.calls.batch_rows() {
+                while partners.tried < partners.rows.len() && out.len() < rows_max {
                     let mut pair = row.clone();
                     pair.extend_from_slice(partners.rows.row(partners.tried));
                     partners.tried += 1;
@@ -268,7 +329,7 @@ impl Operator for Apply<'_> {
                 // After a single input row, such as the result of a subquery, a LIMIT can end the inner scan.
                 let is_single = self.batch.as_ref().is_some_and(|(batch, _)| batch.len() == 1);
                 let has_enough = is_single && out.len() as u64 >= cx.state.rows_wanted.max(1);
-                if has_enough || out.len() >= cx.state.calls.batch_rows() {
+                if has_enough || out.len() >= rows_max {
                     return Ok(Some(out));
                 }
             }

@@ -138,10 +138,10 @@ impl Drop for KeyScope<'_, '_> {
 }
 
 /// The rows that were read ahead, then the rest of their input.
-struct Replay<'p> {
-    batches: VecDeque<Batch>,
-    memory: Reservation,
-    rest: BoxOperator<'p>,
+pub(super) struct Replay<'p> {
+    pub batches: VecDeque<Batch>,
+    pub memory: Reservation,
+    pub rest: BoxOperator<'p>,
 }
 
 impl Operator for Replay<'_> {

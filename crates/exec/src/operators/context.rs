@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::map::HashMap;
-use base::memory::Account;
+use base::memory::{Account, Reservation};
 use datum::join::ColumnFilter;
 use datum::{Batch, Datum, EvalContext, Result};
 use sql::explain::ReadCounts;
@@ -26,8 +26,14 @@ pub(crate) struct StatementState {
     pub session: Arc<StatementSession>,
     /// The memory account of this statement.
     pub memory: Account,
-    /// Rows of common table expressions, by the number in `CteScan`.
-    pub ctes: HashMap<usize, Arc<Batch>>,
+    /// The WITH queries, by the number in `CteScan`.
+    pub ctes: HashMap<usize, Arc<super::cte::RunningCte>>,
+    /// The rows of the subqueries that [run once](Plan::runs_once), by [`node_id`].
+    pub subquery_rows: HashMap<usize, (Arc<Batch>, Reservation)>,
+    /// The caller may stop before the last row, as a cursor does.
+    pub is_fetched_in_parts: bool,
+    /// An expression has been stopped in the middle of its row.
+    pub is_row_waiting: bool,
     /// Rows of the last round of recursive queries, by id.
     pub work: HashMap<u32, Arc<Batch>>,
     /// The query of INSERT or CREATE TABLE AS, if it reads the past. The plan reads it as the first transition table.
@@ -74,6 +80,9 @@ impl StatementState {
             session,
             memory,
             ctes: Default::default(),
+            subquery_rows: Default::default(),
+            is_fetched_in_parts: false,
+            is_row_waiting: false,
             catalog_scans: None,
             work: Default::default(),
             past_source: None,
@@ -231,7 +240,8 @@ pub(crate) async fn eval_rows<T>(
             }
             Err(error) => error,
         };
-        cx.wait(error).await?;
+        let operation = cx.state.session.take_operation().ok_or(error)?;
+        cx.wait(operation).await?;
     }
 }
 
@@ -239,19 +249,38 @@ impl Cx<'_> {
     /// [`eval_row`] for work that needs the whole context.
     #[inline]
     pub async fn waiting<T>(&mut self, mut work: impl FnMut(&mut Self) -> Result<T>) -> Result<T> {
-        match work(self) {
-            Err(_) if self.state.session.take_operation().is_some() => self.state.session.row_done(),
+        self.begin_row();
+        let operation = match work(self) {
+            Err(error) => self.state.session.take_operation().ok_or(error)?,
             done => return done,
-        }
+        };
+        Box::pin(self.resume(operation, work)).await
+    }
+
+    /// Completes an evaluation that was stopped for an operation. `work` begins again after each wait, and gets the
+    /// results of the calls that it has made before.
+    pub async fn resume<T>(
+        &mut self,
+        mut operation: AsyncOperation,
+        mut work: impl FnMut(&mut Self) -> Result<T>,
+    ) -> Result<T> {
         loop {
-            let error = match work(self) {
+            self.wait(operation).await?;
+            operation = match work(self) {
                 Ok(value) => {
                     self.state.session.row_done();
                     return Ok(value);
                 }
-                Err(error) => error,
+                Err(error) => self.state.session.take_operation().ok_or(error)?,
             };
-            Box::pin(self.wait(error)).await?;
+        }
+    }
+
+    /// Makes the values of earlier evaluations final, unless this one is a part of what a row waits for.
+    #[inline]
+    fn begin_row(&self) {
+        if !self.state.is_row_waiting {
+            self.state.session.row_done();
         }
     }
 
@@ -264,9 +293,15 @@ impl Cx<'_> {
         result
     }
 
-    /// Does what an evaluation was stopped for. Returns its error if it has failed for another reason.
-    async fn wait(&mut self, error: datum::Error) -> Result<()> {
-        let operation = self.state.session.take_operation().ok_or(error)?;
+    /// Does what an evaluation was stopped for, and prepares the next evaluation of its row.
+    async fn wait(&mut self, operation: AsyncOperation) -> Result<()> {
+        let outer = std::mem::replace(&mut self.state.is_row_waiting, true);
+        let result = self.perform(operation).await;
+        self.state.is_row_waiting = outer;
+        result
+    }
+
+    async fn perform(&mut self, operation: AsyncOperation) -> Result<()> {
         if self.state.dry_run.is_none()
             && !matches!(operation, AsyncOperation::Routine | AsyncOperation::Next(_))
         {
@@ -311,11 +346,12 @@ pub(crate) async fn eval_row<T>(
     cx: &mut Cx<'_>,
     mut f: impl FnMut(&EvalContext<'_>) -> Result<T>,
 ) -> Result<T> {
-    match f(&cx.eval()) {
-        Err(_) if cx.state.session.take_operation().is_some() => {}
+    cx.begin_row();
+    let operation = match f(&cx.eval()) {
+        Err(error) => cx.state.session.take_operation().ok_or(error)?,
         done => return done,
-    }
-    Box::pin(eval_rows(cx, f)).await
+    };
+    Box::pin(cx.resume(operation, move |cx| f(&cx.eval()))).await
 }
 
 /// Wraps every operator: checks for cancellation at each batch, limits dry runs, and measures for EXPLAIN ANALYZE.

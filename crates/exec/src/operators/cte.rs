@@ -1,48 +1,156 @@
-//! Common table expressions that are computed once and then read from memory.
+//! WITH queries that are not inlined. Each runs at most once, and keeps its rows in memory for all its readers.
+//!
+//! One that writes runs to its end before the main query. Any other one runs only as far as its rows are read.
 
 use std::sync::Arc;
 
 use base::memory::Reservation;
-use datum::{Batch, Result};
-use sql::plan::{Cte, Plan};
+use datum::{Batch, Error, Result};
+use parking_lot::Mutex;
+use sql::plan::{ApplyKind, Cte, Plan, PlanKind, Query};
 
-use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, build, collect};
+use super::{BATCH_ROWS, BoxOperator, Cx, Deep, Next, Operator, batch_bytes, build, dry_run};
+use crate::error::out_of_memory;
 
-/// Computes a common table expression, and stores its rows under this number.
-pub(super) async fn compute(cx: &mut Cx<'_>, name: usize, cte: &Cte, memory: &mut Reservation) -> Result<()> {
-    let mut operator = build(&cte.plan);
-    let rows = collect(&mut *operator, cte.plan.columns.len(), cx, memory).await?;
-    cx.state.ctes.insert(name, Arc::new(rows));
+/// Makes the WITH queries of a statement ready to be read, and runs those that write.
+pub(super) async fn begin(query: &Query, cx: &mut Cx<'_>) -> Result<()> {
+    let last_write = query.ctes.iter().rposition(|cte| cte.writes).unwrap_or(0);
+    for (index, cte) in query.ctes.iter().enumerate() {
+        let running = RunningCte::new(cte, cx);
+        cx.state.ctes.insert(index, running.clone());
+        if cte.writes {
+            while running.advance(cx).await? {}
+        } else if cte.has_effect && index < last_write && is_read_first(&query.root, index) {
+            // PostgreSQL begins with the main query. A lock that it takes there comes before the writes.
+            running.advance(cx).await?;
+        }
+    }
     Ok(())
 }
 
-/// Computes common table expressions that depend on an outer row, then returns the rows of its input, which reads
-/// them.
+/// Whether a plan reads a WITH query outside of the branches that it may skip.
+fn is_read_first(plan: &Plan, index: usize) -> bool {
+    sql::with_stack(|| match &plan.kind {
+        PlanKind::CteScan(own) => *own == index,
+        PlanKind::Apply { input, kind: ApplyKind::Lazy { .. }, .. } => is_read_first(input, index),
+        PlanKind::Append(inputs) => inputs.first().is_some_and(|first| is_read_first(first, index)),
+        _ => plan.inputs().into_iter().any(|input| is_read_first(input, index)),
+    })
+}
+
+/// One run of a WITH query.
+pub(crate) struct RunningCte {
+    // Declared before `cte`, so that its operator is dropped first.
+    progress: Mutex<Progress>,
+    cte: Arc<Cte>,
+    /// A dry run has begun it. It may read the rows of other runs, but must not advance them.
+    is_dry: bool,
+}
+
+struct Progress {
+    source: Source,
+    /// The rows so far.
+    rows: Batch,
+    memory: Reservation,
+}
+
+enum Source {
+    Unopened,
+    Open(BoxOperator<'static>),
+    /// A reader has taken the operator.
+    Busy,
+    Failed(Error),
+    Ended,
+}
+
+impl RunningCte {
+    fn new(cte: &Arc<Cte>, cx: &Cx<'_>) -> Arc<RunningCte> {
+        let rows = Batch::new(cte.plan.columns.len());
+        let progress = Progress { source: Source::Unopened, rows, memory: cx.state.memory.reservation() };
+        Arc::new(RunningCte {
+            progress: Mutex::new(progress),
+            cte: cte.clone(),
+            is_dry: cx.state.dry_run.is_some(),
+        })
+    }
+
+    /// The next of the rows that are computed already.
+    fn known_rows(&self, at: &mut usize) -> Option<Batch> {
+        piece(&self.progress.lock().rows, at)
+    }
+
+    /// Computes more rows. Returns false at the end.
+    async fn advance(&self, cx: &mut Cx<'_>) -> Result<bool> {
+        let Some(mut operator) = self.take_operator(cx)? else { return Ok(false) };
+        let wanted = cx.state.rows_wanted;
+        if !self.cte.has_effect {
+            cx.state.rows_wanted = u64::MAX;
+        }
+        // Each WITH query of a long chain may read the one before it.
+        let next = Deep::new(operator.next(cx)).await;
+        cx.state.rows_wanted = wanted;
+        self.note(operator, next)
+    }
+
+    fn take_operator(&self, cx: &Cx<'_>) -> Result<Option<BoxOperator<'static>>> {
+        let mut progress = self.progress.lock();
+        match &progress.source {
+            Source::Ended => return Ok(None),
+            Source::Failed(error) => return Err(error.clone()),
+            _ if cx.state.dry_run.is_some() && !self.is_dry => return Err(dry_run::stopped()),
+            Source::Busy => return Err(Error::internal("a WITH query is read while it is computed")),
+            Source::Unopened | Source::Open(_) => {}
+        }
+        if let Source::Open(operator) = std::mem::replace(&mut progress.source, Source::Busy) {
+            return Ok(Some(operator));
+        }
+        let operator = build(&self.cte.plan);
+        // SAFETY: the operator borrows only from `*self.cte`, which `Arc` keeps at one address, unchanged, as long as
+        // `self` lives. It is held either by `advance`, which borrows `self`, or by `self.progress`, which is dropped
+        // before `self.cte`.
+        Ok(Some(unsafe { std::mem::transmute::<BoxOperator<'_>, BoxOperator<'static>>(operator) }))
+    }
+
+    /// Takes the operator back, with what it has returned.
+    fn note(&self, operator: BoxOperator<'static>, next: Result<Option<Batch>>) -> Result<bool> {
+        let mut progress = self.progress.lock();
+        let has_more = next.and_then(|batch| {
+            let Some(batch) = batch else { return Ok(false) };
+            progress.memory.grow(batch_bytes(&batch)).map_err(out_of_memory)?;
+            progress.rows.append(batch);
+            Ok(true)
+        });
+        progress.source = match &has_more {
+            Ok(true) => Source::Open(operator),
+            Ok(false) => Source::Ended,
+            Err(error) => Source::Failed(error.clone()),
+        };
+        has_more
+    }
+}
+
+/// Begins new runs of WITH queries that depend on an outer row, and returns the rows of its input, which reads them.
 pub(super) struct With<'p> {
-    ctes: &'p [(usize, Cte)],
+    ctes: &'p [(usize, Arc<Cte>)],
     input: BoxOperator<'p>,
-    /// The memory of their rows, once they are computed.
-    memory: Option<Reservation>,
+    /// Empty before the start.
+    running: Vec<(usize, Arc<RunningCte>)>,
 }
 
 impl<'p> With<'p> {
-    pub fn new(ctes: &'p [(usize, Cte)], input: &'p Plan) -> With<'p> {
-        With { ctes, input: build(input), memory: None }
+    pub fn new(ctes: &'p [(usize, Arc<Cte>)], input: &'p Plan) -> With<'p> {
+        With { ctes, input: build(input), running: Vec::new() }
     }
 }
 
 impl Operator for With<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
-        Box::pin(async move {
-            if self.memory.is_none() {
-                let mut memory = cx.state.memory.reservation();
-                for (name, cte) in self.ctes {
-                    compute(cx, *name, cte, &mut memory).await?;
-                }
-                self.memory = Some(memory);
-            }
-            self.input.next(cx).await
-        })
+        if self.running.is_empty() {
+            self.running = self.ctes.iter().map(|(index, cte)| (*index, RunningCte::new(cte, cx))).collect();
+        }
+        // A recheck may have run the same plan since the last call.
+        cx.state.ctes.extend(self.running.iter().cloned());
+        self.input.next(cx)
     }
 }
 
@@ -75,10 +183,14 @@ pub(super) fn piece(all: &Batch, at: &mut usize) -> Option<Batch> {
 impl Operator for CteScan {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
-            let all = cx.state.ctes.get(&self.index).cloned().ok_or_else(|| {
-                datum::Error::internal("a common table expression is read before it was computed")
-            })?;
-            Ok(piece(&all, &mut self.at))
+            let running = cx.state.ctes.get(&self.index).cloned();
+            let running = running.ok_or_else(|| Error::internal("a WITH query is read before its start"))?;
+            loop {
+                let known = running.known_rows(&mut self.at);
+                if known.is_some() || !running.advance(cx).await? {
+                    return Ok(known);
+                }
+            }
         })
     }
 }

@@ -2,27 +2,50 @@
 
 use datum::join::ColumnFilter;
 use datum::{Batch, Expr};
+use sql::plan::Pace;
 
+use super::held_error::HeldError;
 use super::key_filters::have_no_effect;
+use super::one_by_one::PendingRows;
 use super::pipeline::{Offer, extend};
 use super::{BoxOperator, Cx, Next, Operator, eval_row};
 
 pub(super) struct Filter<'p> {
     input: BoxOperator<'p>,
     condition: &'p Expr,
+    pace: Pace,
+    /// The input rows that a stepwise filter has not tested yet.
+    pending: PendingRows,
+    error: HeldError,
 }
 
 impl<'p> Filter<'p> {
-    pub fn new(input: BoxOperator<'p>, condition: &'p Expr) -> Filter<'p> {
-        Filter { input, condition }
+    pub fn new(input: BoxOperator<'p>, condition: &'p Expr, pace: Pace) -> Filter<'p> {
+        Filter { input, condition, pace, pending: PendingRows::default(), error: HeldError::default() }
+    }
+
+    /// The rows to test next.
+    async fn candidates(&mut self, cx: &mut Cx<'_>) -> datum::Result<Option<Batch>> {
+        if self.pending.is_empty() {
+            match self.input.next(cx).await? {
+                Some(batch) if batch.len() > 1 && cx.is_stepwise(self.pace) => {
+                    self.pending = PendingRows::new(batch)
+                }
+                batch => return Ok(batch),
+            }
+        }
+        Ok(self.pending.next_row())
     }
 }
 
 impl Operator for Filter<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
-            while let Some(batch) = self.input.next(cx).await? {
-                let kept = filter_batch(batch, self.condition, cx).await?;
+            self.error.release()?;
+            while let Some(mut kept) = self.candidates(cx).await? {
+                if let Err(error) = retain(&mut kept, self.condition, cx).await {
+                    self.error.hold(error, kept.len(), cx)?;
+                }
                 if !kept.is_empty() {
                     return Ok(Some(kept));
                 }
@@ -50,10 +73,23 @@ pub(crate) async fn filter_batch(
     condition: &Expr,
     cx: &mut Cx<'_>,
 ) -> datum::Result<Batch> {
-    let mut keep = Vec::with_capacity(batch.len());
-    for row in batch.rows() {
-        keep.push(eval_row(cx, |eval| condition.eval_bool(row, eval)).await?);
-    }
-    batch.retain(|row| keep[row]);
+    retain(&mut batch, condition, cx).await?;
     Ok(batch)
+}
+
+/// Drops the rows for which a condition is not true. After an error, only those before the failed one are left.
+async fn retain(batch: &mut Batch, condition: &Expr, cx: &mut Cx<'_>) -> datum::Result<()> {
+    let mut keep = Vec::with_capacity(batch.len());
+    let mut result = Ok(());
+    for row in batch.rows() {
+        match eval_row(cx, |eval| condition.eval_bool(row, eval)).await {
+            Ok(holds) => keep.push(holds),
+            Err(error) => {
+                result = Err(error);
+                break;
+            }
+        }
+    }
+    batch.retain(|row| keep.get(row) == Some(&true));
+    result
 }

@@ -9,7 +9,7 @@
 use datum::join::{ColumnFilter, JoinTable};
 use datum::program::ProbeKind;
 use datum::{Batch, Datum, EvalContext, Expr, Result};
-use sql::plan::{JoinKind, Plan};
+use sql::plan::{JoinKind, Pace, Plan};
 
 use super::catalog_join::Join;
 use super::catalog_links::JoinSide;
@@ -207,7 +207,10 @@ impl<'p> HashJoin<'p> {
         if let Some(table) = table.as_mut().filter(|_| keeps_right) {
             table.matched = vec![false; table.rows.rows().len()];
         }
-        if self.needs_match() && table.as_ref().is_some_and(|table| table.rows.rows().is_empty()) {
+        if self.needs_match()
+            && self.left.plan.pace == Pace::Pure
+            && table.as_ref().is_some_and(|table| table.rows.rows().is_empty())
+        {
             // No row can come out, so the left side is not read.
             self.tail = Some(0);
         }
@@ -242,7 +245,8 @@ impl<'p> HashJoin<'p> {
         let tested: Vec<u32> = self.residual.map(Expr::columns).unwrap_or_default().into_iter().collect();
         let mut pair = vec![Datum::Null; tested.last().map_or(0, |last| *last as usize + 1)];
         let mut tried = 0usize;
-        while self.tail.is_none() && out.len() < BATCH_ROWS {
+        let rows_max = cx.batch_rows(self.plan.pace);
+        while self.tail.is_none() && out.len() < rows_max {
             let Some((batch, row, interrupted, matched)) = &mut self.batch else {
                 match self.left.rows.next(cx).await? {
                     Some(batch) => self.batch = Some((batch, 0, None, false)),
@@ -250,7 +254,7 @@ impl<'p> HashJoin<'p> {
                 }
                 continue;
             };
-            'rows: while *row < batch.len() && out.len() < BATCH_ROWS {
+            'rows: while *row < batch.len() && out.len() < rows_max {
                 let (left, mut next) = match interrupted.take() {
                     None => {
                         let left = split_key(shape, batch.row(*row), &mut self.keys, cx).await?;
@@ -259,7 +263,7 @@ impl<'p> HashJoin<'p> {
                     next => (&batch.row(*row)[..shape.0], next),
                 };
                 while let Some(at) = next {
-                    if out.len() >= BATCH_ROWS || tried >= TRIED_MAX {
+                    if out.len() >= rows_max || tried >= TRIED_MAX {
                         *interrupted = next;
                         break 'rows;
                     }
@@ -411,7 +415,7 @@ impl Operator for HashJoin<'_> {
             }
             let left_width = if self.returns_only_right() { 0 } else { self.left.width };
             let width = left_width + if self.is_semi() { 0 } else { self.right.width };
-            let mut out = Batch::with_capacity(width, BATCH_ROWS / 4);
+            let mut out = Batch::with_capacity(width, cx.batch_rows(self.plan.pace) / 4);
             while out.is_empty() {
                 let table = match self.table.take() {
                     None if self.tail.is_none() => self.open(cx).await?,

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use base::Span;
 use base::memory::Reservation;
-use datum::function::Volatility;
 use datum::join::{ColumnFilter, KeyCollector};
 use datum::{Datum, EvalContext, Expr, Result, RowLayout, Type};
+use sql::effects::volatile;
 use sql::plan::{KeyBound, KeyBounds};
 
 use super::{Cx, Operator};
@@ -73,7 +73,7 @@ pub(super) fn key_column(mut expr: &Expr) -> Option<usize> {
 
 /// Whether nobody can tell for how many rows these expressions are evaluated.
 pub(super) fn have_no_effect<'e>(exprs: impl IntoIterator<Item = &'e Expr>) -> bool {
-    exprs.into_iter().all(|expr| expr.volatility() != Volatility::Volatile)
+    !exprs.into_iter().any(volatile)
 }
 
 /// The parts of the spans between the least and the greatest value that filters allow in the first column of the key.

@@ -16,7 +16,7 @@ use base::{Key, Timestamp};
 use catalog::TableLayout;
 use datum::{Batch, Datum, Result};
 use proto::LockWait;
-use sql::plan::{LockTarget, LockWaitPolicy, Plan, PlanKind, Scan};
+use sql::plan::{LockTarget, LockWaitPolicy, Pace, Plan, PlanKind, Scan};
 
 use super::context::Monitor;
 use super::project::Project;
@@ -105,7 +105,7 @@ fn locking<'p>(plan: &'p Plan, target: &LockTarget, wanted: u64, cx: &Cx<'_>) ->
     match &plan.kind {
         PlanKind::Project { input, exprs } => {
             let input = locking(input, target, wanted, cx)?;
-            Some(Box::new(Monitor::new(plan, Box::new(Project::new(input, exprs)))))
+            Some(Box::new(Monitor::new(plan, Box::new(Project::new(input, exprs, plan.pace)))))
         }
         PlanKind::Scan(scan) if scan.table.id == target.table.id && !target.table.is_tree() => {
             // A transaction with writes of its own filters rows at the gateway, and would lock rows that the filter
@@ -131,6 +131,8 @@ fn is_one_row(scan: &Scan) -> bool {
 /// Whether each batch comes from a single snapshot: then that is the transaction's snapshot after the batch was read.
 fn is_one_snapshot(plan: &Plan) -> bool {
     match &plan.kind {
+        // The snapshot can move while rows wait for their calls.
+        _ if plan.pace != Pace::Pure => false,
         PlanKind::Project { input, .. } => is_one_snapshot(input),
         PlanKind::Scan(scan) => catalog::layout::is_primary_index(&scan.table, scan.index),
         _ => false,

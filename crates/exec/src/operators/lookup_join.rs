@@ -10,14 +10,14 @@ use base::{Key, Span};
 use catalog::TableLayout;
 use datum::join::ColumnFilter;
 use datum::{Batch, Datum, Expr, Result, RowLayout};
-use sql::plan::{JoinKind, Plan, Scan};
+use sql::plan::{JoinKind, Pace, Plan, Scan};
 use txn::ScanOptions;
 
 use super::ahead::{Window, is_limited};
 use super::filter::filter_batch;
 use super::key_filters::have_no_effect;
 use super::scan::{self, Fetcher};
-use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes, build};
+use super::{BATCH_BYTES, BoxOperator, Cx, Next, Operator, batch_bytes, build};
 use crate::bounds::{Preconditions, key_values};
 use crate::counters::ScanTarget;
 use crate::pushdown;
@@ -30,6 +30,7 @@ pub(super) struct LookupJoin<'p> {
     keys: &'p [Expr],
     residual: Option<&'p Expr>,
     preconditions: Preconditions<'p>,
+    pace: Pace,
     open: Option<Open>,
     current: Option<Current>,
 }
@@ -71,6 +72,7 @@ impl<'p> LookupJoin<'p> {
         kind: JoinKind,
         keys: &'p [Expr],
         residual: Option<&'p Expr>,
+        pace: Pace,
     ) -> LookupJoin<'p> {
         LookupJoin {
             left: build(left),
@@ -85,6 +87,7 @@ impl<'p> LookupJoin<'p> {
                 residual,
                 left.columns.len(),
             ),
+            pace,
             open: None,
             current: None,
         }
@@ -240,7 +243,10 @@ impl LookupJoin<'_> {
         // Rows that are read by whole keys are in memory already.
         let is_scanned = matches!(open.source, Source::Index { .. });
         let mut scanned_bytes = 0;
-        while current.at < current.end && out.len() < BATCH_ROWS && scanned_bytes < BATCH_BYTES as u64 {
+        while current.at < current.end
+            && out.len() < cx.batch_rows(self.pace)
+            && scanned_bytes < BATCH_BYTES as u64
+        {
             let left = current.batch.row(current.at);
             let rows = match &current.keys[current.at] {
                 Some(key) => open.rows(self.right, key, &current.keys[current.at + 1..], cx).await?,

@@ -24,6 +24,7 @@ mod function_scan;
 mod get_rows;
 mod groups;
 mod hash_join;
+mod held_error;
 pub(crate) mod kept_rows;
 mod key_filters;
 mod key_query;
@@ -36,6 +37,7 @@ mod mass_change;
 mod messages;
 mod nested_loop_join;
 mod one_by_one;
+mod pacing;
 mod partitions;
 mod past_scan;
 mod pipeline;
@@ -61,10 +63,9 @@ mod window;
 use datum::join::ColumnFilter;
 use datum::{Batch, Datum, EvalContext, Expr, Result};
 use proto::BoxFuture;
-use sql::plan::{Plan, PlanKind};
+use sql::plan::{Pace, Plan, PlanKind};
 
 pub(crate) use as_owner::AsOwner;
-use catalog_join::with_catalog_keys;
 pub(crate) use context::{Cx, Profile, StatementState, eval_row, eval_rows, node_id};
 pub(crate) use mass_change::SHORT_DRAIN;
 pub(crate) use one_by_one::OneByOne;
@@ -103,7 +104,7 @@ pub(crate) type BoxOperator<'p> = Box<dyn Operator + 'p>;
 /// Builds the operator of a plan node, including its inputs.
 pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
     let operator: BoxOperator<'p> = match &plan.kind {
-        PlanKind::Values(rows) => Box::new(values::Values::new(plan.columns.len(), rows)),
+        PlanKind::Values(rows) => Box::new(values::Values::new(plan.columns.len(), rows, plan.pace)),
         PlanKind::Scan(scan) if pipeline::is_large(plan) => Box::new(large_scan::LargeScan::new(plan, scan)),
         PlanKind::Scan(scan) => Box::new(scan::Scan::new(scan)),
         PlanKind::VirtualScan(table, used) => virtual_rows(plan, table, used, None),
@@ -115,13 +116,14 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
                 PlanKind::VirtualScan(table, used) => {
                     Box::new(context::Monitor::new(input, virtual_rows(input, table, used, Some(condition))))
                 }
-                _ if condition.may_write() => Box::new(OneByOne::new(build(input))),
                 _ => build(input),
             };
-            Box::new(filter::Filter::new(rows, condition))
+            Box::new(filter::Filter::new(rows, condition, plan.pace))
         }
-        PlanKind::Project { input, exprs } => Box::new(project::Project::new(build(input), exprs)),
-        PlanKind::ProjectSet { input, calls } => Box::new(project_set::ProjectSet::new(build(input), calls)),
+        PlanKind::Project { input, exprs } => Box::new(project::Project::new(build(input), exprs, plan.pace)),
+        PlanKind::ProjectSet { input, calls } => {
+            Box::new(project_set::ProjectSet::new(build(input), calls, plan.pace))
+        }
         PlanKind::Limit { input, limit, offset, with_ties } => {
             Box::new(limit::Limit::new(build(input), limit.as_ref(), offset.as_ref(), with_ties.as_deref()))
         }
@@ -138,17 +140,20 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
         }
         PlanKind::WayOut(plans) => Box::new(way_out::WayOut::new(plans)),
         PlanKind::NestedLoopJoin { left, right, kind, on } => {
-            with_catalog_keys(plan, nested_loop_join::NestedLoopJoin::new(left, right, *kind, on.as_ref()))
+            let join = nested_loop_join::NestedLoopJoin::new(left, right, *kind, on.as_ref(), plan.pace);
+            pacing::join(plan, left, *kind, join)
         }
         PlanKind::HashJoin { left, right, kind, left_keys, right_keys, residual } => {
             let join =
                 hash_join::HashJoin::new(plan, left, right, *kind, left_keys, right_keys, residual.as_ref());
-            with_catalog_keys(plan, join)
+            pacing::join(plan, left, *kind, join)
         }
         PlanKind::LookupJoin { left, right, kind, keys, residual } => {
-            Box::new(lookup_join::LookupJoin::new(left, right, *kind, keys, residual.as_ref()))
+            Box::new(lookup_join::LookupJoin::new(left, right, *kind, keys, residual.as_ref(), plan.pace))
         }
-        PlanKind::Apply { input, inner, kind, bind } => Box::new(apply::Apply::new(input, inner, kind, bind)),
+        PlanKind::Apply { input, inner, kind, bind } => {
+            Box::new(apply::Apply::new(input, inner, kind, bind, plan.pace))
+        }
         PlanKind::Append(inputs) => Box::new(append::Append::new(inputs)),
         PlanKind::SetOp { left, right, kind } => {
             Box::new(set_op::SetOp::new(build(left), build(right), *kind, plan))
@@ -175,6 +180,7 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
             Box::new(crate::dml::delete::Delete::new(table, input, returning))
         }
     };
+    let operator = if plan.pace == Pace::Pure { operator } else { pacing::around(plan, operator) };
     Box::new(context::Monitor::new(plan, operator))
 }
 

@@ -2,11 +2,11 @@
 
 use base::memory::Reservation;
 use datum::{Batch, Datum, EvalContext, Expr, Result};
-use sql::plan::{JoinKind, Plan};
+use sql::plan::{JoinKind, Pace, Plan};
 
 use super::catalog_join::{Ended, Join};
 use super::catalog_links::JoinSide;
-use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, build, collect};
+use super::{BoxOperator, Cx, Next, Operator, build, collect};
 
 /// How many pairs are tried before the join checks for cancellation.
 const TRIED_MAX: usize = 1 << 14;
@@ -18,6 +18,9 @@ pub(super) struct NestedLoopJoin<'p> {
     right_width: usize,
     kind: JoinKind,
     on: Option<&'p Expr>,
+    pace: Pace,
+    /// The left input has no effects, so it need not run if no row can come out.
+    may_skip_left: bool,
     inner: Option<Inner>,
     /// The current left batch, the row in it, the next right row to try, and whether the left row has matched.
     batch: Option<(Batch, usize, usize, bool)>,
@@ -32,7 +35,13 @@ struct Inner {
 }
 
 impl<'p> NestedLoopJoin<'p> {
-    pub fn new(left: &'p Plan, right: &'p Plan, kind: JoinKind, on: Option<&'p Expr>) -> NestedLoopJoin<'p> {
+    pub fn new(
+        left: &'p Plan,
+        right: &'p Plan,
+        kind: JoinKind,
+        on: Option<&'p Expr>,
+        pace: Pace,
+    ) -> NestedLoopJoin<'p> {
         NestedLoopJoin {
             left: build(left),
             right: build(right),
@@ -40,6 +49,8 @@ impl<'p> NestedLoopJoin<'p> {
             right_width: right.columns.len(),
             kind,
             on,
+            pace,
+            may_skip_left: left.pace == Pace::Pure,
             inner: None,
             batch: None,
             tail: 0,
@@ -80,7 +91,10 @@ impl Operator for NestedLoopJoin<'_> {
                 self.open(cx).await?;
             }
             let Some(inner) = &mut self.inner else { return Ok(None) };
-            if inner.rows.is_empty() && matches!(self.kind, JoinKind::Inner | JoinKind::Semi) {
+            if self.may_skip_left
+                && inner.rows.is_empty()
+                && matches!(self.kind, JoinKind::Inner | JoinKind::Semi)
+            {
                 return Ok(None);
             }
             let right_width = inner.rows.width();
@@ -89,6 +103,7 @@ impl Operator for NestedLoopJoin<'_> {
             let mut out = Batch::new(width);
             let mut pair: Vec<Datum> = Vec::with_capacity(self.left_width + right_width);
             let mut tried = 0usize;
+            let rows_max = cx.batch_rows(self.pace);
             loop {
                 if self.batch.is_none() {
                     match self.left.next(cx).await? {
@@ -97,13 +112,13 @@ impl Operator for NestedLoopJoin<'_> {
                     }
                 }
                 let Some((batch, row, from, matched)) = &mut self.batch else { continue };
-                while *row < batch.len() && out.len() < BATCH_ROWS && tried < TRIED_MAX {
+                while *row < batch.len() && out.len() < rows_max && tried < TRIED_MAX {
                     let left = batch.row(*row);
                     pair.clear();
                     pair.extend_from_slice(left);
                     // A comparison returned NULL, so NOT IN is not true.
                     let mut unknown = false;
-                    while *from < inner.rows.len() && out.len() < BATCH_ROWS && tried < TRIED_MAX {
+                    while *from < inner.rows.len() && out.len() < rows_max && tried < TRIED_MAX {
                         pair.truncate(self.left_width);
                         pair.extend_from_slice(inner.rows.row(*from));
                         tried += 1;
@@ -149,7 +164,7 @@ impl Operator for NestedLoopJoin<'_> {
                 if *row >= batch.len() {
                     self.batch = None;
                 }
-                if out.len() >= BATCH_ROWS {
+                if out.len() >= rows_max {
                     return Ok(Some(out));
                 }
                 if tried >= TRIED_MAX {
@@ -158,7 +173,7 @@ impl Operator for NestedLoopJoin<'_> {
                 }
             }
             // Return the right rows without a match.
-            while self.tail < inner.matched.len() && out.len() < BATCH_ROWS {
+            while self.tail < inner.matched.len() && out.len() < rows_max {
                 if !inner.matched[self.tail] {
                     let nulls = std::iter::repeat_n(Datum::Null, self.left_width);
                     out.push(nulls.chain(inner.rows.row(self.tail).iter().cloned()));

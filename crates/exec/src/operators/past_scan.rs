@@ -29,7 +29,7 @@ impl PastScan {
         let calls = Calls::new(outer.calls.runner, outer.calls.depth);
         let (params, memory) = (outer.params.clone(), outer.memory.clone());
         PastScan {
-            running: Running::new(past.query.clone(), &memory),
+            running: Running::new(past.query.clone()),
             state: StatementState::new(params, past.session.clone(), memory, calls, outer.work_mem),
             read_ts: past.read_ts,
             tx: None,

@@ -3,10 +3,12 @@
 use std::ops::Range;
 
 use base::memory::Reservation;
-use datum::function::Volatility;
 use datum::join::ColumnFilter;
 use datum::{Batch, Datum, EvalContext, Expr, Result};
+use sql::effects::volatile;
+use sql::plan::Pace;
 
+use super::held_error::HeldError;
 use super::key_filters::key_column;
 use super::pipeline::{Offer, extend};
 use super::{BATCH_BYTES, BoxOperator, Cx, Next, Operator, eval_rows};
@@ -15,27 +17,30 @@ use crate::error::out_of_memory;
 pub(crate) struct Project<'p> {
     input: BoxOperator<'p>,
     exprs: &'p [Expr],
-    /// It contains volatile functions such as nextval, which run only for rows that are needed.
+    /// It contains volatile functions such as random, which run only for rows that are needed.
     volatile: bool,
     /// It calls a user's volatile function, which must see what the statement has done with the rows before.
     may_write: bool,
+    pace: Pace,
+    error: HeldError,
     /// The current input batch, and its next row.
     rest: Option<(Batch, usize)>,
 }
 
 impl<'p> Project<'p> {
-    pub fn new(input: BoxOperator<'p>, exprs: &'p [Expr]) -> Project<'p> {
-        let volatile = exprs.iter().any(|expr| expr.volatility() == Volatility::Volatile);
+    pub fn new(input: BoxOperator<'p>, exprs: &'p [Expr], pace: Pace) -> Project<'p> {
+        let volatile = exprs.iter().any(volatile);
         let may_write = volatile && exprs.iter().any(Expr::may_write);
-        Project { input, exprs, volatile, may_write, rest: None }
+        Project { input, exprs, volatile, may_write, pace, error: HeldError::default(), rest: None }
     }
 }
 
 impl Operator for Project<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
+            self.error.release()?;
             let wanted = if self.volatile { cx.state.rows_wanted.max(1) } else { u64::MAX };
-            let wanted = if self.may_write { 1 } else { wanted };
+            let wanted = if self.may_write || cx.is_stepwise(self.pace) { 1 } else { wanted };
             let (input, from) = match self.rest.take() {
                 Some(rest) => rest,
                 None => match self.input.next(cx).await? {
@@ -44,7 +49,10 @@ impl Operator for Project<'_> {
                 },
             };
             let upto = input.len().min(from.saturating_add(usize::try_from(wanted).unwrap_or(usize::MAX)));
-            let out = project(&input, from..upto, self.exprs, cx).await?;
+            let mut out = Batch::with_capacity(self.exprs.len(), upto - from);
+            if let Err(error) = project(&input, from..upto, self.exprs, &mut out, cx).await {
+                self.error.hold(error, out.len(), cx)?;
+            }
             let next = from + out.len();
             if next < input.len() {
                 self.rest = Some((input, next));
@@ -66,8 +74,13 @@ impl Operator for Project<'_> {
 }
 
 /// Evaluates expressions over these rows of a batch. Stops early if the values become large.
-async fn project(input: &Batch, rows: Range<usize>, exprs: &[Expr], cx: &mut Cx<'_>) -> Result<Batch> {
-    let mut out = Batch::with_capacity(exprs.len(), rows.len());
+async fn project(
+    input: &Batch,
+    rows: Range<usize>,
+    exprs: &[Expr],
+    out: &mut Batch,
+    cx: &mut Cx<'_>,
+) -> Result<()> {
     let mut row = Vec::with_capacity(exprs.len());
     let session = cx.state.session.clone();
     let mut memory = cx.state.memory.reservation();
@@ -81,8 +94,7 @@ async fn project(input: &Batch, rows: Range<usize>, exprs: &[Expr], cx: &mut Cx<
         }
         Ok(())
     })
-    .await?;
-    Ok(out)
+    .await
 }
 
 /// Evaluates expressions over one row. Returns the size of the values in bytes. A row cannot be returned in parts, so

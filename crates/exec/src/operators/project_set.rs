@@ -4,6 +4,7 @@ use base::memory::Reservation;
 use datum::function::return_type;
 use datum::functions::series::SetRows;
 use datum::{Batch, Datum, Expr, Result, Type};
+use sql::plan::Pace;
 
 use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_rows, function_scan, row_bytes};
 
@@ -12,14 +13,15 @@ type Call = (&'static str, Vec<Expr>, Type);
 pub(super) struct ProjectSet<'p> {
     input: BoxOperator<'p>,
     calls: &'p [Call],
+    pace: Pace,
     batch: Option<(Batch, usize)>,
     /// The remaining rows of the sets for the current row, and their memory.
     sets: Option<(Vec<SetRows>, Reservation)>,
 }
 
 impl<'p> ProjectSet<'p> {
-    pub fn new(input: BoxOperator<'p>, calls: &'p [Call]) -> ProjectSet<'p> {
-        ProjectSet { input, calls, batch: None, sets: None }
+    pub fn new(input: BoxOperator<'p>, calls: &'p [Call], pace: Pace) -> ProjectSet<'p> {
+        ProjectSet { input, calls, pace, batch: None, sets: None }
     }
 }
 
@@ -88,7 +90,7 @@ impl Operator for ProjectSet<'_> {
                     bytes += input_bytes + row_bytes(&members);
                     out.push(row.iter().cloned().chain(members.drain(..)));
                 }
-                if out.len() >= BATCH_ROWS || bytes >= BATCH_BYTES as u64 {
+                if out.len() >= cx.batch_rows(self.pace) || bytes >= BATCH_BYTES as u64 {
                     return Ok(Some(std::mem::take(out)));
                 }
             }

@@ -12,15 +12,13 @@ pub(crate) struct Running {
     // Declared before `query`, so that it is dropped first.
     root: Option<BoxOperator<'static>>,
     query: Arc<Query>,
-    /// The memory of materialized CTEs.
-    reservation: base::memory::Reservation,
     begun: bool,
 }
 
 impl Running {
     /// Prepares a query. Nothing is read before the first [`Running::next`].
-    pub fn new(query: Arc<Query>, memory: &base::memory::Account) -> Running {
-        Running { root: None, query, reservation: memory.reservation(), begun: false }
+    pub fn new(query: Arc<Query>) -> Running {
+        Running { root: None, query, begun: false }
     }
 
     pub fn has_begun(&self) -> bool {
@@ -35,7 +33,6 @@ impl Running {
     /// The query begins again at the next call.
     pub fn rewind(&mut self) {
         (self.root, self.begun) = (None, false);
-        self.reservation.clear();
     }
 
     /// The next rows, or `None` at the end.
@@ -43,6 +40,8 @@ impl Running {
         let session = &cx.state.session;
         let may_write = self.query.writes || session.catalog.snapshot.has_routines();
         let scope = if may_write { cx.txn.begin_checks(|| session.shared.call_stack.depth()) } else { None };
+        // A caller that takes all rows counts down from the greatest number.
+        cx.state.is_fetched_in_parts = cx.state.rows_wanted < u64::MAX / 2;
         let out = self.advance(cx).await;
         if let Some(scope) = scope {
             let failure = out.as_ref().err().cloned();
@@ -60,7 +59,8 @@ impl Running {
         let out = root.next(cx).await?;
         if out.is_none() {
             self.root = None;
-            self.reservation.clear();
+            cx.state.ctes.clear();
+            cx.state.subquery_rows.clear();
             if self.query.writes {
                 Box::pin(crate::dml::foreign_keys::finish(cx)).await?;
             }
@@ -73,6 +73,7 @@ impl Running {
         if cx.state.registers.len() < registers {
             cx.state.registers.resize(registers, datum::Datum::Null);
         }
+        cx.state.subquery_rows.clear();
         let query = self.query.clone();
         cx.session().check_query_is_allowed(&query)?;
         if cx.session().catalog.snapshot.has_routines() {
@@ -87,8 +88,8 @@ impl Running {
         if let Some(sources) = ahead::far_sources(&query, cx) {
             Box::pin(ahead::begin_together(sources, cx)).await;
         }
-        for (name, cte) in query.ctes.iter().enumerate() {
-            Box::pin(super::cte::compute(cx, name, cte, &mut self.reservation)).await?;
+        if !query.ctes.is_empty() {
+            Box::pin(super::cte::begin(&query, cx)).await?;
         }
         // Rows that data-modifying CTEs have changed do not count for the statement.
         cx.state.affected = 0;

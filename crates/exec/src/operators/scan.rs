@@ -138,6 +138,7 @@ pub(super) struct Open {
     residual: Option<Expr>,
     /// Fetched rows, if that filter must see them one by one.
     unfiltered: PendingRows,
+    pace: plan::Pace,
     /// From the fetched columns to the output; `None` if they are the same.
     projection: Option<Vec<usize>>,
     /// The scan does not go into the read set.
@@ -216,6 +217,7 @@ impl Open {
                 program: None,
                 residual: filter,
                 unfiltered: PendingRows::default(),
+                pace: plan.pace,
                 projection: Some(plan.output.clone()),
                 fetcher: Some(fetcher),
                 unfetched: Vec::new(),
@@ -341,6 +343,7 @@ impl Open {
             unfetched: Vec::new(),
             residual,
             unfiltered: PendingRows::default(),
+            pace: plan.pace,
             projection,
             untracked,
             limit: None,
@@ -385,7 +388,7 @@ impl Open {
                 Some(row) => row,
                 None => {
                     let Some(batch) = self.fetch(cx).await? else { return Ok(None) };
-                    if cx.state.calls.is_one_by_one && self.residual.iter().any(Expr::may_write) {
+                    if cx.is_stepwise(self.pace) {
                         self.unfiltered = PendingRows::new(batch);
                         continue;
                     }

@@ -1,6 +1,7 @@
 //! Rows of expressions: VALUES, or the single row of a SELECT without FROM.
 
 use datum::{Batch, Expr};
+use sql::plan::Pace;
 
 use super::project::project_row;
 use super::{BATCH_BYTES, BATCH_ROWS, Cx, Next, Operator, eval_rows};
@@ -9,11 +10,12 @@ pub(super) struct Values<'p> {
     width: usize,
     rows: &'p [Vec<Expr>],
     at: usize,
+    pace: Pace,
 }
 
 impl<'p> Values<'p> {
-    pub fn new(width: usize, rows: &'p [Vec<Expr>]) -> Values<'p> {
-        Values { width, rows, at: 0 }
+    pub fn new(width: usize, rows: &'p [Vec<Expr>], pace: Pace) -> Values<'p> {
+        Values { width, rows, at: 0, pace }
     }
 }
 
@@ -24,7 +26,9 @@ impl Operator for Values<'_> {
             let mut memory = cx.state.memory.reservation();
             let mut bytes = 0;
             while let Some(row) = self.rows.get(self.at) {
-                if out.len() >= cx.state.calls.batch_rows() || bytes >= BATCH_BYTES {
+                if out.len() >= cx.state.calls.batch_rows().min(cx.batch_rows(self.pace))
+                    || bytes >= BATCH_BYTES
+                {
                     break;
                 }
                 let mut values = Vec::with_capacity(row.len());

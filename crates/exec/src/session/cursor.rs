@@ -125,7 +125,7 @@ impl Session {
                 Insert { .. } | Update { .. } | Delete { .. } | Merge { .. } | ByRow { .. }
             )
         };
-        if query.ctes.iter().any(changes) {
+        if query.ctes.iter().any(|cte| changes(cte)) {
             let message = "DECLARE CURSOR must not contain data-modifying statements in WITH";
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
         }
@@ -161,7 +161,7 @@ impl Session {
             query: Some(query.clone()),
         };
         let created = state.session.statement_ts;
-        let source = Source { running: Running::new(query, &state.memory), state };
+        let source = Source { running: Running::new(query), state };
         let mut rows = PortalRows::of(source, Arc::new(bound), Tag::Counted("SELECT"));
         let scroll = scroll != Some(false) && !locks;
         if scroll {

@@ -28,7 +28,7 @@ use super::run::Run;
 use crate::api::{Completion, Field, Severity};
 use crate::error::{is_retryable, out_of_memory};
 use crate::kv::{CheckScope, SuspendedScope};
-use crate::operators::{Cx, StatementState, TxHandle, batch_bytes, eval_rows};
+use crate::operators::{Cx, StatementState, TxHandle, batch_bytes};
 use crate::state::{Invocation, StatementSession};
 
 /// How deep routines can call each other.
@@ -358,9 +358,10 @@ impl<'a> Frame<'a> {
         // The state outlasts the statement, and a loop may wait until a lock is gone.
         session.forget_measurements();
         let mut result = expr.eval(&[], &EvalContext { params, registers: &[], session: &*session });
-        if result.is_err() && session.take_operation().is_some() {
-            session.rewind();
-            result = Box::pin(self.eval_waiting(expr, params, &mut state)).await;
+        if result.is_err()
+            && let Some(operation) = session.take_operation()
+        {
+            result = Box::pin(self.eval_waiting(operation, expr, params, &mut state)).await;
         }
         if let Some(tx) = &mut self.session.tx {
             tx.notifications.append(&mut session.notifications.lock());
@@ -371,6 +372,7 @@ impl<'a> Frame<'a> {
 
     async fn eval_waiting(
         &mut self,
+        operation: crate::state::AsyncOperation,
         expr: &Expr,
         params: &[Datum],
         state: &mut StatementState,
@@ -387,7 +389,7 @@ impl<'a> Frame<'a> {
         let session = &mut *self.session;
         let tx = TxHandle::of(&mut session.tx, &mut session.portals).ok_or_else(no_transaction)?;
         let mut cx = Cx::new(tx, state, &session.node);
-        let result = eval_rows(&mut cx, |eval| expr.eval(&[], &EvalContext { params, ..*eval })).await;
+        let result = cx.resume(operation, |cx| expr.eval(&[], &EvalContext { params, ..cx.eval() })).await;
         self.followed(result).await
     }
 

@@ -318,16 +318,17 @@ impl PortalRows {
             let bytes = if running.writes() { LOCKED_BYTES_HELD } else { BYTES_HELD };
             let first =
                 Box::pin(restart::first_rows(running, RowLimit { rows: wanted, bytes }, &mut cx)).await?;
+            cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
             if first.is_complete {
-                cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
                 self.source = None;
             }
             (self.ahead, self._memory) = (first.rows, Some(first.memory));
             return Ok(self.ahead.pop_front());
         }
         let batch = running.next(&mut cx).await?;
+        // The portal may be closed before its last row.
+        cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
         if batch.is_none() {
-            cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
             self.source = None;
         }
         Ok(batch)

@@ -416,7 +416,7 @@ impl Session {
             listed.count_custom_plan();
         }
         self.pass_cursors(&query, portal, &state);
-        let mut running = Running::new(query.clone(), &state.memory);
+        let mut running = Running::new(query.clone());
         let tag = Tag::Counted(kind.command_tag());
         if !query.writes || is_locking_select(kind) {
             let rows = PortalRows::of(Source { running, state }, bound, tag);

@@ -525,7 +525,7 @@ impl Session {
         }
         let clock = self.node.env.clock().clone();
         let before = clock.monotonic();
-        let mut running = Running::new(query.clone(), &state.memory);
+        let mut running = Running::new(query.clone());
         let Some(tx) = &mut self.tx else { return Err(Error::internal("EXPLAIN without a transaction")) };
         let mut cx = Cx::new(tx, &mut state, &self.node);
         let deferred = cx.txn.deferred_updates;

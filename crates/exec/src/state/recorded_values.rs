@@ -6,11 +6,12 @@
 //! whether that changes the results.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::map::HashMap;
 use catalog::DescriptorId;
-use datum::{Datum, Type};
+use datum::{Datum, Result, Type};
 use parking_lot::Mutex;
 use proto::SessionSignal;
 
@@ -20,6 +21,8 @@ use crate::statement_stats::StatementKey;
 
 /// Above this number, values of one kind are dropped once their row is done: a replay gets new ones.
 const KEPT_MAX: usize = 1 << 16;
+/// Code that cannot wait evaluates many rows without ending one. No single row makes so many calls of the session.
+const SESSION_CALLS_MAX: usize = 1 << 12;
 
 /// Values in the order in which they were given.
 struct Series<T> {
@@ -32,6 +35,13 @@ struct Series<T> {
 impl<T> Default for Series<T> {
     fn default() -> Series<T> {
         Series { values: Vec::new(), next: 0, row: 0 }
+    }
+}
+
+impl<T> Series<T> {
+    fn clear(&mut self) {
+        self.values.clear();
+        self.to_start();
     }
 }
 
@@ -102,8 +112,6 @@ struct Recording {
     begun: Option<i64>,
     /// holdfast_last_read
     last_read: Option<Datum>,
-    /// A value was given since the last row was done.
-    moved: bool,
     /// clock_timestamp
     clock: Series<i64>,
     random: Series<f64>,
@@ -125,6 +133,8 @@ struct Recording {
     advised: Series<(Call, bool)>,
     /// The results of user functions in the current row. A replay calls the functions again.
     called: Series<(Datum, Arc<[Datum]>)>,
+    /// The calls of the current row that have read or changed the session, with their results.
+    session_calls: Series<(Datum, Datum)>,
     /// The arguments of the call that the row waits for, and their types.
     pending_call: Option<(Vec<Datum>, Vec<Type>)>,
     /// The ids of new objects, each with what it was taken for.
@@ -158,6 +168,8 @@ impl Recording {
 #[derive(Default)]
 pub(crate) struct RecordedValues {
     recording: Mutex<Recording>,
+    /// A value was given since the last row was done. Each row of a filter asks, so it is outside of the mutex.
+    has_moved: AtomicBool,
 }
 
 impl RecordedValues {
@@ -178,6 +190,7 @@ impl RecordedValues {
         recording.emitted.to_start();
         recording.advised = Series::default();
         recording.called = Series::default();
+        recording.session_calls.clear();
         recording.nested.clone()
     }
 
@@ -187,15 +200,18 @@ impl RecordedValues {
         recording.each(|series, _| series.to_row());
         recording.advised.to_start();
         recording.called.to_start();
+        recording.session_calls.to_start();
     }
 
     /// The row is done: its values are final.
     pub fn row_done(&self) {
-        let mut recording = self.recording.lock();
-        if std::mem::take(&mut recording.moved) {
+        if self.has_moved.load(Ordering::Relaxed) {
+            self.has_moved.store(false, Ordering::Relaxed);
+            let mut recording = self.recording.lock();
             recording.each(|series, kept_max| series.row_done(kept_max));
             recording.advised = Series::default();
             recording.called = Series::default();
+            recording.session_calls.clear();
         }
     }
 
@@ -214,9 +230,8 @@ impl RecordedValues {
     }
 
     fn recording(&self) -> parking_lot::MutexGuard<'_, Recording> {
-        let mut recording = self.recording.lock();
-        recording.moved = true;
-        recording
+        self.has_moved.store(true, Ordering::Relaxed);
+        self.recording.lock()
     }
 
     pub fn begun(&self, now: impl FnOnce() -> i64) -> i64 {
@@ -321,6 +336,29 @@ impl RecordedValues {
         self.recording().slept.note(time);
     }
 
+    /// Makes a call that reads or changes the session, such as set_config. If the row is evaluated again, it gets the
+    /// first result, and the call is not repeated. A replay repeats it, because a rollback has undone it.
+    pub fn once_in_row(&self, name: &str, call: impl FnOnce() -> Result<Datum>) -> Result<Datum> {
+        let at = {
+            let calls = &mut self.recording().session_calls;
+            if let Some((known, value)) = calls.values.get(calls.next)
+                && known.as_str() == Some(name)
+            {
+                calls.next += 1;
+                return Ok(value.clone());
+            }
+            calls.next
+        };
+        let value = call()?;
+        if at < SESSION_CALLS_MAX {
+            let calls = &mut self.recording().session_calls;
+            calls.values.truncate(at);
+            calls.values.push((Datum::text(name), value.clone()));
+            calls.next = calls.values.len();
+        }
+        Ok(value)
+    }
+
     /// The result of this advisory lock call in the current row, if it has been made.
     pub fn advised(&self, call: Call) -> Option<bool> {
         let mut recording = self.recording();
@@ -391,7 +429,10 @@ impl RecordedValues {
         let mut recording = self.recording.lock();
         let begun = recording.begun;
         let new = || {
-            Arc::new(RecordedValues { recording: Mutex::new(Recording { begun, ..Recording::default() }) })
+            Arc::new(RecordedValues {
+                recording: Mutex::new(Recording { begun, ..Recording::default() }),
+                has_moved: AtomicBool::new(false),
+            })
         };
         recording.nested.get_or_insert_with(new).clone()
     }

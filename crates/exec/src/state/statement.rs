@@ -316,9 +316,18 @@ impl StatementSession {
         let Some(value) = self.recorded.next(counter, || self.node.sequences.draw(counter)) else {
             return Err(self.wait_for(AsyncOperation::Next(id)));
         };
-        self.shared.currval.lock().insert(id, value);
-        *self.shared.lastval.lock() = Some(id);
+        self.note_current_value(id, value)?;
         Ok(value)
+    }
+
+    /// For currval and lastval. A function that the row calls later may change them again.
+    fn note_current_value(&self, id: DescriptorId, value: i64) -> Result<()> {
+        let note = || {
+            self.shared.currval.lock().insert(id, value);
+            *self.shared.lastval.lock() = Some(id);
+            Ok(Datum::Null)
+        };
+        self.recorded.once_in_row("nextval", note).map(drop)
     }
 
     pub fn setval(&self, id: DescriptorId, value: i64, called: bool) -> Result<i64> {
@@ -340,8 +349,7 @@ impl StatementSession {
             return Err(self.wait_for(AsyncOperation::Set(sequence.counter, value, called)));
         }
         if called {
-            self.shared.currval.lock().insert(id, value);
-            *self.shared.lastval.lock() = Some(id);
+            self.note_current_value(id, value)?;
         }
         Ok(value)
     }

@@ -1,6 +1,6 @@
 //! Helpers for bound expressions, for binder and optimiser.
 
-use datum::function::{Comparison, Volatility};
+use datum::function::Comparison;
 use datum::{Datum, Expr};
 use sql_parser::stack::with_stack;
 
@@ -57,11 +57,6 @@ pub fn same_expr_with(a: &Expr, b: &Expr, same_column: SameColumn<'_>) -> bool {
     }
     let (x, y) = (a.children(), b.children());
     x.len() == y.len() && x.iter().zip(&y).all(|(a, b)| with_stack(|| same_expr_with(a, b, same_column)))
-}
-
-/// Whether it can give another value, or has a side effect, each time it is evaluated.
-pub fn volatile(expr: &Expr) -> bool {
-    expr.volatility() == Volatility::Volatile
 }
 
 /// Whether an expression cannot fail: it only compares columns, constants and parameters. So it tells nothing about a

@@ -7,8 +7,9 @@
 mod expr;
 mod same;
 
+pub use crate::effects::{varies, volatile};
 pub use expr::{
-    SameColumn, expr_cols, is_leakproof, is_null_if, plain, same_expr, same_expr_with, split_and, volatile,
+    SameColumn, expr_cols, is_leakproof, is_null_if, plain, same_expr, same_expr_with, split_and,
 };
 pub(crate) use expr::{conjuncts, strip};
 pub use same::{same_aggregate, same_subquery, same_window_call};
@@ -106,7 +107,7 @@ pub enum ApplyUse {
         outer: bool,
         on: Option<Expr>,
     },
-    /// A subquery in a branch of CASE: it runs for rows for which `when` is true, and gives NULL for others.
+    /// A subquery in a branch of CASE or OR: it runs for rows for which `when` is true, and gives NULL for others.
     Lazy {
         out: ColId,
         what: LazyUse,
@@ -124,6 +125,36 @@ pub enum LazyUse {
 }
 
 impl ApplyUse {
+    /// The column that a subquery in an expression adds to each row.
+    pub fn result(&self) -> Option<ColId> {
+        match self {
+            ApplyUse::Scalar(id) | ApplyUse::Exists(id) | ApplyUse::Array(id, _) => Some(*id),
+            ApplyUse::Any { out, .. } | ApplyUse::Lazy { out, .. } => Some(*out),
+            ApplyUse::Lateral { .. } => None,
+        }
+    }
+
+    /// The same subquery in an expression, run only for the rows for which `when` is true.
+    pub fn only_where(self, when: Expr) -> ApplyUse {
+        match self {
+            ApplyUse::Scalar(out) => ApplyUse::Lazy { out, what: LazyUse::Scalar, when },
+            ApplyUse::Exists(out) => ApplyUse::Lazy { out, what: LazyUse::Exists, when },
+            ApplyUse::Array(out, element) => ApplyUse::Lazy { out, what: LazyUse::Array(element), when },
+            ApplyUse::Any { out, test, all } => {
+                ApplyUse::Lazy { out, what: LazyUse::Any { test, all }, when }
+            }
+            ApplyUse::Lazy { out, what, when: inner } => {
+                let otherwise = Some(Box::new(Expr::bool(false)));
+                ApplyUse::Lazy {
+                    out,
+                    what,
+                    when: Expr::Case { whens: vec![(when, inner)], otherwise, ty: Type::Bool },
+                }
+            }
+            lateral @ ApplyUse::Lateral { .. } => lateral,
+        }
+    }
+
     /// Its expressions, which are over the input row and the inner row.
     pub fn exprs(&self) -> Vec<&Expr> {
         match self {
@@ -263,7 +294,7 @@ pub enum Rel {
         index: usize,
         cols: Vec<ColId>,
     },
-    /// Computes `ctes` each time it starts, for the `CteScan`s in `input`.
+    /// Begins `ctes` anew each time it starts, for the `CteScan`s in `input`.
     With {
         ctes: Vec<LocalCte>,
         input: Box<Rel>,
@@ -607,6 +638,11 @@ impl Rel {
         }
     }
 
+    /// Whether a test holds for any node of the tree.
+    pub fn any(&self, test: &dyn Fn(&Rel) -> bool) -> bool {
+        test(self) || with_stack(|| self.inputs().into_iter().any(|input| input.any(test)))
+    }
+
     /// Replaces every expression of the tree.
     pub fn map_exprs(&mut self, f: &mut dyn FnMut(&Expr) -> Expr) {
         with_stack(|| {
@@ -676,19 +712,4 @@ pub struct LocalCte {
     /// Its output columns, in the order that its readers expect.
     pub cols: Vec<ColId>,
     pub rel: Rel,
-}
-
-/// Whether a tree can give another result, or has a side effect, each time it is computed.
-pub fn varies(rel: &Rel) -> bool {
-    // The tree has only the name of a set-returning function.
-    let consumes = |name: &str| name.starts_with("pg_logical_slot_get_");
-    let has_effect = match rel {
-        Rel::LockRows { .. } => true,
-        Rel::Functions { calls, .. } => calls.iter().any(|call| consumes(call.0)),
-        Rel::ProjectSet { calls, .. } => calls.iter().any(|call| consumes(call.1)),
-        _ => false,
-    };
-    has_effect
-        || rel.exprs().iter().any(|e| volatile(e))
-        || with_stack(|| rel.inputs().into_iter().any(varies))
 }

@@ -11,7 +11,7 @@ use datum::{Expr, Result};
 use super::access::{self, ScanRequest};
 use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
-use crate::logical::{Rel, conjuncts, volatile};
+use crate::logical::{Rel, conjuncts, is_leakproof, volatile};
 use crate::plan::PlanKind;
 
 /// An OR with more branches is a filter.
@@ -28,6 +28,13 @@ impl Lowering<'_, '_> {
         request: Request<'_>,
         cost: f64,
     ) -> Result<Option<Subplan>> {
+        // A volatile condition may be a policy, which must stay before the others.
+        if self.planner.has_barriers
+            && conds.iter().any(volatile)
+            && !conds.iter().all(|cond| volatile(cond) || is_leakproof(cond))
+        {
+            return Ok(None);
+        }
         for (at, cond) in conds.iter().enumerate() {
             let Expr::Or(branches) = cond else { continue };
             if branches.len() > SCANS_MAX || volatile(cond) {
@@ -36,9 +43,11 @@ impl Lowering<'_, '_> {
             let others = || conds.iter().enumerate().filter(|(i, _)| *i != at).map(|(_, c)| c.clone());
             let scans: Vec<Vec<Expr>> = (0..branches.len())
                 .map(|i| {
-                    let mut all: Vec<Expr> = others().collect();
+                    // A volatile condition comes last, so that it sees a row in only one of the scans.
+                    let (last, mut all): (Vec<Expr>, Vec<Expr>) = others().partition(volatile);
                     conjuncts(branches[i].clone(), &mut all);
                     all.extend(branches[..i].iter().map(is_not_true));
+                    all.extend(last);
                     all
                 })
                 .collect();

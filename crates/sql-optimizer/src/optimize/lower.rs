@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use base::map::HashMap;
 use catalog::TableDescriptor;
-use catalog::streams::notes::may_write_or_emit;
 use datum::aggregate::AggregateCall;
 use datum::{Error, Expr, Result};
 use sql_parser::stack::with_stack;
@@ -16,17 +15,19 @@ use super::access::{self, ScanRequest};
 use super::lower_order::{Request, keys_below, one};
 use super::special_indexes::SpecialIndexes;
 use super::{Planner, searches, subquery_bounds};
+use crate::effects::has_effect;
 use crate::logical::{ApplyUse, ColId, LazyUse, LockSpec, Rel, conjuncts, expr_cols, varies};
 use crate::plan::{
-    ApplyKind, Column, Cte, JoinKind, KeyBounds, LockTarget, LockWaitPolicy, Plan, PlanKind, Scan, SortKey,
+    ApplyKind, Column, Cte, JoinKind, KeyBounds, LockTarget, LockWaitPolicy, Pace, Plan, PlanKind, Scan,
+    SortKey,
 };
 
 /// For so many nodes in all, the planning of a statement tries a second plan.
 const TRIAL_NODES_MAX: u32 = 2000;
 
-/// Whether a column of a projection is computed. A function that may write runs even if its result is not needed.
+/// Whether a column of a projection is computed. A function with an effect runs even if its result is not needed.
 fn is_kept((id, value): &(ColId, Expr), needed: &ColumnSet) -> bool {
-    needed.contains(id) || may_write_or_emit(value)
+    needed.contains(id) || has_effect(value)
 }
 
 /// The columns that are needed from a node.
@@ -110,7 +111,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 Column { name: meta.name.clone(), ty: meta.ty, origin: meta.origin }
             })
             .collect();
-        Plan { kind, columns, rows, cost }
+        Plan { kind, columns, rows, cost, pace: Pace::Pure, runs_once: false }
     }
 
     /// An expression over a node's input: ids become positions, outer columns registers.
@@ -214,6 +215,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 let map = positions(&input.cols);
                 let mut parts = Vec::new();
                 conds.iter().for_each(|c| conjuncts(c.clone(), &mut parts));
+                self.planner.order_conditions(&mut parts);
                 let parts = self.exprs(&parts, &map)?;
                 let condition =
                     if parts.len() == 1 { parts.into_iter().next() } else { Some(Expr::And(parts)) };
@@ -293,10 +295,14 @@ impl<'p, 'a> Lowering<'p, 'a> {
             Rel::Join { .. } if let Some(bounded) = subquery_bounds::after_one_row(self.planner, rel) => {
                 self.lower_for(&bounded, needed, request)
             }
+            Rel::Join { left, right, kind, on } if unordered.rows.is_some() && self.planner.acts(rel) => {
+                let served = if self.may_try(rel) { self.join_in_order(rel, needed, request)? } else { None };
+                served.map_or_else(|| self.join((left, right), *kind, on, needed, rows, true), Ok)
+            }
             Rel::Join { .. } if request.rows.is_some() => {
                 self.served_or_whole(rel, needed, request, |own| own.join_in_order(rel, needed, request))
             }
-            Rel::Join { left, right, kind, on } => self.join(left, right, *kind, on, needed, rows),
+            Rel::Join { left, right, kind, on } => self.join((left, right), *kind, on, needed, rows, false),
             Rel::Apply { input, inner, kind } => self.apply(input, inner, kind, needed, rows, request),
             Rel::Append { inputs, cols } => {
                 let kept: Vec<usize> = (0..cols.len()).filter(|i| needed.contains(&cols[*i])).collect();
@@ -333,7 +339,11 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 let mut local = Vec::with_capacity(ctes.len());
                 for cte in ctes {
                     let plan = self.exactly(&cte.rel, &cte.cols)?;
-                    local.push((cte.index, Cte { name: cte.name.clone(), plan }));
+                    let has_effect = self.planner.acting_ctes.contains(&cte.index);
+                    local.push((
+                        cte.index,
+                        Arc::new(Cte { name: cte.name.clone(), plan, writes: false, has_effect }),
+                    ));
                 }
                 let input = self.lower(input, needed)?;
                 let cost = input.plan.cost + local.iter().map(|(_, cte)| cte.plan.cost).sum::<f64>();
@@ -426,6 +436,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let Rel::Scan { table, cols, skips_locked } = rel else { return Err(Error::internal("not a scan")) };
         let mut parts = Vec::new();
         conds.iter().for_each(|c| conjuncts(c.clone(), &mut parts));
+        self.planner.order_conditions(&mut parts);
         if table.is_tree() {
             return self.tree_scan(rel, &parts, needed, request);
         }
@@ -481,6 +492,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             skips_locked: *skips_locked,
             search,
             early_end: path.early_end,
+            pace: Pace::Pure,
         };
         Ok(Subplan { sorted: path.sorted, ..self.done(PlanKind::Scan(Box::new(scan)), out, rows, path.cost) })
     }
@@ -494,14 +506,9 @@ impl<'p, 'a> Lowering<'p, 'a> {
         rows: f64,
         request: Request<'_>,
     ) -> Result<Subplan> {
-        let unused = match kind {
-            ApplyUse::Lateral { .. } => false,
-            ApplyUse::Scalar(out)
-            | ApplyUse::Exists(out)
-            | ApplyUse::Any { out, .. }
-            | ApplyUse::Lazy { out, .. }
-            | ApplyUse::Array(out, _) => !needed.contains(out) && !varies(inner),
-        };
+        let unused = kind.result().is_some_and(|out| !needed.contains(&out))
+            && !varies(inner)
+            && !kind.exprs().into_iter().any(has_effect);
         if unused {
             return self.lower_for(input, needed, request);
         }
@@ -556,7 +563,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 None => self.outer.remove(&id),
             };
         }
-        let inner = lowered?;
+        let inner = Plan { runs_once: kind.result().is_some() && self.planner.runs_once(inner), ..lowered? };
         let mut cols = input.cols;
         let mut both = cols.clone();
         both.extend(&inner_cols);

@@ -8,13 +8,14 @@ use super::filtered;
 use super::lower::{ColumnSet, Lowering, Subplan, positions};
 use super::lower_order::{Request, keys_below, one};
 use super::tree_scan::scan_and_filter;
+use crate::effects::has_effect;
 use crate::logical::{ColId, Rel, expr_cols, strip, volatile};
 use crate::plan::{PlanKind, SortKey};
 
 /// A little more than the cost of the first entry of an index and its row.
 const FIRST_ENTRY: f64 = 12.0;
 
-/// The parts of an aggregation, without the calls that nothing reads.
+/// The parts of an aggregation, without the calls that nothing reads and that have no effect.
 struct Aggregation<'r> {
     input: &'r Rel,
     group: &'r [(ColId, Expr)],
@@ -30,7 +31,8 @@ impl<'r> Aggregation<'r> {
         let Rel::Aggregate { input, group, sets, aggs, grouping } = rel else {
             return Err(Error::internal("not an aggregate"));
         };
-        let aggs: Vec<&(ColId, AggregateCall)> = aggs.iter().filter(|(id, _)| needed.contains(id)).collect();
+        let aggs: Vec<&(ColId, AggregateCall)> =
+            aggs.iter().filter(|(id, call)| needed.contains(id) || call.exprs().any(has_effect)).collect();
         let read = aggs
             .iter()
             .flat_map(|(_, a)| a.args.iter().chain(&a.filter).chain(a.order_by.iter().map(|o| &o.0)));

@@ -12,7 +12,7 @@ use super::rewrite::Columns;
 use super::sargs::{Cast, fit, implicit, narrow};
 use super::tree_scan::{is_tree_scan, scan_and_filter};
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, strip, varies, volatile};
-use crate::plan::{JoinKind, KeyBounds, Plan, PlanKind, Scan};
+use crate::plan::{JoinKind, KeyBounds, Pace, Plan, PlanKind, Scan};
 
 /// A join that is planned for its first rows may cost so many times as much as reading its tables, if it runs to its end.
 const WORST_CASE: f64 = 16.0;
@@ -20,6 +20,8 @@ const WORST_CASE: f64 = 16.0;
 const TREE_LOOKUP: f64 = 7.0;
 /// Tables with fewer rows than this are read once, and joined by nested loops.
 const RANGE_JOIN_ROWS: f64 = 200.0;
+/// An input with so few rows may be the build side even if the other one is smaller.
+const KEPT_ROWS_MAX: f64 = 1000.0;
 
 /// An equation between the sides.
 struct Pair {
@@ -37,15 +39,16 @@ struct Side<'r> {
 }
 
 impl Lowering<'_, '_> {
-    /// The cheapest operator for a join that gives so many rows.
+    /// The cheapest operator for a join that gives so many rows. `is_cut`: an input has effects, and a LIMIT may end
+    /// the join early.
     pub(super) fn join(
         &mut self,
-        left: &Rel,
-        right: &Rel,
+        (left, right): (&Rel, &Rel),
         kind: JoinKind,
         on: &[Expr],
         needed: &ColumnSet,
         rows: f64,
+        is_cut: bool,
     ) -> Result<Subplan> {
         let mut conds = Vec::new();
         on.iter().for_each(|c| conjuncts(c.clone(), &mut conds));
@@ -53,7 +56,8 @@ impl Lowering<'_, '_> {
         let mut pairs = Vec::new();
         let mut residual = Vec::new();
         for cond in conds {
-            match pair(&cond, &l, &r) {
+            // A key is computed once for each row, and a volatile condition once for each pair.
+            match pair(&cond, &l, &r).filter(|_| !volatile(&cond)) {
                 Some(pair) => pairs.push(pair),
                 None => residual.push(cond),
             }
@@ -70,7 +74,7 @@ impl Lowering<'_, '_> {
             && let Some((cost, wanted)) = self.few_wanted(&sides, &pairs, on, rows)
             && cost < by_lookups.as_ref().map_or(pairing.output.cost, |own| own.0)
         {
-            return self.join(&wanted, left, JoinKind::Inner, on, needed, rows);
+            return self.join((&wanted, left), JoinKind::Inner, on, needed, rows, false);
         }
         if let Some((_, outer, lookup)) = by_lookups {
             let outer = self.lower(outer, &below)?;
@@ -90,12 +94,21 @@ impl Lowering<'_, '_> {
         }
         let [mut probe, mut build] = sides;
         let mut kind = kind;
-        if pairing.is_turned {
+        // The build side is read to its end. So the side with effects is the probe side, if the other one can be kept.
+        let streams = |own: &Side<'_>, other: &Side<'_>| {
+            is_cut
+                && self.planner.acts(own.rel)
+                && !self.planner.acts(other.rel)
+                && (other.input.rows <= KEPT_ROWS_MAX || (pairing.is_hashed && own.input.rows > 1.0))
+        };
+        let must_turn = kind == JoinKind::Inner && streams(&build, &probe);
+        if must_turn || (pairing.is_turned && !streams(&probe, &build)) {
             std::mem::swap(&mut probe, &mut build);
             pairs.iter_mut().for_each(|pair| std::mem::swap(&mut pair.left, &mut pair.right));
             kind = turned(kind);
         }
-        let left = self.lower(probe.rel, &below)?;
+        let asked = Request { rows: is_cut.then_some(probe.input.rows), ..Request::default() };
+        let left = self.lower_for(probe.rel, &below, asked)?;
         let right = self.lower(build.rel, &below)?;
         let cols = output(&left.cols, &right.cols, kind);
         let mut both = left.cols.clone();
@@ -253,6 +266,7 @@ impl Lowering<'_, '_> {
             skips_locked: *skips_locked,
             search: None,
             early_end: None,
+            pace: Pace::Pure,
         };
         let cols = output(&outer.cols, &inner_cols, kind);
         let cost = outer.plan.cost + outer.plan.rows * lookup.cost.each;

@@ -7,12 +7,16 @@
 //!                     ├─ lower_order: the order and the number of rows that a node is asked for
 //!                     └─ access: which index of a table; key_ranges: which parts of it; alternatives, searches: several
 //! ```
+//! Before `rewrite`, `guards` keeps subqueries from running for rows that do not need them. Each rule asks
+//! [`crate::effects`] before it moves or drops a call.
+//!
 //! No rule changes the result. Trees that no rule applies to are executed as the binder made them. `cardinality`
 //! estimates rows from statistics, and `cost` and `join_cost` have the costs. A wrong estimate makes a query slower,
 //! not wrong.
 
 mod access;
 mod alternatives;
+mod calls;
 mod cardinality;
 mod catalog_estimates;
 mod cost;
@@ -20,6 +24,9 @@ mod custom;
 mod distribution;
 mod equalities;
 mod estimate;
+mod failures;
+mod gathered;
+mod guards;
 mod implication;
 mod inline;
 mod inverted;
@@ -55,6 +62,7 @@ mod tree_scan;
 mod way_out;
 
 use std::cell::RefCell;
+use std::sync::Arc;
 
 use base::map::{HashMap, HashSet};
 use catalog::CatalogView;
@@ -65,7 +73,7 @@ use sql_parser::stack::with_stack;
 pub use self::implication::implies;
 pub(crate) use self::sargs::as_key;
 use crate::logical::{BindStored, BoundQuery, ColId, ColMeta, Rel, SpecialIndex};
-use crate::plan::Query;
+use crate::plan::{Cte, Query};
 
 /// State that all rules share.
 pub(crate) struct Planner<'a> {
@@ -100,6 +108,10 @@ pub(crate) struct Planner<'a> {
     locks_rows: bool,
     /// The columns of the partitions and children that scans may read.
     members: tree_scan::Members,
+    /// The statement calls a function with an effect, or has `acting_ctes`.
+    has_effects: bool,
+    /// The WITH queries that run on demand, and lock rows or call a function with an effect.
+    acting_ctes: HashSet<usize>,
 }
 
 impl Planner<'_> {
@@ -127,6 +139,14 @@ impl Planner<'_> {
         Expr::Column(id, self.cols[id as usize].ty.ty)
     }
 
+    fn count_reads(&mut self, expr: &Expr) {
+        expr.walk(&mut |e| {
+            if let Expr::Column(id, _) = e {
+                *self.uses.entry(*id).or_default() += 1;
+            }
+        });
+    }
+
     fn count_uses(&mut self, rel: &Rel) {
         if let Rel::Scan { table, skips_locked: true, .. } = rel {
             self.queues.insert(table.id);
@@ -135,11 +155,7 @@ impl Planner<'_> {
         self.locks_rows |= matches!(rel, Rel::LockRows { .. });
         with_stack(|| {
             for expr in rel.exprs() {
-                expr.walk(&mut |e| {
-                    if let Expr::Column(id, _) = e {
-                        *self.uses.entry(*id).or_default() += 1;
-                    }
-                });
+                self.count_reads(expr);
             }
             for input in rel.inputs() {
                 self.count_uses(input);
@@ -189,6 +205,8 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
         queues: HashSet::default(),
         locks_rows: false,
         members: HashMap::default(),
+        has_effects: false,
+        acting_ctes: HashSet::default(),
     };
     let eval = EvalContext::of(session);
     root.map_exprs(&mut |e| e.fold(&eval));
@@ -210,12 +228,17 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
         planner.count_uses(&cte.rel);
     }
     let cte_cols: Vec<Vec<ColId>> = ctes.iter().map(|cte| cte.rel.cols()).collect();
+    let outputs = root.cols();
+    planner.note_effects(&ctes, &root);
+    for rel in ctes.iter_mut().map(|cte| &mut cte.rel).chain([&mut root]) {
+        guards::add(&mut planner, rel);
+    }
     for (cte, cols) in ctes.iter_mut().zip(&cte_cols) {
         cte.rel = rewrite::rewrite(&mut planner, cte.rel.take());
         let estimate = planner.estimate(&cte.rel, cols);
         planner.cte_estimates.push((cols.clone(), estimate));
     }
-    let outputs = root.cols();
+
     let root = rewrite::rewrite(&mut planner, root);
     if depends
         .iter()
@@ -228,10 +251,11 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
     for (cte, cols) in ctes.into_iter().zip(cte_cols) {
         // Readers expect the columns in the order in which they were bound.
         let plan = lowering.exactly(&cte.rel, &cols)?;
-        lowered.push(crate::plan::Cte { name: cte.name, plan });
+        let has_effect = lowering.planner.acting_ctes.contains(&lowered.len());
+        lowered.push(Arc::new(Cte { name: cte.name, plan, writes: cte.writes, has_effect }));
     }
     let root = lowering.exactly(&root, &outputs)?;
-    Ok(Query {
+    let mut query = Query {
         root,
         registers: lowering.registers(),
         params,
@@ -240,7 +264,11 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
         reads,
         writes,
         template: None,
-    })
+    };
+    if planner.has_effects {
+        query.set_paces(&planner.acting_ctes);
+    }
+    Ok(query)
 }
 
 /// Most nodes of an expression after its columns are replaced by the expressions that define them. An expression that

@@ -1,23 +1,30 @@
-//! Moves the subqueries in the select list of a derived table above its join with the rows of a recursive query.
+//! Moves the subqueries in the select list of a derived table above its join. There are two reasons to do so:
 //!
-//! The join runs again in each iteration, and usually keeps few rows of the derived table. Below the join, the
-//! subqueries would run for all of its rows each time.
+//! - A subquery can fail. It must not run for the rows that the join drops.
+//! - The join reads the rows of a recursive query. It runs again in each iteration, and usually keeps few rows of the
+//!   derived table. Below the join, the subqueries would run for all of its rows each time.
 
 use datum::Expr;
 
+use super::failures::subquery_can_fail;
 use super::{Planner, filtered};
-use crate::logical::{ApplyUse, ColId, Rel, expr_cols, varies};
+use crate::logical::{ColId, Rel, expr_cols, varies};
 use crate::plan::JoinKind;
 
 /// The inner join of the leaves, with the subqueries of one leaf above it. `None`, and nothing is changed, if no leaf
 /// has subqueries that can wait.
 pub(super) fn subqueries(planner: &Planner<'_>, leaves: &mut Vec<Rel>, conds: &[Expr]) -> Option<Rel> {
-    if !leaves.iter().any(|leaf| matches!(leaf, Rel::WorkScan { .. })) {
+    let is_repeated = leaves.iter().any(|leaf| matches!(leaf, Rel::WorkScan { .. }));
+    let should_wait = |leaf: &Rel| is_repeated || has_failing_subquery(leaf);
+    if !leaves.iter().any(should_wait) {
         return None;
     }
     let read: Vec<ColId> = conds.iter().flat_map(expr_cols).collect();
-    let (at, late) =
-        leaves.iter().enumerate().find_map(|(at, leaf)| Some((at, late_columns(leaf, &read)?)))?;
+    let (at, late) = leaves
+        .iter()
+        .enumerate()
+        .filter(|(_, leaf)| should_wait(leaf))
+        .find_map(|(at, leaf)| Some((at, late_columns(leaf, &read)?)))?;
     let value = |id| {
         (id, late.iter().find(|(late, _)| *late == id).map_or_else(|| planner.col(id), |(_, e)| e.clone()))
     };
@@ -27,7 +34,7 @@ pub(super) fn subqueries(planner: &Planner<'_>, leaves: &mut Vec<Rel>, conds: &[
     let mut needed: Vec<ColId> = late.iter().flat_map(|(_, expr)| expr_cols(expr)).collect();
     let mut applies = Vec::new();
     while let Rel::Apply { input: below, kind, .. } = &mut **input
-        && result(kind).is_some()
+        && kind.result().is_some()
     {
         let below = below.take();
         let apply = std::mem::replace(&mut **input, below);
@@ -63,7 +70,7 @@ fn late_columns(leaf: &Rel, read: &[ColId]) -> Option<Vec<(ColId, Expr)>> {
     let Rel::Project { input, exprs } = leaf else { return None };
     let (mut below, mut results) = (&**input, Vec::new());
     while let Rel::Apply { input, kind, .. } = below
-        && let Some(id) = result(kind)
+        && let Some(id) = kind.result()
     {
         results.push(id);
         below = input;
@@ -73,11 +80,17 @@ fn late_columns(leaf: &Rel, read: &[ColId]) -> Option<Vec<(ColId, Expr)>> {
     (!late.is_empty() && !late.iter().any(|(id, _)| read.contains(id)) && !varies(leaf)).then_some(late)
 }
 
-/// The column that a subquery in an expression adds to each row.
-fn result(kind: &ApplyUse) -> Option<ColId> {
-    match kind {
-        ApplyUse::Scalar(id) | ApplyUse::Exists(id) | ApplyUse::Array(id, _) => Some(*id),
-        ApplyUse::Any { out, .. } | ApplyUse::Lazy { out, .. } => Some(*out),
-        ApplyUse::Lateral { .. } => None,
+/// Whether the select list of a leaf has a correlated subquery that can fail.
+fn has_failing_subquery(leaf: &Rel) -> bool {
+    let Rel::Project { input, .. } = leaf else { return false };
+    let mut below = &**input;
+    while let Rel::Apply { input, inner, kind } = below
+        && kind.result().is_some()
+    {
+        if subquery_can_fail(inner, kind) && !inner.free_cols().is_empty() {
+            return true;
+        }
+        below = &**input;
     }
+    false
 }

@@ -18,7 +18,7 @@ use super::{
     Planner, equalities, filtered, join_graph, join_order, nodes, outer_joins, postpone, pull_up,
     stays_small, subquery, subquery_bounds,
 };
-use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
+use crate::logical::{ApplyUse, ColId, LazyUse, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
 use crate::plan::JoinKind;
 
 /// Rewrites a tree, and orders its joins.
@@ -217,15 +217,11 @@ fn split(conds: Vec<Expr>, may: impl Fn(&Expr) -> bool) -> (Vec<Expr>, Vec<Expr>
 
 fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, conds: Vec<Expr>) -> Rel {
     let own = Columns::of(&input);
-    let appended: Vec<ColId> = match &kind {
-        ApplyUse::Scalar(id)
-        | ApplyUse::Exists(id)
-        | ApplyUse::Any { out: id, .. }
-        | ApplyUse::Lazy { out: id, .. }
-        | ApplyUse::Array(id, _) => vec![*id],
-        ApplyUse::Lateral { .. } => inner.cols(),
-    };
+    let appended: Vec<ColId> = kind.result().map_or_else(|| inner.cols(), |id| vec![id]);
     let (down, mut up) = split(conds, |c| !expr_cols(c).iter().any(|id| appended.contains(id)));
+    if is_gate(planner, &inner, &kind, &own, &up) {
+        return result_first(planner, input, inner, kind, [down, up].concat());
+    }
     match kind {
         ApplyUse::Exists(_) | ApplyUse::Any { .. } => {
             match subquery::semi_join(planner, &mut up, inner, kind, &own) {
@@ -269,7 +265,7 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
             let inner = Box::new(push(planner, inner, into));
             filtered(Rel::Apply { input, inner, kind: ApplyUse::Lateral { outer, on } }, up)
         }
-        ApplyUse::Scalar(out) => match subquery::grouped_join(planner, input, inner, out, &down) {
+        ApplyUse::Scalar(out) => match subquery::grouped_join(planner, input, inner, (out, None), &down) {
             Ok(joined) => {
                 up.extend(down);
                 push(planner, joined, up)
@@ -294,6 +290,17 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
                 filtered(Rel::Apply { input, inner, kind: ApplyUse::Scalar(out) }, up)
             }
         },
+        ApplyUse::Lazy { out, what: LazyUse::Scalar, when } => {
+            match subquery::grouped_join(planner, input, inner, (out, Some(&when)), &down) {
+                Ok(joined) => push(planner, joined, [down, up].concat()),
+                Err((input, inner)) => {
+                    let input = Box::new(push(planner, input, down));
+                    let inner = Box::new(push(planner, inner, Vec::new()));
+                    let kind = ApplyUse::Lazy { out, what: LazyUse::Scalar, when };
+                    filtered(Rel::Apply { input, inner, kind }, up)
+                }
+            }
+        }
         kind @ ApplyUse::Array(out, _) if limits_rows(planner, &inner, out, &own, &up, &down) => {
             result_first(planner, input, inner, kind, [down, up].concat())
         }
@@ -303,6 +310,17 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
             filtered(Rel::Apply { input, inner, kind }, up)
         }
     }
+}
+
+/// Whether a subquery with an effect decides about all rows at once, as in `WHERE (SELECT pg_try_advisory_lock(1))`. It
+/// then runs before the rows are read, and also if there are none.
+fn is_gate(planner: &Planner<'_>, inner: &Rel, kind: &ApplyUse, own: &Columns, conds: &[Expr]) -> bool {
+    kind.result().is_some()
+        && planner.acts(inner)
+        && !own.0.is_empty()
+        && conds.iter().any(|cond| !volatile(cond) && !own.touches(cond))
+        && !kind.exprs().into_iter().any(|expr| volatile(expr) || own.touches(expr))
+        && !inner.free_cols().iter().any(|id| own.contains(*id))
 }
 
 /// Whether an uncorrelated subquery is compared by `=` with a column of the rows.
@@ -467,7 +485,9 @@ fn inner(planner: &mut Planner<'_>, leaves: Vec<Rel>, mut conds: Vec<Expr>) -> R
     conds.extend(equalities::implied(&conds, &conds, &is_input));
     let failing: Vec<&Expr> = conds.iter().filter(|cond| !is_leakproof(cond)).collect();
     let guarded: Vec<usize> = (0..columns.len())
-        .filter(|at| *at == 0 || failing.iter().any(|cond| columns[*at].touches(cond)))
+        .filter(|at| {
+            *at == 0 || planner.acts(&leaves[*at]) || failing.iter().any(|cond| columns[*at].touches(cond))
+        })
         .collect();
     for cond in conds {
         if volatile(&cond) {

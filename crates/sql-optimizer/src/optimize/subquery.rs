@@ -3,17 +3,19 @@
 //!
 //! Other subqueries stay an Apply, which works for all of them.
 
+use datum::aggregate::AggregateCall;
 use datum::function::Comparison;
-use datum::{Datum, Expr};
+use datum::{Datum, Expr, Type};
 use sql_parser::stack::with_stack;
 
 use super::cardinality::parts;
+use super::failures::{aggregate_can_fail, can_fail, tree_can_fail};
 use super::or_conditions::factor;
 use super::pull_up::has_join;
 use super::rescan::{RUN_MAX, stored_rows};
 use super::rewrite::Columns;
-use super::sargs::narrow;
-use super::{Planner, filtered};
+use super::sargs::{implicit, narrow};
+use super::{Planner, filtered, gathered};
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, varies, volatile};
 use crate::plan::JoinKind;
 
@@ -32,6 +34,13 @@ pub(super) fn semi_join(
         ApplyUse::Any { out, all: false, .. } => *out,
         _ => return Err((inner, kind)),
     };
+    // A join would evaluate the test for other pairs of rows, and would read an uncorrelated EXISTS to its end.
+    let stops_early = matches!(kind, ApplyUse::Exists(_))
+        && planner.acts(&inner)
+        && !inner.free_cols().iter().any(|id| outer.contains(*id));
+    if stops_early || kind.exprs().into_iter().any(volatile) {
+        return Err((inner, kind));
+    }
     let at = conds.iter().position(|c| wanted(c, out).is_some());
     let (Some(at), Some(1)) = (at, planner.uses.get(&out).copied()) else { return Err((inner, kind)) };
     let negated = wanted(&conds[at], out) == Some(false);
@@ -150,7 +159,8 @@ fn take_correlated(conds: Vec<Expr>, outer: &Columns, correlated: &mut Vec<Expr>
 }
 
 /// Whether ordinary data can make the expression fail. A join would compute it for rows that no outer row selects.
-/// An overflow in `+`, `-` or `*`, or a broken pattern of LIKE, is too rare to give up the join for.
+/// An overflow in `+`, `-` or `*`, or a broken pattern of LIKE, is too rare to give up a semi-join for, which
+/// PostgreSQL makes too. [`can_fail`] is the strict test.
 pub(super) fn may_fail(expr: &Expr) -> bool {
     expr.any(&|part| match part {
         Expr::Call { function, .. } => {
@@ -165,7 +175,7 @@ pub(super) fn may_fail(expr: &Expr) -> bool {
     })
 }
 
-fn column_type(expr: &Expr, wanted: ColId) -> Option<datum::Type> {
+fn column_type(expr: &Expr, wanted: ColId) -> Option<Type> {
     let mut found = None;
     expr.walk(&mut |e| {
         if let Expr::Column(id, ty) = e
@@ -186,34 +196,49 @@ fn at_least_one(limit: Option<&Expr>) -> bool {
 }
 
 /// `(SELECT f(agg(x)) FROM t WHERE t.k = outer.k)` as a left join with `SELECT k, agg(x) FROM t GROUP BY k`.
-/// `conds` will filter the input.
+/// `out` is its result, `when` its guard, and `conds` will filter the input.
 #[allow(clippy::result_large_err)] // The error is what was given.
 pub(super) fn grouped_join(
     planner: &mut Planner<'_>,
     input: Rel,
     inner: Rel,
-    out: ColId,
+    (out, when): (ColId, Option<&Expr>),
     conds: &[Expr],
 ) -> Result<Rel, (Rel, Rel)> {
-    match grouped(planner, &input, &inner, conds) {
-        Some((groups, on, result)) => {
-            let mut exprs: Vec<(ColId, Expr)> =
-                input.cols().into_iter().map(|id| (id, planner.col(id))).collect();
-            exprs.push((out, result));
-            let joined =
-                Rel::Join { left: Box::new(input), right: Box::new(groups), kind: JoinKind::Left, on };
-            Ok(Rel::Project { input: Box::new(joined), exprs })
+    let Some((groups, on, result)) = grouped(planner, &input, &inner, when.is_some(), conds) else {
+        return Err((input, inner));
+    };
+    let mut exprs: Vec<(ColId, Expr)> = input.cols().into_iter().map(|id| (id, planner.col(id))).collect();
+    let mut joined = Rel::Join { left: Box::new(input), right: Box::new(groups), kind: JoinKind::Left, on };
+    let value = match (result, when.cloned()) {
+        (GroupResult::Value(value), None) => value,
+        (GroupResult::Value(value), Some(when)) => {
+            Expr::Case { ty: value.ty(), whens: vec![(when, value)], otherwise: None }
         }
-        None => Err((input, inner)),
-    }
+        (GroupResult::Subquery(inner), when) => {
+            let kind = when.into_iter().fold(ApplyUse::Scalar(out), ApplyUse::only_where);
+            joined = Rel::Apply { input: Box::new(joined), inner: Box::new(inner), kind };
+            planner.col(out)
+        }
+    };
+    exprs.push((out, value));
+    Ok(Rel::Project { input: Box::new(joined), exprs })
+}
+
+/// How the result of a subquery follows from the group that a row was joined with.
+enum GroupResult {
+    Value(Expr),
+    /// See [`gathered`].
+    Subquery(Rel),
 }
 
 fn grouped(
     planner: &mut Planner<'_>,
     input: &Rel,
     inner: &Rel,
+    is_guarded: bool,
     conds: &[Expr],
-) -> Option<(Rel, Vec<Expr>, Expr)> {
+) -> Option<(Rel, Vec<Expr>, GroupResult)> {
     let outer = &Columns::of(input);
     let (result, aggregate) = match inner {
         Rel::Project { input, exprs } => match &exprs[..] {
@@ -239,7 +264,7 @@ fn grouped(
     if !inner.free_cols().iter().any(|id| outer.contains(*id)) {
         return None; // Runs once as it is.
     }
-    let (source, correlated) = decorrelated((**source).clone(), outer, false)?;
+    let (mut source, correlated) = decorrelated((**source).clone(), outer, false)?;
     let own = Columns::of(&source);
     let mut keys = Vec::new();
     for cond in &correlated {
@@ -255,41 +280,75 @@ fn grouped(
     // Keys that differ only in trailing blanks would make several groups for one outer row.
     let is_padded = keys.iter().any(|(_, key)| super::padding::has_any_length(planner, key));
     // One equation may be the guard of another one.
-    let is_guarded = keys.len() > 1 && keys.iter().any(|(_, key)| may_fail(key));
-    if keys.is_empty() || is_padded || is_guarded || !worth_it(planner, input, conds, &source, &keys) {
+    let has_guard = keys.len() > 1 && keys.iter().any(|(_, key)| may_fail(key));
+    if keys.is_empty() || is_padded || has_guard || !worth_it(planner, input, conds, &source, &keys) {
+        return None;
+    }
+    // The join also computes the groups that no outer row asks for. An index leads to only the others.
+    let key_cols = key_columns(&keys);
+    let fits_join = aggs.iter().all(|(_, call)| !aggregate_can_fail(call) && is_known_on_empty(call));
+    if (!fits_join || tree_can_fail(&source)) && planner.keyed_cost(&source, &key_cols).is_some() {
+        return None;
+    }
+    let failing = gathered::take_failing(&mut source);
+    if is_guarded && (tree_can_fail(&source) || correlated.iter().any(can_fail) || planner.acts(&source)) {
         return None;
     }
     let mut group = Vec::new();
     let mut on = Vec::new();
     for (cond, key) in keys {
+        let (cond, key) = with_exact_key(cond, key)?;
         let id = planner.new_col("key", key.ty());
         let column = planner.col(id);
-        on.push(replace_expr(cond, &key, &column));
+        on.push(replace_expr(&cond, &key, &column));
         group.push((id, key));
     }
-    // An outer row without matches has an empty group: counts are 0, all other aggregates are NULL.
-    let mut replaced = result;
-    for (id, call) in aggs {
-        if call.function.name == "count" {
-            let (from, ty) = (*id, call.ty);
-            replaced = replaced.replace_columns(&|c| {
-                (c == from).then(|| {
-                    Expr::Coalesce(vec![Expr::Column(from, ty), Expr::Const(Datum::Int8(0), ty)], ty)
-                })
-            });
-        } else if !null_on_empty(call.function.name) {
+    let (aggs, result) = if fits_join && failing.is_empty() {
+        (aggs.clone(), GroupResult::Value(with_zero_counts(result, aggs)))
+    } else {
+        if !gathered::fits(planner, &source, &group) {
             return None;
         }
-    }
+        let (call, inner) = gathered::split(planner, &own, failing, aggs, result)?;
+        (vec![call], GroupResult::Subquery(inner))
+    };
     let sets = vec![(0..group.len()).collect()];
-    let groups =
-        Rel::Aggregate { input: Box::new(source), group, sets, aggs: aggs.clone(), grouping: Vec::new() };
-    Some((groups, on, replaced))
+    let groups = Rel::Aggregate { input: Box::new(source), group, sets, aggs, grouping: Vec::new() };
+    Some((groups, on, result))
 }
 
-/// Whether the aggregate of an empty input is NULL.
-fn null_on_empty(name: &str) -> bool {
-    !name.starts_with("regr_count")
+/// An equation and its key, such that an outer value equals at most one value of the key. Where the clocks go forward,
+/// two local times are the same instant, so they are grouped as instants.
+fn with_exact_key(cond: &Expr, key: Expr) -> Option<(Expr, Expr)> {
+    let instant = cond.children().into_iter().find(|side| side.ty() == Type::TimestampTz);
+    let Some(instant) = instant.filter(|_| key.ty() != Type::TimestampTz) else {
+        return Some((cond.clone(), key));
+    };
+    let key = implicit(&key, Type::TimestampTz);
+    let equal = datum::function::comparison(Comparison::Eq, Type::TimestampTz)?;
+    Some((Expr::call(equal, vec![key.clone(), instant.clone()]), key))
+}
+
+/// An outer row without matches has an empty group: counts are 0, all other aggregates are NULL.
+fn with_zero_counts(result: Expr, aggs: &[(ColId, AggregateCall)]) -> Expr {
+    result.replace_columns(&|read| {
+        let (_, call) = aggs.iter().find(|(id, call)| *id == read && call.function.name == "count")?;
+        Some(Expr::Coalesce(vec![Expr::Column(read, call.ty), Expr::Const(Datum::Int8(0), call.ty)], call.ty))
+    })
+}
+
+/// Whether [`with_zero_counts`] gives the aggregate of an empty input.
+fn is_known_on_empty(call: &AggregateCall) -> bool {
+    call.function.name != "regr_count" && !call.function.is_hypothetical()
+}
+
+/// The keys that are plain columns.
+fn key_columns(keys: &[(&Expr, Expr)]) -> Vec<ColId> {
+    let column = |(_, key): &(&Expr, Expr)| match narrow(key) {
+        Expr::Column(id, _) => Some(*id),
+        _ => None,
+    };
+    keys.iter().filter_map(column).collect()
 }
 
 /// Whether the join probably costs less than a run of the subquery for each row. `keys` are the equations, each with its
@@ -301,11 +360,7 @@ fn worth_it(
     source: &Rel,
     keys: &[(&Expr, Expr)],
 ) -> bool {
-    let column = |(_, key): &(&Expr, Expr)| match narrow(key) {
-        Expr::Column(id, _) => Some(*id),
-        _ => None,
-    };
-    let own: Vec<ColId> = keys.iter().filter_map(column).collect();
+    let own = key_columns(keys);
     // Without an index each run reads everything, which is too much to risk on the estimate of a filter.
     let Some(keyed) = planner.keyed_cost(source, &own) else { return planner.rows(input) > 2.0 };
     let read: Vec<ColId> = keys.iter().flat_map(|(cond, _)| expr_cols(cond)).collect();

@@ -36,7 +36,8 @@ impl Lowering<'_, '_> {
         let (Some(wanted), Some(scan)) = (request.rows, early.plan.leading_scan()) else { return Ok(early) };
         let Some(end) = scan.early_end.filter(|end| end.all > ROWS_MIN) else { return Ok(early) };
         // A locked row may be evaluated again in its plan, and a subquery must stay fit for batches.
-        let may_run_twice = !self.planner.locks_rows && !varies(rel) && rel.free_cols().is_empty();
+        let may_run_twice =
+            !self.planner.locks_rows && !varies(rel) && !self.planner.acts(rel) && rel.free_cols().is_empty();
         // The ORDER BY within `rel` has had its turn.
         let has_own_order = request.order.is_empty() && scan.ordered;
         if !may_run_twice || has_own_order || !drops_rows(&early.plan) || !self.may_try(rel) {

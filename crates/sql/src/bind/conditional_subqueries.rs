@@ -8,7 +8,7 @@ use datum::function::Volatility;
 use datum::{Datum, Expr, Type};
 
 use super::scope::PendingSubquery;
-use crate::logical::{ApplyUse, LazyUse, Rel};
+use crate::logical::{ApplyUse, Rel, volatile};
 use crate::stack::with_stack;
 
 /// Gives the subqueries of a CASE their conditions. `starts` holds the index of the first subquery of each part: the
@@ -34,30 +34,14 @@ pub(super) fn only_where(pending: &mut [PendingSubquery], refuted: &[Expr], hold
     }
     let when = Expr::Case { whens, otherwise: Some(Box::new(otherwise)), ty: Type::Bool };
     // A volatile condition can give another result when it is evaluated again, so it cannot tell which branch is
-    // taken.
-    if when.volatility() == Volatility::Volatile {
+    // taken. The optimiser makes a column of it, and gives the guard.
+    if volatile(&when) {
         return;
     }
     for subquery in pending {
-        let (out, what, when) = match &subquery.kind {
-            ApplyUse::Scalar(_) if may_join(&subquery.inner) => continue,
-            ApplyUse::Scalar(out) => (*out, LazyUse::Scalar, when.clone()),
-            ApplyUse::Exists(out) => (*out, LazyUse::Exists, when.clone()),
-            ApplyUse::Array(out, element) => (*out, LazyUse::Array(element), when.clone()),
-            ApplyUse::Lazy { out, what, when: inner } => {
-                let both = Expr::Case {
-                    whens: vec![(when.clone(), inner.clone())],
-                    otherwise: Some(Box::new(Expr::bool(false))),
-                    ty: Type::Bool,
-                };
-                (*out, what.clone(), both)
-            }
-            ApplyUse::Any { out, test, all } => {
-                (*out, LazyUse::Any { test: test.clone(), all: *all }, when.clone())
-            }
-            ApplyUse::Lateral { .. } => continue,
-        };
-        subquery.kind = ApplyUse::Lazy { out, what, when };
+        if !(matches!(subquery.kind, ApplyUse::Scalar(_)) && may_join(&subquery.inner)) {
+            subquery.kind = subquery.kind.clone().only_where(when.clone());
+        }
     }
 }
 

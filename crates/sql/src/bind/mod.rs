@@ -140,6 +140,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) source: Arc<str>,
     /// The next SELECT may have an INTO.
     pub(crate) allow_into: bool,
+    /// The address of the query of the innermost EXISTS that is being bound, or 0.
+    pub(crate) exists_query: usize,
     /// What is bound is kept in the catalog as text: see [`Binder::find_type`].
     pub(crate) stored_text: bool,
     /// The meaning of what is bound now.
@@ -221,6 +223,7 @@ impl<'a> Binder<'a> {
             path: None,
             source,
             allow_into: false,
+            exists_query: 0,
             stored_text: false,
             semantics: ctx.session.semantics(),
             stored_semantics: ctx.session.stored_semantics(),

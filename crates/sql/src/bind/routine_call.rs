@@ -15,6 +15,7 @@ use super::from::without_position;
 use super::routine_overloads::{Overload, PolymorphicTypes, overloads};
 use super::scope::{Clause, Level};
 use super::set_functions::set_functions;
+use crate::effects::with_volatility;
 use crate::logical::{same_expr, volatile};
 use crate::parse::ast::{FunctionCall, NO_POS, Name, Pos, TypeName};
 use crate::statement::Call;
@@ -104,6 +105,7 @@ impl Binder<'_> {
             return Ok(Some(routine::call(callee.volatility, args)));
         }
         self.check_set_allowed(pos)?;
+        let args = with_volatility(args, callee.volatility);
         // The same call again is the same column, so that it can be grouped by.
         let is_same = |other: &[Expr]| {
             other.len() == args.len() && other.iter().zip(&args).all(|(a, b)| same_expr(a, b) && !volatile(a))
@@ -169,7 +171,8 @@ impl Binder<'_> {
                 (vec![own.unwrap_or(name)], vec![applied.result])
             }
         };
-        Ok(Some(((routine::NAME, applied.arguments(), types), names)))
+        let volatility = applied.routine.volatility;
+        Ok(Some(((routine::NAME, with_volatility(applied.arguments(), volatility), types), names)))
     }
 
     /// CALL.

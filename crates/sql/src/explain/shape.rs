@@ -79,7 +79,7 @@ pub(super) fn query(query: &Query, verbose: bool) -> ExplainNode<'_> {
     let ctes = query.ctes.iter().map(|cte| cte.name.as_str()).enumerate().collect();
     let mut shape = Shape { ctes, verbose, tables, subplans: RefCell::default() };
     let mut root = shape.node(&query.root);
-    shape.initial(&query.ctes.iter().collect::<Vec<_>>(), &mut root);
+    shape.initial(&query.ctes.iter().map(|cte| &**cte).collect::<Vec<_>>(), &mut root);
     root
 }
 
@@ -376,7 +376,7 @@ impl<'p> Shape<'p> {
             PlanKind::With { ctes, input } => {
                 self.ctes.extend(ctes.iter().map(|(at, cte)| (*at, cte.name.as_str())));
                 let mut shown = self.node(input);
-                self.initial(&ctes.iter().map(|(_, cte)| cte).collect::<Vec<_>>(), &mut shown);
+                self.initial(&ctes.iter().map(|(_, cte)| &**cte).collect::<Vec<_>>(), &mut shown);
                 shown
             }
             PlanKind::LockRows { input, .. } => self.unary(plan, "LockRows", input),

@@ -124,7 +124,10 @@ impl Binder<'_> {
     }
 
     pub(super) fn exists(&mut self, query: &ast::Query, pos: Pos) -> Result<Expr> {
-        let inner = self.subquery(query, pos)?;
+        let outer = std::mem::replace(&mut self.exists_query, std::ptr::from_ref(query) as usize);
+        let inner = self.subquery(query, pos);
+        self.exists_query = outer;
+        let inner = inner?;
         let out = self.new_col("exists", ColumnType::plain(Type::Bool));
         self.level().pending.push(PendingSubquery { inner, kind: ApplyUse::Exists(out) });
         Ok(self.column(out))

@@ -1,15 +1,14 @@
 //! SELECT: its clauses in the order in which PostgreSQL evaluates them, and its select list.
 
 use datum::error::sqlstate;
-use datum::function::Volatility;
 use datum::{Error, Expr, Result, Type};
 
 use super::Item;
 use super::column_name::column_name;
 use crate::bind::errors::require_equality;
 use crate::bind::scope::{Clause, Level, NamedWindow, PendingSubquery, Referent, SetCall};
-use crate::bind::{Binder, apply_out, attach_all};
-use crate::logical::{ColId, Rel, expr_cols};
+use crate::bind::{Binder, apply_out, attach_all, take_needed};
+use crate::logical::{ColId, Rel, expr_cols, varies, volatile};
 use crate::parse::ast::{self, Distinct, ExprKind, NO_POS, OrderItem};
 use crate::plan::SortKey;
 
@@ -79,31 +78,35 @@ impl Binder<'_> {
         level.pending.splice(..0, level.window_subqueries.drain(..));
         if grouped {
             rel = self.aggregate(rel, &from_cols, group, sets, &mut items, &mut having)?;
+        } else if self.only_tests_for_rows(query) {
+            self.skip_calls(&mut items);
         }
         // Subqueries that do not need window results come before the windows.
         let windows = std::mem::take(&mut self.level().windows);
         let window_cols: Vec<ColId> = windows.iter().flat_map(|w| w.calls.iter().map(|c| c.0)).collect();
         let pending = std::mem::take(&mut self.level().pending);
         // With ORDER BY and LIMIT, subqueries that only add output columns run after LIMIT, for the remaining rows.
-        let mut read_before: Vec<ColId> = pending.iter().flat_map(PendingSubquery::reads).collect();
-        read_before.extend(having.iter().flat_map(|(condition, _)| expr_cols(condition)));
+        // Volatile ones run after the sort in any case.
+        let mut read_by_having: Vec<ColId> =
+            having.iter().flat_map(|(condition, _)| expr_cols(condition)).collect();
+        let mut read_before = read_by_having.clone();
         read_before.extend(order.iter().flat_map(|(at, _)| expr_cols(&items[*at].expr)));
         read_before.extend(self.level().sets.iter().flat_map(|call| &call.2).flat_map(expr_cols));
-        let is_cut = query.limit.is_some()
-            && !order.is_empty()
+        let is_cut = !order.is_empty()
             && matches!(select.distinct, Distinct::No)
-            && query.locking.is_empty()
-            && windows.is_empty();
-        let (shown, pending): (Vec<PendingSubquery>, Vec<PendingSubquery>) = pending
-            .into_iter()
-            .partition(|p| is_cut && apply_out(&p.kind).is_some_and(|out| !read_before.contains(&out)));
+            && windows.is_empty()
+            && ((query.limit.is_some() && query.locking.is_empty())
+                || pending.iter().any(|p| varies(&p.inner)));
+        let (shown, pending) = if is_cut { unread_by(read_before, pending) } else { (Vec::new(), pending) };
         let (after_sets, pending) =
             readers_of(self.level().sets.iter().map(|call| call.0).collect(), pending);
-        let (late, early) = readers_of(window_cols, pending);
-        rel = attach_all(rel, early);
+        let (late, mut early) = readers_of(window_cols, pending);
         if let Some((condition, _)) = having {
+            // The other subqueries do not run for the groups that HAVING rejects.
+            rel = attach_all(rel, take_needed(&mut early, &mut read_by_having));
             rel = Rel::Filter { input: Box::new(rel), conds: vec![condition] };
         }
+        rel = attach_all(rel, early);
         for window in windows {
             rel = Rel::Window {
                 input: Box::new(rel),
@@ -135,10 +138,9 @@ impl Binder<'_> {
         // The select list. Volatile expressions, such as nextval(), are evaluated after the rows are sorted.
         let is_late = |(i, item): (usize, &Item)| {
             let draws = !order.is_empty()
-                && matches!(select.distinct, Distinct::No)
-                && query.locking.is_empty()
-                && !order.iter().any(|(at, _)| *at == i)
-                && item.expr.volatility() == Volatility::Volatile;
+                && !matches!(select.distinct, Distinct::All)
+                && !is_key(i)
+                && volatile(&item.expr);
             draws || expr_cols(&item.expr).iter().any(|id| made_late.contains(id))
         };
         let late: Vec<bool> = items.iter().enumerate().map(is_late).collect();
@@ -180,7 +182,8 @@ impl Binder<'_> {
             let value = |((id, item), late): ((&ColId, &Item), &bool)| {
                 (*id, if *late { item.expr.clone() } else { self.column(*id) })
             };
-            let exprs = ids.iter().zip(&items).zip(&late).map(value).collect();
+            let lock_keys = locks.iter().flat_map(|lock| &lock.key).map(|id| (*id, self.column(*id)));
+            let exprs = ids.iter().zip(&items).zip(&late).map(value).chain(lock_keys).collect();
             rel = Rel::Project { input: Box::new(rel), exprs };
         }
         if !locks.is_empty() {
@@ -192,6 +195,30 @@ impl Binder<'_> {
             rel = Rel::Project { input: Box::new(rel), exprs };
         }
         Ok(rel)
+    }
+
+    /// Whether a query without groups is that of an EXISTS, and so simple that PostgreSQL drops its select list.
+    fn only_tests_for_rows(&mut self, query: &ast::Query) -> bool {
+        self.exists_query == std::ptr::from_ref(query) as usize
+            && query.offset.is_none()
+            && query.locking.is_empty()
+            && query
+                .limit
+                .as_ref()
+                .is_none_or(|limit| matches!(limit.kind, ExprKind::Integer(_) | ExprKind::Null))
+            && self.level().windows.is_empty()
+            && self.level().sets.is_empty()
+    }
+
+    /// Keeps the volatile parts of a select list from running. They stay in the tree, because a view depends on them.
+    fn skip_calls(&mut self, items: &mut [Item]) {
+        for item in items.iter_mut().filter(|item| volatile(&item.expr)) {
+            let whens = vec![(Expr::bool(false), item.expr.clone())];
+            item.expr = Expr::Case { whens, otherwise: None, ty: item.expr.ty() };
+        }
+        for subquery in self.level().pending.iter_mut().filter(|subquery| varies(&subquery.inner)) {
+            subquery.kind = subquery.kind.clone().only_where(Expr::bool(false));
+        }
     }
 
     /// Windows of the WINDOW clause can be used in all clauses that follow.
@@ -418,6 +445,15 @@ pub(crate) fn project_sets(
         rel = Rel::ProjectSet { input: Box::new(rel), calls: now };
         calls = later;
     }
+}
+
+/// The subqueries that are not needed for these columns, not even through other subqueries; and the rest.
+fn unread_by(
+    mut cols: Vec<ColId>,
+    mut subqueries: Vec<PendingSubquery>,
+) -> (Vec<PendingSubquery>, Vec<PendingSubquery>) {
+    let needed = take_needed(&mut subqueries, &mut cols);
+    (subqueries, needed)
 }
 
 /// The subqueries that need one of these columns, also through other subqueries; and the rest.
