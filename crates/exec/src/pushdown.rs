@@ -17,7 +17,7 @@ const SET_MIN: usize = 9;
 /// Replaces parameters, registers and stable parts of an expression by their values.
 pub(crate) fn fold(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {
     let expr = expr.substitute(eval.params, eval.registers);
-    let expr = if expr.is_immutable() { expr } else { fold_stable(&expr, eval)? };
+    let expr = if expr.is_immutable() { expr } else { fold_beside_effects(&expr, eval)? };
     // A correlated subquery would make its sets again for each outer row.
     if !eval.registers.is_empty() || !expr.any(&|part| matches!(part, Expr::AnyAll { .. })) {
         return Ok(expr);
@@ -46,6 +46,17 @@ pub(crate) fn member_of<'d>(
     }
     let list = InList::new(values.map(|value| Expr::Const(value.clone(), ty)).collect());
     Some(Expr::In { left: Box::new(left.clone()), list: Arc::new(list) })
+}
+
+/// [`fold_stable`], except for the parts of an AND that have an effect: set_config changes what current_setting returns.
+fn fold_beside_effects(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {
+    match expr {
+        _ if !sql::effects::has_effect(expr) => fold_stable(expr, eval),
+        Expr::And(parts) => {
+            parts.iter().map(|part| fold_beside_effects(part, eval)).collect::<Result<_>>().map(Expr::And)
+        }
+        _ => Ok(expr.clone()),
+    }
 }
 
 fn fold_stable(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {

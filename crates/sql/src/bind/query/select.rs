@@ -86,7 +86,6 @@ impl Binder<'_> {
         let window_cols: Vec<ColId> = windows.iter().flat_map(|w| w.calls.iter().map(|c| c.0)).collect();
         let pending = std::mem::take(&mut self.level().pending);
         // With ORDER BY and LIMIT, subqueries that only add output columns run after LIMIT, for the remaining rows.
-        // Volatile ones run after the sort in any case.
         let mut read_by_having: Vec<ColId> =
             having.iter().flat_map(|(condition, _)| expr_cols(condition)).collect();
         let mut read_before = read_by_having.clone();
@@ -95,8 +94,8 @@ impl Binder<'_> {
         let is_cut = !order.is_empty()
             && matches!(select.distinct, Distinct::No)
             && windows.is_empty()
-            && ((query.limit.is_some() && query.locking.is_empty())
-                || pending.iter().any(|p| varies(&p.inner)));
+            && query.limit.is_some()
+            && (query.locking.is_empty() || pending.iter().any(|p| varies(&p.inner)));
         let (shown, pending) = if is_cut { unread_by(read_before, pending) } else { (Vec::new(), pending) };
         let (after_sets, pending) =
             readers_of(self.level().sets.iter().map(|call| call.0).collect(), pending);
