@@ -44,11 +44,13 @@ def main() -> int:
     parser.add_argument("--postgres", required=True, metavar="URL", help="a PostgreSQL 15, in which a database is made")
     parser.add_argument("--minutes", type=float, default=2)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32), help="repeats a run")
+    parser.add_argument("--calls", type=float, default=0.2, metavar="SHARE",
+                        help="the share of transactions that count the calls of a function")
     options = parser.parse_args()
     if not os.environ.get("HOLDFAST_BIN"):
         parser.error("HOLDFAST_BIN names no binary")
     with new_database(options.postgres, f"holdfast_compare_{options.seed}") as postgres, new_node() as node:
-        found = run(Servers(node.url(), postgres, options.seed), options.seed, options.minutes * 60)
+        found = run(Servers(node.url(), postgres, options.seed), options.seed, options.minutes * 60, calls=options.calls)
         panics = node.panics()
         for line in panics:
             print(line)

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from .answers import Answer, ask
+from .calls import SET_UP
 from .known import reason
 from .pieces import Piece, shorten
 from .tables import ROWS, TABLES, create_table
@@ -58,7 +59,9 @@ class Reduction:
         return kept
 
     def __str__(self) -> str:
-        script = "".join(f"{statement};\n" for statement in [*self.tables(), *self.statements])
+        counts_calls = any("tick(" in str(statement) for statement in self.statements)
+        set_up = [*SET_UP, "BEGIN"] if counts_calls else list(self.tables())
+        script = "".join(f"{statement};\n" for statement in [*set_up, *self.statements])
         return f"{script}-- Holdfast:   {self.ours}\n-- PostgreSQL: {self.theirs}"
 
     def tables(self) -> Iterator[str]:

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 
 from .answers import Answer, ask, connect, same
+from .calls import SET_UP, Calls
 from .changes import Changes
 from .known import reason
 from .reduce import Reduction
@@ -19,7 +20,7 @@ class Servers:
     def __init__(self, holdfast: str, postgres: str, seed: int) -> None:
         self.urls = holdfast, postgres
         self.connections = [connect(url) for url in self.urls]
-        for statement in set_up(random.Random(seed)):
+        for statement in [*set_up(random.Random(seed)), *SET_UP]:
             ours, theirs = self.ask(statement)
             assert not ours.code and not theirs.code, f"{statement}\n{ours}\n{theirs}"
 
@@ -49,14 +50,15 @@ class Servers:
             self.ask("ROLLBACK")
 
 
-def run(servers: Servers, seed: int, seconds: float, say: Callable[[str], object] = print) -> int:
-    """Compares for so long, and prints what differs. The number of differences."""
+def run(servers: Servers, seed: int, seconds: float, say: Callable[[str], object] = print, calls: float = 0.2) -> int:
+    """Compares for so long, and prints what differs. The number of differences. `calls` is the share that counts calls."""
     begun, transactions = time.monotonic(), 0
     known: Counter[str] = Counter()
     found: dict[str, int] = {}
     while time.monotonic() - begun < seconds:
         transactions += 1
-        statements = Changes(random.Random(f"{seed}/{transactions}")).transaction()
+        chance = random.Random(f"{seed}/{transactions}")
+        statements = Calls(chance).transaction() if chance.random() < calls else Changes(chance).transaction()
         difference = servers.difference(statements)
         if not difference:
             continue
