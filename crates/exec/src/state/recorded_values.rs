@@ -353,7 +353,12 @@ impl RecordedValues {
         if at < SESSION_CALLS_MAX {
             let calls = &mut self.recording().session_calls;
             calls.values.truncate(at);
-            calls.values.push((Datum::text(name), value.clone()));
+            // A long setting that is read again and again is kept once.
+            let last = calls.values.iter().rfind(|(known, _)| known.as_str() == Some(name));
+            let same = last
+                .filter(|(_, known)| known.as_str().is_some() && known.as_str() == value.as_str())
+                .cloned();
+            calls.values.push(same.unwrap_or_else(|| (Datum::text(name), value.clone())));
             calls.next = calls.values.len();
         }
         Ok(value)
