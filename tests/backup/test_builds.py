@@ -14,26 +14,28 @@ INCREMENT = f"BACKUP INTO LATEST IN '{URL}' WITH revision_history"
 def test_each_moment_of_a_build_can_be_restored(single, full, rewrites):
     """The rows of a build are written before a descriptor names them, so no increment finds them among its changes."""
     node, moments = single(), []
-    with Session(node.url()) as ddl, Session(node.url()) as writer:
+    with Session(node.url()) as ddl, Session(node.url()) as writer, Session(node.url()) as holder:
 
-        def write_and_note():
+        def write_and_note(beside=None):
             turn = len(moments) + 1
-            writer.run(f"INSERT INTO t VALUES ({100 + turn}, {100 + turn}); UPDATE t SET a = -a WHERE id = {turn}; DELETE FROM t WHERE id = {10 + turn}")
+            write = f"INSERT INTO t VALUES ({100 + turn}, {100 + turn}); UPDATE t SET a = -a WHERE id = {turn}; DELETE FROM t WHERE id = {10 + turn}"
+            (ddl.start_beside(beside, writer, write) if beside else writer.start(write)).result()
             moments.append((now(node), rows(node, "t"), writer.indexes()))
 
         ddl.run(TABLE)
         if full == "before":
             run(node, f"BACKUP INTO '{URL}'")
         ddl.run("BEGIN; SET LOCAL test.delay = 0.5")
+        # The build cannot take its lock before this block ends.
+        holder.run("BEGIN; LOCK TABLE t IN ROW EXCLUSIVE MODE")
         running = ddl.start("CREATE UNIQUE INDEX i ON t (a, slow(id))")
         writer.job_that("copying rows", running)
         run(node, INCREMENT if full == "before" else f"BACKUP INTO '{URL}'")
         write_and_note()
+        holder.run("COMMIT")
         running.result()
         ddl.run("SET LOCAL test.delay = 0")
-        if rewrites:
-            ddl.run("ALTER TABLE t ALTER n TYPE text")
-        write_and_note()
+        write_and_note("ALTER TABLE t ALTER n TYPE text" if rewrites else "ALTER TABLE t ADD CHECK (n >= 0)")
         run(node, INCREMENT)
         ddl.run("COMMIT")
         moments.append((now(node), rows(node, "t"), ["i"]))

@@ -35,6 +35,7 @@ class Session:
         self.pid, self.notices, self.thread = self.connection.info.backend_pid, [], ThreadPoolExecutor(1)
         self.connection.add_notice_handler(lambda it: self.notices.append((it.message_primary, it.message_detail)))
         self.run("SET schema_change_online_rows = 0; SET statement_timeout = '120s'")
+        self.url = url
         self.earlier_jobs = set()
         self.forget_jobs()
 
@@ -66,6 +67,32 @@ class Session:
         """Breaks the connection without a word to the node."""
         with contextlib.suppress(OSError, psycopg.OperationalError), socket.socket(fileno=os.dup(self.connection.fileno())) as own:
             own.shutdown(socket.SHUT_RDWR)
+
+    def is_kept_from(self, statement):
+        """Whether a statement would wait for a lock. It has no effect."""
+        error = self.start(f"BEGIN; SET LOCAL lock_timeout = '50ms'; {statement}").exception()
+        self.run("ROLLBACK")
+        assert error is None or error.sqlstate == "55P03", error
+        return error is not None
+
+    def is_waiting(self, waiter, holder):
+        return holder.pid in self.value(f"SELECT pg_blocking_pids({waiter.pid})")
+
+    def sees_waiting(self, waiter, holder, running):
+        """Waits until the statement that one session runs in the background waits for another session."""
+        eventually(lambda: running.done() or self.is_waiting(waiter, holder))
+        assert not running.done(), f"the statement has ended: {running.result()}"
+
+    def start_beside(self, statement, writer, write):
+        """Starts a build, and commits a write between its copy and its last round."""
+        writing = writer.start(f"BEGIN; {write}")
+        with Session(self.url) as watcher:
+            eventually(lambda: writing.done() or watcher.is_waiting(writer, self))
+            running = self.start(statement)
+            writing.result()
+            watcher.sees_waiting(self, writer, running)
+        writer.run("COMMIT")
+        return running
 
     def was_told(self, text):
         return any(text in message for message, _ in self.notices)

@@ -66,6 +66,8 @@ class Change:
     # A condition on `t` for which the index `i` is used afterwards.
     search: str | None = None
     has_job: bool = True
+    # A build follows a statement whose lock on `t` cannot be suspended.
+    keeps_lock: bool = False
 
     @property
     def statements(self) -> list[str]:
@@ -137,7 +139,7 @@ CHANGES = {
     "index_and_then_rewrite": Change("""
         CREATE UNIQUE INDEX i ON t (a)
         ALTER TABLE t ALTER a TYPE bigint USING a + 1
-        ALTER TABLE t ADD CHECK (a > 10)""", search="a = 212"),
+        ALTER TABLE t ADD CHECK (a > 10)""", search="a = 212", keeps_lock=True),
     "index_of_new_column": Change("""
         ALTER TABLE t ADD extra int DEFAULT 7
         CREATE INDEX i ON t (extra, a)
@@ -153,7 +155,7 @@ CHANGES = {
     "validate_in_block": Change("""
         ALTER TABLE t ADD CONSTRAINT k CHECK (a > 0) NOT VALID
         CREATE INDEX ON t (a)
-        ALTER TABLE t VALIDATE CONSTRAINT k"""),
+        ALTER TABLE t VALIDATE CONSTRAINT k""", keeps_lock=True),
     "built_and_dropped": Change("""
         CREATE INDEX gone ON t (b)
         DROP INDEX gone
@@ -165,20 +167,20 @@ CHANGES = {
     "new_enum": Change("""
         CREATE TYPE size AS ENUM ('small', 'large')
         ALTER TABLE t ALTER c TYPE size USING (CASE WHEN c > 3 THEN 'large' ELSE 'small' END)::size
-        CREATE INDEX i ON t (c, a)""", search="c = 'small' AND a = 211"),
+        CREATE INDEX i ON t (c, a)""", search="c = 'small' AND a = 211", keeps_lock=True),
     "new_domain": Change("""
         CREATE DOMAIN positive AS int NOT NULL DEFAULT 1 CHECK (VALUE > 0)
         ALTER TABLE t ALTER a TYPE positive
-        ALTER TABLE t ADD amount positive"""),
+        ALTER TABLE t ADD amount positive""", keeps_lock=True),
     "new_collation": Change("""
         CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false)
         ALTER TABLE t ALTER b TYPE text COLLATE caseless
-        CREATE UNIQUE INDEX i ON t (b)""", search="b = 'B1X'"),
+        CREATE UNIQUE INDEX i ON t (b)""", search="b = 'B1X'", keeps_lock=True),
     "new_functions": Change("""
         CREATE FUNCTION half(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN n / 2; END'
         CREATE FUNCTION is_fine(n int) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT half(n) > 0'
         ALTER TABLE t ADD CHECK (is_fine(a)), ALTER a TYPE int USING half(a)
-        CREATE INDEX i ON t (half(a))""", search="half(a) = 52"),
+        CREATE INDEX i ON t (half(a))""", search="half(a) = 52", keeps_lock=True),
     "settings_of_the_session": Change("""
         SET LOCAL TimeZone = 'Asia/Tokyo'
         ALTER TABLE t ALTER b TYPE text USING to_timestamp(a)::text"""),

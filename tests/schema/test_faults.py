@@ -11,6 +11,8 @@ from schema.load import load
 
 ROWS = 200
 CHANGE = "ALTER TABLE t ALTER id TYPE bigint USING slow(id), ALTER a TYPE bigint USING 2 * a, ADD UNIQUE (a, n)"
+# It changes no value that exists, so its job finishes it.
+REPEATABLE = "ALTER TABLE t ALTER id TYPE bigint, ADD twice bigint GENERATED ALWAYS AS (2 * slow(a)) STORED, ADD UNIQUE (a, n)"
 
 
 def is_consistent(node):
@@ -30,9 +32,8 @@ def leader_first(nodes):
     return sorted(nodes, key=lambda node: node.rpc_addr != address)
 
 
-@pytest.mark.parametrize("in_block", [False, True], ids=["alone", "block"])
-@pytest.mark.parametrize("whose", ["other", "own"])
-def test_a_node_is_killed(three, whose, in_block):
+@pytest.mark.parametrize(("whose", "way"), [("other", "alone"), ("other", "block"), ("own", "alone"), ("own", "block"), ("own", "repeatable")])
+def test_a_node_is_killed(three, whose, way):
     victim, *survivors = leader_first(three())
     with contextlib.ExitStack() as stack:
         ddl = stack.enter_context(Session((victim if whose == "own" else survivors[0]).url()))
@@ -52,18 +53,19 @@ def test_a_node_is_killed(three, whose, in_block):
                 unknown.append(error.sqlstate == "40003")
 
         with load(len(clients), transact):
-            running = ddl.start(f"BEGIN; {CHANGE}; COMMIT" if in_block else CHANGE)
+            running = ddl.start({"alone": CHANGE, "block": f"BEGIN; {CHANGE}; COMMIT", "repeatable": REPEATABLE}[way])
             watcher.job_that("copying rows", running)
             victim.kill()
             if whose == "own":
                 assert isinstance(running.exception(), psycopg.OperationalError)
             else:
                 running.result()
-            is_lost = whose == "own" and in_block
+            is_lost = whose == "own" and way != "repeatable"
             eventually(lambda: watcher.jobs()[0].finished, 120)
             assert watcher.outcomes() == ["failed" if is_lost else "succeeded"]
 
-        [(rows, total, increments, kind)] = watcher.run("SELECT count(*), sum(a), sum(n), pg_typeof(min(id))::text FROM t")
+        doubled = "twice" if way == "repeatable" else "a"
+        [(rows, total, increments, kind)] = watcher.run(f"SELECT count(*), sum({doubled}), sum(n), pg_typeof(min(id))::text FROM t")
         once = ROWS * (ROWS + 1) // 2
         assert (rows, total, kind) == ((ROWS, once, "integer") if is_lost else (ROWS, 2 * once, "bigint"))
         assert sum(acknowledged) <= increments <= sum(acknowledged) + sum(unknown)

@@ -85,11 +85,10 @@ def test_a_job_that_is_canceled_after_its_statement_fails_the_commit(ddl, other)
     assert (other.indexes(), other.value("SELECT to_regclass('also')")) == ([], None)
 
 
-def test_a_cancel_request_stops_a_commit_that_waits_for_a_writer(connect, ddl, other):
+def test_a_cancel_request_stops_a_block_that_waits_for_a_writer(connect, ddl, other):
     writer = connect()
-    ddl.run(f"BEGIN; {INDEX}")
     writer.run("BEGIN; DELETE FROM t WHERE id = 1")
-    running = ddl.start("COMMIT")
+    running = ddl.start(f"BEGIN; {INDEX}")
     other.job_that(waiting_for(writer), running)
     ddl.connection.cancel_safe()
     failure("57014", running)
@@ -98,13 +97,21 @@ def test_a_cancel_request_stops_a_commit_that_waits_for_a_writer(connect, ddl, o
 
 
 def test_the_job_finishes_the_statement_of_a_lost_connection_once(node, ddl, other):
-    running, _ = start_slowly(ddl, other, DOUBLE, 2)
+    running, _ = start_slowly(ddl, other, "ALTER TABLE t ADD twice bigint GENERATED ALWAYS AS (2 * slow(a)) STORED", 2)
     ddl.cut_off()
     assert isinstance(running.exception(), psycopg.OperationalError)
     other.run("INSERT INTO t VALUES (99, 1)")
     assert other.outcomes() == ["succeeded"]
-    assert other.value("SELECT sum(a) FROM t") == 2 * (SUM + 1)
+    assert other.value("SELECT sum(twice) FROM t") == 2 * (SUM + 1)
     check_indexes(node)
+
+
+def test_a_conversion_ends_with_its_connection_so_that_the_client_can_repeat_it(ddl, other):
+    start_slowly(ddl, other, DOUBLE, 4)
+    ddl.cut_off()
+    assert other.outcomes() == ["canceled"]
+    other.run(DOUBLE)
+    assert other.value("SELECT sum(a) FROM t") == 2 * SUM
 
 
 @pytest.mark.parametrize("when", ["in_statement", "idle"])

@@ -4,7 +4,7 @@ import psycopg
 import pytest
 from conftest import eventually
 
-from schema.client import check_indexes
+from schema.client import check_indexes, failure
 from schema.kinds import CHANGES, VIOLATIONS, writes
 
 # These are in the quick check.
@@ -64,46 +64,60 @@ def state_in_use(session, change):
     return found | state(session)
 
 
-def blocking(ddl, writer, change):
-    for turn in range(1, len(change.statements) + 1):
+def blocking(ddl, writer, change, turns):
+    for turn in range(1, turns + 1):
         writer.run(";".join(writes(turn)))
     ddl.run(";".join(change.statements))
 
 
-def block(ddl, writer, change):
-    ddl.run("BEGIN")
-    for turn, statement in enumerate(change.statements, 1):
-        ddl.run(statement)
-        writer.run(";".join(writes(turn)))
-    ddl.run("COMMIT")
-
-
-def alone(ddl, writer, change, watcher):
-    """The statement cannot end before an open writer, which commits after the copy."""
-    writer.run(";".join(["BEGIN", *writes(1)]))
-    watcher.forget_jobs()
-    running = ddl.start(change.text)
-    eventually(lambda: running.done() or any(job.fraction_completed > 0.98 for job in watcher.jobs()))
+def write_beside(ddl, writer, watcher, statement, turn):
+    """Runs a statement of a block. Returns whether the writes of a turn have got in before it returned."""
+    writing = writer.start(";".join(["BEGIN", *writes(turn)]))
+    eventually(lambda: writing.done() or watcher.is_waiting(writer, ddl))
+    running = ddl.start(statement)
+    eventually(lambda: running.done() or (writing.done() and watcher.is_waiting(ddl, writer)))
+    got_in = writing.done()
+    if got_in:
+        writing.result()
+    else:
+        writer.connection.cancel_safe()
+        failure("57014", writing)
     writer.run("COMMIT")
     running.result()
+    return got_in
+
+
+def block(ddl, writer, watcher, change):
+    """Returns the number of turns that were written."""
+    turns = 0
+    ddl.run("BEGIN")
+    for statement in change.statements:
+        jobs = len(watcher.jobs())
+        got_in = write_beside(ddl, writer, watcher, statement, turns + 1)
+        assert got_in or change.keeps_lock or len(watcher.jobs()) == jobs, statement
+        turns += got_in
+    ddl.run("COMMIT")
+    return turns
 
 
 def compare(node, connect, change):
     ddl, writer = connect(), connect()
-    begin_anew(ddl, writer, change.tables, -1)
-    blocking(ddl, writer, change)
-    expected = state_in_use(writer, change)
-    assert writer.jobs() == []
     for way in change.ways:
         begin_anew(ddl, writer, change.tables, 0)
         if way == "alone":
-            alone(ddl, writer, change, connect())
+            ddl.start_beside(change.text, writer, ";".join(writes(1))).result()
+            turns = 1
         else:
-            block(ddl, writer, change)
-        assert ddl.blocked_tables() == {}, way
+            turns = block(ddl, writer, connect(), change)
+        assert list(ddl.blocked_tables()) == (["t"] if change.keeps_lock else []), way
         assert set(writer.outcomes()) == ({"succeeded"} if change.has_job else set()), way
-        assert state_in_use(writer, change) == expected, way
+        found = state_in_use(writer, change)
         check_indexes(node)
+
+        begin_anew(ddl, writer, change.tables, -1)
+        blocking(ddl, writer, change, turns)
+        assert found == state_in_use(writer, change), way
+        assert writer.jobs() == []
 
 
 @pytest.mark.parametrize("name", COMMON)
@@ -136,9 +150,8 @@ def test_violation(connect, name):
 
     begin_anew(ddl, writer, violation.tables, 0)
     ddl.run("BEGIN")
-    ddl.run(violation.statement)
-    writer.run(violation.write)
-    in_round = ddl.fails(violation.code, "COMMIT")
+    in_round = failure(violation.code, ddl.start_beside(violation.statement, writer, violation.write))
+    ddl.run("ROLLBACK")
     assert ending(in_round) == expected
     assert violation.row in in_round.message_detail
     assert writer.outcomes() == ["failed"]

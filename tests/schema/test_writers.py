@@ -24,8 +24,6 @@ def test_blocks_that_read_all_columns_and_then_write_get_no_error(node, connect,
         session.run(f"UPDATE t SET n = {n + 1} WHERE id = {client + 1}")
         session.run("COMMIT")
 
-    # On a busy machine, a block must not be taken for an idle one.
-    ddl.run("SET schema_change_max_pause = '20s'")
     with load(len(clients), transact) as turns:
         ddl.run("ALTER TABLE t ADD v uuid DEFAULT gen_random_uuid()")
         ddl.run("ALTER TABLE t ALTER id TYPE bigint")
@@ -35,10 +33,9 @@ def test_blocks_that_read_all_columns_and_then_write_get_no_error(node, connect,
 
 
 def test_queries_do_not_wait_for_the_pause(connect, ddl, other):
-    """Here the pause lasts, because the transaction uses the rows."""
     ddl.run("BEGIN; ALTER TABLE t ALTER a TYPE text; SELECT FROM t")
     other.run("SET isolation_levels = 'postgresql'")
-    for begin in ["BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY", "BEGIN ISOLATION LEVEL READ COMMITTED"]:
+    for begin in ["BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY", "SET default_transaction_isolation = 'read committed'"]:
         other.run(begin)
         assert other.value("SELECT a FROM t WHERE id = 2") == 2
         other.run("COMMIT")
@@ -49,11 +46,16 @@ def test_queries_do_not_wait_for_the_pause(connect, ddl, other):
     assert writing.result() == [("2",)]
 
 
-def test_a_block_that_is_idle_through_a_change_of_its_columns_cannot_write(ddl, other):
-    other.run("BEGIN")
-    other.run("SELECT * FROM t WHERE id = 1")
-    ddl.run("ALTER TABLE t ADD v serial")
-    other.fails("40001", f"{increment(1)}; COMMIT")
+def test_a_change_of_columns_waits_for_a_block_that_has_read_them(connect, ddl, other):
+    reader = connect()
+    reader.run("BEGIN")
+    reader.run("SELECT * FROM t WHERE id = 1")
+    running = ddl.start("ALTER TABLE t ADD v serial")
+    other.job_that(waiting_for(reader), running)
+    other.run(increment(2))
+    reader.run(f"{increment(1)}; COMMIT")
+    running.result()
+    assert other.run("SELECT sum(n), count(v) = count(*) FROM t") == [(2, True)]
 
 
 def test_an_old_writer_holds_up_only_the_change(connect, ddl, other):
@@ -79,10 +81,9 @@ def test_lock_timeout_ends_the_wait_for_an_old_writer(ddl, other):
 
 
 def test_a_deadlock_with_an_old_writer_is_found(ddl, other):
-    ddl.run("BEGIN; SELECT pg_advisory_xact_lock(1); CREATE INDEX i ON t (n)")
-    # The shorter deadlock_timeout makes it the victim, and the sleep makes it old.
-    other.run(f"SET lock_timeout = 0; SET deadlock_timeout = '1ms'; BEGIN; {increment(1)}; SELECT pg_sleep(0.6)")
-    waiting, committing = other.start("SELECT pg_advisory_xact_lock(1)"), ddl.start("COMMIT")
+    ddl.run("BEGIN; SELECT pg_advisory_xact_lock(1)")
+    other.run(f"SET lock_timeout = 0; BEGIN; {increment(1)}")
+    waiting, committing = other.start("SELECT pg_advisory_xact_lock(1)"), ddl.start("CREATE INDEX i ON t (n); COMMIT")
     failure("40P01", waiting)
     other.run("ROLLBACK")
     committing.result()
@@ -123,6 +124,12 @@ def test_a_limit_of_the_pause_fails_the_change(connect, ddl, other):
     assert (other.outcomes(), other.indexes()) == (["failed"], [])
 
 
+def test_a_limit_of_the_pause_also_ends_the_wait_for_a_lock_that_is_kept(ddl, other):
+    other.run(f"BEGIN; {increment(1)}")
+    ddl.run("SET schema_change_max_pause = '100ms'; BEGIN")
+    assert "schema_change_max_pause" in ddl.fails("55P03", "ALTER TABLE t RENAME a TO b").message_primary
+
+
 def test_writers_that_outpace_a_build_are_slowed_down(node, ddl, other):
     """A round follows 500 rows a second at most."""
     ddl.run("INSERT INTO t (id) SELECT generate_series(41, 1000); SET test.delay = 0.01")
@@ -155,6 +162,7 @@ BLOCKING = {
     "read_after": ("", f"{INDEX}; SELECT sum(a) FROM t", USES_ROWS),
     "write_after": ("", f"ALTER TABLE t ADD b int; {increment(2)}", USES_ROWS),
     "foreign_key_after": ("ALTER TABLE u ADD FOREIGN KEY (k) REFERENCES t", f"{INDEX}; INSERT INTO u VALUES (2)", USES_ROWS),
+    "default": ("", "ALTER TABLE t ALTER a SET DEFAULT 0, ALTER a SET NOT NULL", "The statement makes a change that writers must not overtake."),
     "lock_table": ("", f"LOCK TABLE t; {INDEX}", 'The transaction has locked table "t".'),
     "default_reads": (COUNTING.format("VOLATILE"), "ALTER TABLE t ADD b int DEFAULT counted(0)", FUNCTION),
     "default_writes": (NOTING, "ALTER TABLE t ADD b int DEFAULT noted()", FUNCTION),

@@ -4,8 +4,6 @@ from django.db import migrations, models
 class Migration(migrations.Migration):
     dependencies = [("shop", "0001_initial")]
     operations = [
-        # Django drops this default again. So the old version can only insert rows because the column may be NULL.
-        migrations.AddField("order", "priority", models.IntegerField(default=3, null=True)),
         migrations.AddField("order", "state", models.TextField(db_default="new")),
         migrations.AddField("order", "payer", models.ForeignKey("shop.Customer", models.SET_NULL, null=True, related_name="+")),
         migrations.AddIndex("order", models.Index(fields=["amount"], name="by_amount")),
