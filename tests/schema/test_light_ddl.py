@@ -72,3 +72,16 @@ def test_ddl_that_changes_what_a_write_means_still_fails_it(ddl, writer):
     writer.run(WRITE)
     ddl.run("ALTER TABLE child ALTER n SET STATISTICS 10, SET (ttl_expire_after = '1 day')")
     assert writer.fails("40001", "COMMIT").message_detail.startswith('The definition of table "child"')
+
+
+def test_a_write_commits_after_a_grant_but_not_after_a_revoke(ddl, writer):
+    role = f"clerk_{writer.pid}"
+    ddl.run(f"CREATE ROLE {role}; GRANT INSERT ON source TO {role}")
+    writer.run(f"SET ROLE {role}")
+    writer.run("BEGIN; INSERT INTO source VALUES (2)")
+    ddl.run(f"GRANT SELECT ON source TO {role}")
+    writer.run("COMMIT")
+    writer.run("BEGIN; INSERT INTO source VALUES (3)")
+    ddl.run(f"REVOKE INSERT ON source FROM {role}")
+    writer.fails("40001", "COMMIT")
+    assert ddl.run("SELECT n FROM source ORDER BY n") == [(1,), (2,)]

@@ -112,6 +112,8 @@ fn of_action(action: &AlterAction, table: &TableDescriptor, committed: &TableDes
         A::AddColumn { column, .. } if has_default_of_session(column) => Commutes::WhileRunning,
         // Nothing would ever check the rows of the writers that get in.
         A::AddConstraint(constraint) if constraint.not_valid => Commutes::WhileRunning,
+        // A delete that should cascade would fail the migration instead.
+        A::AddConstraint(constraint) if acts(constraint) => Commutes::WhileRunning,
         A::AddColumn { .. }
         | A::AddConstraint(_)
         | A::SetNotNull { not_null: true, .. }
@@ -148,9 +150,32 @@ fn is_plain_index(object: &DropObject) -> bool {
 
 /// Whether the default may depend on who writes the row, as `current_user` does. The current time does not.
 fn has_default_of_session(column: &ColumnSpec) -> bool {
-    let is_stable = |part: &Expr| matches!(part, Expr::Call { function, .. } if function.volatility == Volatility::Stable);
-    let is_time = matches!(column.ty.ty, Type::Date | Type::Timestamp | Type::TimestampTz);
-    column.default.as_ref().is_some_and(|it| it.expr.calls_routine() || !is_time && it.expr.any(&is_stable))
+    const OF_TIME: [&str; 6] = [
+        "now",
+        "current_timestamp",
+        "transaction_timestamp",
+        "statement_timestamp",
+        "current_date",
+        "localtimestamp",
+    ];
+    let is_of_session = |part: &Expr| match part {
+        Expr::Call { function, .. } => {
+            function.volatility == Volatility::Stable && !OF_TIME.contains(&function.name)
+        }
+        _ => false,
+    };
+    match &column.default {
+        Some(default) => default.expr.calls_routine() || default.expr.any(&is_of_session),
+        // A domain can have a default of its own.
+        None => column.ty.domain().is_some(),
+    }
+}
+
+/// Whether it is a foreign key that deletes or changes rows.
+fn acts(constraint: &ConstraintSpec) -> bool {
+    use catalog::ReferentialAction::{NoAction, Restrict};
+    let ConstraintKind::ForeignKey { on_delete, on_update, .. } = &constraint.kind else { return false };
+    !matches!((on_delete, on_update), (NoAction | Restrict, NoAction | Restrict))
 }
 
 /// Whether each input that the old type accepts gives the same value in the new one.

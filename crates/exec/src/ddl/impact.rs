@@ -13,13 +13,14 @@ use crate::state::Dependence;
 pub(super) fn broken_by(statement: &Statement, id: DescriptorId, before: &Snapshot) -> Dependence {
     use Statement as S;
     match statement {
+        S::Grant(grant) if grant.change.revoke => Dependence::Granted,
+        S::AlterRole { .. } => Dependence::Granted,
         S::Comment { .. }
         | S::Grant(_)
         | S::RenameIndex { .. }
         | S::CreateRoutine(_)
         | S::AlterRoutine(_)
         | S::AlterRoutineName { .. }
-        | S::AlterRole { .. }
         | S::RenameRole { .. }
         | S::AlterRoleSet { .. }
         | S::AlterSchema { .. }
@@ -53,7 +54,7 @@ fn of_action(
     use AlterAction as A;
     let is_altered = || before.with_descendants(table.id).iter().any(|member| member.id == id);
     match action {
-        A::SetType { .. } => Dependence::Read,
+        A::SetType { .. } | A::DropColumn { .. } | A::RenameColumn { .. } => Dependence::Read,
         A::ValidateConstraint(_) | A::Nothing => Dependence::Whole,
         // Row TTL and auditing change what a write does.
         A::SetOptions(options)

@@ -21,8 +21,10 @@ pub(crate) enum Dependence {
     Lookup = 1,
     /// It has written rows of the table, or used another kind of object for a write.
     Write = 2,
+    /// The same, as a role whose privileges are checked. Its write must not commit after a REVOKE.
+    Granted = 3,
     /// It relies on the whole descriptor.
-    Whole = 3,
+    Whole = 4,
 }
 
 impl Dependence {
@@ -47,6 +49,8 @@ impl Tx {
     }
 
     fn add_plan_markers(&mut self, query: &Query) {
+        self.needs_grants |=
+            query.writes && query.depends_on.iter().any(|(id, _)| self.catalog.role_by_id(*id).is_some());
         for plan in if query.writes { query.nodes() } else { Vec::new() } {
             if let Some(table) = plan.written_table() {
                 self.add_written_table_reads(&[(table.id, 0)]);
@@ -106,7 +110,15 @@ impl Tx {
             self.txn.has_unlisted_reads = true;
             return;
         }
-        let dependence = if self.uses_markers() { dependence } else { Dependence::Whole };
+        let dependence = match dependence {
+            _ if !self.uses_markers() => Dependence::Whole,
+            Dependence::Write => {
+                // A writer whose privileges are checked depends on its roles, and adds these first.
+                self.needs_grants |= self.catalog.role_by_id(id).is_some();
+                if self.needs_grants { Dependence::Granted } else { Dependence::Write }
+            }
+            other => other,
+        };
         let known = self.planned.get(&id).copied();
         let is_new = known < Some(dependence);
         if is_new {
@@ -130,7 +142,7 @@ impl Tx {
     /// It does not wait for the cluster version, because another node may learn of that first. It stores no value, so
     /// nodes of earlier releases see nothing of it.
     pub(super) fn break_dependence(&mut self, id: DescriptorId, weakest: Dependence) -> Result<()> {
-        let marked = [Dependence::Read, Dependence::Lookup, Dependence::Write];
+        let marked = [Dependence::Read, Dependence::Lookup, Dependence::Write, Dependence::Granted];
         marked.into_iter().filter(|it| *it >= weakest).try_for_each(|it| self.txn.delete(it.key(id)))
     }
 }
@@ -145,6 +157,7 @@ mod tests {
         assert_eq!(Dependence::Read.key(id).as_bytes(), b"\x02cm\0\0\x4e\x20\0");
         assert_eq!(Dependence::Lookup.key(id).as_bytes(), b"\x02cm\0\0\x4e\x20\x01");
         assert_eq!(Dependence::Write.key(id).as_bytes(), b"\x02cm\0\0\x4e\x20\x02");
+        assert_eq!(Dependence::Granted.key(id).as_bytes(), b"\x02cm\0\0\x4e\x20\x03");
         assert_eq!(keys::change_marker_id(&Dependence::Write.key(id)), Some(id));
     }
 }

@@ -53,6 +53,8 @@ pub(crate) struct Tx {
     pub(super) planned: HashMap<DescriptorId, Dependence>,
     /// The written tables among them, whose foreign keys have been followed.
     pub(super) linked: HashSet<DescriptorId>,
+    /// It writes as a role whose privileges are checked: see [`Dependence::Granted`].
+    pub(super) needs_grants: bool,
     /// The tables whose barriers are in the read set (K5).
     pub guarded: HashSet<u32>,
     /// A pure reader may have gone without its table locks.
@@ -184,6 +186,7 @@ impl Tx {
             dropped_databases: Vec::new(),
             planned: HashMap::default(),
             linked: HashSet::default(),
+            needs_grants: false,
             guarded: HashSet::default(),
             has_passed: false,
             is_last_statement: false,
