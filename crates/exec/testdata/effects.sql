@@ -109,3 +109,7 @@ SELECT x, currval('s') FROM (SELECT nextval('s') x FROM t) s;
 SET my.log = 'before';
 SELECT current_setting('my.log'), f(1), current_setting('my.log');
 SELECT count(*) BETWEEN 230 AND 370 FROM generate_series(1, 600) g WHERE random() < 0.5 AND f(0) = 0;
+-- A WITH query that runs after a write of its statement still reads the rows from before it.
+CREATE TABLE many AS SELECT g AS id FROM generate_series(1, 1500) g;
+WITH a AS MATERIALIZED (SELECT * FROM many), u AS (UPDATE many SET id = -id) SELECT sum(id) FROM a;
+WITH a AS (SELECT * FROM many FOR UPDATE), d AS (DELETE FROM many) SELECT sum(id) FROM a;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base::memory::Reservation;
 use datum::{Batch, Error, Result};
 use parking_lot::Mutex;
-use sql::plan::{ApplyKind, Cte, Plan, PlanKind, Query};
+use sql::plan::{ApplyKind, Cte, Pace, Plan, PlanKind, Query};
 
 use super::{BATCH_ROWS, BoxOperator, Cx, Deep, Next, Operator, batch_bytes, build, dry_run};
 use crate::error::out_of_memory;
@@ -20,21 +20,24 @@ pub(super) async fn begin(query: &Query, cx: &mut Cx<'_>) -> Result<()> {
         cx.state.ctes.insert(index, running.clone());
         if cte.writes {
             while running.advance(cx).await? {}
-        } else if cte.has_effect && index < last_write && is_read_first(&query.root, index) {
+        } else if cte.has_effect
+            && index < last_write
+            && let Some(pace) = sure_reader(&query.root, index)
+        {
             // PostgreSQL begins with the main query. A lock that it takes there comes before the writes.
-            running.advance(cx).await?;
+            while running.advance(cx).await? && pace != Pace::Rows {}
         }
     }
     Ok(())
 }
 
-/// Whether a plan reads a WITH query outside of the branches that it may skip.
-fn is_read_first(plan: &Plan, index: usize) -> bool {
+/// The pace at which a plan reads a WITH query. `None` if it does so only in branches that it may skip.
+fn sure_reader(plan: &Plan, index: usize) -> Option<Pace> {
     sql::with_stack(|| match &plan.kind {
-        PlanKind::CteScan(own) => *own == index,
-        PlanKind::Apply { input, kind: ApplyKind::Lazy { .. }, .. } => is_read_first(input, index),
-        PlanKind::Append(inputs) => inputs.first().is_some_and(|first| is_read_first(first, index)),
-        _ => plan.inputs().into_iter().any(|input| is_read_first(input, index)),
+        PlanKind::CteScan(own) => (*own == index).then_some(plan.pace),
+        PlanKind::Apply { input, kind: ApplyKind::Lazy { .. }, .. } => sure_reader(input, index),
+        PlanKind::Append(inputs) => sure_reader(inputs.first()?, index),
+        _ => plan.inputs().into_iter().filter_map(|input| sure_reader(input, index)).min(),
     })
 }
 
