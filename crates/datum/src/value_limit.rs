@@ -4,6 +4,7 @@
 //! limit for one value. And code whose result can be many times larger than its input counts the parts in a
 //! `BuildMemory`, so that many threads together cannot exhaust the process either.
 
+use std::cell::Cell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -19,6 +20,19 @@ const STEP_BYTES: usize = 1 << 20;
 
 static BYTES_MAX: AtomicUsize = AtomicUsize::new(DEFAULT);
 static BUILDS: OnceLock<Account> = OnceLock::new();
+
+thread_local! {
+    static IS_EXEMPT: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Decodes a value of the catalog without the limits of this process. A node must be able to read the catalog even if
+/// it is busy, or has less memory than the node that wrote the value.
+pub fn exempt<T>(decode: impl FnOnce() -> T) -> T {
+    let before = IS_EXEMPT.replace(true);
+    let decoded = decode();
+    IS_EXEMPT.set(before);
+    decoded
+}
 
 /// Limits the memory of all values that the process builds at one time. Only the first call counts.
 pub fn limit_builds(bytes: u64) {
@@ -37,7 +51,7 @@ pub fn lowered() -> Option<usize> {
 
 /// Bytes that one value may have.
 pub fn value_bytes_max() -> usize {
-    BYTES_MAX.load(Ordering::Relaxed)
+    if IS_EXEMPT.get() { DEFAULT } else { BYTES_MAX.load(Ordering::Relaxed) }
 }
 
 /// The error for a result beyond the limit: 54000, or 53200 if the limit was lowered.
@@ -113,7 +127,7 @@ impl BuildMemory {
     #[cold]
     fn reserve(&mut self) -> Result<()> {
         let bytes = std::mem::take(&mut self.unreserved_bytes) as u64;
-        let Some(account) = BUILDS.get() else { return Ok(()) };
+        let Some(account) = BUILDS.get().filter(|_| !IS_EXEMPT.get()) else { return Ok(()) };
         let reservation = self.reservation.get_or_insert_with(|| account.reservation());
         reservation.grow(bytes).map_err(|error| Error::new(sqlstate::OUT_OF_MEMORY, error.to_string()))
     }

@@ -166,7 +166,7 @@ impl<'a> Reader<'a> {
             return Ok(Datum::bytea(bytes));
         }
         if !is_users(ty) {
-            return datum::binary::from_binary(bytes, ty);
+            return datum::value_limit::exempt(|| datum::binary::from_binary(bytes, ty));
         }
         let datum = datum::codec::take_datum(&mut bytes, ty)?;
         if bytes.is_empty() { Ok(datum) } else { Err(corrupt("descriptor has a value with bytes left over")) }
