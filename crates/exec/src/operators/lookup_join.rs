@@ -136,7 +136,7 @@ impl Open {
         self.found_bytes = 0;
         if cx.state.substitutes.as_ref().is_some_and(|substitutes| substitutes.replace(plan)) {
             self.found = Box::pin(super::recheck::looked_up(plan, keys, cx)).await?;
-            return Ok(());
+            return Ok(keys.len());
         }
         let Source::Points { fetcher, filter } = &mut self.source else { return Ok(keys.len()) };
         let (mut rows, count) = loop {
