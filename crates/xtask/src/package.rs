@@ -164,7 +164,7 @@ impl Release {
              Section: database\n\
              Priority: optional\n\
              Description: distributed SQL database for PostgreSQL clients\n \
-             Data are replicated with Raft, and all transactions are serializable.\n \
+             Data are replicated with Raft, and transactions are serializable by default.\n \
              The service is not enabled or started by the installation.\n",
             du.trim(),
             self.libraries()?,
