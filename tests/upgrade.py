@@ -28,8 +28,8 @@ from chaos.cluster import own_host
 
 ACCOUNTS = 100
 # The cluster version of the new binary, and a statement that needs it.
-NEW_VERSION = 6
-NEW_FEATURE = "CREATE VIEW filled AS SELECT * FROM account; ALTER VIEW filled ALTER COLUMN n SET DEFAULT 0"
+NEW_VERSION = 7
+NEW_FEATURE = "ALTER DATABASE holdfast SET tcp_user_timeout = 60000"
 # A new node that stops must get along with old leaders.
 KEEP_QUORUM = ("--drain-quorum-timeout", "1h")
 # The planner of placement calls all nodes once in this many seconds.

@@ -32,6 +32,22 @@ const QUICK_FOLDERS: &[&str] = &[
     "streams/test_subscriptions.py::test_the_tables_may_differ",
     "schema/test_transactions.py",
     "schema/test_kinds.py::test_common",
+    "chaos/test_clocks.py::test_a_single_node_keeps_its_time_across_a_step_and_restarts",
+    "features/test_notifications.py",
+    "features/test_wide_rows.py::test_a_row_above_the_limit_is_refused_by_its_statement",
+    "features/test_wide_rows.py::test_wide_rows_are_read_by_key",
+    "operations/test_connections.py::test_keepalives_follow_the_settings",
+    "operations/test_connections.py::test_the_last_connections_are_for_superusers",
+    "operations/test_memory_bytes.py::test_what_needs_more_is_refused",
+    "operations/test_released_records.py",
+    "schema/test_light_ddl.py",
+    "schema/test_order.py::test_a_build_keeps_the_locks_that_writers_must_not_overtake",
+    "schema/test_order.py::test_a_lock_is_suspended_only_while_a_build_runs",
+    "schema/test_order.py::test_a_migration_backs_off_from_a_writer_with_the_opposite_order",
+    "schema/test_order.py::test_no_conversion_commits_between_a_read_and_its_write",
+    "security/test_owners_code.py",
+    "streams/test_backdating.py",
+    "streams/test_subscription_tls.py::test_kinds_of_certificates[version-1]",
 ];
 
 /// These run again where each connection leads to another of three nodes.
