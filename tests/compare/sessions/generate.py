@@ -1,0 +1,96 @@
+"""Random schedules: the transactions of two or three sessions, interleaved.
+
+Each statement has one right answer for a given order of the steps. So queries sort their rows, and a statement that can
+wait for a row changes only one: PostgreSQL leaves open in which order it locks several.
+"""
+
+import random
+from dataclasses import dataclass
+
+SESSIONS = "abc"
+# With SETTINGS, the schema of `large` changes online, and that of `small` does not.
+SETUP = [
+    "CREATE TABLE large (id int PRIMARY KEY, v int NOT NULL DEFAULT 0)",
+    "CREATE TABLE small (id int PRIMARY KEY, v int NOT NULL DEFAULT 0)",
+    "CREATE TABLE calls (n bigint)",
+    "INSERT INTO large SELECT n, n FROM generate_series(1, 30) n WHERE n NOT IN (3, 4)",
+    "INSERT INTO small VALUES (1, 1), (2, 2)",
+    "CREATE FUNCTION noted(n bigint) RETURNS bigint LANGUAGE plpgsql AS 'BEGIN INSERT INTO calls VALUES (n); RETURN n; END'",
+]
+TEARDOWN = "DROP TABLE IF EXISTS large, small, calls; DROP FUNCTION IF EXISTS noted"
+# It has the same answer on PostgreSQL, which lacks these settings.
+SETTINGS = ("SELECT count(set_config(name, wanted, false)) >= 0 FROM pg_settings JOIN (VALUES ('isolation_levels', 'postgresql'), "
+            "('schema_change_online_rows', '10')) own (name, wanted) USING (name)")
+FINAL_QUERIES = [f"SELECT string_agg(t::text, ' ' ORDER BY t::text) FROM {table} t" for table in ("large", "small", "calls")]
+
+# {t} is a table, {id} one of a few keys, and {n} a number that no other statement of the schedule has.
+QUERIES = ["SELECT v FROM {t} WHERE id = {id}", "SELECT count(*), sum(v) FROM {t}"]
+WRITES = [
+    "INSERT INTO {t} (id, v) VALUES ({n}, {n})",
+    "INSERT INTO {t} (id) VALUES ({n})",
+    "INSERT INTO {t} (id, v) VALUES ({id}, {n})",
+    "INSERT INTO {t} (id, v) VALUES ({id}, {n}) ON CONFLICT (id) DO UPDATE SET v = {t}.v + 1 RETURNING v",
+    "UPDATE {t} SET v = v + {n} WHERE id = {id} RETURNING v",
+    "UPDATE {t} SET v = {n} WHERE id = {id} AND v < 100",
+    "DELETE FROM {t} WHERE id = {id} RETURNING v",
+    "SELECT 1 FROM (SELECT noted(v) FROM {t} WHERE id = {id}) unread",
+]
+LOCKS = [
+    "SELECT v FROM {t} WHERE id = {id} FOR {strength}",
+    "SELECT v FROM {t} WHERE id = {id} FOR {strength} NOWAIT",
+    "SELECT id FROM {t} ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED",
+    "LOCK TABLE {t} IN {mode} MODE",
+    "SELECT 1 FROM (SELECT pg_advisory_xact_lock({id})) unread",
+    "SELECT pg_try_advisory_xact_lock({id})",
+    "SELECT n FROM generate_series(1, 4) n WHERE pg_try_advisory_xact_lock(n) LIMIT 1",
+]
+DDL = [
+    "TRUNCATE {t}",
+    "CREATE INDEX i{n} ON {t} (v)",
+    "CREATE INDEX i{n} ON large (v)",
+    "ALTER TABLE {t} ADD COLUMN c{n} int DEFAULT {n}",
+    "ALTER TABLE {t} ADD COLUMN c{n} int DEFAULT floor(random())",
+    "ALTER TABLE {t} ALTER v TYPE bigint USING v * 100",
+    "ALTER TABLE {t} ALTER v SET DEFAULT {n}",
+    "ALTER TABLE {t} ADD CONSTRAINT k{n} CHECK (v < 100)",
+    "COMMENT ON TABLE {t} IS '{n}'",
+]
+
+
+@dataclass(frozen=True)
+class Step:
+    """One statement. `number` tells equal statements apart."""
+
+    number: int
+    session: str
+    sql: str
+
+
+def schedule(rng: random.Random) -> list[Step]:
+    """In two of three schedules, the first session runs a migration."""
+    sessions = SESSIONS[: rng.choice([2, 3])]
+    left = {name: transaction(rng) + transaction(rng) for name in sessions}
+    if rng.random() < 2 / 3:
+        left["a"] = block(rng, 4 * DDL + WRITES)
+    steps: list[Step] = []
+    while names := [name for name in sessions if left[name]]:
+        name = rng.choice(names)
+        sql = left[name].pop(0).format(
+            t=rng.choice(["large", "small"]), id=rng.choice([1, 1, 1, 2, 3]), n=100 + len(steps),
+            strength=rng.choice(["UPDATE", "NO KEY UPDATE", "SHARE", "KEY SHARE"]),
+            mode=rng.choice(["ROW EXCLUSIVE", "SHARE", "EXCLUSIVE", "ACCESS EXCLUSIVE"]))
+        steps.append(Step(len(steps), name, sql))
+    return steps
+
+
+def transaction(rng: random.Random) -> list[str]:
+    if rng.random() < 0.4:
+        return [rng.choice(3 * WRITES + 2 * QUERIES + DDL)]
+    return block(rng, WRITES + LOCKS + QUERIES)
+
+
+def block(rng: random.Random, templates: list[str]) -> list[str]:
+    body = rng.choices(templates, k=rng.randint(2, 3))
+    if rng.random() < 0.15:
+        body[1:2] = ["SAVEPOINT s", body[1], "ROLLBACK TO s"]
+    return ["BEGIN", *body, "COMMIT" if rng.random() < 0.85 else "ROLLBACK"]

@@ -1,0 +1,92 @@
+"""Decides whether Holdfast has done with a schedule what PostgreSQL can do, and shrinks a schedule where it has not."""
+
+import itertools
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from .generate import FINAL_QUERIES, SETTINGS, SETUP, Step
+from .play import History, play
+
+# How many other orders of one schedule PostgreSQL plays.
+ORDERS_MAX = 8
+
+
+@dataclass
+class Difference:
+    holdfast: History
+    postgres: History
+
+    def __str__(self) -> str:
+        """A schedule for tests/locks. The indented lines are comments there."""
+        lines = ["With transaction_replay.", *(f"setup: {sql}" for sql in SETUP)]
+        lines += [f"{name}: {SETTINGS}" for name in sorted({step.session for step in self.postgres.sent})]
+        for step in self.postgres.sent:
+            lines.append(f"{step.session}: {step.sql}")
+            ours, theirs = ("waits, then " * (step in it.waited) + ", ".join(it.answers.get(step, ["no answer"]))
+                            for it in (self.holdfast, self.postgres))
+            if ours != theirs or step in self.postgres.waited:
+                lines += [f"    Holdfast:   {ours}", f"    PostgreSQL: {theirs}"]
+        for query, ours, theirs in zip(FINAL_QUERIES, self.holdfast.data, self.postgres.data):
+            if ours != theirs:
+                lines += [f"a: {query}", f"    Holdfast:   {ours}", f"    PostgreSQL: {theirs}"]
+        return "\n".join(lines)
+
+
+@dataclass
+class Servers:
+    holdfast: list[str]
+    postgres: str
+
+    def compare(self, steps: list[Step]) -> Difference | str:
+        """The difference, or why there is none."""
+        theirs = play([self.postgres], steps)
+        if theirs.has_deadlock():
+            return "not compared: PostgreSQL has a deadlock, whose victim is open"
+        ours = play(self.holdfast, theirs.sent)
+        if agree(ours, theirs):
+            return "the same outcome"
+        # Holdfast must not cause a deadlock by choosing another order.
+        if not ours.has_deadlock() and len(ours.answers) == len(steps):
+            for order in itertools.islice(other_orders(ours), ORDERS_MAX):
+                if agree(ours, play([self.postgres], order)):
+                    return "the outcome of another order"
+        return Difference(ours, theirs)
+
+    def shrink(self, found: Difference) -> Difference:
+        """Tries once to leave out each session, each block and each statement."""
+        for part in list(parts(found.postgres.sent)):
+            rest = [step for step in found.postgres.sent if step not in part]
+            if 0 < len(rest) < len(found.postgres.sent) and isinstance(smaller := self.compare(rest), Difference):
+                found = smaller
+        return found
+
+
+def agree(ours: History, theirs: History) -> bool:
+    def has_passed_a_migration(step: Step) -> bool:
+        """docs/sql/schema-changes.md: a query on its own does not wait for an online statement, so it sees older rows."""
+        is_query = step.sql.startswith(("SELECT v", "SELECT count")) and step in ours.outside_of_blocks
+        return is_query and step in theirs.waited - ours.waited and ours.answers.get(step, [""])[-1].startswith("SELECT")
+
+    return ours.data == theirs.data and all(
+        ours.answers.get(step) == theirs.answers.get(step) or has_passed_a_migration(step) for step in theirs.sent)
+
+
+def other_orders(history: History) -> Iterator[list[Step]]:
+    """Orders in which steps that have waited are sent only when their answers came: first all of them, then fewer."""
+    waited = [step for step in history.answers if step in history.waited]
+    for count in range(len(waited), 0, -1):
+        for late in itertools.combinations(waited, count):
+            places = {step: 2 * at for at, step in enumerate(history.sent)}
+            places.update({step: 2 * history.sent_before_answer[step] - 1 for step in late})
+            yield sorted(places, key=places.__getitem__)
+
+
+def parts(steps: list[Step]) -> Iterator[list[Step]]:
+    """What can be left out so that each block still ends, the largest first."""
+    sessions = [[step for step in steps if step.session == name] for name in sorted({step.session for step in steps})]
+    yield from sessions
+    for own in sessions:
+        begins = [at for at, step in enumerate(own) if step.sql == "BEGIN"]
+        ends = [at for at, step in enumerate(own) if step.sql in ("COMMIT", "ROLLBACK")]
+        yield from (own[begin : end + 1] for begin, end in zip(begins, ends))
+    yield from ([step] for step in reversed(steps) if step.sql not in ("BEGIN", "COMMIT", "ROLLBACK"))
