@@ -13,9 +13,6 @@ ALTER TABLE shop DROP CONSTRAINT one_code;
 ALTER TABLE shop DROP CONSTRAINT shop_pkey;
 ALTER TABLE shop DROP CONSTRAINT shop_pkey CASCADE;
 SELECT to_regclass('towns'), to_regclass('ids'), to_regproc('first_town'), to_regproc('open_shop'), (SELECT count(*) FROM pg_policy);
--- A dump also needs the relation in a literal, and the function in a partition key.
+-- A dump also needs the relation in a literal.
 CREATE VIEW a_name AS SELECT 'visit'::regclass::text AS name;
 SELECT count(*) FROM pg_depend WHERE classid = 'pg_rewrite'::regclass AND refobjid = 'visit'::regclass;
-CREATE FUNCTION half(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1 / 2; END';
-CREATE TABLE parted (n int) PARTITION BY LIST (half(n));
-SELECT objid::regclass, deptype FROM pg_depend WHERE refobjid = 'half'::regproc;

@@ -137,12 +137,7 @@ impl Edges<'_> {
         for part in table.inheritance.key.iter().flat_map(|key| &key.parts) {
             let columns = match part {
                 IndexKeyKind::Column(id) => vec![*id],
-                IndexKeyKind::Expression(expr, _) => {
-                    if let Ok(bound) = sql::bind_table_expr(expr, table, &self.catalog) {
-                        self.named_objects(Object(CLASS, table.id, 0), &bound);
-                    }
-                    mentioned_columns(table, expr)
-                }
+                IndexKeyKind::Expression(expr, _) => mentioned_columns(table, expr),
             };
             for column in columns {
                 self.push(Object(CLASS, table.id, column), Object(CLASS, table.id, 0), INTERNAL);
