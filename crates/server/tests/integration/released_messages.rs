@@ -1,5 +1,6 @@
 //! The calls between nodes and the admin calls of released versions: this version reads and writes the same bytes.
 
+use base::trace::SpanRecord;
 use base::version::Version;
 use base::{RangeId, Timestamp};
 use bytes::Bytes;
@@ -63,6 +64,48 @@ fn calls_of_version_4_keep_their_bytes() {
     recorded.has_variants::<proto::Staged>(&[]);
     recorded.has_variants::<proto::TxnRecord>(&[]);
     recorded.has_variants::<Relayed>(&[]);
+}
+
+#[test]
+fn calls_of_version_6_keep_their_bytes() {
+    let recorded = &mut Recorded::read("testdata/calls-6.txt");
+    for call in check::<Call>(recorded, "call") {
+        assert!(call.since() <= Version::RELEASE_0_3);
+    }
+    check::<Result<Response, KvError>>(recorded, "range-answer");
+    check::<(Result<Response, KvError>, Vec<SpanRecord>)>(recorded, "traced-answer");
+    check::<(Vec<Result<proto::BatchResponse, KvError>>, Vec<SpanRecord>)>(recorded, "batches-answer");
+    check::<(proto::ForwardOutcome, Vec<SpanRecord>)>(recorded, "forwarded-answer");
+    check::<server::placement::overview::NodeReport>(recorded, "placement-answer");
+    check::<Vec<(RangeId, proto::RangeLoad)>>(recorded, "loads-answer");
+    check::<Vec<proto::RangeEvent>>(recorded, "range-log-answer");
+    check::<server::placement::Locality>(recorded, "locality-answer");
+    check::<Vec<replica::Followers>>(recorded, "followers-answer");
+    check::<lock_waits::Report>(recorded, "wait-report-answer");
+    check::<table_locks::Answer>(recorded, "table-locks-answer");
+    check::<server::cluster::write_pressure::WritePressure>(recorded, "write-pressure-answer");
+    check::<exec::AdvisoryUsage>(recorded, "advisory-answer");
+    check::<Option<txn::KnownRuns>>(recorded, "clocks-answer");
+    check::<exec::statement_stats::StatementReport>(recorded, "statements-answer");
+    check::<Vec<exec::jobs::Job>>(recorded, "jobs-answer");
+    check::<server::cluster::inspection::Work>(recorded, "work-answer");
+    check::<server::cluster::inspection::NodeFacts>(recorded, "node-answer");
+    check::<Result<server::repair::RangeReport, String>>(recorded, "check-answer");
+    check::<Result<replica::Chunk, replica::CheckError>>(recorded, "checksum-answer");
+    check::<exec::counters::NodeCounters>(recorded, "counters-answer");
+    check::<exec::locks::NodeLocks>(recorded, "locks-answer");
+    check::<Vec<exec::IndexBuild>>(recorded, "builds-answer");
+    check::<Result<external_storage::folder::Piece, external_storage::Error>>(recorded, "piece-answer");
+    check::<Result<(Vec<external_storage::Entry>, bool), external_storage::Error>>(recorded, "list-answer");
+    check::<Question>(recorded, "question");
+    check::<Answer>(recorded, "answer");
+
+    // As for version 4, a later variant is listed here once its sender checks the cluster version.
+    recorded.has_variants::<proto::Request>(&[]);
+    recorded.has_variants::<Response>(&[]);
+    recorded.has_variants::<KvError>(&[]);
+    recorded.has_variants::<table_locks::Message>(&[]);
+    recorded.has_variants::<table_locks::Answer>(&[]);
 }
 
 #[test]
