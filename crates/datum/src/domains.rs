@@ -41,6 +41,9 @@ pub static CHECK: Function = Function {
     operator: None,
 };
 
+/// [`CHECK`] for the result of a function. NULL passes, as it does in a column of an outer join.
+static CHECK_RESULT: Function = Function { strict: true, ..CHECK };
+
 /// The parts of a call of [`CHECK`].
 #[derive(Clone, Copy, Debug)]
 pub struct CheckCall<'e> {
@@ -56,9 +59,18 @@ pub struct CheckCall<'e> {
 
 /// The expression that checks a value of the base type against the domains of `to`.
 pub fn check_call(value: Expr, to: ColumnType, explicit: bool, shown: &str) -> Expr {
+    call_of(&CHECK, value, to, explicit, shown)
+}
+
+/// The same for the result of a polymorphic function, which may be NULL whatever the domain says.
+pub fn check_result(value: Expr, to: ColumnType, shown: &str) -> Expr {
+    call_of(&CHECK_RESULT, value, to, false, shown)
+}
+
+fn call_of(function: &'static Function, value: Expr, to: ColumnType, explicit: bool, shown: &str) -> Expr {
     let typmod = Expr::Const(Datum::Int4(to.typmod), Type::Int4);
     let args = vec![value, typmod, Expr::bool(explicit), Expr::Const(Datum::text(shown), Type::Text)];
-    Expr::Call { function: &CHECK, args, ty: to.ty }
+    Expr::Call { function, args, ty: to.ty }
 }
 
 /// The inverse of [`check_call`].
@@ -70,7 +82,7 @@ pub fn as_check_call(expr: &Expr) -> Option<CheckCall<'_>> {
             Expr::Const(Datum::Int4(typmod), _),
             Expr::Const(Datum::Bool(explicit), _),
             Expr::Const(Datum::Text(shown), _),
-        ] if std::ptr::eq(*function, &CHECK) => {
+        ] if std::ptr::eq(*function, &CHECK) || std::ptr::eq(*function, &CHECK_RESULT) => {
             Some(CheckCall { value, to: ColumnType::with_typmod(*ty, *typmod), explicit: *explicit, shown })
         }
         _ => None,

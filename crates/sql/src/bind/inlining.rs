@@ -73,6 +73,12 @@ impl Binder<'_> {
         }
     }
 
+    /// Whether an index of the statement's tables calls this function.
+    pub(super) fn is_indexed(&self, function: &catalog::RoutineDescriptor) -> bool {
+        let name = stored_routine_name(function.id);
+        self.key_texts().iter().any(|text| text.contains(&name))
+    }
+
     fn key_texts(&self) -> Vec<String> {
         let mut texts = Vec::new();
         for (_, scanned) in &self.scans {

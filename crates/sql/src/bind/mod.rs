@@ -37,6 +37,7 @@ mod merge;
 pub(crate) mod messages;
 mod named_arguments;
 pub(crate) mod nested;
+mod polymorphic_domains;
 mod populate;
 mod prepare;
 mod query;

@@ -30,6 +30,8 @@ struct RoutineApplication {
     routine: Arc<RoutineDescriptor>,
     args: Vec<Expr>,
     result: Type,
+    /// The domain of a polymorphic result. The routine itself works on the base type.
+    domain: Option<ColumnType>,
     /// Those of a result that is a row, if they are known.
     columns: Option<Columns>,
     semantics: Semantics,
@@ -100,9 +102,10 @@ impl Binder<'_> {
             Some(Callee::Routine(applied)) => applied,
         };
         let (callee, ty) = (applied.routine.clone(), applied.result);
+        let domain = applied.domain;
         let args = applied.arguments();
         if !callee.set {
-            return Ok(Some(routine::call(callee.volatility, args)));
+            return Ok(Some(self.as_domain(routine::call(callee.volatility, args), domain)));
         }
         self.check_set_allowed(pos)?;
         let args = with_volatility(args, callee.volatility);
@@ -112,12 +115,12 @@ impl Binder<'_> {
         };
         let same = self.level().sets.iter().find(|set| set.1 == routine::NAME && is_same(&set.2));
         if let Some(id) = same.map(|set| set.0) {
-            return Ok(Some(self.column(id)));
+            return Ok(Some(self.as_domain(self.column(id), domain)));
         }
         let id = self.new_col(&callee.name, ColumnType::plain(ty));
         self.cols[id as usize].fields = result_fields(&args);
         self.level().sets.push((id, routine::NAME, args, ty));
-        Ok(Some(self.column(id)))
+        Ok(Some(self.as_domain(self.column(id), domain)))
     }
 
     /// A call in FROM, and the names of its columns. `None` if no user has created a routine of this name.
@@ -172,6 +175,10 @@ impl Binder<'_> {
             }
         };
         let volatility = applied.routine.volatility;
+        if let Some(domain) = applied.domain.filter(|_| !applied.routine.set && applied.columns.is_none()) {
+            let value = self.as_domain(routine::call(volatility, applied.arguments()), Some(domain));
+            return Ok(Some((("", vec![value], types), names)));
+        }
         Ok(Some(((routine::NAME, with_volatility(applied.arguments(), volatility), types), names)))
     }
 
@@ -334,6 +341,8 @@ impl Binder<'_> {
             let unknown = "could not determine polymorphic type because input has type unknown";
             resolved.ty(ty).ok_or_else(|| mismatch(unknown))
         };
+        let domain =
+            self.result_domain(&callee, declared.iter().copied().zip(args.iter().map(|(arg, _)| arg)));
         let mut values: Vec<Vec<Expr>> = vec![Vec::new(); callee.params.len()];
         for (at, (((arg, pos), place), ty)) in args.into_iter().zip(places).zip(declared).enumerate() {
             let (from, to) = (arg.ty(), resolve(ty)?);
@@ -363,6 +372,7 @@ impl Binder<'_> {
             routine: callee,
             args,
             result,
+            domain,
             columns,
         })
     }
