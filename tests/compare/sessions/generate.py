@@ -47,7 +47,7 @@ LOCKS = [
 DDL = [
     "TRUNCATE {t}",
     "CREATE INDEX i{n} ON {t} (v)",
-    "CREATE INDEX i{n} ON large (v)",
+    "TRUNCATE small",
     "ALTER TABLE {t} ADD COLUMN c{n} int DEFAULT {n}",
     "ALTER TABLE {t} ADD COLUMN c{n} int DEFAULT floor(random())",
     "ALTER TABLE {t} ALTER v TYPE bigint USING v * 100",
@@ -55,6 +55,8 @@ DDL = [
     "ALTER TABLE {t} ADD CONSTRAINT k{n} CHECK (v < 100)",
     "COMMENT ON TABLE {t} IS '{n}'",
 ]
+# Each migration has one of these, so that it is online.
+BUILDS = ["CREATE INDEX i{n} ON large (v)", "ALTER TABLE large ADD COLUMN c{n} int DEFAULT floor(random())"]
 
 
 @dataclass(frozen=True)
@@ -71,10 +73,12 @@ def schedule(rng: random.Random) -> list[Step]:
     sessions = SESSIONS[: rng.choice([2, 3])]
     left = {name: transaction(rng) + transaction(rng) for name in sessions}
     if rng.random() < 2 / 3:
-        left["a"] = block(rng, 4 * DDL + WRITES)
+        body = [rng.choice(BUILDS), *rng.choices(4 * DDL + WRITES, k=rng.randint(1, 2))]
+        left["a"] = block(rng, rng.sample(body, len(body)))
     steps: list[Step] = []
     while names := [name for name in sessions if left[name]]:
-        name = rng.choice(names)
+        # The first session hurries to its last step and then lingers, so that the others meet its locks.
+        [name] = rng.choices(names, [1 if name != "a" else 3 if len(left["a"]) > 1 else 0.15 for name in names])
         sql = left[name].pop(0).format(
             t=rng.choice(["large", "small"]), id=rng.choice([1, 1, 1, 2, 3]), n=100 + len(steps),
             strength=rng.choice(["UPDATE", "NO KEY UPDATE", "SHARE", "KEY SHARE"]),
@@ -86,11 +90,10 @@ def schedule(rng: random.Random) -> list[Step]:
 def transaction(rng: random.Random) -> list[str]:
     if rng.random() < 0.4:
         return [rng.choice(3 * WRITES + 2 * QUERIES + DDL)]
-    return block(rng, WRITES + LOCKS + QUERIES)
+    return block(rng, rng.choices(2 * WRITES + LOCKS + QUERIES, k=rng.randint(2, 3)))
 
 
-def block(rng: random.Random, templates: list[str]) -> list[str]:
-    body = rng.choices(templates, k=rng.randint(2, 3))
+def block(rng: random.Random, body: list[str]) -> list[str]:
     if rng.random() < 0.15:
         body[1:2] = ["SAVEPOINT s", body[1], "ROLLBACK TO s"]
     return ["BEGIN", *body, "COMMIT" if rng.random() < 0.85 else "ROLLBACK"]

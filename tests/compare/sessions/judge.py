@@ -67,6 +67,9 @@ def agree(ours: History, theirs: History) -> bool:
         is_query = step.sql.startswith(("SELECT v", "SELECT count")) and step in ours.outside_of_blocks
         return is_query and step in theirs.waited - ours.waited and ours.answers.get(step, [""])[-1].startswith("SELECT")
 
+    if any("pg_advisory_xact_lock" in step.sql for step in theirs.waited - ours.waited):
+        # The wait is all that this function is called for.
+        return False
     return ours.data == theirs.data and all(
         ours.answers.get(step) == theirs.answers.get(step) or has_passed_a_migration(step) for step in theirs.sent)
 
