@@ -21,6 +21,9 @@ impl Ddl<'_> {
     pub(super) async fn alter_table(&mut self, alter: &AlterTable) -> Result<()> {
         self.require_no_pending_events(&alter.table, "ALTER TABLE")?;
         for action in &alter.actions {
+            if let AlterAction::DropConstraint { name, .. } = action {
+                self.require_no_pending_checks(&alter.table, name)?;
+            }
             self.alter_with_descendants(alter, action).await?;
         }
         self.check_retyped_columns(alter).await

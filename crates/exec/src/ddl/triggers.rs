@@ -147,8 +147,22 @@ impl Ddl<'_> {
         if !self.tx.deferred.lock().triggers.iter().any(|event| event.table() == table.id) {
             return Ok(());
         }
-        let message = format!("cannot {command} \"{}\" because it has pending trigger events", table.name);
-        Err(Error::new(sqlstate::OBJECT_IN_USE, message))
+        Err(pending_events(table, command))
+    }
+
+    /// Returns 55006 if the foreign key with this name has deferred checks, which would be lost with it.
+    pub(super) fn require_no_pending_checks(&self, table: &TableDescriptor, name: &str) -> Result<()> {
+        let Some(key) = table.foreign_keys.iter().find(|key| key.name == name) else { return Ok(()) };
+        let mut oids = Vec::new();
+        crate::state::deferred::add_with_parts(&self.tx.catalog, table, key.oid, &mut oids);
+        let deferred = self.tx.deferred.lock();
+        if let Some(check) = deferred.checks.iter().find(|check| oids.contains(&check.constraint)) {
+            return Err(pending_events(&check.table, "ALTER TABLE"));
+        }
+        if deferred.unreferenced.iter().any(|gone| oids.contains(&gone.constraint)) {
+            return Err(pending_events(&*self.table(key.target)?, "ALTER TABLE"));
+        }
+        Ok(())
     }
 
     /// The tables and names of the triggers of these tables that satisfy a test. The oldest comes first.
@@ -222,4 +236,9 @@ impl Ddl<'_> {
         drop(search);
         found.into_iter().try_for_each(|(other, name)| self.remove_trigger(other, &name))
     }
+}
+
+fn pending_events(table: &TableDescriptor, command: &str) -> Error {
+    let message = format!("cannot {command} \"{}\" because it has pending trigger events", table.name);
+    Error::new(sqlstate::OBJECT_IN_USE, message)
 }

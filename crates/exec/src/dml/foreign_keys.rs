@@ -82,6 +82,16 @@ fn may_get_target(table: &TableDescriptor, key: &ForeignKeyDescriptor, cx: &Cx<'
         || cx.state.calls.is_one_by_one
 }
 
+/// Whether a referential action that waits for the end of the statement may give the target its key. That happens if
+/// two tables reference each other with ON UPDATE CASCADE.
+fn may_cascade_to_target(key: &ForeignKeyDescriptor, cx: &Cx<'_>) -> bool {
+    let sets_key = |other: &ForeignKeyDescriptor| {
+        other.acts() && other.columns.iter().any(|id| key.target_columns.contains(id))
+    };
+    !cx.state.triggers.gone.is_empty()
+        && target_of(key, cx.session()).is_ok_and(|target| target.foreign_keys.iter().any(sets_key))
+}
+
 /// Checks the foreign keys of rows at once, without reading the rows again.
 pub(crate) async fn require_targets(
     table: &Arc<TableDescriptor>,
@@ -157,7 +167,8 @@ async fn refers(
     rows: &[&[Datum]],
     cx: &mut Cx<'_>,
 ) -> Result<()> {
-    let checks = checks_of(table, key, rows, may_wait(table, key, cx), cx)?;
+    let follows_action = may_cascade_to_target(key, cx);
+    let checks = checks_of(table, key, rows, follows_action || may_wait(table, key, cx), cx)?;
     if checks.is_empty() {
         return Ok(());
     }
@@ -165,7 +176,8 @@ async fn refers(
     if deferred.lock().is_deferred(key) {
         triggers::check_may_defer(cx)?;
         deferred.lock().checks.extend(checks);
-    } else if may_get_target(table, key, cx)
+    } else if follows_action
+        || may_get_target(table, key, cx)
         || cx.session().catalog.snapshot.partitioned_ancestors(table).any(|above| above.id == key.target)
     {
         cx.state.triggers.checks.extend(checks);
@@ -184,19 +196,6 @@ pub(crate) async fn updated(
     if !is_enforced(table, cx) && (!table.is_partition() || triggers::is_replica(cx)) {
         return Ok(());
     }
-    for key in &table.foreign_keys {
-        // A check that waits finds its row by the primary key. So a row that moves needs a new one. The check
-        // may be one of the statement that has called this routine.
-        let may_be_waiting = may_wait(table, key, cx) || cx.state.calls.is_nested();
-        let moves = if may_be_waiting { layout::primary_key(table) } else { Vec::new() };
-        let differ = |(old, new): &&(&[Datum], &[Datum])| {
-            [&key.columns, &moves].iter().any(|ids| values_of(table, ids, old) != values_of(table, ids, new))
-        };
-        let changed: Vec<&[Datum]> = pairs.iter().filter(differ).map(|(_, new)| *new).collect();
-        if !changed.is_empty() {
-            refers(table, key, &changed, cx).await?;
-        }
-    }
     if table.is_partition() && !table.is_tree() {
         pairs.iter().try_for_each(|(old, new)| routing::note_change(table, old, Some((table, new)), cx))?;
     }
@@ -212,6 +211,19 @@ pub(crate) async fn updated(
                     new: Some(new.to_vec()),
                 });
             }
+        }
+    }
+    for key in &table.foreign_keys {
+        // A check that waits finds its row by the primary key. So a row that moves needs a new one. The check
+        // may be one of the statement that has called this routine.
+        let may_be_waiting = may_wait(table, key, cx) || cx.state.calls.is_nested();
+        let moves = if may_be_waiting { layout::primary_key(table) } else { Vec::new() };
+        let differ = |(old, new): &&(&[Datum], &[Datum])| {
+            [&key.columns, &moves].iter().any(|ids| values_of(table, ids, old) != values_of(table, ids, new))
+        };
+        let changed: Vec<&[Datum]> = pairs.iter().filter(differ).map(|(_, new)| *new).collect();
+        if !changed.is_empty() {
+            refers(table, key, &changed, cx).await?;
         }
     }
     Ok(())

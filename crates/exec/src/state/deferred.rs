@@ -242,7 +242,7 @@ fn constraints_named(table: &TableDescriptor, name: &str) -> Vec<(DescriptorId, 
 }
 
 /// Adds the OID of a constraint, and those of its copies in the partitions of the table.
-fn add_with_parts(
+pub(crate) fn add_with_parts(
     catalog: &Snapshot,
     table: &TableDescriptor,
     oid: DescriptorId,

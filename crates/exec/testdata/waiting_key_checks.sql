@@ -1,0 +1,35 @@
+-- A change of a key goes around a cycle of cascades before its own reference is checked.
+CREATE TABLE head (id int PRIMARY KEY);
+CREATE TABLE body (id int PRIMARY KEY REFERENCES head ON UPDATE CASCADE);
+CREATE TABLE tail (id int PRIMARY KEY REFERENCES body ON UPDATE CASCADE);
+INSERT INTO head VALUES (1), (2);
+INSERT INTO body VALUES (1), (2);
+INSERT INTO tail VALUES (1), (2);
+ALTER TABLE head ADD FOREIGN KEY (id) REFERENCES tail ON UPDATE CASCADE DEFERRABLE INITIALLY DEFERRED;
+UPDATE head SET id = id + 10;
+SELECT * FROM head JOIN body USING (id) JOIN tail USING (id) ORDER BY id;
+CREATE TABLE team (id int PRIMARY KEY, captain int);
+CREATE TABLE player (team int REFERENCES team ON UPDATE CASCADE, id int, PRIMARY KEY (team, id));
+INSERT INTO team VALUES (1, 7), (2, 8);
+INSERT INTO player VALUES (1, 7), (2, 8);
+ALTER TABLE team ADD FOREIGN KEY (id, captain) REFERENCES player;
+UPDATE team SET id = id + 10;
+INSERT INTO team VALUES (11) ON CONFLICT (id) DO UPDATE SET id = 21;
+UPDATE team SET id = 30, captain = 9 WHERE id = 21;
+SELECT * FROM player ORDER BY id;
+-- A foreign key cannot be dropped while one of its checks waits, for either table.
+CREATE TABLE fan (player int CONSTRAINT idol REFERENCES head DEFERRABLE INITIALLY DEFERRED);
+INSERT INTO fan VALUES (11);
+BEGIN;
+INSERT INTO fan VALUES (5);
+ALTER TABLE fan DROP CONSTRAINT idol;
+ROLLBACK;
+BEGIN;
+UPDATE head SET id = 3 WHERE id = 11;
+ALTER TABLE fan DROP CONSTRAINT idol;
+ROLLBACK;
+BEGIN;
+INSERT INTO fan VALUES (12);
+SET CONSTRAINTS idol IMMEDIATE;
+ALTER TABLE fan DROP CONSTRAINT idol;
+COMMIT;
