@@ -32,7 +32,7 @@ FORMS = {
         "SELECT y AS x FROM $source, LATERAL generate_series(1, tick($place, x)) y",
         "($rows) UNION ALL ($rows)",
         "WITH w AS MATERIALIZED ($rows) (SELECT x FROM w LIMIT $n) UNION ALL (SELECT x FROM w WHERE $test LIMIT $n)",
-        "WITH RECURSIVE r AS (($rows) UNION ALL SELECT tick($place, x + 1) FROM r) SELECT x FROM r LIMIT $n + 3",
+        "WITH RECURSIVE r AS (($rows) UNION ALL SELECT tick($place, x + 1) FROM r WHERE x < 9) TABLE r LIMIT $n + 3",
     ]),
     "value": (["x", "tick($place, x)"], [
         "tick($place, $value)",

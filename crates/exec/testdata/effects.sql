@@ -84,7 +84,7 @@ SELECT calls($$WITH w AS (SELECT f(id) FROM t) SELECT * FROM w a, w b$$);
 SELECT calls($$WITH w AS (SELECT f(id) FROM t) SELECT FROM t WHERE EXISTS (SELECT FROM w)$$);
 SELECT calls($$WITH w AS (SELECT f(id) FROM t) SELECT CASE WHEN id > 9 THEN (SELECT count(*) FROM w) END FROM t$$);
 SELECT calls($$WITH w AS (SELECT * FROM twice(1)) SELECT (SELECT count(*) FROM w WHERE twice < id) FROM t$$);
-SELECT calls($$WITH RECURSIVE r (x) AS (SELECT f(1) UNION ALL SELECT f(x + 1) FROM r) SELECT * FROM r LIMIT 3$$);
+SELECT calls($$WITH RECURSIVE r (x) AS (SELECT f(1) UNION ALL SELECT f(x + 1) FROM r WHERE x < 99) SELECT * FROM r LIMIT 3$$);
 SELECT calls($$SELECT (WITH w AS (SELECT f(g) FROM generate_series(id, 9) g) SELECT * FROM w LIMIT 1) FROM t$$);
 SELECT calls($$WITH w AS (SELECT f(1)), i AS (INSERT INTO sink VALUES (f(2))) SELECT * FROM w$$);
 SELECT calls($$WITH i AS (INSERT INTO sink SELECT f(id) FROM t RETURNING *) SELECT * FROM i LIMIT 1$$);

@@ -12,6 +12,7 @@ use sql::statement::{Copy, CopyFormat, CopyWhat};
 use super::encoding_of;
 use super::reader::Reader;
 use crate::api::Sink as _;
+use crate::dml::first_error::is_about_row;
 use crate::dml::{RowWriter, erased, foreign_keys, insert::make_rows, target::Target};
 use crate::error::client_gone;
 use crate::operators::{Cx, StatementState, eval_rows};
@@ -271,6 +272,31 @@ async fn write_line(target: &Target<'_>, copy: &Copy, line: &[Datum], cx: &mut C
     Ok(target.insert(row, cx).await?.is_some())
 }
 
+/// Writes lines one by one. Returns the number of rows.
+async fn write_lines(
+    copy: &Copy,
+    batch: &Batch,
+    texts: &Texts,
+    first_line: u64,
+    cx: &mut Cx<'_>,
+) -> Result<u64> {
+    let CopyWhat::From { table, checks, .. } = &copy.what else { return Ok(0) };
+    let (target, mut count) = (Target::new(table, checks, &[], cx)?, 0);
+    for (i, line) in batch.rows().enumerate() {
+        let written = erased(write_line(&target, copy, line, cx)).await.map_err(|mut error| {
+            // The context of a trigger function comes first.
+            let inner = error.fields_mut().context.take();
+            let mut error = with_context(error, copy, first_line + i as u64, None, &texts.get(i));
+            if let (Some(inner), Some(context)) = (inner, &mut error.fields_mut().context) {
+                *context = format!("{inner}\n{context}");
+            }
+            error
+        });
+        count += u64::from(written?);
+    }
+    Ok(count)
+}
+
 /// Writes a batch of lines. Returns the number of rows.
 async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mut Cx<'_>) -> Result<u64> {
     let CopyWhat::From { table, row, checks, filter, .. } = &copy.what else { return Ok(0) };
@@ -281,20 +307,7 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mu
     // A volatile function sees the rows before its own.
     let mut exprs = row.iter().chain(checks.iter().map(|(_, check)| check)).chain(filter);
     if triggered(copy, cx).is_some() || exprs.any(datum::Expr::may_write) {
-        let (target, mut count) = (Target::new(table, checks, &[], cx)?, 0);
-        for (i, line) in batch.rows().enumerate() {
-            let written = erased(write_line(&target, copy, line, cx)).await.map_err(|mut error| {
-                // The context of a trigger function comes first.
-                let inner = error.fields_mut().context.take();
-                let mut error = with_context(error, copy, first_line + i as u64, None, &texts.get(i));
-                if let (Some(inner), Some(context)) = (inner, &mut error.fields_mut().context) {
-                    *context = format!("{inner}\n{context}");
-                }
-                error
-            });
-            count += u64::from(written?);
-        }
-        return Ok(count);
+        return erased(write_lines(copy, &batch, texts, first_line, cx)).await;
     }
     let at_line = |error: Error, i: usize| {
         let mut error = error;
@@ -306,6 +319,10 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mu
     let made = make_rows(&batch, row, checks, &writer, cx).await;
     let rows = match made {
         Ok(rows) => rows,
+        // An earlier line may have a duplicate key, or WHERE may exclude the bad line.
+        Err(error) if is_about_row(&error) => {
+            return erased(write_lines(copy, &batch, texts, first_line, cx)).await;
+        }
         // Converts the lines one by one to find the wrong one.
         Err(error) => {
             for (i, line) in batch.rows().enumerate() {

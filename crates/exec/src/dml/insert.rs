@@ -11,6 +11,7 @@ use proto::LockPurpose;
 use sql::plan::{OnConflict, Plan, RowLock};
 
 use super::arbiters::Arbiters;
+use super::first_error::FirstError;
 use super::{RowWriter, claims, postponed};
 use crate::error::corrupt;
 use crate::operators::{Cx, Next, OneByOne, Operator, build, eval_rows, scan::lock_options};
@@ -59,10 +60,22 @@ pub(crate) async fn make_rows(
     writer: &RowWriter,
     cx: &mut Cx<'_>,
 ) -> Result<Batch> {
+    let (rows, error) = make_good_rows(batch, row, checks, writer, cx).await?;
+    error.finish().map(|()| rows)
+}
+
+/// The same up to the first bad row.
+async fn make_good_rows(
+    batch: &Batch,
+    row: &[Expr],
+    checks: &[(String, Expr)],
+    writer: &RowWriter,
+    cx: &mut Cx<'_>,
+) -> Result<(Batch, FirstError)> {
     let mut rows = Batch::with_capacity(row.len(), batch.len());
     let mut values: Vec<Datum> = Vec::with_capacity(row.len());
     let session = cx.session().clone();
-    eval_rows(cx, |eval| {
+    let made = eval_rows(cx, |eval| {
         while rows.len() < batch.len() {
             let input = batch.row(rows.len());
             values.clear();
@@ -74,12 +87,14 @@ pub(crate) async fn make_rows(
         }
         Ok(())
     })
-    .await?;
+    .await;
+    let mut error = FirstError::default();
+    error.note(made)?;
     for i in 0..rows.len() {
         writer.complete_new(rows.row_mut(i), cx).await?;
-        cx.waiting(|cx| writer.check(rows.row(i), checks, cx)).await?;
     }
-    Ok(rows)
+    error.check(&mut rows, checks, writer, cx).await?;
+    Ok((rows, error))
 }
 
 /// Evaluates RETURNING over some rows.
@@ -113,11 +128,13 @@ impl Operator for Insert<'_> {
             let Some(writer) = &self.writer else { return Ok(None) };
             let mut out = Batch::new(self.returning.len());
             while let Some(batch) = self.input.next(cx).await? {
-                let rows = make_rows(&batch, self.row, self.checks, writer, cx).await?;
+                let (rows, error) = make_good_rows(&batch, self.row, self.checks, writer, cx).await?;
                 match self.on_conflict {
+                    _ if rows.is_empty() => error.finish()?,
                     None => {
                         let all: Vec<&[Datum]> = rows.rows().collect();
                         writer.insert(&all, cx).await?;
+                        error.finish()?;
                         crate::dml::foreign_keys::inserted(self.table, &all, cx).await?;
                         cx.state.affected += all.len() as u64;
                         returning(all.into_iter(), self.returning, &mut out, cx).await?;
@@ -141,6 +158,7 @@ impl Operator for Insert<'_> {
                         if arbiters.is_some() {
                             Arbiters::end(cx);
                         }
+                        error.finish()?;
                     }
                 }
                 if !out.is_empty() {

@@ -19,6 +19,7 @@ pub(crate) mod commutative;
 pub(crate) mod delete;
 pub(crate) mod exclusion;
 pub(crate) mod existing_rows;
+pub(crate) mod first_error;
 pub(crate) mod foreign_keys;
 pub(crate) mod insert;
 pub(crate) mod inverted;

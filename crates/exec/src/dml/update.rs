@@ -9,6 +9,7 @@ use datum::{Batch, Datum, Expr, Result};
 use sql::plan::{LockWaitPolicy, Plan, RowLock};
 
 use super::changed::{ReadAt, without_own_changes};
+use super::first_error::FirstError;
 use super::{RowWriter, TargetRows, build_target};
 use crate::operators::{Cx, Next, OneByOne, Operator, eval_rows, scan::lock_options};
 
@@ -106,7 +107,7 @@ impl Operator for Update<'_> {
                 // The new row, followed by the columns of FROM: the input of RETURNING.
                 let mut after = Batch::with_capacity(batch.width(), batch.len());
                 let (set, session) = (self.set, cx.session().clone());
-                eval_rows(cx, |eval| {
+                let made = eval_rows(cx, |eval| {
                     while after.len() < batch.len() {
                         let row = batch.row(after.len());
                         let values =
@@ -120,18 +121,18 @@ impl Operator for Update<'_> {
                     }
                     Ok(())
                 })
-                .await?;
+                .await;
+                let mut error = FirstError::default();
+                error.note(made)?;
                 if self.table.is_tree() {
                     // RETURNING shows the partition of the new row.
                     for i in 0..after.len() {
                         writer.complete_new(after.row_mut(i), cx).await?;
                     }
                 }
+                error.check(&mut after, self.checks, writer, cx).await?;
                 let pairs: Vec<(&[Datum], &[Datum])> =
                     batch.rows().zip(after.rows()).map(|(old, new)| (&old[..width], &new[..width])).collect();
-                for (_, new) in &pairs {
-                    cx.waiting(|cx| writer.check(new, self.checks, cx)).await?;
-                }
                 ReadAt::statement(cx).require_unchanged(
                     writer,
                     pairs.iter().map(|pair| pair.0),
@@ -140,6 +141,7 @@ impl Operator for Update<'_> {
                 )?;
                 let waiting = cx.state.triggers.gone.len();
                 writer.update(&pairs, cx).await?;
+                error.finish()?;
                 super::foreign_keys::updated(self.table, &pairs, cx).await?;
                 super::cascade_order::sort(waiting, cx)?;
                 cx.state.affected += pairs.len() as u64;
