@@ -16,3 +16,7 @@ SELECT to_regclass('towns'), to_regclass('ids'), to_regproc('first_town'), to_re
 -- A dump also needs the relation in a literal.
 CREATE VIEW a_name AS SELECT 'visit'::regclass::text AS name;
 SELECT count(*) FROM pg_depend WHERE classid = 'pg_rewrite'::regclass AND refobjid = 'visit'::regclass;
+CREATE SEQUENCE ticket;
+CREATE VIEW drawn AS SELECT nextval('ticket') AS n;
+SET search_path = '';
+SELECT pg_get_viewdef('public.drawn'), pg_get_viewdef('public.a_name') LIKE '%''public.visit''::regclass%';

@@ -120,6 +120,9 @@ impl<'a> Reader<'a> {
         if let Some(member) = super::extensions::member_name(self.catalog, id.0) {
             return Some(member);
         }
+        if let Some(sequence) = self.catalog.snapshot.sequence_by_id(id) {
+            return Some(relation_name(self.catalog, sequence.schema, &sequence.name));
+        }
         match self.catalog.table_by_id(id) {
             Some(table) => Some(relation_name(self.catalog, table.schema, &table.name)),
             None => {

@@ -294,7 +294,7 @@ impl Edges<'_> {
     fn mentioned(&mut self, from: Object, text: &sql::ViewText<'_>) {
         let columns = text.columns();
         for object in
-            (&text.objects() | text.literal_tables()).into_iter().filter(|object| object.0 >= FIRST_USER_ID)
+            (&text.objects() | &text.literal_tables()).into_iter().filter(|object| object.0 >= FIRST_USER_ID)
         {
             if self.ctx.catalog.snapshot.routine_by_id(object).is_some() {
                 self.push(from, Object(PROC, object, 0), NORMAL);

@@ -81,7 +81,7 @@ pub(crate) struct Mentions {
     /// Literals of regclass that name a sequence.
     sequences: Vec<(DescriptorId, Pos)>,
     /// The tables and views that literals of regclass name.
-    literal_tables: BTreeSet<DescriptorId>,
+    literal_tables: Vec<(DescriptorId, Pos)>,
     /// The primary keys that GROUP BY relies on, and the constraints that ON CONFLICT names.
     pub(super) constraints: BTreeSet<DescriptorId>,
     /// Extensions whose members it uses.
@@ -122,6 +122,16 @@ impl Mentions {
             Some((*first as usize..tokens.iter().find(|token| token.pos == *last)?.end as usize, name(*id)?))
         };
         self.objects.iter().filter_map(edit).collect()
+    }
+
+    /// `'shop.orders'` for the literal `'orders'`: a dump is restored without a search path.
+    fn regclass_edits(&self, tokens: &[Token], name: &dyn Fn(DescriptorId) -> Option<String>) -> Vec<Edit> {
+        let edit = |(id, pos): &(DescriptorId, Pos)| {
+            let token = tokens.iter().find(|token| token.pos == *pos && token.tok == Tok::String)?;
+            let cast = if self.casts.contains_key(pos) { "::regclass" } else { "" };
+            Some((*pos as usize..token.end as usize, quote_string(&name(*id)?) + cast))
+        };
+        self.sequences.iter().chain(&self.literal_tables).filter_map(edit).collect()
     }
 
     fn star_edits(&self, text: &str) -> Result<Vec<Edit>> {
@@ -283,8 +293,8 @@ impl<'t> ViewText<'t> {
     }
 
     /// The tables and views that it names in literals, such as `'orders'::regclass`.
-    pub fn literal_tables(&self) -> &BTreeSet<DescriptorId> {
-        &self.mentions.literal_tables
+    pub fn literal_tables(&self) -> BTreeSet<DescriptorId> {
+        self.mentions.literal_tables.iter().map(|(id, _)| *id).collect()
     }
 
     /// The OIDs of the constraints without which the text is invalid: `SELECT name … GROUP BY id` needs the primary key.
@@ -333,6 +343,7 @@ impl<'t> ViewText<'t> {
     pub fn explained(&self, name: &dyn Fn(DescriptorId) -> Option<String>) -> Result<String> {
         let tokens = tokens(self.text)?;
         let mut edits = self.mentions.object_edits(&tokens, name);
+        edits.extend(self.mentions.regclass_edits(&tokens, name));
         let all = 0..self.text.len();
         let named = splice(self.text, all.clone(), edits.clone());
         edits.extend(self.column_edits(&tokens, name));
@@ -564,7 +575,7 @@ impl Binder<'_> {
         let Some(mentions) = self.noted() else { return };
         match sequence {
             Some(sequence) => mentions.sequences.push((sequence.id, pos)),
-            None => mentions.literal_tables.extend(table.map(|table| table.id)),
+            None => mentions.literal_tables.extend(table.map(|table| (table.id, pos))),
         }
     }
 
