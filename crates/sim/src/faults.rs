@@ -64,6 +64,10 @@ pub trait Fault {
     fn takes_effect_after(&self) -> Duration {
         Duration::ZERO
     }
+    /// How much longer each round trip between nodes takes.
+    fn round_trip(&self) -> Duration {
+        Duration::ZERO
+    }
     /// The duration of the fault.
     fn lasts(&self, rng: &Rng) -> Duration {
         Duration::from_millis([200, 1500, 6000][rng.below(3) as usize] + rng.below(500))

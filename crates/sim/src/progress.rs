@@ -30,6 +30,8 @@ use crate::world::step;
 /// The bound for one round of all probes at one node. Four times `--max-offset` is added, because new leaders, read
 /// leases and restarts wait for it.
 const ROUND_WITHIN: Duration = Duration::from_secs(20);
+/// Between far nodes a round may take so many round trips more. The probes of all nodes queue for the same locks.
+const ROUND_TRIPS: u32 = 150;
 /// The last round begins no sooner after the start of the fault. By then, all broken connections have timed out.
 const LAST_ROUND_AFTER: Duration = Duration::from_secs(7);
 /// The pause between two rounds.
@@ -55,7 +57,7 @@ pub fn check(
         network: cluster.network.clone(),
         journal: journal.clone(),
         rng: dice.rng.child(),
-        bound: ROUND_WITHIN + dice.max_offset * 4,
+        bound: ROUND_WITHIN + dice.max_offset * 4 + fault.round_trip() * ROUND_TRIPS,
     };
     let mut healthy: Vec<Prober> = (0..dice.count).map(prober).collect();
     let at_victim = if is_victim_out { healthy.remove(victim) } else { healthy[victim].clone() };

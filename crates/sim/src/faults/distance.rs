@@ -43,6 +43,10 @@ impl Fault for Distance {
         self.set(cluster, Duration::ZERO);
     }
 
+    fn round_trip(&self) -> Duration {
+        ROUND_TRIP
+    }
+
     fn lasts(&self, rng: &Rng) -> Duration {
         Duration::from_secs(5 + rng.below(15))
     }

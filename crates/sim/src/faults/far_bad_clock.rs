@@ -1,5 +1,7 @@
 //! An outage: the nodes are far apart, and one clock is wrong. Its node must stop itself (CL1).
 
+use std::time::Duration;
+
 use super::{Dice, Fault, Part, distance};
 use crate::cluster::Cluster;
 use crate::net::Host;
@@ -31,6 +33,10 @@ impl Fault for FarBadClock {
 
     fn tick(&mut self, cluster: &mut Cluster) {
         self.has_stopped |= !cluster.is_serving(self.node);
+    }
+
+    fn round_trip(&self) -> Duration {
+        self.distance.round_trip()
     }
 
     // The distance stays, so that the node must come back across it.
