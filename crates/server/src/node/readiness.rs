@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use base::NodeId;
 use replica::Store;
@@ -10,6 +11,9 @@ use tokio::sync::watch;
 use super::catch_up::Lag;
 use crate::cluster::peers::Peers;
 use crate::ranges::FIRST_RANGE;
+
+/// The interval of [`Readiness::await_reached`].
+const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Decides whether clients should be sent to this node.
 pub struct Readiness {
@@ -25,6 +29,14 @@ impl Readiness {
     /// For the node with these connections and replicas.
     pub fn new(peers: Peers, store: Store, lag: watch::Receiver<Lag>) -> Readiness {
         Readiness { peers, store, lag, was_reached: AtomicBool::new(false) }
+    }
+
+    /// Checks until most other nodes have reached this one. Otherwise a node that nobody has asked before a link fails
+    /// would take itself for one that was never reached.
+    pub async fn await_reached(&self) {
+        while self.check().is_err() && !self.was_reached.load(Ordering::Relaxed) {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
     }
 
     /// Says why the node is not ready.

@@ -780,8 +780,10 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let accepting =
             listen::sql(sql_port.listener, gateway.clone(), sessions.clone(), stop_accepting.clone());
         self.spawn("sql-listener", accepting);
-        let (readiness, failure) =
-            (Readiness::new(Peers::new(network.clone()), store.clone(), lag), store.failure());
+        let readiness = Arc::new(Readiness::new(Peers::new(network.clone()), store.clone(), lag));
+        let watched = readiness.clone();
+        self.spawn_until_stop("readiness", async move { watched.await_reached().await });
+        let failure = store.failure();
         self.health.set_running(http::Running {
             alive: Box::new(move || failure.borrow().is_none()),
             ready: Box::new(move || readiness.check()),
