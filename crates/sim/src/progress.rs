@@ -85,7 +85,10 @@ pub fn check(
     if outage.fate != Fate::Lost {
         holder.hang_up();
         fault.end(driver.cluster);
-        driver.run(None, async move { at_victim.round().await })?;
+        driver.run(None, async move {
+            at_victim.round().await?;
+            at_victim.probe(probes::ADVISORY_LOCK, time::now()).await
+        })?;
     }
     Ok(rounds.into_iter().max().unwrap_or_default())
 }
@@ -149,6 +152,8 @@ impl Prober {
             self.round().await?;
             slowest = slowest.max(time::now() - begun);
             if begun >= last_from {
+                // It has a bound of its own, so that its long wait does not hide slow reads and writes.
+                self.probe(probes::ADVISORY_LOCK, time::now()).await?;
                 return Ok(slowest);
             }
             sleep(ROUND_PAUSE.min(last_from.saturating_sub(time::now()))).await;
@@ -159,9 +164,13 @@ impl Prober {
     async fn round(&self) -> Result<(), String> {
         let begun = time::now();
         for &sql in probes::PROBES {
-            self.retry(begun, &format!("run `{sql}`"), async || self.attempt(&[sql]).await).await?;
+            self.probe(sql, begun).await?;
         }
         self.await_readiness(true, begun).await
+    }
+
+    async fn probe(&self, sql: &str, begun: Duration) -> Result<(), String> {
+        self.retry(begun, &format!("run `{sql}`"), async || self.attempt(&[sql]).await).await.map(drop)
     }
 
     /// A session in which these statements have succeeded.

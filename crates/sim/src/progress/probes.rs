@@ -20,6 +20,9 @@ pub const HOLDER: &[&str] = &[
 /// A commit over two ranges. The victim repeats it all the time, so that the fault may leave its intents behind.
 pub const WRITE: &str = "UPDATE probe_rows SET n = n + 1 WHERE k < 3";
 
+/// Needs the advisory lock of the holder, which is free only when the lease of its node has ended.
+pub const ADVISORY_LOCK: &str = "SELECT pg_advisory_xact_lock(71, 0)";
+
 /// What each healthy node must be able to run.
 pub const PROBES: &[&str] = &[
     "SELECT sum(n) FROM probe_rows",
@@ -27,7 +30,6 @@ pub const PROBES: &[&str] = &[
     // These need the locks of the holder.
     "BEGIN; SELECT n FROM probe_rows WHERE k = 3 FOR UPDATE; COMMIT",
     "DELETE FROM probe_gate",
-    "SELECT pg_advisory_xact_lock(71, 0)",
     // This closes a gate at each node, and writes to the catalog, on which the victim has a read lease.
     "BEGIN; LOCK TABLE probe_gate; COMMIT",
 ];
