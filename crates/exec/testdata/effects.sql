@@ -74,6 +74,9 @@ SELECT calls($$SELECT (SELECT f(n)) FROM t GROUP BY n HAVING n = (SELECT max(id)
 SELECT calls($$SELECT FROM (VALUES (1), (2)) a (x) LEFT JOIN (VALUES (1), (2)) b (y) ON f(x) = y$$);
 SELECT calls($$SELECT set_config('my.log', current_setting('my.log') || ' ' || 1, false), f(2), set_config('my.log', current_setting('my.log') || ' ' || 3, false), f(4)$$);
 SELECT calls($$SELECT FROM t WHERE id < 3 AND set_config('my.log', current_setting('my.log') || ' ' || id, false) || f(0) <> ''$$);
+SELECT calls($$SELECT sum((SELECT f(id))) FILTER (WHERE n = (SELECT f(0))) FROM t$$);
+SELECT calls($$SELECT generate_series(1, CASE WHEN f(id) = 2 THEN (SELECT f(-id)) END) FROM t$$);
+SELECT calls($$SELECT CASE CASE f(id) WHEN 2 THEN (SELECT f(-id)) END WHEN 1 THEN 1 END FROM t$$);
 -- WITH
 SELECT calls($$WITH w AS (SELECT f(id) FROM t) SELECT 1$$);
 SELECT calls($$WITH w AS (SELECT f(id) FROM t), v AS MATERIALIZED (SELECT * FROM w) SELECT 1$$);

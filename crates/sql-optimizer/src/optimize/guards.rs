@@ -31,6 +31,7 @@ pub(super) fn add(planner: &mut Planner<'_>, rel: &mut Rel) {
     let mut chain = match &*rel {
         Rel::Filter { input, conds } => Chain::new(planner, input, conds),
         Rel::Project { input, .. }
+        | Rel::ProjectSet { input, .. }
         | Rel::Aggregate { input, .. }
         | Rel::Insert { input, .. }
         | Rel::Update { input, .. } => Chain::new(planner, input, &[]),
@@ -42,6 +43,9 @@ pub(super) fn add(planner: &mut Planner<'_>, rel: &mut Rel) {
     match rel {
         Rel::Filter { conds, .. } => chain.visit_conditions(conds),
         Rel::Project { exprs, .. } => chain.visit_all(exprs.iter_mut().map(|(_, expr)| expr).collect(), None),
+        Rel::ProjectSet { calls, .. } => {
+            chain.visit_all(calls.iter_mut().flat_map(|call| &mut call.2).collect(), None)
+        }
         Rel::Insert { row, .. } => chain.visit_all(row.iter_mut().collect(), None),
         Rel::Update { set, .. } => chain.visit_all(set.iter_mut().map(|(_, expr)| expr).collect(), None),
         Rel::Aggregate { group, aggs, .. } => {
@@ -242,6 +246,9 @@ impl<'p, 'a> Chain<'p, 'a> {
         let depth = self.path.len();
         let parts = whens.iter().flat_map(|(when, then)| [when, then]).chain(otherwise.as_deref());
         let mut nexts = self.first_guarded_after(parts.collect()).into_iter().step_by(2);
+        if OperandCase::of(whens, None).is_some() {
+            self.visit(&mut whens[0].0);
+        }
         let operand = OperandCase::of(whens, None).map(|case| case.operand.clone());
         let has_operand = operand.is_some();
         if let Some(mut operand) = operand {

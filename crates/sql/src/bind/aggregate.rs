@@ -21,7 +21,7 @@ impl Binder<'_> {
         name: &str,
         pos: Pos,
     ) -> Result<Option<Expr>> {
-        let (bound, mine) = self.before_grouping(|b| b.aggregate_parts(call, name, pos))?;
+        let (bound, mut mine) = self.before_grouping(|b| b.aggregate_parts(call, name, pos))?;
         let Some(bound) = bound else { return Ok(None) };
         let owner = self.owning_level(bound.exprs(), &mine, "aggregate functions", pos)?;
         // The same call again is the same column.
@@ -39,6 +39,9 @@ impl Binder<'_> {
         }
         let id = self.new_col(name, ColumnType::plain(bound.ty));
         let aggs = &mut self.levels[owner].aggs;
+        // The subqueries of FILTER run first, because they decide whether those of the arguments run.
+        let mut tested: Vec<ColId> = bound.filter.iter().flat_map(expr_cols).collect();
+        aggs.pending.extend(super::take_needed(&mut mine, &mut tested));
         aggs.pending.extend(mine);
         aggs.calls.push((id, bound, pos));
         Ok(Some(self.column(id)))
