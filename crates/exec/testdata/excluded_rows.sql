@@ -29,7 +29,12 @@ SELECT count(*) FROM shop WHERE staff >= 0 OR staff = (SELECT cents FROM sale);
 SELECT sum((SELECT 10 / staff)) FILTER (WHERE staff > 0) FROM shop;
 SELECT (SELECT 10 / staff) FROM shop GROUP BY staff HAVING EXISTS (SELECT FROM sale WHERE cents = staff);
 WITH w AS MATERIALIZED (SELECT 10 / staff x FROM shop) SELECT max(coalesce(id, (SELECT max(x) FROM w))) FROM shop;
+SELECT count(x), max(r) FROM (SELECT staff = 0 OR (SELECT 10 / staff) > 1 x, rank() OVER (ORDER BY (SELECT id)) r FROM shop) s;
+MERGE INTO shop USING (VALUES (49), (50)) v (x) ON id = x WHEN MATCHED AND (staff = 0 OR (SELECT 10 / staff) > 1) THEN DO NOTHING;
 -- Joins and limits
+SELECT count(staff) FROM sale LEFT JOIN shop s ON s.id = shop AND (staff = 0 OR (SELECT 10 / staff) > 1);
+SELECT count(cents) FROM shop s LEFT JOIN sale ON s.id = shop AND staff > 0 AND (SELECT 10 / staff) > 1;
+SELECT sum(x) FROM (SELECT id, (SELECT 10 / staff) x FROM shop) s WHERE id IN (SELECT shop FROM sale WHERE cents < 40);
 SELECT sum(x) FROM (SELECT id, (SELECT 10 / staff) x FROM shop) s JOIN sale ON sale.shop = s.id WHERE cents < 40;
 SELECT (SELECT 10 / staff) FROM shop LIMIT 2;
 SELECT x FROM shop, LATERAL (SELECT 10 / staff x OFFSET 0) s LIMIT 2;

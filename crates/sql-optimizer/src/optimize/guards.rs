@@ -19,15 +19,46 @@ use datum::aggregate::AggregateCall;
 use datum::operand::OperandCase;
 use sql_parser::stack::with_stack;
 
-use super::failures::subquery_can_fail;
+use super::failures::{can_fail, subquery_can_fail};
 use super::rewrite::Columns;
 use super::{Planner, subquery_bounds};
 use crate::effects::has_effect;
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, same_expr, varies, volatile};
+use crate::plan::MergeStep;
 
 /// Guards the subqueries of a tree. The planner has counted the uses of columns.
 pub(super) fn add(planner: &mut Planner<'_>, rel: &mut Rel) {
     with_stack(|| rel.inputs_mut().into_iter().for_each(|input| add(planner, input)));
+    match rel {
+        Rel::Join { left, right, on, .. } => {
+            add_partial(planner, left, Some(&**right), on.iter_mut().collect());
+            // The parts of ON that read only the right side are moved into it, like those of a WHERE.
+            if matches!(**right, Rel::Apply { .. }) {
+                for cond in std::mem::take(on) {
+                    conjuncts(cond, on);
+                }
+                add_partial(planner, right, Some(&**left), on.iter_mut().collect());
+            }
+        }
+        Rel::Merge { input, steps, .. } => {
+            add_partial(planner, input, None, steps.iter_mut().flat_map(MergeStep::exprs_mut).collect())
+        }
+        _ => add_exact(planner, rel),
+    }
+}
+
+/// For a node that evaluates `exprs` for only some rows of its input. `other` is the other side of a join.
+fn add_partial(planner: &mut Planner<'_>, input: &mut Rel, other: Option<&Rel>, exprs: Vec<&mut Expr>) {
+    let mut chain = Chain::new(planner, input, &[]);
+    if chain.subqueries.iter().any(|subquery| subquery.needs_guard) {
+        chain.unavailable = Some(other.map(Rel::cols).unwrap_or_default());
+        chain.visit_all(exprs, None);
+        chain.rebuild(input);
+    }
+}
+
+/// For a node that evaluates its expressions once for each row of its input.
+fn add_exact(planner: &mut Planner<'_>, rel: &mut Rel) {
     let mut chain = match &*rel {
         Rel::Filter { input, conds } => Chain::new(planner, input, conds),
         Rel::Project { input, .. }
@@ -68,6 +99,8 @@ struct Chain<'p, 'a> {
     positions: HashMap<ColId, usize>,
     /// What holds wherever evaluation gets to the part that is being visited.
     path: Vec<Step>,
+    /// Set by [`add_partial`]. Nothing is hoisted then, and guards leave out what can fail or reads these columns.
+    unavailable: Option<Vec<ColId>>,
 }
 
 struct Subquery {
@@ -147,7 +180,7 @@ impl<'p, 'a> Chain<'p, 'a> {
                 }
             });
         }
-        Chain { planner, subqueries, positions, path: Vec::new() }
+        Chain { planner, subqueries, positions, path: Vec::new(), unavailable: None }
     }
 
     fn visit_conditions(&mut self, conds: &mut Vec<Expr>) {
@@ -294,7 +327,10 @@ impl<'p, 'a> Chain<'p, 'a> {
         if !volatile(part) {
             return true;
         }
-        if !self.is_ready(part, next) || !self.path.iter().all(|step| self.is_ready(&step.condition, next)) {
+        if self.unavailable.is_some()
+            || !self.is_ready(part, next)
+            || !self.path.iter().all(|step| self.is_ready(&step.condition, next))
+        {
             return false;
         }
         let ty = part.ty();
@@ -364,9 +400,15 @@ impl<'p, 'a> Chain<'p, 'a> {
         let subquery = &self.subqueries[at];
         // A reader that was not seen may need the result for each row.
         let steps = subquery.guard.as_ref().filter(|_| subquery.reads == subquery.uses)?;
-        let steps = &steps[..steps.iter().take_while(|step| self.is_ready(&step.condition, at)).count()];
+        let mut steps: Vec<Step> =
+            steps.iter().take_while(|step| self.is_ready(&step.condition, at)).cloned().collect();
+        if let Some(cols) = &self.unavailable {
+            steps.retain(|step| {
+                !can_fail(&step.condition) && !expr_cols(&step.condition).iter().any(|id| cols.contains(id))
+            });
+        }
         let is_lazy = matches!(kind, ApplyUse::Lazy { .. });
-        steps.iter().any(|step| !(is_lazy && step.is_known)).then(|| conjunction(steps))
+        steps.iter().any(|step| !(is_lazy && step.is_known)).then(|| conjunction(&steps))
     }
 }
 

@@ -13,7 +13,7 @@ use crate::plan::JoinKind;
 
 /// The inner join of the leaves, with the subqueries of one leaf above it. `None`, and nothing is changed, if no leaf
 /// has subqueries that can wait.
-pub(super) fn subqueries(planner: &Planner<'_>, leaves: &mut Vec<Rel>, conds: &[Expr]) -> Option<Rel> {
+pub(super) fn subqueries(planner: &Planner<'_>, leaves: &mut [Rel], conds: &[Expr]) -> Option<Rel> {
     let is_repeated = leaves.iter().any(|leaf| matches!(leaf, Rel::WorkScan { .. }));
     let should_wait = |leaf: &Rel| is_repeated || has_failing_subquery(leaf);
     if !leaves.iter().any(should_wait) {
@@ -25,6 +25,48 @@ pub(super) fn subqueries(planner: &Planner<'_>, leaves: &mut Vec<Rel>, conds: &[
         .enumerate()
         .filter(|(_, leaf)| should_wait(leaf))
         .find_map(|(at, leaf)| Some((at, late_columns(leaf, &read)?)))?;
+    let join = |left, right| Rel::Join {
+        left: Box::new(left),
+        right: Box::new(right),
+        kind: JoinKind::Inner,
+        on: Vec::new(),
+    };
+    lift(planner, leaves, at, &late, |leaves| {
+        Some(filtered(leaves.iter_mut().map(Rel::take).reduce(join)?, conds.to_vec()))
+    })
+}
+
+/// The same for the left side of a semi-join or an anti-join, which `conds` filter.
+pub(super) fn past_semi_join(
+    planner: &Planner<'_>,
+    left: &mut Rel,
+    right: &mut Rel,
+    kind: JoinKind,
+    on: &[Expr],
+    conds: &[Expr],
+) -> Option<Rel> {
+    if !has_failing_subquery(left) {
+        return None;
+    }
+    let read: Vec<ColId> = on.iter().chain(conds).flat_map(expr_cols).collect();
+    let late = late_columns(left, &read)?;
+    lift(planner, std::slice::from_mut(left), 0, &late, |leaves| {
+        let left = Box::new(leaves.first_mut()?.take());
+        Some(filtered(
+            Rel::Join { left, right: Box::new(right.take()), kind, on: on.to_vec() },
+            conds.to_vec(),
+        ))
+    })
+}
+
+/// Takes the columns `late` and their subqueries out of a leaf, and computes them above what `join` makes of the leaves.
+fn lift(
+    planner: &Planner<'_>,
+    leaves: &mut [Rel],
+    at: usize,
+    late: &[(ColId, Expr)],
+    join: impl FnOnce(&mut [Rel]) -> Option<Rel>,
+) -> Option<Rel> {
     let value = |id| {
         (id, late.iter().find(|(late, _)| *late == id).map_or_else(|| planner.col(id), |(_, e)| e.clone()))
     };
@@ -49,13 +91,7 @@ pub(super) fn subqueries(planner: &Planner<'_>, leaves: &mut Vec<Rel>, conds: &[
         }
     }
 
-    let join = |left, right| Rel::Join {
-        left: Box::new(left),
-        right: Box::new(right),
-        kind: JoinKind::Inner,
-        on: Vec::new(),
-    };
-    let mut rel = filtered(leaves.drain(..).reduce(join)?, conds.to_vec());
+    let mut rel = join(leaves)?;
     for mut apply in applies.into_iter().rev() {
         if let Rel::Apply { input, .. } = &mut apply {
             **input = rel;

@@ -376,8 +376,8 @@ fn result_first(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUs
 
 fn join(
     planner: &mut Planner<'_>,
-    left: Rel,
-    right: Rel,
+    mut left: Rel,
+    mut right: Rel,
     kind: JoinKind,
     on: Vec<Expr>,
     conds: Vec<Expr>,
@@ -417,6 +417,9 @@ fn join(
             filtered(Rel::Join { left, right, kind, on }, conds)
         }
         JoinKind::Semi | JoinKind::Anti | JoinKind::NullAwareAnti => {
+            if let Some(moved) = postpone::past_semi_join(planner, &mut left, &mut right, kind, &on, &conds) {
+                return push(planner, moved, Vec::new());
+            }
             let l = Columns::of(&left);
             let (down, up) = split(conds, |_| true);
             let (into_right, on) = if kind == JoinKind::NullAwareAnti {

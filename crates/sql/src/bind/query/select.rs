@@ -81,7 +81,7 @@ impl Binder<'_> {
         } else if self.only_tests_for_rows(query) {
             self.skip_calls(&mut items);
         }
-        // Subqueries that do not need window results come before the windows.
+        // Only the subqueries that the windows read come before them.
         let windows = std::mem::take(&mut self.level().windows);
         let window_cols: Vec<ColId> = windows.iter().flat_map(|w| w.calls.iter().map(|c| c.0)).collect();
         let pending = std::mem::take(&mut self.level().pending);
@@ -105,15 +105,25 @@ impl Binder<'_> {
             rel = attach_all(rel, take_needed(&mut early, &mut read_by_having));
             rel = Rel::Filter { input: Box::new(rel), conds: vec![condition] };
         }
-        rel = attach_all(rel, early);
-        for window in windows {
-            rel = Rel::Window {
-                input: Box::new(rel),
-                partition: window.partition,
-                order: window.order,
-                calls: window.calls,
-            };
+        let windows: Vec<Rel> = windows
+            .into_iter()
+            .map(|w| Rel::Window {
+                input: Box::new(Rel::unit()),
+                partition: w.partition,
+                order: w.order,
+                calls: w.calls,
+            })
+            .collect();
+        let mut read_by_windows: Vec<ColId> =
+            windows.iter().flat_map(Rel::exprs).flat_map(expr_cols).collect();
+        rel = attach_all(rel, take_needed(&mut early, &mut read_by_windows));
+        for mut window in windows {
+            if let Rel::Window { input, .. } = &mut window {
+                **input = rel;
+            }
+            rel = window;
         }
+        rel = attach_all(rel, early);
         rel = attach_all(rel, late);
         let mut sets = std::mem::take(&mut self.level().sets);
         // With DISTINCT ON and ORDER BY, set-returning functions run for the remaining rows, unless one of these clauses
