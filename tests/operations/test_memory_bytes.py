@@ -11,6 +11,7 @@ NESTED_ROW = "ROW(" * 25 + "'a b'" + ")" * 25
 TOO_LARGE = [
     "DO $$ DECLARE a text[]; BEGIN FOR i IN 1..300 LOOP a[i] := repeat('x', 100000) || i; END LOOP; END $$",
     "DO $$ DECLARE a text := repeat('x', 6000000); b text := a || 1; c text := a || 2; BEGIN END $$",
+    "DO $$ DECLARE c refcursor; s text; BEGIN FOR i IN 1..30 LOOP c := NULL; s := repeat('x', 1000000) || i; OPEN c FOR SELECT s; END LOOP; END $$",
     "SELECT descend(repeat('x', 1000000), 40, true)",
     "SELECT jsonb_typeof(('[' || repeat('[[1]],', 500000) || '1]')::jsonb)",
     "SELECT cardinality(array_fill('[' || repeat('1,', 1000) || '1]', ARRAY[1000])::jsonb[])",

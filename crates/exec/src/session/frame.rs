@@ -29,6 +29,7 @@ use crate::api::{Completion, Field, Severity};
 use crate::error::{is_retryable, out_of_memory};
 use crate::kv::{CheckScope, SuspendedScope};
 use crate::operators::{Cx, StatementState, TxHandle, batch_bytes};
+use crate::state::variable_memory::VariableMemory;
 use crate::state::{Invocation, StatementSession};
 
 /// How deep routines can call each other.
@@ -410,7 +411,13 @@ impl<'a> Frame<'a> {
             let message = format!("a routine cannot open more than {CURSORS_MAX} cursors at a time");
             return Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message));
         }
+        // The cursor keeps the values when their variables change.
+        let mut params_memory = VariableMemory::new(self.session.shared.clone());
+        for (at, value) in params.iter().enumerate() {
+            params_memory.assign(at, value, &self.session.memory)?;
+        }
         let mut portal = Portal::new(planned.prepared.clone(), params, Vec::new());
+        portal.params_memory = Some(Arc::new(params_memory));
         let opened = self.open(planned, &mut portal).await;
         self.session.audit_in_routine(&planned.prepared, opened.as_ref().err());
         let locks = planned.bound.query.as_ref().is_some_and(|query| query.writes);

@@ -15,6 +15,7 @@ use super::point_read::PointRead;
 use super::portal_rows::PortalRows;
 use crate::api::{Field, Format};
 use crate::audit::Objects;
+use crate::state::variable_memory::VariableMemory;
 use crate::state::{ListedStatement, Tx};
 use crate::table_locks::WeakLocks;
 
@@ -200,6 +201,8 @@ pub(super) struct Portal {
     pub name: Option<String>,
     pub prepared: Arc<Prepared>,
     pub params: Arc<[Datum]>,
+    /// The memory of `params`, if they come from the variables of a routine.
+    pub params_memory: Option<Arc<VariableMemory>>,
     /// The formats that Bind gave: none, one for all, or one for each column.
     pub formats: Vec<Format>,
     pub progress: Progress,
@@ -252,6 +255,7 @@ impl Portal {
             name: None,
             prepared,
             params,
+            params_memory: None,
             formats,
             progress: Progress::New,
             as_of_tx: None,
@@ -273,6 +277,7 @@ impl Portal {
             name: self.name.clone(),
             prepared: self.prepared.clone(),
             params: self.params.clone(),
+            params_memory: self.params_memory.clone(),
             formats: self.formats.clone(),
             progress: Progress::New,
             as_of_tx: None,
