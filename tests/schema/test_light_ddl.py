@@ -77,7 +77,7 @@ def test_ddl_that_changes_what_a_write_means_still_fails_it(ddl, writer):
 def test_a_write_commits_after_a_grant_but_not_after_a_revoke(ddl, writer):
     role = f"clerk_{writer.pid}"
     ddl.run(f"CREATE ROLE {role}; GRANT INSERT ON source TO {role}")
-    writer.run(f"SET ROLE {role}")
+    writer.run(f"SET enforce_privileges = on; SET ROLE {role}")
     writer.run("BEGIN; INSERT INTO source VALUES (2)")
     ddl.run(f"GRANT SELECT ON source TO {role}")
     writer.run("COMMIT")
