@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
 use crate::manager::{LockStatus, Manager};
-use crate::modes::{bit, is_weak};
+use crate::modes::{bit, is_weak, stops_writers};
 use crate::planted::{self, Bug};
 use crate::request::{Barrier, Owner, Request};
 use crate::suspension::{StrongLock, Suspendable};
@@ -224,6 +224,13 @@ impl SessionLocks {
     /// Whether the client has been told that it holds a strong lock.
     pub fn has_explicit(&self) -> bool {
         self.notes.lock().holds.iter().any(|hold| hold.strong.as_ref().is_some_and(|it| it.is_explicit))
+    }
+
+    /// Whether it has been told so of a lock that keeps the writers of this table out.
+    pub fn has_explicit_on(&self, table: u32) -> bool {
+        let notes = self.notes.lock();
+        let mut holds = notes.holds.iter().filter(|hold| hold.table == table && stops_writers(hold.mode));
+        holds.any(|hold| hold.strong.as_ref().is_some_and(|it| it.is_explicit))
     }
 
     /// The client relies on the strong locks on this table, as if it had taken them with LOCK TABLE.

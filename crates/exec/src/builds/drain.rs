@@ -64,7 +64,10 @@ impl Partner<'_> {
                     let message = format!("the change of table \"{}\" is {activity}", pause.name);
                     self.tell(message, "Other sessions go on meanwhile.");
                 }
-                self.round(&jobs).await?;
+                // Busy writers are not slowed down during this round. So it only pays in a long wait.
+                if is_told {
+                    self.round(&jobs).await?;
+                }
             }
             if timeout(interval, wait.verdict()).await.is_ok() {
                 return Ok(false);

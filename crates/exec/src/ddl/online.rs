@@ -163,18 +163,15 @@ impl Ddl<'_> {
         if self.tx.online.draft.is_none() || !builds::is_shared(self.node, table.id) {
             return false;
         }
-        let locks = &self.shared.table_locks;
-        let is_implicit = |(id, mode): &(u32, _)| {
-            *id == table.id.0 && ::table_locks::conflict(*mode, ::table_locks::Mode::RowExclusive)
+        // A replay already has the locks of later statements, and goes on with its job.
+        let has_job = self.shared.builds.all().iter().any(|job| job.details.tables.contains(&table.id.0));
+        let obstacle = if self.shared.table_locks.has_explicit_on(table.id.0) && !has_job {
+            "The transaction has locked table"
+        } else if !builds::has_unused_rows(self.tx, table) {
+            "The transaction has used the rows of table"
+        } else {
+            return true;
         };
-        let obstacle =
-            if self.shared.keeps_writers_out(table.id) && !locks.strong_locks().iter().any(is_implicit) {
-                "The transaction has locked table"
-            } else if !builds::has_unused_rows(self.tx, table) {
-                "The transaction has used the rows of table"
-            } else {
-                return true;
-            };
         self.tx.online.obstacle = Some(format!("{obstacle} \"{}\".", table.name));
         false
     }

@@ -64,9 +64,7 @@ impl Session {
             shared.table_locks.keep_locks();
         }
         let mut verdict = commutes(statement, tx);
-        let unlisted = "The statement makes a change that writers must not overtake.";
-        let is_alter = matches!(statement, Statement::AlterTable(_));
-        tx.online.obstacle = (is_alter && verdict == Commutes::Never).then(|| unlisted.to_owned());
+        tx.online.obstacle = None;
         let kept = if locks.is_empty() { Vec::new() } else { shared.table_locks.kept_tables() };
         for (id, _) in locks.iter().filter(|(_, mode)| stops_writers(*mode)) {
             let Some(name) = tx.committed_catalog().table_by_id(*id).map(|table| table.name.clone()) else {
@@ -100,6 +98,10 @@ impl Session {
             locker.lock(locks, Wait::Block, Fence::Never).await?;
             locker.shared.table_locks.announce(&strong);
             return Ok(());
+        }
+        if commutes(statement, locker.tx) == Commutes::Never {
+            let why = "The statement makes a change that writers must not overtake.";
+            locker.tx.online.obstacle = Some(why.to_owned());
         }
         if strong.iter().any(|lock| lock.mode == Mode::Share) {
             // Two holders of SHARE would wait for each other at the weaker lock.

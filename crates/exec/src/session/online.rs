@@ -15,7 +15,7 @@ use crate::ddl::{OnlineIf, also_scanned, is_repeatable, moves_sequence, online_i
 use crate::node::Node;
 use crate::routines::Languages;
 use crate::state::builds::records::Origin;
-use crate::state::builds::{Draft, OwnedJob};
+use crate::state::builds::{Build, Draft, OwnedJob};
 use crate::statement_stats::TEXT_BYTES_MAX;
 use crate::table_locks::Mode;
 
@@ -244,8 +244,9 @@ impl Session {
                     "CANCEL JOB {id} stops it, and SHOW JOB WHEN COMPLETE {id} waits for it."
                 ));
             }
-            let is_kept =
-                self.tx.as_ref().is_some_and(|tx| tx.online.builds.iter().any(|it| it.job.id == job.id));
+            // A build that was never settled belongs to the statement that has failed.
+            let is_complete = |build: &Build| build.job.id == job.id && !build.settled_under.is_empty();
+            let is_kept = self.tx.as_ref().is_some_and(|tx| tx.online.builds.iter().any(is_complete));
             let cause = Some(&error).filter(|error| {
                 is_alone && !matches!(error.code(), sqlstate::QUERY_CANCELED | sqlstate::ADMIN_SHUTDOWN)
             });
