@@ -308,6 +308,9 @@ impl<'a> Frame<'a> {
 
     /// Returns 0A000 or 42501 if the routine may not run a statement.
     pub fn check_allowed(&self, planned: &PlannedStatement) -> Result<()> {
+        if let Some(statement) = &planned.bound.statement {
+            self.session.shared.check_restriction(statement)?;
+        }
         let refused = |message: String| Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
         let tag = planned.kind.command_tag().trim_end_matches(" 0");
         match &planned.bound.statement {

@@ -47,7 +47,6 @@ impl Session {
             let Some(statement) = &bound.statement else {
                 return Err(Error::internal("a query is not a utility statement"));
             };
-            self.shared.check_restriction(statement)?;
             let tag = kind.command_tag();
             if bound.fields.is_none() {
                 output.no_columns();
