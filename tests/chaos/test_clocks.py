@@ -171,7 +171,7 @@ def test_one_node_with_a_bound_in_the_future_is_replaced(machines):
     reboot(node)
     set_clocks([node], DAY)
     node.start()
-    logged(node, "waiting for nodes that cannot be reached")
+    logged(node, "WARN server::node::start.* cannot be reached")
     node.kill()
     set_clocks([node], 0)
     cluster.network.heal()
