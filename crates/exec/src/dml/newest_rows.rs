@@ -45,5 +45,6 @@ fn newest_rows<'p>(
     let (writer, width) = (RowWriter::new(table, cx)?, table.columns.len());
     let key: KeyOf<'p> = Box::new(move |row, cx| writer.key(&row[..width], cx).map(Some));
     let lock = lock_options(lock, LockWaitPolicy::Block, cx);
-    Ok(Box::new(LockNewest::new(plan, vec![LockedTable { table, lock, key }], Purpose::Change)))
+    let target = LockedTable { table, lock, key, key_column: None };
+    Ok(Box::new(LockNewest::new(plan, vec![target], Purpose::Change)))
 }

@@ -94,7 +94,7 @@ fn newest_rows<'p>(
         let layout = (!target.table.is_tree()).then(|| cx.layout(&target.table)).transpose()?;
         let key: KeyOf<'p> = Box::new(move |row, cx| row_key(row, target, layout.as_deref(), cx));
         let lock = lock_options(target.lock, target.wait, cx).with_purpose(proto::LockPurpose::Hold);
-        tables.push(LockedTable { table: &target.table, lock, key });
+        tables.push(LockedTable { table: &target.table, lock, key, key_column: target.key.last().copied() });
     }
     Ok(Box::new(LockNewest::new(plan, tables, Purpose::Hold)))
 }

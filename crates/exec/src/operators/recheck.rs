@@ -10,6 +10,7 @@
 //! ```
 //! A recheck reads all other rows at the statement's snapshot. A row that no longer qualifies stays locked.
 
+mod joined;
 mod strategy;
 mod substitutes;
 
@@ -21,6 +22,7 @@ use datum::{Batch, Datum, Result};
 use proto::LockOptions;
 use sql::plan::{Plan, PlanKind, Scan};
 
+use self::joined::JoinedRows;
 use self::strategy::Strategy;
 pub(crate) use self::substitutes::{Substitutes, looked_up, substituted};
 use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, build};
@@ -41,6 +43,8 @@ pub(crate) struct LockedTable<'p> {
     pub table: &'p TableDescriptor,
     pub lock: LockOptions,
     pub key: KeyOf<'p>,
+    /// For SELECT … FOR: a column of the plan that comes from the table's primary key.
+    pub key_column: Option<usize>,
 }
 
 /// Why rows are locked.
@@ -69,6 +73,8 @@ pub(crate) struct LockNewest<'p> {
     /// The newest versions of locked rows that still need their recheck.
     pending: Vec<(Key, Bytes)>,
     is_input_done: bool,
+    /// Set once SELECT … FOR with a join has met a changed row.
+    joined: Option<JoinedRows<'p>>,
 }
 
 impl<'p> LockNewest<'p> {
@@ -85,12 +91,15 @@ impl<'p> LockNewest<'p> {
             rechecks: 0,
             pending: Vec::new(),
             is_input_done: false,
+            joined: None,
         }
     }
 
     /// Locks the rows of a batch. Returns them as they are now, unless it sets `stale`.
     async fn lock(&mut self, mut batch: Batch, cx: &mut Cx<'_>) -> Result<Batch> {
         self.rows_found += batch.len();
+        // The rows that a join rechecks together, once all its tables are locked.
+        let mut updated: HashMap<Key, Bytes> = HashMap::default();
         for at in 0..self.tables.len() {
             let table = &self.tables[at];
             let keys = batch.rows().filter_map(|row| (table.key)(row, cx).transpose());
@@ -106,9 +115,28 @@ impl<'p> LockNewest<'p> {
                 continue;
             }
             let changed = cx.txn.lock_and_compare(&keys, table.lock).await;
-            let changed = changed.map_err(|error| not_obtained_in(error, &table.table.name))?;
-            if !changed.is_empty() && self.stale.is_none() && !planted::on(Bug::SkipRecheck) {
+            let mut changed = changed.map_err(|error| not_obtained_in(error, &table.table.name))?;
+            if changed.is_empty() || self.stale.is_some() || planted::on(Bug::SkipRecheck) {
+                continue;
+            }
+            if self.purpose == Purpose::Hold && self.joined.is_none() {
+                let scans = strategy::joined_scans(self.plan, &self.tables);
+                self.joined = scans.map(|scans| JoinedRows::new(self.plan, scans, cx));
+            }
+            if self.joined.is_some() {
+                updated.extend(changed.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
+                changed.retain(|(_, value)| value.is_none());
+            }
+            if !changed.is_empty() {
                 batch = Box::pin(self.replace_changed(at, batch, changed, cx)).await?;
+            }
+        }
+        let first = updated.keys().next().filter(|_| self.stale.is_none()).cloned();
+        if let (Some(joined), Some(first)) = (&mut self.joined, first) {
+            let before = batch.len();
+            batch = Box::pin(joined.replace(batch, &self.tables, &updated, cx)).await?;
+            if batch.len() < before && is_limited(self.plan) {
+                self.stale = Some(first);
             }
         }
         Ok(batch)
@@ -235,7 +263,8 @@ impl Operator for LockNewest<'_> {
                     _ => cx.yield_point().await?,
                 }
             }
-            self.stale.take().map_or(Ok(None), |key| Err(cx.txn.conflict_at(key)))
+            let rest = self.joined.take().and_then(JoinedRows::into_rest);
+            self.stale.take().map_or(Ok(rest), |key| Err(cx.txn.conflict_at(key)))
         })
     }
 }

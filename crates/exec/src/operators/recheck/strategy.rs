@@ -55,6 +55,26 @@ impl<'p> Strategy<'p> {
     }
 }
 
+/// For SELECT … FOR: the scans of the locked tables, if the plan has a join that can be rechecked.
+pub(super) fn joined_scans<'p>(plan: &'p Plan, tables: &[LockedTable<'_>]) -> Option<Vec<&'p Scan>> {
+    let is_unrepeatable = |node: &Plan| matches!(node.kind, PlanKind::LockRows { .. }) || may_vary(node);
+    if sources(plan, &mut Vec::new()) || plan.subtree().into_iter().any(is_unrepeatable) {
+        return None;
+    }
+    let mut all = Vec::new();
+    for locked in tables {
+        let scans = origin(plan, locked.key_column?)?;
+        let is_its_table =
+            locked.table.is_tree() || scans.iter().all(|scan| scan.table.id == locked.table.id);
+        // FOR KEY SHARE lets a row change after some of its result rows were returned.
+        if !is_its_table || locked.lock.strength == LockStrength::KeyShare {
+            return None;
+        }
+        all.extend(scans);
+    }
+    Some(all)
+}
+
 /// Whether each row of a plan comes from one row of a scan. Adds these scans.
 fn sources<'p>(plan: &'p Plan, scans: &mut Vec<&'p Scan>) -> bool {
     match &plan.kind {
@@ -111,9 +131,9 @@ fn origin(plan: &Plan, column: usize) -> Option<Vec<&Scan>> {
 fn input_origin(plan: &Plan, column: usize) -> Option<Vec<&Scan>> {
     match &plan.kind {
         PlanKind::Scan(scan) => Some(vec![&**scan]),
-        PlanKind::Filter { input, .. }
-        | PlanKind::Sort { input, limit: None, .. }
-        | PlanKind::With { input, .. } => origin(input, column),
+        PlanKind::Filter { input, .. } | PlanKind::Sort { input, .. } | PlanKind::With { input, .. } => {
+            origin(input, column)
+        }
         PlanKind::Apply { input: left, .. }
         | PlanKind::HashJoin { left, .. }
         | PlanKind::NestedLoopJoin { left, .. }
@@ -130,10 +150,11 @@ fn input_origin(plan: &Plan, column: usize) -> Option<Vec<&Scan>> {
     }
 }
 
-/// The column that an expression is. For a ctid it is the first column of the key.
+/// The column that an expression is. For a ctid, or a record of a key, it is the first column of the key.
 fn column_of(expr: &Expr) -> Option<usize> {
     match expr {
         Expr::Column(column, _) => Some(*column as usize),
+        Expr::Row(fields, _) => column_of(fields.first()?),
         _ => column_of(ctid_key(expr)?.first()?),
     }
 }
