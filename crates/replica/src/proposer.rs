@@ -134,6 +134,7 @@ struct Queue {
     applied: u64,
     pending: VecDeque<Pending>,
     entries_in_flight: usize,
+    bytes_in_flight: usize,
     /// A caller is handing entries to Raft, and will take the pending commands too.
     sending: bool,
     /// Deferrable commands are sent too.
@@ -165,6 +166,7 @@ impl Queue {
 struct InFlight {
     proposer: Arc<RaftProposer>,
     waiting: Vec<(u64, Done)>,
+    bytes: usize,
     sent: Instant,
     trace: Option<Arc<EntryTrace>>,
 }
@@ -188,6 +190,11 @@ impl RaftProposer {
         let pending = std::mem::take(&mut self.queue.lock().pending);
         fail(pending);
         self.update_quiet();
+    }
+
+    /// The size of the entries that Raft has, and whose outcome is not known yet.
+    pub(crate) fn bytes_in_flight(&self) -> usize {
+        self.queue.lock().bytes_in_flight
     }
 
     fn update_quiet(&self) {
@@ -237,12 +244,14 @@ impl RaftProposer {
             commands.push(command);
             spans.extend(span);
         }
+        let bytes: usize = commands.iter().map(|command| command.writes.len()).sum();
+        queue.bytes_in_flight += bytes;
         queue.hurried &= !queue.pending.is_empty();
         let proposal =
             Proposal { term: self.parts.term, node: self.parts.node, commands, transfer: None, check: None };
         let proposer = self.this.upgrade().expect("a caller holds it");
         let trace = (!spans.is_empty()).then(|| Arc::new(EntryTrace::new(spans)));
-        (proposal, InFlight { proposer, waiting, sent: Instant::now(), trace })
+        (proposal, InFlight { proposer, waiting, bytes, sent: Instant::now(), trace })
     }
 
     /// Calls `hurry` after a pause, unless that is scheduled already.
@@ -288,7 +297,7 @@ fn fail(pending: VecDeque<Pending>) {
 
 impl InFlight {
     fn finish(self, outcome: Outcome) {
-        let InFlight { proposer, waiting, sent, trace } = self;
+        let InFlight { proposer, waiting, bytes, sent, trace } = self;
         if let Some(trace) = trace {
             trace.report();
         }
@@ -326,6 +335,7 @@ impl InFlight {
         {
             let mut queue = proposer.queue.lock();
             queue.entries_in_flight -= 1;
+            queue.bytes_in_flight -= bytes;
             if queue.entries_in_flight == 0 && queue.broken {
                 // Every caller knows its fate, so the chain continues from the last applied command.
                 queue.broken = false;

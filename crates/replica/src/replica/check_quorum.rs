@@ -17,6 +17,10 @@ use tokio::time::Instant;
 
 use super::Replica;
 
+/// A follower can be late with heartbeats while it stores a very large entry, so it gets the time to do that at this rate.
+/// That only delays errors: nothing is served without a lease.
+const STORED_BYTES_PER_SECOND_MIN: u64 = 8 << 20;
+
 /// Detects that a leader has lost its quorum, so that waiting requests can fail.
 #[derive(Default)]
 pub(super) struct CheckQuorum {
@@ -53,7 +57,10 @@ impl Replica {
         let covered = |term| self.lease.covers(term, now);
         match self.incarnation() {
             Some(leader) if !covered(leader.term) => {
-                self.quorum.lease_is_missing(self.shared.config.lease / 2)
+                let storing = Duration::from_secs(
+                    leader.proposer.bytes_in_flight() as u64 / STORED_BYTES_PER_SECOND_MIN,
+                );
+                self.quorum.lease_is_missing(self.shared.config.lease / 2 + storing)
             }
             _ => self.quorum.reset(),
         }
