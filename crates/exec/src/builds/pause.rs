@@ -57,6 +57,8 @@ pub(super) struct Pause {
     pub first_tables: Vec<u32>,
     /// The migration no longer backs off from a cycle of waits.
     pub insists: bool,
+    /// The number of rounds that have not shrunk. After a pause that was too short, the writers stay slowed down.
+    stalled: u32,
 }
 
 impl Pause {
@@ -93,7 +95,7 @@ impl Partner<'_> {
             // So that the validation in the pause has little left to do.
             self.tx.txn.catch_up().await?;
             self.tx.follow_catalog().await?;
-            self.catch_up(&pause).await?;
+            self.catch_up(&mut pause).await?;
             self.outwait_holders(&mut pause).await?;
             let began = Instant::now();
             if let Some(round) = self.attempt(&mut pause).await? {
@@ -136,6 +138,7 @@ impl Partner<'_> {
             lock_timeout: lock_timeout.map(|timeout| timeout.max(built_for)),
             first_tables: Vec::new(),
             insists: false,
+            stalled: 0,
         })
     }
 
@@ -164,14 +167,15 @@ impl Partner<'_> {
     }
 
     /// Runs rounds until the next one is likely to fit into a pause.
-    async fn catch_up(&mut self, pause: &Pause) -> Result<()> {
-        let (mut previous, mut stalled, mut rounds) = (usize::MAX, 0_u32, 0);
+    async fn catch_up(&mut self, pause: &mut Pause) -> Result<()> {
+        let mut previous = usize::MAX;
+        let mut rounds = 0;
         while self.shared.table_locks.has_suspendable() {
             let jobs = self.unsettled();
             if jobs.is_empty() {
                 break;
             }
-            let slowdowns = stalled.saturating_sub(1);
+            let slowdowns = pause.stalled.saturating_sub(1);
             let activity = match slowdowns {
                 0 => "catching up with writers",
                 _ => "slowing down writers, which change rows faster than it can follow",
@@ -191,7 +195,7 @@ impl Partner<'_> {
                 round
             };
             let Some(round) = round? else {
-                stalled = 0;
+                pause.stalled = 0;
                 continue;
             };
             rounds += 1;
@@ -201,8 +205,8 @@ impl Partner<'_> {
                 break;
             }
             if round.changes > FEW_CHANGES && round.changes > previous / 4 * 3 {
-                stalled += 1;
-                if stalled == 2 {
+                pause.stalled += 1;
+                if pause.stalled == 2 {
                     let message = format!(
                         "writers of table \"{}\" outpace its change, and are slowed down",
                         pause.name
