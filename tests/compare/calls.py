@@ -49,7 +49,8 @@ FORMS = {
         # The parts of a plain AND in WHERE are sorted by their cost.
         "($test AND $test) IS TRUE",
         "(x = $n OR EXISTS (SELECT FROM $source))",
-        "(x = $n OR tick($place, x) IN (SELECT x FROM $source))",
+        # PostgreSQL hashes the rows of IN only if it expects few.
+        "(x = $n OR tick($place, x) IN (SELECT x FROM $source LIMIT 99))",
     ]),
 }
 
