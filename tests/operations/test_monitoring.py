@@ -115,7 +115,8 @@ def test_each_alert_has_a_runbook(page):
         text = path.read_text()
         assert re.findall("^## (.*)", text, re.M) == ["Symptom", "Cause", "Check", "Remedy"], path
         assert f"`{rule['alert']}`" in text and re.search(rf"\({path.name}\).*`{rule['alert']}`", index), rule["alert"]
-        assert set(re.findall(r"holdfast_\w+", text)) <= set(known), path
+        # A name before a parenthesis is that of an SQL function.
+        assert set(re.findall(r"holdfast_\w+\b(?!\()", text)) <= set(known), path
 
 
 def test_generated_files_are_current():
