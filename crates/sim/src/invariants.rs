@@ -14,7 +14,7 @@ use proto::RangeDescriptor;
 use storage::MemEngine;
 
 pub use leftovers::Leftovers;
-pub use replicated::replicated;
+pub use replicated::{replicated, stored_thrice};
 pub use same_data::same_data;
 pub use tiling::tiling;
 pub use upgraded::upgraded;

@@ -20,6 +20,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::cluster::{Cluster, NODES};
 use crate::faults::{Dice, Fate, Fault, Outage};
+use crate::invariants;
 use crate::journal::Journal;
 use crate::net::{Host, Network};
 use crate::process::Process;
@@ -65,6 +66,7 @@ pub fn check(
 
     let mut driver = Driver { cluster, clients: Process::new() };
     driver.run(None, at_victim.clone().open(probes::TABLES))?;
+    driver.wait_until_whole()?;
     for node in (0..dice.count).filter(|node| *node != victim) {
         driver.cluster.transfer_leaderships(node);
         driver.wait(PAUSE)?;
@@ -121,6 +123,18 @@ impl Driver<'_> {
                 return ended;
             }
         }
+    }
+
+    /// Waits for the repairs after earlier faults. Until then, the victim could take the quorum of a range with it.
+    fn wait_until_whole(&mut self) -> Result<(), String> {
+        let until = time::now() + invariants::WHOLE_WITHIN;
+        while let Err(why) = invariants::stored_thrice(&self.cluster.disks()) {
+            if time::now() > until {
+                return Err(why);
+            }
+            self.wait(PAUSE)?;
+        }
+        Ok(())
     }
 
     fn wait(&mut self, length: Duration) -> Result<(), String> {

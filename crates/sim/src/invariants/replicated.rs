@@ -16,3 +16,23 @@ pub fn replicated(disks: &Disks<'_>) -> Result<(), String> {
         ))
     })
 }
+
+/// The same, and three disks have each range. A node that has lost its log is listed as a voter until it is rebuilt.
+///
+/// # Errors
+/// The first range that violates this.
+pub fn stored_thrice(disks: &Disks<'_>) -> Result<(), String> {
+    replicated(disks)?;
+    let mut stored = Vec::new();
+    for (node, data) in disks {
+        stored.extend(replica::descriptors(*data).map_err(|error| format!("{node}: {error}"))?);
+    }
+    for range in newest(disks)?.values() {
+        let copies =
+            stored.iter().filter(|own| own.id == range.id && own.generation == range.generation).count();
+        if copies < 3 {
+            return Err(format!("range {} must be on three disks, but is on {copies}", range.id));
+        }
+    }
+    Ok(())
+}
