@@ -64,6 +64,19 @@ def test_the_holders_of_a_paused_node_commit_nothing(nodes):
     value(bystander, "pg_advisory_lock(1)")
 
 
+@pytest.mark.parametrize("statement", ["TRUNCATE t", "DROP TABLE t"])
+def test_a_block_that_has_lost_its_lock_destroys_no_later_row(nodes, statement):
+    writer, migration = connect(nodes[0]), connect(nodes[2])
+    migration.execute(f"BEGIN; {statement}")
+    nodes[2].process.send_signal(signal.SIGSTOP)
+    writer.execute("INSERT INTO t VALUES (2, 2)")
+    nodes[2].process.send_signal(signal.SIGCONT)
+    with pytest.raises(psycopg.errors.SerializationFailure):
+        migration.execute("COMMIT")
+    assert value(writer, "count(*) FROM t") == 2
+    migration.execute(f"BEGIN; {statement}; COMMIT")
+
+
 def test_a_node_that_stops_cleanly_frees_its_locks_at_once(nodes):
     taker, holder = connect(nodes[0]), connect(nodes[2])
     value(holder, "pg_advisory_lock(1)")

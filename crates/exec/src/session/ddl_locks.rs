@@ -51,8 +51,22 @@ impl Session {
         if self.block == Block::Explicit && destroys_rows(statement) {
             // A replay that freed these locks would destroy the rows of the writers that have waited for them (K7).
             locks.iter().for_each(|(table, _)| self.shared.table_locks.make_explicit(table.0));
+            self.fence_destroyed(&locks).await?;
         }
         Ok((has_resumed || !locks.is_empty()) && self.versions().version != bound.versions.version)
+    }
+
+    /// Sets barriers on tables whose rows a block destroys. Other nodes open their gates if this one falls silent, and
+    /// the commit validates no rows of these tables. So only a barrier tells it that writers have got in (K6).
+    async fn fence_destroyed(&mut self, locks: &[(DescriptorId, Mode)]) -> Result<()> {
+        if self.node.is_sole_gateway() {
+            return Ok(());
+        }
+        match self.locker()?.lock(locks, Wait::Block, Fence::Explicit).await {
+            // These statements are the way to free a full disk.
+            Err(error) if error.code() != sqlstate::DISK_FULL => Err(error),
+            _ => Ok(()),
+        }
     }
 
     /// Decides whether the locks of a statement may be suspended. If not, the earlier ones are kept too (S10).
