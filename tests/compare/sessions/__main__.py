@@ -3,6 +3,8 @@
 import argparse
 import collections
 import contextlib
+import itertools
+import math
 import os
 import pathlib
 import random
@@ -10,6 +12,9 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+from psycopg.conninfo import make_conninfo
 
 from conftest import Cluster
 
@@ -33,17 +38,24 @@ def new_cluster() -> Iterator[list[str]]:
                 sys.exit("\n".join(panics))
 
 
-def search(servers: Servers, seed: int, seconds: float, shrinks: bool) -> int:
-    """Compares the schedules of this seed and the following ones, at least one. Returns how many differ."""
-    verdicts: collections.Counter[str] = collections.Counter()
+def search(databases: list[Servers], seeds: Iterator[int], seconds: float, shrinks: bool) -> int:
+    """Compares the schedules of these seeds, one in each database at a time. Returns how many differ."""
     end = time.monotonic() + seconds
-    while not verdicts or time.monotonic() < end:
-        verdict = servers.compare(schedule(random.Random(seed)))
-        if isinstance(verdict, Difference):
-            print(f"Seed {seed} differs.\n{servers.shrink(verdict) if shrinks else verdict}\n", flush=True)
-            verdict = "different"
-        verdicts[verdict] += 1
-        seed += 1
+
+    def work(servers: Servers) -> list[str]:
+        found = []
+        for seed in seeds:
+            verdict = servers.compare(schedule(random.Random(seed)))
+            if isinstance(verdict, Difference):
+                print(f"Seed {seed} differs.\n{servers.shrink(verdict) if shrinks else verdict}\n", flush=True)
+                verdict = "different"
+            found.append(verdict)
+            if time.monotonic() >= end:
+                break
+        return found
+
+    with ThreadPoolExecutor(len(databases)) as pool:
+        verdicts = collections.Counter(itertools.chain.from_iterable(pool.map(work, databases)))
     for text, count in verdicts.most_common():
         print(f"{count:6} {text}")
     return verdicts["different"]
@@ -54,6 +66,8 @@ def main() -> int:
                                      description="Plays random schedules of several sessions on Holdfast and on PostgreSQL.")
     parser.add_argument("--postgres", required=True, metavar="URL", help="a PostgreSQL 15, in which a database is made")
     parser.add_argument("--minutes", type=float, default=2, help="0 plays one schedule")
+    parser.add_argument("--schedules", type=int, metavar="N", help="plays N schedules, however long that takes")
+    parser.add_argument("--jobs", type=int, default=1, metavar="N", help="plays N schedules at a time, each in its own database")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32), help="the seed of the first schedule")
     parser.add_argument("--no-shrink", action="store_true", help="prints schedules that differ as they are")
     parser.add_argument("--self-check", action="store_true", help="compares PostgreSQL with itself, to test new statements")
@@ -61,9 +75,17 @@ def main() -> int:
     if not options.self_check and not os.environ.get("HOLDFAST_BIN"):
         parser.error("HOLDFAST_BIN names no binary")
     with contextlib.ExitStack() as stack:
-        postgres = stack.enter_context(new_database(options.postgres, f"holdfast_sessions_{os.getpid()}"))
-        urls = [postgres] if options.self_check else stack.enter_context(new_cluster())
-        return 1 if search(Servers(urls, postgres), options.seed, options.minutes * 60, not options.no_shrink) else 0
+        urls = [options.postgres] if options.self_check else stack.enter_context(new_cluster())
+        databases = []
+        for job in range(options.jobs):
+            name = f"holdfast_sessions_{os.getpid()}_{job}"
+            postgres = stack.enter_context(new_database(options.postgres, name))
+            if not options.self_check:
+                stack.enter_context(new_database(urls[0], name))
+            databases.append(Servers([make_conninfo(url, dbname=name) for url in urls], postgres))
+        seeds = itertools.islice(itertools.count(options.seed), options.schedules)
+        seconds = math.inf if options.schedules else options.minutes * 60
+        return 1 if search(databases, seeds, seconds, not options.no_shrink) else 0
 
 
 sys.exit(main())

@@ -8,6 +8,7 @@ import random
 from dataclasses import dataclass
 
 SESSIONS = "abc"
+TABLES = ["large", "small"]
 # With SETTINGS, the schema of `large` changes online, and that of `small` does not.
 SETUP = [
     "CREATE TABLE large (id int PRIMARY KEY, v int NOT NULL DEFAULT 0)",
@@ -53,6 +54,7 @@ DDL = [
     "ALTER TABLE {t} ALTER v TYPE bigint USING v * 100",
     "ALTER TABLE {t} ALTER v SET DEFAULT {n}",
     "ALTER TABLE {t} ADD CONSTRAINT k{n} CHECK (v < 100)",
+    "ALTER TABLE small ADD CONSTRAINT f{n} FOREIGN KEY (id) REFERENCES large",
     "COMMENT ON TABLE {t} IS '{n}'",
 ]
 # Each migration has one of these, so that it is online.
@@ -75,16 +77,25 @@ def schedule(rng: random.Random) -> list[Step]:
     if rng.random() < 2 / 3:
         body = [rng.choice(BUILDS), *rng.choices(4 * DDL + WRITES, k=rng.randint(1, 2))]
         left["a"] = block(rng, rng.sample(body, len(body)))
+    # Applications tend to use their tables in one order, and rely on having no deadlock then.
+    if rng.random() < 0.5:
+        order = rng.sample(TABLES, len(TABLES))
+        left = {name: in_order(statements, order) for name, statements in left.items()}
     steps: list[Step] = []
     while names := [name for name in sessions if left[name]]:
         # The first session hurries to its last step and then lingers, so that the others meet its locks.
         [name] = rng.choices(names, [1 if name != "a" else 3 if len(left["a"]) > 1 else 0.15 for name in names])
         sql = left[name].pop(0).format(
-            t=rng.choice(["large", "small"]), id=rng.choice([1, 1, 1, 2, 3]), n=100 + len(steps),
+            t=rng.choice(TABLES), id=rng.choice([1, 1, 1, 2, 3]), n=100 + len(steps),
             strength=rng.choice(["UPDATE", "NO KEY UPDATE", "SHARE", "KEY SHARE"]),
             mode=rng.choice(["ROW EXCLUSIVE", "SHARE", "EXCLUSIVE", "ACCESS EXCLUSIVE"]))
         steps.append(Step(len(steps), name, sql))
     return steps
+
+
+def in_order(statements: list[str], order: list[str]) -> list[str]:
+    """The statement after each BEGIN uses the first table, and all others use the second one."""
+    return [sql.replace("{t}", order[before != "BEGIN"]) for before, sql in zip(["", *statements], statements)]
 
 
 def transaction(rng: random.Random) -> list[str]:
