@@ -64,9 +64,10 @@ def test_the_holders_of_a_paused_node_commit_nothing(nodes):
     value(bystander, "pg_advisory_lock(1)")
 
 
-@pytest.mark.parametrize("statement", ["TRUNCATE t", "DROP TABLE t"])
+@pytest.mark.parametrize("statement", ["TRUNCATE t", "DROP TABLE t", "TRUNCATE parent CASCADE", "DROP SCHEMA public CASCADE"])
 def test_a_block_that_has_lost_its_lock_destroys_no_later_row(nodes, statement):
     writer, migration = connect(nodes[0]), connect(nodes[2])
+    migration.execute("CREATE TABLE parent (id int PRIMARY KEY); ALTER TABLE t ADD parent int REFERENCES parent")
     migration.execute(f"BEGIN; {statement}")
     nodes[2].process.send_signal(signal.SIGSTOP)
     writer.execute("INSERT INTO t VALUES (2, 2)")

@@ -506,6 +506,7 @@ impl Ddl<'_> {
                 }
                 if table.kind == RelationKind::Table {
                     self.discard(keys::storage_span(table.storage_id));
+                    self.destroyed.push(table.id);
                 }
                 self.remove(id)
             }

@@ -7,7 +7,8 @@
 //! | after it has run | each other relation that it has changed or removed | [`Ddl::lock_changed`] |
 //!
 //! No DDL can avoid the last two. If the table has changed while they waited, the transaction is replayed, and has the
-//! lock from its start then. The locks need no barrier, because the commit validates what the statement has read.
+//! lock from its start then. Most locks need no barrier, because the commit validates what the statement has read.
+//! [`Ddl::lock_destroyed`] is the exception.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use catalog::access::Privileges;
 use catalog::{DescriptorId, RelationKind, SESSION_SCHEMA, TableDescriptor};
 use datum::Result;
+use datum::error::sqlstate;
 use sql::Statement;
 use sql::statement::*;
 
@@ -247,6 +249,32 @@ pub(super) async fn lock_for_scan(table: DescriptorId, cx: &mut Cx<'_>) -> Resul
 }
 
 impl Ddl<'_> {
+    /// In a transaction block: makes sure that no writer gets into the tables that the statement has truncated or
+    /// dropped, because the commit would destroy its rows too.
+    ///
+    /// Other nodes open their gates if this one falls silent, and the commit validates no rows of these tables. So only
+    /// a barrier tells it that writers have got in (K6).
+    pub(super) async fn lock_destroyed(&mut self) -> Result<()> {
+        let mut tables = std::mem::take(&mut self.destroyed);
+        tables.retain(|table| builds::is_shared(self.node, *table));
+        if tables.is_empty() || !self.tx.online.is_in_block {
+            return Ok(());
+        }
+        let locks: Vec<_> = tables.iter().map(|table| (*table, AccessExclusive)).collect();
+        let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut *self.tx };
+        locker.lock(&locks, Wait::Block, Fence::Never).await?;
+        // A replay that freed these locks would destroy the rows of the writers that have waited for them (K7).
+        tables.iter().for_each(|table| self.shared.table_locks.make_explicit(table.0));
+        if self.node.is_sole_gateway() {
+            return Ok(());
+        }
+        match locker.lock(&locks, Wait::Block, Fence::Explicit).await {
+            // These statements are the way to free a full disk.
+            Err(error) if error.code() != sqlstate::DISK_FULL => Err(error),
+            _ => Ok(()),
+        }
+    }
+
     /// Locks the relations that a statement has changed without naming them, as with CASCADE.
     pub(super) async fn lock_changed(
         &mut self,

@@ -83,6 +83,8 @@ pub(crate) struct Ddl<'s> {
     pub shared: &'s Arc<SessionShared>,
     pub tx: &'s mut Tx,
     pub state: StatementState,
+    /// The tables whose rows the statement has truncated or dropped.
+    pub destroyed: Vec<DescriptorId>,
     /// What the statement reads of the catalog is noted while this exists.
     pub _recording: Option<Recording>,
 }
@@ -170,6 +172,7 @@ impl Ddl<'_> {
         let before = began.catalog.snapshot.clone();
         self.tx.note_impact(written, &|id| impact::broken_by(statement, id, &before));
         self.lock_changed(&began, written, statement).await?;
+        self.lock_destroyed().await?;
         Ok(tag.to_owned())
     }
 

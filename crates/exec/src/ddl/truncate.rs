@@ -83,6 +83,7 @@ impl Ddl<'_> {
         for &id in &wanted {
             let old = self.table(id)?;
             self.replace_storage(&old).await?;
+            self.destroyed.push(id);
             self.tx.note_for_streams(self.node, &old, TableEvent::Truncated { cascade, restart_identity })?;
             if restart_identity {
                 for sequence in self.catalog().owned_sequences(&old, None) {

@@ -85,7 +85,8 @@ impl Ddl<'_> {
         let StatementState { params, session, memory, calls, work_mem, .. } = &self.state;
         let calls = Calls::new(calls.runner, calls.depth);
         let state = StatementState::new(params.clone(), session.clone(), memory.clone(), calls, *work_mem);
-        let mut ddl = Ddl { node: self.node, shared: self.shared, tx, state, _recording: None };
+        let mut ddl =
+            Ddl { node: self.node, shared: self.shared, tx, state, destroyed: Vec::new(), _recording: None };
         ddl.check_constraint(table, name).await
     }
 

@@ -6,7 +6,6 @@ use catalog::{DescriptorId, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use sql::Statement;
-use sql::statement::DropObject;
 use table_locks::stops_writers;
 
 use super::portal::Bound;
@@ -48,25 +47,9 @@ impl Session {
             }
             self.lock_blocking(statement, &mut locks).await?;
         }
-        if self.block == Block::Explicit && destroys_rows(statement) {
-            // A replay that freed these locks would destroy the rows of the writers that have waited for them (K7).
-            locks.iter().for_each(|(table, _)| self.shared.table_locks.make_explicit(table.0));
-            self.fence_destroyed(&locks).await?;
-        }
+        let is_in_block = self.block == Block::Explicit;
+        self.parts()?.0.online.is_in_block = is_in_block;
         Ok((has_resumed || !locks.is_empty()) && self.versions().version != bound.versions.version)
-    }
-
-    /// Sets barriers on tables whose rows a block destroys. Other nodes open their gates if this one falls silent, and
-    /// the commit validates no rows of these tables. So only a barrier tells it that writers have got in (K6).
-    async fn fence_destroyed(&mut self, locks: &[(DescriptorId, Mode)]) -> Result<()> {
-        if self.node.is_sole_gateway() {
-            return Ok(());
-        }
-        match self.locker()?.lock(locks, Wait::Block, Fence::Explicit).await {
-            // These statements are the way to free a full disk.
-            Err(error) if error.code() != sqlstate::DISK_FULL => Err(error),
-            _ => Ok(()),
-        }
     }
 
     /// Decides whether the locks of a statement may be suspended. If not, the earlier ones are kept too (S10).
@@ -179,13 +162,5 @@ impl Session {
             Err(error) if error.code() != sqlstate::LOCK_NOT_AVAILABLE => Err(error),
             _ => Ok(()),
         }
-    }
-}
-
-fn destroys_rows(statement: &Statement) -> bool {
-    match statement {
-        Statement::Truncate { .. } => true,
-        Statement::Drop(drop) => drop.objects.iter().any(|object| matches!(object, DropObject::Table(_))),
-        _ => false,
     }
 }

@@ -350,7 +350,14 @@ impl Session {
         }
         let state = self.statement_state(params)?;
         let Some(tx) = &mut self.tx else { return Err(Error::internal("DDL without a transaction")) };
-        Ok(crate::ddl::Ddl { node: &self.node, shared: &self.shared, tx, state, _recording })
+        Ok(crate::ddl::Ddl {
+            node: &self.node,
+            shared: &self.shared,
+            tx,
+            state,
+            destroyed: Vec::new(),
+            _recording,
+        })
     }
 
     /// SET.

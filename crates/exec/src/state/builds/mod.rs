@@ -38,6 +38,8 @@ pub(crate) struct Online {
     pub is_chosen: bool,
     /// The current statement is a transaction of its own.
     pub is_alone: bool,
+    /// It runs in a transaction block, so its client sees it succeed before the commit.
+    pub is_in_block: bool,
     /// Its locks may be suspended while it runs (S10).
     pub may_suspend: bool,
     /// They may also be suspended for the builds of later statements.
