@@ -93,8 +93,7 @@ impl Partner<'_> {
         self.keep_ddl_out().await?;
         let round = loop {
             // So that the validation in the pause has little left to do.
-            self.tx.txn.catch_up().await?;
-            self.tx.follow_catalog().await?;
+            self.tx.move_to_present().await?;
             self.catch_up(&mut pause).await?;
             self.outwait_holders(&mut pause).await?;
             let began = Instant::now();
@@ -145,8 +144,7 @@ impl Partner<'_> {
     /// Moves the snapshot to this time at least.
     pub(super) async fn read_above(&mut self, at: Timestamp) -> Result<()> {
         if self.tx.txn.read_ts() < at {
-            self.tx.txn.catch_up().await?;
-            self.tx.follow_catalog().await?;
+            self.tx.move_to_present().await?;
         }
         if self.tx.txn.read_ts() < at { Err(serialization_failure()) } else { Ok(()) }
     }

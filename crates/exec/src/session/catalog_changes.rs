@@ -41,8 +41,7 @@ impl Session {
         let (contested, wait) = (std::mem::take(&mut self.log.contested), self.catalog_wait());
         let (tx, _) = self.parts()?;
         tx.queue_at(&contested, wait).await?;
-        tx.txn.catch_up().await?;
-        tx.follow_catalog().await
+        tx.move_to_present().await
     }
 
     /// Before a commit with DDL: waits for its turn, and checks that the DDL holds in the newest catalog. Nothing of the

@@ -57,8 +57,7 @@ impl Session {
                 || bound.plan().is_some_and(|query| query.depends_on.iter().any(|(used, _)| *used == id))
         };
         match before.changes_to(now).iter().any(|change| is_used(change.id)) {
-            true => Err(serialization_failure()
-                .detail("A table has changed while the statement waited for its lock.")),
+            true => Err(table_changed()),
             false => Ok(()),
         }
     }
@@ -85,12 +84,22 @@ impl Session {
         let (before, cancel, deadline) =
             (self.versions(), self.shared.cancel.clone(), self.statement_deadline());
         let is_pure = self.is_pure_reader(bound);
+        let may_replay = self.may_replay_for_write();
         let mut locker = self.locker()?;
         let locking = async {
-            match is_pure {
-                true => locker.finish_reading(weak, noted).await,
-                false => locker.finish_weak(weak, noted, Wait::Block, runs).await,
+            if is_pure {
+                return locker.finish_reading(weak, noted).await;
             }
+            let snapshot = locker.tx.txn.read_ts();
+            locker.finish_weak(weak, noted, Wait::Block, runs).await?;
+            // If the snapshot could not move, the client would see a table as it was before a migration, and then no
+            // replay could save a later write. So the transaction is replayed now, before the client sees that.
+            let has_stayed = noted != Noted::Held && locker.tx.txn.read_ts() == snapshot;
+            if has_stayed && may_replay && locker.tx.changed_by_others().await?.iter().any(|id| weak.has(*id))
+            {
+                return Err(table_changed());
+            }
+            Ok(())
         };
         if cancel.is_running() {
             locking.await?;
@@ -102,6 +111,17 @@ impl Session {
             locked?;
         }
         Ok(self.versions().version != before.version)
+    }
+
+    /// Whether this is a serializable block that may write later, and that a replay can move to a new snapshot. If it
+    /// has only read so far and the results differ there, the replay returns to the old snapshot.
+    fn may_replay_for_write(&self) -> bool {
+        self.block == Block::Explicit
+            && self.log.wanted
+            && self.log.barred.is_none()
+            && self.log.stay_at.is_none()
+            && !self.shared.is_read_only()
+            && !self.shared.is_read_committed()
     }
 
     /// Whether a statement only reads, and a change of its tables cannot fail its transaction afterwards.
@@ -156,4 +176,8 @@ impl Session {
         }
         locks.begin_replay();
     }
+}
+
+fn table_changed() -> Error {
+    serialization_failure().detail("A table has changed while the statement waited for its lock.")
 }

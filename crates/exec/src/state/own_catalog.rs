@@ -171,6 +171,22 @@ impl Tx {
         Ok(())
     }
 
+    /// Moves the snapshot to the present, and the catalog with it. Returns 40001 if something that the transaction has
+    /// read has changed.
+    pub async fn move_to_present(&mut self) -> Result<()> {
+        self.txn.catch_up().await?;
+        self.follow_catalog().await
+    }
+
+    /// The objects that other transactions have changed since its snapshot.
+    pub async fn changed_by_others(&mut self) -> Result<Vec<DescriptorId>> {
+        let (_, newest) = super::transaction::begin(&self.stored, TxnOptions::default()).await?;
+        if newest.version <= self.own.base.version {
+            return Ok(Vec::new());
+        }
+        Ok(self.own.base.changes_to(&newest).iter().map(|change| change.id).collect())
+    }
+
     /// Bases its catalog on another committed one (C3).
     fn rebase(&mut self, committed: Arc<Snapshot>) -> Result<()> {
         let has_own = self.has_ddl() || self.own.lookups.is_some();

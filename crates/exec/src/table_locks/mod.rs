@@ -98,8 +98,7 @@ impl Locker<'_> {
         for lock in locks {
             self.shared.table_locks.take(*lock, options).await.map_err(|error| self.explain(error))?;
         }
-        self.tx.txn.catch_up().await?;
-        self.tx.follow_catalog().await
+        self.tx.move_to_present().await
     }
 
     /// Takes the weak locks of a statement, as far as that needs no waiting. If it returns something,
