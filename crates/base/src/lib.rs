@@ -15,9 +15,13 @@ pub mod metrics;
 pub mod planted;
 pub mod read_sources;
 pub mod round_trips;
+pub mod thresholds;
 pub mod trace;
 pub mod version;
 
 pub use hybrid_clock::{Timestamp, Uptime};
 pub use ids::{NodeId, ProcessId, RangeId, TxnId};
+/// For the macros that declare thresholds and planted bugs.
+#[doc(hidden)]
+pub use inventory;
 pub use key::{Key, Span};

@@ -2,9 +2,15 @@
 //!
 //! A crate lists its bugs with [`planted_bugs!`](crate::planted_bugs). The switches exist only in builds with debug
 //! assertions, which no release has. Without them, `on` is a constant `false`.
+//!
+//! A test in Rust switches a bug on for its own thread. A test that starts real nodes names the bugs in the
+//! environment, for example `HOLDFAST_TEST_PLANT=SkipRecheck,NotifyOnce`, which switches them on in all threads.
 
 use std::cell::Cell;
 use std::thread::LocalKey;
+
+/// The environment variable that lists the bugs of the whole process.
+pub const VARIABLE: &str = "HOLDFAST_TEST_PLANT";
 
 /// One bit for each planted bug of a crate. The value belongs to a thread.
 pub type Switches = LocalKey<Cell<u64>>;
@@ -30,6 +36,31 @@ impl Drop for Planted {
     }
 }
 
+/// The names of the bugs of one crate, in the order of their bits.
+#[doc(hidden)]
+pub struct BugNames(pub &'static [&'static str]);
+
+inventory::collect!(BugNames);
+
+impl BugNames {
+    /// The switches with which each thread starts.
+    pub fn initial_switches(&self) -> u64 {
+        let bit = |name: &String| self.0.iter().position(|known| *known == name.as_str());
+        from_environment().iter().filter_map(bit).fold(0, |switches, bit| switches | (1u64 << bit))
+    }
+}
+
+/// The names in [`VARIABLE`].
+pub fn from_environment() -> Vec<String> {
+    let list = std::env::var(VARIABLE).unwrap_or_default();
+    list.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect()
+}
+
+/// Whether this program has a planted bug with this name. A build without debug assertions has none.
+pub fn exists(name: &str) -> bool {
+    inventory::iter::<BugNames>.into_iter().any(|names| names.0.contains(&name))
+}
+
 /// Defines the enum `Bug` with these variants, `plant` to switch a bug on, and `on` to ask for it.
 #[macro_export]
 macro_rules! planted_bugs {
@@ -39,8 +70,14 @@ macro_rules! planted_bugs {
         pub enum Bug { $($(#[$doc])* $name,)* }
 
         #[cfg(debug_assertions)]
+        const BUG_NAMES: $crate::planted::BugNames = $crate::planted::BugNames(&[$(stringify!($name)),*]);
+
+        #[cfg(debug_assertions)]
+        $crate::inventory::submit! { BUG_NAMES }
+
+        #[cfg(debug_assertions)]
         ::std::thread_local! {
-            static SWITCHES: ::std::cell::Cell<u64> = const { ::std::cell::Cell::new(0) };
+            static SWITCHES: ::std::cell::Cell<u64> = ::std::cell::Cell::new(BUG_NAMES.initial_switches());
         }
 
         /// Switches a bug on in this thread, until the result is dropped.
