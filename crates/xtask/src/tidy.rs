@@ -64,7 +64,8 @@ const LAYERS: &[(&str, u32)] = &[
     ("changefeeds", 10),
     ("server", 11),
     ("sink-clients", 11),
-    ("holdfast", 12),
+    ("admin-api", 12),
+    ("holdfast", 13),
     ("sim", 12),
     ("xtask", 99),
     ("fuzz", 99),
@@ -115,7 +116,7 @@ const KV_LAYER: &[&str] = &["replica", "range", "storage", "storage-rocks"];
 const HOMES: &[(&str, &[&str])] = &[
     ("pgwire", &["gateway"]),
     ("openraft", &["replica"]),
-    ("tonic", &["rpc"]),
+    ("tonic", &["rpc", "admin-api"]),
     ("rocksdb", &["storage-rocks"]),
     ("librocksdb-sys", &["storage-rocks"]),
     ("sqlparser", &["import"]),
