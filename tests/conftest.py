@@ -4,6 +4,7 @@ HOLDFAST_BIN is the binary; `cargo xtask test` sets it. Every node has its own d
 With HOLDFAST_NODES=3 the shared node is a cluster of three, and each connection goes to the next of them.
 """
 
+import contextlib
 import fcntl
 import os
 import pathlib
@@ -19,7 +20,8 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 
 import pytest
 
-from chaos.certs import Certs
+import harness
+from harness import Certs
 from chaos.cluster import RPC_PORTS, own_host
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
@@ -139,7 +141,7 @@ class Cluster:
                     for node in self.nodes:
                         node.process.kill()
                 ready.result()
-        balancer = [sys.executable, ROOT / "tests" / "balancer.py", *(str(node.port) for node in self.nodes)]
+        balancer = [sys.executable, ROOT / "tests/harness/balancer.py", *(node.sql_addr for node in self.nodes)]
         self.balancer = subprocess.Popen(balancer, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.host, self.port = "127.0.0.1", int(self.balancer.stdout.readline())
         self.sql_addr = f"{self.host}:{self.port}"
@@ -229,13 +231,20 @@ def urls(trio):
 
 
 def make_certs(directory):
-    return Certs(os.environ["HOLDFAST_BIN"], directory)
+    return Certs(directory, os.environ["HOLDFAST_BIN"])
 
 
 @pytest.fixture
 def certs(tmp_path):
     """Certificates of the test's own."""
     return make_certs(tmp_path / "certs")
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    """Starts clusters that end with the test. It takes the arguments of `harness.cluster`."""
+    with contextlib.ExitStack() as stack:
+        yield lambda count=1, **options: stack.enter_context(harness.cluster(count, **{"folder": tmp_path, **options}))
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@
 import argparse
 import contextlib
 
-from chaos.certs import Certs
+from harness import Certs
 
 from .measure import Side, prepare
 from .report import Report
@@ -15,7 +15,7 @@ SERIAL = "-c max_parallel_workers_per_gather=0"
 
 def start(stack: contextlib.ExitStack, options: argparse.Namespace, tls: bool) -> dict[str, Server]:
     """The two servers, by name."""
-    certs, suffix = (Certs(options.binary, temporary(stack) / "certs"), ", TLS") if tls else (None, "")
+    certs, suffix = (Certs(temporary(stack) / "certs", options.binary), ", TLS") if tls else (None, "")
     servers: dict[str, Server] = {f"Holdfast{suffix}": Holdfast(stack, options.binary, options.nodes, certs, options.follower)}
     if options.against:
         servers[f"other build{suffix}"] = Holdfast(stack, options.against, options.nodes, certs, options.follower)

@@ -3,7 +3,7 @@
 import argparse
 import contextlib
 
-from chaos.certs import Certs
+from harness import Certs
 
 from .measure import Side, prepare
 from .report import Report
@@ -36,7 +36,7 @@ def run(dimension: str, options: argparse.Namespace, report: Report) -> None:
     # Sides with the same table share a server.
     workloads = {table: {name: WORKLOADS[name](options.rows, table) for name in names} for _, table, _ in both}
     with contextlib.ExitStack() as stack:
-        certs = Certs(options.binary, temporary(stack) / "certs") if options.tls else None
+        certs = Certs(temporary(stack) / "certs", options.binary) if options.tls else None
         servers = {table: Holdfast(stack, options.binary, options.nodes, certs, options.follower) for table in workloads}
         described = {table: prepare(server, list(workloads[table].values())) for table, server in servers.items()}
         report.begin({label: described[table] for label, table, _ in both})

@@ -16,7 +16,7 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 from psycopg.rows import dict_row
 
-from chaos.certs import Certs
+from harness import Certs
 from chaos.cluster import RPC_PORTS, Node, own_host
 
 APP = {"user": "app", "password": "pencil"}

@@ -14,16 +14,16 @@ from typing import IO, Any
 
 import psycopg
 
-from .certs import Certs
+from harness import Certs
 
-HERE = pathlib.Path(__file__).resolve().parent
+HERE = pathlib.Path(__file__).resolve().parent.parent / "harness"
 HOLD = -1
 # A text in each row of the history. With TLS, nobody between the nodes can read it.
 MARKER = "in-clear-text"
 PAGE = os.sysconf("SC_PAGE_SIZE")
 
 
-RPC_PORTS = itertools.count(7433)
+RPC_PORTS = itertools.count(17433)
 
 
 def own_host() -> str:
@@ -220,7 +220,7 @@ class Cluster:
 
     def __init__(self, folder: pathlib.Path, binary: str, count: int = 3, secure: bool = False) -> None:
         self.folder = folder
-        self.certs = Certs(binary, folder / "certs") if secure else None
+        self.certs = Certs(folder / "certs", binary) if secure else None
         self.flags = self.certs.flags if self.certs else []
         preload = folder / "preload.so"
         subprocess.run(["gcc", "-O2", "-shared", "-fPIC", "-o", preload, HERE / "preload.c", "-ldl"], check=True)

@@ -11,7 +11,7 @@ import pytest
 from chaos.cluster import RPC_PORTS, own_host
 from conftest import Founder, eventually, psql
 from features.notifying import SMALL_QUEUES, fill, heard, listener, notify
-from relay import Relay
+from harness import Relay
 
 
 def addresses():

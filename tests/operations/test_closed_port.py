@@ -5,7 +5,7 @@ import pytest
 
 from chaos.cluster import RPC_PORTS, own_host
 from conftest import Founder, eventually, holdfast, psql
-from relay import Relay
+from harness import Relay
 
 
 def is_ready(node):

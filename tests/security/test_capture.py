@@ -8,7 +8,7 @@ import struct
 import psycopg
 import pytest
 from conftest import Founder, holdfast
-from relay import Relay
+from harness import Relay
 from test_logins import SSL_REQUEST
 
 from chaos.cluster import MARKER, RPC_PORTS, own_host

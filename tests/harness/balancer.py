@@ -1,4 +1,4 @@
-"""Sends each connection to the next of some ports: `python balancer.py PORT …` prints its own, and ends with its input.
+"""Sends each connection to the next of some addresses: `python balancer.py HOST:PORT …` prints its own port, and ends with its input.
 
 A process of its own: a driver that waits for an answer may keep every thread of the tests waiting.
 """
@@ -9,9 +9,9 @@ import sys
 from collections.abc import Iterator
 
 
-async def serve(turns: Iterator[int], reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def serve(turns: Iterator[str], reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     try:
-        there, back = await asyncio.open_connection("127.0.0.1", next(turns))
+        there, back = await asyncio.open_connection(*next(turns).split(":"))
     except OSError:
         return writer.close()
 
@@ -28,12 +28,12 @@ async def serve(turns: Iterator[int], reader: asyncio.StreamReader, writer: asyn
     await asyncio.gather(copy(reader, back), copy(there, writer))
 
 
-async def main(ports: list[int]) -> None:
-    turns = itertools.cycle(ports)
+async def main(addrs: list[str]) -> None:
+    turns = itertools.cycle(addrs)
     server = await asyncio.start_server(lambda *streams: serve(turns, *streams), "127.0.0.1", 0)
     print(server.sockets[0].getsockname()[1], flush=True)
     await asyncio.to_thread(sys.stdin.read)
 
 
 if __name__ == "__main__":
-    asyncio.run(main([int(port) for port in sys.argv[1:]]))
+    asyncio.run(main(sys.argv[1:]))

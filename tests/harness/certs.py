@@ -3,12 +3,15 @@
 import pathlib
 import subprocess
 
+from .commands import default_binary
+
 
 class Certs:
     """An authority, a certificate for nodes, and one for the client root."""
 
-    def __init__(self, binary: str, folder: pathlib.Path) -> None:
-        self.binary, self.folder = binary, folder
+    def __init__(self, folder: pathlib.Path, binary: str | None = None) -> None:
+        self.folder = folder
+        self.binary = binary or default_binary()
         self.flags = ["--certs-dir", str(folder)]
         self.authority = str(folder / "ca.crt")
         self.create("ca")

@@ -1,0 +1,76 @@
+"""A disk that can stall, fail and lose power. `preload.c` is loaded into the node, and looks for flag files."""
+
+import os
+import pathlib
+import random
+import struct
+from typing import Literal
+
+from .commands import compiled
+
+
+class Disk:
+    """The disk below one data directory."""
+
+    def __init__(self, directory: pathlib.Path) -> None:
+        self._directory = directory
+        self._synced = directory.with_suffix(".synced")
+        self.library = preload_library()
+        self.env = {"CHAOS_DISK": str(directory)}
+
+    def trouble(self, kind: Literal["stall", "fail"]) -> None:
+        """Makes syncs and writes wait, or fail with EIO."""
+        self._directory.with_suffix(f".{kind}").touch()
+
+    def slow(self, ms: int) -> None:
+        """Makes each sync take this long."""
+        # A sync may read the file at any moment, so it gets its name when it is complete.
+        partial = self._directory.with_suffix(".partial")
+        partial.write_text(str(ms))
+        partial.rename(partial.with_suffix(".slow"))
+
+    def heal(self) -> None:
+        for suffix in (".stall", ".fail", ".slow"):
+            self._directory.with_suffix(suffix).unlink(missing_ok=True)
+
+    def settle(self) -> None:
+        """Counts all files as synced. Call it after copying files into the directory."""
+        with open(self._synced, "ab") as synced:
+            for path in self._directory.rglob("*"):
+                if path.is_file():
+                    synced.write(struct.pack("=QQ", path.stat().st_ino, path.stat().st_size))
+
+    def lose_power(self, random: random.Random) -> int:
+        """Removes all or some of what a killed node had not synced. Returns the number of lost bytes.
+
+        A file may lose its end, or keep its length and have a sector that was never written.
+        """
+        safe: dict[int, int] = {}
+        for inode, size in struct.iter_unpack("=QQ", self._synced.read_bytes()):
+            safe[inode] = max(size, safe.get(inode, 0))
+        lost = 0
+        for path in self._directory.rglob("*"):
+            about = path.stat()
+            kept = safe.get(about.st_ino, 0)
+            if path.is_file() and kept < about.st_size:
+                torn = random.randint(kept, about.st_size)
+                if random.random() < 0.5:
+                    lost += blank_sectors(path, torn, about.st_size)
+                    continue
+                kept = random.choice([kept, torn])
+                os.truncate(path, kept)
+                lost += about.st_size - kept
+        return lost
+
+
+def preload_library() -> pathlib.Path:
+    return compiled("preload.c", "-shared", "-fPIC", "-ldl")
+
+
+def blank_sectors(path: pathlib.Path, start: int, end: int, sector: int = 512) -> int:
+    """Zeroes from a place in a file to the end of its sector, or to the end of the file; how many bytes."""
+    end = min(end, (start // sector + 1) * sector)
+    with open(path, "r+b") as file:
+        file.seek(start)
+        file.write(bytes(end - start))
+    return end - start
