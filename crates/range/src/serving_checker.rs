@@ -5,6 +5,8 @@
 //!   lease covers after it was replaced: its successors write above that.
 //! - No write is applied that was accepted at or below a timestamp at which another transaction had read the key (T1,
 //!   T7).
+//! - A leaseholder that writes a key knows of all earlier reads of it, also of those before a split, a merge or a change
+//!   of the leader (T7). Most writes lie above such reads by chance, so the rule before this one rarely shows a loss.
 //! - A leaseholder grants no lock at or below a timestamp that an earlier one has served (RC5).
 //!
 //! Without debug assertions, which no release has, all of this does nothing.
@@ -42,6 +44,7 @@ mod history {
         points: HashMap<Key, Vec<(Timestamp, Option<TxnId>)>>,
         spans: VecDeque<(Span, Timestamp, Option<TxnId>)>,
         pub wrong: Option<String>,
+        pub forgotten_read: Option<String>,
     }
 
     thread_local! {
@@ -126,7 +129,10 @@ mod history {
         pub fn read_above(&self, key: &Key, at: Timestamp, writer: TxnId) -> Option<Timestamp> {
             let others = |read_ts: Timestamp, reader: Option<TxnId>| read_ts >= at && reader != Some(writer);
             let points = self.points.get(key).into_iter().flatten().copied();
-            let spans = self.spans.iter().filter(|(span, _, _)| span.contains(key.as_bytes()));
+            let spans = self
+                .spans
+                .iter()
+                .filter(|(span, read_ts, _)| *read_ts >= at && span.contains(key.as_bytes()));
             points
                 .chain(spans.map(|(_, read_ts, reader)| (*read_ts, *reader)))
                 .find(|(read_ts, reader)| others(*read_ts, *reader))
@@ -154,6 +160,13 @@ pub(crate) fn is_watching() -> bool {
 #[cfg(debug_assertions)]
 pub fn wrong() -> Option<String> {
     history::with(|seen| seen.wrong.clone()).flatten()
+}
+
+/// The first read since the last call below which a leaseholder would have allowed a write. It is a violation unless a
+/// clock was wrong by more than `--max-offset`.
+#[cfg(debug_assertions)]
+pub fn take_forgotten_read() -> Option<String> {
+    history::with(|seen| seen.forgotten_read.take()).flatten()
 }
 
 /// This incarnation grants a read lease. It does not count for RC5: a transfer of the leadership takes it back.
@@ -201,10 +214,20 @@ pub(crate) fn accepts<W: Write>(core: &Core, command: &W, registered: &Command) 
     })?;
     let wrong = read
         .map(|(key, read_ts)| format!("{key} is written at {at}, and was read at {read_ts} before (T1, T7)"));
+    let thresholds = *core.thresholds.lock();
+    let forgotten_read = history::with(|seen| {
+        wanted.keys.iter().map(|(key, _)| *key).find_map(|key| {
+            let cached = core.ts_cache.floor(key.as_bytes(), Some(wanted.txn.id));
+            let floor = cached.max(thresholds.closed).max(thresholds.gc);
+            let read_ts = seen.read_above(key, floor.next(), wanted.txn.id)?;
+            Some(format!("{range} allows writes of {key} above {floor}, but it was read at {read_ts} (T7)"))
+        })
+    })?;
     Some(Box::new(move || {
         history::with(|seen| {
             seen.writes(range, &chain, at);
             seen.wrong = seen.wrong.take().or(wrong);
+            seen.forgotten_read = seen.forgotten_read.take().or(forgotten_read);
         });
     }))
 }

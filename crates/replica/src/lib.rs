@@ -57,6 +57,8 @@ pub use raft::snapshot_progress::SnapshotProgress;
 pub use raft::{Message, Reply, Transport, TransportError};
 #[cfg(debug_assertions)]
 pub use raft_faults::misbehave;
+#[cfg(debug_assertions)]
+pub use replica::lease_checker;
 pub use store::{
     Followers, LogSizes, OpenError, Parts, RangeSelection, Store, bootstrap, damaged_engine, descriptors,
     join, lost_quorum,

@@ -47,6 +47,8 @@ mod check_quorum;
 mod closed_ts;
 mod consistency;
 mod export;
+#[cfg(debug_assertions)]
+pub mod lease_checker;
 mod liveness;
 mod progress;
 mod transfer;
@@ -396,6 +398,8 @@ impl Replica {
         if self.change_status(Status::is_open, Status::Leading(incarnation.clone())).is_none() {
             return incarnation.end();
         }
+        #[cfg(debug_assertions)]
+        lease_checker::begins(self, &incarnation);
         shared.metrics.incarnations.inc();
         tracing::info!(range = %self.range, term, %low_water_mark, "leading");
         // This leader resolves the intents that earlier leaders have left.

@@ -160,6 +160,11 @@ impl Node {
         &self.sql
     }
 
+    /// The replicas of this node. The simulator aims its faults with them.
+    pub fn store(&self) -> &Store {
+        &self.store
+    }
+
     /// The versions of this node, which are durable, and their changes.
     pub fn versions(&self) -> tokio::sync::watch::Receiver<rpc::Versions> {
         self.network.watch_versions()

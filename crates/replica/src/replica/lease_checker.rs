@@ -1,0 +1,57 @@
+//! Checks, for the simulator, that the leases of a range do not overlap (T7, T7a).
+//!
+//! A new leaseholder writes above its low-water mark. So when it begins, no leaseholder of an earlier term may still be
+//! able to serve a timestamp above that mark. Clients would notice an overlap only if one read at the old leaseholder
+//! and another wrote at the new one, both within a fraction of a second.
+//!
+//! The checker sees all nodes of the current thread. It exists only in builds with debug assertions.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use base::{NodeId, RangeId};
+use range::Proposer;
+
+use super::{Incarnation, Replica};
+
+#[derive(Default)]
+struct Leases {
+    /// The replicas that have led each range.
+    leaders: BTreeMap<RangeId, BTreeMap<NodeId, Weak<Replica>>>,
+    overlap: Option<String>,
+}
+
+thread_local! {
+    static LEASES: RefCell<Option<Leases>> = const { RefCell::new(None) };
+}
+
+/// Starts to watch this thread.
+pub fn watch() {
+    LEASES.set(Some(Leases::default()));
+}
+
+/// The first overlap since the last call. It is a violation unless a clock was wrong by more than `--max-offset`.
+pub fn take_overlap() -> Option<String> {
+    LEASES.with_borrow_mut(|leases| leases.as_mut()?.overlap.take())
+}
+
+/// Compares a new incarnation of `replica` with those that other nodes still have.
+pub(super) fn begins(replica: &Arc<Replica>, new: &Incarnation) {
+    LEASES.with_borrow_mut(|leases| {
+        let Some(Leases { leaders, overlap }) = leases else { return };
+        let leaders = leaders.entry(replica.range).or_default();
+        leaders.insert(replica.shared.node, Arc::downgrade(replica));
+        for other in leaders.values().filter_map(Weak::upgrade) {
+            let Some(old) = other.incarnation().filter(|old| old.term < new.term) else { continue };
+            // The memory of a simulated process can outlive it.
+            let is_running = other.tasks.lock().iter().any(|task| !task.is_finished());
+            if is_running && Proposer::lease_covers(&*old.proposer, new.low_water_mark.next()) {
+                overlap.get_or_insert(format!(
+                    "{} leads {} and may write above {}, where {} may still serve reads under its lease (T7a)",
+                    replica.shared.node, replica.range, new.low_water_mark, other.shared.node
+                ));
+            }
+        }
+    });
+}
