@@ -5,7 +5,7 @@ use datum::Error;
 use proto::{BoxFuture, SessionSignal, SessionStatus};
 use system_views::IndexBuild;
 
-use crate::advisory::{Announcement, Usage};
+use crate::advisory::Announcer;
 use crate::blocking::BusySession;
 use crate::counters::{CounterFilter, NodeCounters};
 use crate::jobs::Job;
@@ -19,7 +19,7 @@ const COUNTER_BITS: u32 = 20;
 const NODES: u64 = 1 << (31 - COUNTER_BITS);
 
 /// Access to the sessions of other nodes.
-pub trait Gateways: Send + Sync {
+pub trait Gateways: Announcer {
     /// Whether the cluster has other nodes.
     fn has_others(&self) -> bool;
 
@@ -62,9 +62,6 @@ pub trait Gateways: Send + Sync {
 
     /// The index builds of all other nodes.
     fn index_builds(&self) -> BoxFuture<'_, Gathered<Vec<IndexBuild>>>;
-
-    /// Calls [`crate::Node::hear_advisory_requests`] at all other nodes that can be reached. Returns their answers.
-    fn announce(&self, announcement: Announcement) -> BoxFuture<'_, Vec<Usage>>;
 }
 
 /// What several nodes have answered.

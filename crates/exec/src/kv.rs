@@ -294,6 +294,11 @@ impl Txn {
         self.note(begun)
     }
 
+    /// Unwraps the transaction. It must have no postponed checks.
+    pub fn into_inner(self) -> Transaction {
+        self.inner
+    }
+
     /// Whether its read set is empty.
     pub fn is_unread(&self) -> bool {
         self.inner.read_set().is_empty()

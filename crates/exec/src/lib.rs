@@ -38,6 +38,7 @@
 //! Statements reach a crate above this one through a trait, such as [`backups::Backups`].
 
 mod advisory;
+mod advisory_host;
 pub mod api;
 pub mod audit;
 mod auto_analyze;
@@ -112,7 +113,10 @@ mod view_state;
 mod waits;
 mod zones;
 
-pub use advisory::{Announcement as AdvisoryAnnouncement, Peers as AdvisoryPeers, Usage as AdvisoryUsage};
+pub use advisory::{
+    Announcement as AdvisoryAnnouncement, Announcer as AdvisoryAnnouncer, Peers as AdvisoryPeers,
+    Usage as AdvisoryUsage,
+};
 pub use api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, Startup, TxnStatus};
 pub use cancel::CancelHandle;
 pub use catalog::keys::{

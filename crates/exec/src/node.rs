@@ -17,6 +17,7 @@ use proto::{BoxFuture, RangeAdmin};
 use txn::Coordinator;
 
 use crate::advisory::Manager;
+use crate::advisory_host::AdvisoryHost;
 use crate::backups::Backups;
 use crate::cancel::Reason;
 use crate::changefeeds::Changefeeds;
@@ -232,8 +233,14 @@ impl Node {
         let statement_metrics = StatementMetrics::new(registry);
         let digest_key = DigestKey(parts.env.secret_rng().next_u128());
         let started = to_postgres(parts.env.clock().wall());
-        let advisory = Manager::new(&parts.coordinator, parts.env.clone(), parts.version.clone());
         let waits = lock_waits::Waits::new(parts.coordinator.node(), parts.env.clone(), registry);
+        let advisory = Manager::new(
+            &parts.coordinator,
+            parts.env.clone(),
+            parts.version.clone(),
+            waits.clone(),
+            Arc::new(AdvisoryHost),
+        );
         waits.add_holders(Arc::<Manager>::downgrade(&advisory));
         let catalog = StoredCatalog::new(&parts.coordinator, &parts.env);
         let barriers = Arc::new(StoredBarriers::new(catalog.clone()));

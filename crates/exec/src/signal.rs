@@ -15,7 +15,7 @@ use crate::notify::Outgoing;
 impl Node {
     /// Sets how signals reach the sessions of other nodes. Call it once.
     pub fn set_gateways(&self, gateways: Arc<dyn Gateways>) {
-        self.advisory.set_gateways(Arc::downgrade(&gateways));
+        self.advisory.set_announcer(Arc::<dyn Gateways>::downgrade(&gateways));
         // A second call is ignored, because it would reach the same sessions.
         let _ = self.gateways.set(gateways);
     }

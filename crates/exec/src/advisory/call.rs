@@ -10,14 +10,12 @@ use datum::{Error, Result};
 use lock_waits::Verdict;
 
 use super::deadlock::Cycle;
-use super::{Call, LockKey, Mode, Scope, SessionLocks};
-use crate::cancel::CancelHandle;
-use crate::error::lock_timeout;
-use crate::node::Node;
-use crate::waits::deadlock_detected;
+use super::{Call, LockKey, Mode, Scope, SessionHandle, SessionLocks};
 
 /// How long a session waits for a lock.
 pub(crate) struct WaitLimits {
+    /// When the wait begins, as pg_locks shows it: microseconds since 2000-01-01 UTC.
+    pub since: i64,
     /// lock_timeout
     pub lock_timeout: Option<Duration>,
     /// deadlock_timeout
@@ -31,21 +29,20 @@ impl SessionLocks {
     /// 55P03 or 40P01 after a wait. 57P01 if the session has lost its locks.
     pub async fn call(
         &self,
-        node: &Arc<Node>,
         call: Call,
         limits: WaitLimits,
-        cancel: &CancelHandle,
+        session: &Arc<dyn SessionHandle>,
     ) -> Result<(bool, Option<Error>)> {
-        self.check_lease(cancel)?;
+        self.check_lease(session.as_ref())?;
         if let Some(done) = self.done_before(&call) {
             return Ok((done, None));
         }
         let (done, warning) = match call {
             Call::Lock { key, mode, scope, wait } => {
-                let got = self.holds(key, mode) || self.take(node, key, mode, wait, limits, cancel).await?;
+                let got = self.holds(key, mode) || self.take(key, mode, wait, limits, session).await?;
                 if got {
                     self.count(key, mode, scope);
-                    self.check_lease(cancel)?;
+                    self.check_lease(session.as_ref())?;
                 }
                 (got, None)
             }
@@ -69,14 +66,13 @@ impl SessionLocks {
 
     async fn take(
         &self,
-        node: &Arc<Node>,
         key: LockKey,
         mode: Mode,
         wait: bool,
         limits: WaitLimits,
-        cancel: &CancelHandle,
+        session: &Arc<dyn SessionHandle>,
     ) -> Result<bool> {
-        let mut request = self.manager.request(key, self.pid, mode, !wait, node.now(), cancel.clone())?;
+        let mut request = self.manager.request(key, self.pid, mode, !wait, limits.since, session.clone())?;
         let _span = base::trace::span(base::trace::Kind::LockWait);
         let mut timeout = pin!(async {
             match limits.lock_timeout {
@@ -89,16 +85,16 @@ impl SessionLocks {
             return tokio::select! {
                 biased;
                 answer = request.answer() => answer,
-                () = timeout => Err(lock_timeout()),
+                () = timeout => Err(self.manager.host.lock_timeout()),
             };
         }
-        let mut waiting = node.waits.begin(self.pid, key.lock(mode));
-        let mut older_search = pin!(self.search_by_lists(node, limits.deadlock_timeout));
+        let mut waiting = self.manager.waits.begin(self.pid, key.lock(mode));
+        let mut older_search = pin!(self.search_by_lists(limits.deadlock_timeout));
         let detail = loop {
             tokio::select! {
                 biased;
                 answer = request.answer() => return answer,
-                () = &mut timeout => return Err(lock_timeout()),
+                () = &mut timeout => return Err(self.manager.host.lock_timeout()),
                 verdict = waiting.verdict() => match verdict {
                     Verdict::Fail { detail } => break detail,
                     Verdict::Overtake { .. } => request.overtake(),
@@ -109,15 +105,15 @@ impl SessionLocks {
             }
         };
         self.forbid_retry();
-        Err(deadlock_detected(detail))
+        Err(Error::new(sqlstate::DEADLOCK_DETECTED, "deadlock detected").detail(detail))
     }
 
     /// Below cluster version 6: completes if this session must end a deadlock among advisory locks of several nodes.
-    async fn search_by_lists(&self, node: &Node, every: Duration) {
+    async fn search_by_lists(&self, every: Duration) {
         let mut seen: Option<Cycle> = None;
-        while !node.version.is_active(Version::RELEASE_0_3) {
+        while !self.manager.version.is_active(Version::RELEASE_0_3) {
             tokio::time::sleep(every).await;
-            if node.is_sole_gateway() || !self.holds_any() {
+            if self.manager.is_sole_gateway() || !self.holds_any() {
                 continue;
             }
             let cycle = Box::pin(self.manager.cycle(self.pid)).await.unwrap_or_else(|error| {

@@ -10,14 +10,14 @@ use std::sync::Arc;
 use base::encoding::{put_u64, take_u64};
 use base::{Key, NodeId, ProcessId};
 use bytes::Bytes;
-use catalog::keys;
+use catalog::{corrupt, keys};
 use datum::Result;
 use txn::{Coordinator, ScanOptions, Transaction, TxnOptions};
 
+use super::Host;
 use super::deadlock::{Edge, Round};
 use super::lease_records::Challenge;
 use super::{LockKey, Mode};
-use crate::error::{corrupt, from_txn};
 
 const FORMAT: u8 = 1;
 /// The number of rows from which one transaction removes void claims.
@@ -98,12 +98,13 @@ pub(crate) fn recode(bytes: &[u8]) -> Result<Vec<u8>> {
 /// Changes the rows on behalf of one process.
 pub(super) struct Claims {
     coordinator: Arc<Coordinator>,
+    host: Arc<dyn Host>,
 }
 
 impl Claims {
     /// The claims of this coordinator's process.
-    pub fn new(coordinator: Arc<Coordinator>) -> Claims {
-        Claims { coordinator }
+    pub fn new(coordinator: Arc<Coordinator>, host: Arc<dyn Host>) -> Claims {
+        Claims { coordinator, host }
     }
 
     /// The id of the node, and of this run of its process.
@@ -131,7 +132,7 @@ impl Claims {
                 Ok(others)
             })
         });
-        changed.await.map_err(|error| from_txn(&error))
+        changed.await.map_err(|error| self.host.sql_error(&error))
     }
 
     /// Writes the list of this process's waiting sessions, and reads the lists of all processes.
@@ -142,11 +143,11 @@ impl Claims {
             let mine = mine.clone();
             Box::pin(async move { txn.put(keys::advisory_waits(node), mine) })
         });
-        write.await.map_err(|error| from_txn(&error))?;
+        write.await.map_err(|error| self.host.sql_error(&error))?;
         let read = self.coordinator.run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
             Box::pin(async move { txn.scan_all(keys::all_advisory_waits(), ScanOptions::default()).await })
         });
-        let rows = read.await.map_err(|error| from_txn(&error))?;
+        let rows = read.await.map_err(|error| self.host.sql_error(&error))?;
         rows.iter().map(|(_, value)| Round::decode(value)).collect()
     }
 
@@ -187,7 +188,7 @@ impl Claims {
                     Ok(())
                 })
             });
-            removed.await.map_err(|error| from_txn(&error))?;
+            removed.await.map_err(|error| self.host.sql_error(&error))?;
         }
         Ok(())
     }
@@ -196,7 +197,7 @@ impl Claims {
         let read = self.coordinator.run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
             Box::pin(async move { txn.scan_all(keys::all_advisory_locks(), ScanOptions::default()).await })
         });
-        let rows = read.await.map_err(|error| from_txn(&error))?;
+        let rows = read.await.map_err(|error| self.host.sql_error(&error))?;
         rows.into_iter().map(|(row, value)| Ok((row, decode(&value)?))).collect()
     }
 }

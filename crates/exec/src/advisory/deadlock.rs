@@ -13,10 +13,10 @@ use base::encoding::{put_i64, put_u32, put_u64, take_i64, take_u32, take_u64};
 use base::map::HashSet;
 use base::{NodeId, ProcessId};
 use catalog::DescriptorId;
+use catalog::corrupt;
 use datum::Result;
 
 use super::{LockKey, Mode};
-use crate::error::corrupt;
 
 const FORMAT: u8 = 1;
 

@@ -11,19 +11,16 @@
 //! The commit of a session with advisory locks validates that the fence of its node was not written. Each write of a
 //! fence also raises the catalog's version, so the read lease on that version covers the validation.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use base::encoding::{put_u64, take_u64};
 use base::{NodeId, Timestamp};
 use bytes::Bytes;
-use catalog::keys;
+use catalog::{corrupt, keys};
 use datum::Result;
 use txn::{Coordinator, Transaction, TxnOptions};
 
-use crate::error::{corrupt, from_txn};
-use crate::kv::Txn;
-use crate::stored_catalog;
+use super::Host;
 
 const FORMAT: u8 = 1;
 
@@ -39,16 +36,21 @@ pub(super) enum Challenge {
 /// Reads and changes the records on behalf of one process.
 pub(super) struct LeaseRecords {
     coordinator: Arc<Coordinator>,
+    host: Arc<dyn Host>,
 }
 
 impl LeaseRecords {
-    pub fn new(coordinator: Arc<Coordinator>) -> LeaseRecords {
-        LeaseRecords { coordinator }
+    pub fn new(coordinator: Arc<Coordinator>, host: Arc<dyn Host>) -> LeaseRecords {
+        LeaseRecords { coordinator, host }
     }
 
     /// A timestamp above all that this process has read or written.
     pub async fn now(&self) -> Result<Timestamp> {
-        self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&txn::Error::from(error)))
+        self.coordinator
+            .clock()
+            .wait_now()
+            .await
+            .map_err(|error| self.host.sql_error(&txn::Error::from(error)))
     }
 
     /// Makes sure that this node is not challenged. Returns how often its lease was revoked.
@@ -66,7 +68,7 @@ impl LeaseRecords {
                 Ok(fence)
             })
         });
-        revocations(renewed.await.map_err(|error| from_txn(&error))?)
+        revocations(renewed.await.map_err(|error| self.host.sql_error(&error))?)
     }
 
     /// Challenges a node, unless it is challenged already. Returns the challenge that stands.
@@ -81,25 +83,27 @@ impl LeaseRecords {
                 Ok(challenge)
             })
         });
-        standing.await.map_err(|error| from_txn(&error))
+        standing.await.map_err(|error| self.host.sql_error(&error))
     }
 
     /// The challenge of a node, if one stands.
     pub async fn standing(&self, node: NodeId) -> Result<Option<Challenge>> {
         let read = self.coordinator.run(TxnOptions::default(), |txn| Box::pin(Challenge::read(txn, node)));
-        read.await.map_err(|error| from_txn(&error))
+        read.await.map_err(|error| self.host.sql_error(&error))
     }
 
     /// Revokes the lease of a node, if this challenge still stands. Returns whether it did.
     pub async fn revoke(&self, node: NodeId, challenge: Challenge) -> Result<bool> {
         let (mut txn, revocations) = self.begin_fence(node).await?;
-        let standing = txn.get_now(&[keys::advisory_challenge(node)]).await?.pop().flatten();
-        if standing.as_deref().map(Challenge::decode).transpose()? != Some(challenge) {
-            return Ok(false);
-        }
-        txn.put(keys::advisory_challenge(node), Challenge::Revoked.encode())?;
-        txn.put(keys::advisory_fence(node), keys::encode_u64(revocations + 1))?;
-        txn.commit().await.map(|_| true).map_err(|(error, _)| error)
+        let revoking = async move {
+            if Challenge::read(&mut txn, node).await? != Some(challenge) {
+                return Ok(false);
+            }
+            txn.put(keys::advisory_challenge(node), Challenge::Revoked.encode().into())?;
+            txn.put(keys::advisory_fence(node), keys::encode_u64(revocations + 1).into())?;
+            txn.commit().await.map(|_| true)
+        };
+        revoking.await.map_err(|error| self.host.sql_error(&error))
     }
 
     /// Deletes the challenge of a node whose claims were removed.
@@ -112,25 +116,24 @@ impl LeaseRecords {
                 Ok(())
             })
         });
-        finished.await.map_err(|error| from_txn(&error))
+        finished.await.map_err(|error| self.host.sql_error(&error))
     }
 
     /// Writes the fence of this node again. A commit that one of its holders has sent takes effect before, or never.
     pub async fn fence(&self) -> Result<()> {
         let node = self.coordinator.node();
         let (mut txn, revocations) = self.begin_fence(node).await?;
-        txn.put(keys::advisory_fence(node), keys::encode_u64(revocations))?;
-        txn.commit().await.map(drop).map_err(|(error, _)| error)
+        let to_sql = |error| self.host.sql_error(&error);
+        txn.put(keys::advisory_fence(node), keys::encode_u64(revocations).into()).map_err(to_sql)?;
+        txn.commit().await.map(drop).map_err(to_sql)
     }
 
     /// A transaction that raises the catalog's version, and the value of a node's fence.
-    async fn begin_fence(&self, node: NodeId) -> Result<(Txn, u64)> {
-        let begun = self.coordinator.wait_begin(TxnOptions::default()).await;
-        let mut txn = Txn::new(begun.map_err(|error| from_txn(&error))?);
-        txn.begin_statement()?;
-        let version = stored_catalog::lock_version(&mut txn).await?;
-        let fence = txn.get_now(&[keys::advisory_fence(node)]).await?.pop().flatten();
-        stored_catalog::publish(&mut txn, version, &BTreeSet::new())?;
+    async fn begin_fence(&self, node: NodeId) -> Result<(Transaction, u64)> {
+        let to_sql = |error| self.host.sql_error(&error);
+        let begun = self.coordinator.wait_begin(TxnOptions::default()).await.map_err(to_sql)?;
+        let mut txn = self.host.raise_catalog_version(begun).await?;
+        let fence = txn.get(&[keys::advisory_fence(node)], None).await.map_err(to_sql)?.pop().flatten();
         Ok((txn, revocations(fence)?))
     }
 }

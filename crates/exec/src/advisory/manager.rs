@@ -25,7 +25,7 @@ use base::map::HashMap;
 use base::version::ClusterVersion;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use lock_waits::{Blocker, Extent, Hindrance, Holders, Lock, Party};
+use lock_waits::{Blocker, Extent, Hindrance, Holders, Lock, Party, Waits};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, oneshot};
 use tokio::time::Instant;
@@ -38,10 +38,7 @@ pub use self::turns::{Announcement, Usage};
 use super::claim::{Claims, VoidClaims};
 use super::deadlock::{Cycle, Edge};
 use super::lease_records::LeaseRecords;
-use super::{LockKey, Mode};
-use crate::cancel::CancelHandle;
-use crate::error::is_retryable;
-use crate::gateways::Gateways;
+use super::{Announcer, Host, LockKey, Mode, SessionHandle};
 
 /// How long a claim is kept after its last use, so that the next session of this process gets the lock quickly.
 const LINGER: Duration = Duration::from_millis(50);
@@ -64,8 +61,10 @@ pub(crate) struct Manager {
     /// Has one permit, for the task that writes the fence.
     fencing: Semaphore,
     env: Env,
-    version: ClusterVersion,
-    gateways: OnceLock<Weak<dyn Gateways>>,
+    pub(super) version: ClusterVersion,
+    pub(super) waits: Arc<Waits>,
+    pub(super) host: Arc<dyn Host>,
+    announcer: OnceLock<Weak<dyn Announcer>>,
     inner: Mutex<Inner>,
 }
 
@@ -106,7 +105,7 @@ struct Holder {
     pid: i32,
     mode: Mode,
     /// Ends the session if the lock is lost.
-    cancel: CancelHandle,
+    session: Arc<dyn SessionHandle>,
 }
 
 struct Waiter {
@@ -121,7 +120,7 @@ struct Waiter {
     since: Instant,
     /// Microseconds since 2000-01-01 UTC, for pg_locks.
     began: i64,
-    cancel: CancelHandle,
+    session: Arc<dyn SessionHandle>,
     answer: oneshot::Sender<Result<bool>>,
 }
 
@@ -201,7 +200,7 @@ impl Inner {
             let Some(waiter) = entry.waiters.remove(i) else { return };
             self.waiting.remove(&pid);
             if waiter.answer.send(Ok(answer)).is_ok() && answer {
-                entry.holders.push(Holder { id: waiter.id, pid, mode, cancel: waiter.cancel });
+                entry.holders.push(Holder { id: waiter.id, pid, mode, session: waiter.session });
                 self.held += 1;
             }
             // The waiters behind this one may be able to continue.
@@ -256,14 +255,22 @@ impl Inner {
 
 impl Manager {
     /// A manager without locks.
-    pub fn new(coordinator: &Arc<Coordinator>, env: Env, version: ClusterVersion) -> Arc<Manager> {
+    pub fn new(
+        coordinator: &Arc<Coordinator>,
+        env: Env,
+        version: ClusterVersion,
+        waits: Arc<Waits>,
+        host: Arc<dyn Host>,
+    ) -> Arc<Manager> {
         Arc::new(Manager {
-            claims: Claims::new(coordinator.clone()),
-            records: LeaseRecords::new(coordinator.clone()),
+            claims: Claims::new(coordinator.clone(), host.clone()),
+            records: LeaseRecords::new(coordinator.clone(), host.clone()),
             fencing: Semaphore::new(1),
             env,
             version,
-            gateways: OnceLock::new(),
+            waits,
+            host,
+            announcer: OnceLock::new(),
             inner: Mutex::default(),
         })
     }
@@ -324,7 +331,7 @@ impl Manager {
         mode: Mode,
         no_wait: bool,
         now: i64,
-        cancel: CancelHandle,
+        session: Arc<dyn SessionHandle>,
     ) -> Result<LockRequest> {
         let mut inner = self.inner.lock();
         if inner.held >= LOCKS_MAX {
@@ -342,7 +349,7 @@ impl Manager {
             overtakes: false,
             since: Instant::now(),
             began: now,
-            cancel,
+            session,
             answer,
         };
         inner.entries.entry(key).or_default().waiters.push_back(waiter);
@@ -565,8 +572,13 @@ enum LastEvent {
 
 /// Whether a later attempt may succeed.
 fn is_passing(error: &Error) -> bool {
-    is_retryable(error)
-        || matches!(error.code(), sqlstate::STATEMENT_COMPLETION_UNKNOWN | sqlstate::CANNOT_CONNECT_NOW)
+    matches!(
+        error.code(),
+        sqlstate::SERIALIZATION_FAILURE
+            | sqlstate::DEADLOCK_DETECTED
+            | sqlstate::STATEMENT_COMPLETION_UNKNOWN
+            | sqlstate::CANNOT_CONNECT_NOW
+    )
 }
 
 fn refusal(cause: &Error) -> Error {

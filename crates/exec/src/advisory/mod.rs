@@ -30,6 +30,7 @@
 mod call;
 mod claim;
 mod deadlock;
+mod host;
 mod lease_records;
 mod manager;
 mod session;
@@ -41,11 +42,10 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use call::WaitLimits;
 pub(crate) use claim::recode;
+pub use host::{Announcer, Host, SessionHandle};
 pub(crate) use manager::Manager;
 pub use manager::{Announcement, Peers, Usage};
 pub(crate) use session::SessionLocks;
-
-use crate::builtins::void;
 
 /// The identity of an advisory lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -160,7 +160,8 @@ impl Call {
     /// The function's result.
     pub fn returns(&self, done: bool) -> Datum {
         match self {
-            Call::Lock { wait: true, .. } | Call::UnlockAll => void(),
+            // The value of the type void.
+            Call::Lock { wait: true, .. } | Call::UnlockAll => Datum::text(""),
             _ => Datum::Bool(done),
         }
     }

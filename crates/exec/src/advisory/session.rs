@@ -15,8 +15,7 @@ use base::map::HashMap;
 use datum::Result;
 use parking_lot::Mutex;
 
-use super::{Call, LockKey, Manager, Mode, Scope};
-use crate::cancel::CancelHandle;
+use super::{Call, LockKey, Manager, Mode, Scope, SessionHandle};
 use crate::planted::{self, Bug};
 
 /// The number of calls of a transaction that are remembered. A transaction with more calls is not retried.
@@ -69,12 +68,12 @@ impl SessionLocks {
     ///
     /// # Errors
     /// 57P01 if the session has lost its locks.
-    pub fn check_lease(&self, cancel: &CancelHandle) -> Result<()> {
+    pub fn check_lease(&self, session: &dyn SessionHandle) -> Result<()> {
         if !self.holds_any() {
             return Ok(());
         }
         self.manager.check_lease();
-        cancel.end_error().map_or(Ok(()), Err)
+        session.check_alive()
     }
 
     /// AL2: what a commit of the session must validate, from a snapshot that was taken before this call. It changes only
@@ -82,12 +81,12 @@ impl SessionLocks {
     ///
     /// # Errors
     /// 57P01 if the session has lost its locks; 57P03 if that cannot be found out.
-    pub async fn commit_fence(&self, cancel: &CancelHandle) -> Result<Option<Span>> {
+    pub async fn commit_fence(&self, session: &dyn SessionHandle) -> Result<Option<Span>> {
         if !self.holds_any() || planted::on(Bug::CommitIgnoresFence) {
             return Ok(None);
         }
         let fence = Box::pin(self.manager.confirm_lease()).await;
-        self.check_lease(cancel)?;
+        self.check_lease(session)?;
         fence.map(Some)
     }
 

@@ -4,10 +4,12 @@
 //! ([`AsyncOperation`]) and fails. The caller then does that ([`StatementSession::perform`]) and evaluates the row
 //! again, with the same values for the calls that have succeeded.
 
+use std::sync::Arc;
+
 use datum::Result;
 
 use super::{AsyncOperation, StatementSession};
-use crate::advisory::{Call, WaitLimits};
+use crate::advisory::{Call, SessionHandle, WaitLimits};
 use crate::api::Severity;
 use crate::sequence::{SequenceState, undefined};
 
@@ -70,8 +72,13 @@ impl StatementSession {
     /// Executes an advisory lock call that a row waits for.
     async fn do_advisory(&self, call: Call) -> Result<()> {
         let lock_timeout = self.shared.change_settings(|settings| settings.fast().lock_timeout);
-        let limits = WaitLimits { lock_timeout, deadlock_timeout: self.shared.deadlock_timeout() };
-        let called = self.shared.advisory.call(&self.node, call, limits, &self.shared.cancel).await;
+        let limits = WaitLimits {
+            since: self.node.now(),
+            lock_timeout,
+            deadlock_timeout: self.shared.deadlock_timeout(),
+        };
+        let session: Arc<dyn SessionHandle> = Arc::new(self.shared.cancel.clone());
+        let called = self.shared.advisory.call(call, limits, &session).await;
         let (done, warning) = called.inspect_err(|error| self.shared.count_if_deadlock(error))?;
         if let Some(warning) = warning {
             self.shared.notice(Severity::Warning, warning);

@@ -144,20 +144,22 @@ impl exec::Gateways for OtherGateways {
         })
     }
 
-    fn announce(&self, announcement: AdvisoryAnnouncement) -> BoxFuture<'_, Vec<AdvisoryUsage>> {
-        Box::pin(async move {
-            let (peers, call) = (&self.0.peers, Call::AdvisoryRequests(announcement));
-            let tell = |node| peers.look_up::<AdvisoryUsage>(node, &call);
-            join_all(peers.live().into_iter().map(tell)).await.into_iter().flatten().collect()
-        })
-    }
-
     fn flush_notifications(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.0.notifications.flush())
     }
 
     fn notify(&self, outgoing: Outgoing) {
         self.0.notifications.send(outgoing);
+    }
+}
+
+impl exec::AdvisoryAnnouncer for OtherGateways {
+    fn announce(&self, announcement: AdvisoryAnnouncement) -> BoxFuture<'_, Vec<AdvisoryUsage>> {
+        Box::pin(async move {
+            let (peers, call) = (&self.0.peers, Call::AdvisoryRequests(announcement));
+            let tell = |node| peers.look_up::<AdvisoryUsage>(node, &call);
+            join_all(peers.live().into_iter().map(tell)).await.into_iter().flatten().collect()
+        })
     }
 }
 

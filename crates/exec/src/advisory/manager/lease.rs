@@ -20,7 +20,6 @@ use tokio::time::Instant;
 
 use super::{Inner, Manager, refusal};
 use crate::advisory::LockKey;
-use crate::cancel::Reason;
 use crate::planted::{self, Bug};
 
 /// How long a renewal lasts. All nodes must agree on it, so a change needs a new cluster version.
@@ -60,6 +59,10 @@ impl Manager {
     /// Says whether this is the only node. Its lease does not expire then.
     pub fn set_sole_gateway(&self, is_sole: bool) {
         self.inner.lock().lease.is_sole_gateway = is_sole;
+    }
+
+    pub(crate) fn is_sole_gateway(&self) -> bool {
+        self.inner.lock().lease.is_sole_gateway
     }
 
     /// Whether the process has a lease. If that has just expired, this ends the holders (AL1).
@@ -211,7 +214,7 @@ impl Manager {
             inner.lease.fences_due += 1;
         }
         for entry in inner.entries.values_mut() {
-            entry.holders.drain(..).for_each(|holder| holder.cancel.terminate(Reason::AdvisoryLocksLost));
+            entry.holders.drain(..).for_each(|holder| holder.session.end_for_lost_locks());
             entry.unsure |= entry.claim.take().is_some();
         }
         let keys: Vec<LockKey> = inner.entries.keys().copied().collect();

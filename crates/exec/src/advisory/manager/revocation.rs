@@ -35,7 +35,7 @@ pub trait Peers: Send + Sync {
     /// The nodes to which this one has a connection.
     fn connected(&self) -> Vec<NodeId>;
 
-    /// [`crate::Node::has_advisory_lease`] of another node; `false` if it does not answer soon.
+    /// `Manager::check_lease` of another node; `false` if it does not answer soon.
     fn has_lease(&self, node: NodeId) -> BoxFuture<'_, bool>;
 }
 

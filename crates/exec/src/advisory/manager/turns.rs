@@ -23,8 +23,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::{Entry, Inner, Manager, POLL, Waiter};
-use crate::advisory::{LockKey, Mode};
-use crate::gateways::Gateways;
+use crate::advisory::{Announcer, LockKey, Mode};
 
 /// How long a node passes a lock on among its own sessions, whoever waits elsewhere, after it has got the claim.
 const TURN: Duration = Duration::from_millis(20);
@@ -155,8 +154,8 @@ impl Entry {
 
 impl Manager {
     /// Sets how announcements reach the other nodes. Only the first call counts.
-    pub fn set_gateways(&self, gateways: Weak<dyn Gateways>) {
-        self.gateways.get_or_init(|| gateways);
+    pub fn set_announcer(&self, announcer: Weak<dyn Announcer>) {
+        self.announcer.get_or_init(|| announcer);
     }
 
     /// Notes the requests of another node.
@@ -208,11 +207,11 @@ impl Manager {
                 continue;
             }
             (told, told_at) = (requests.clone(), Instant::now());
-            if let Some(gateways) = self.gateways.get().and_then(Weak::upgrade) {
+            if let Some(announcer) = self.announcer.get().and_then(Weak::upgrade) {
                 let (node, _) = self.claims.me();
                 let announcement =
                     Announcement { node, key: (key.database.0, key.pair, key.value), requests };
-                let usages = gateways.announce(announcement).await;
+                let usages = announcer.announce(announcement).await;
                 // These calls were under way at a moment when the lock was not free for them.
                 self.fail_tries(&mut self.inner.lock(), key, |entry, waiter| {
                     let is_holder = entry.holders.iter().any(|held| held.pid == waiter.pid);
