@@ -27,7 +27,7 @@ pub use selection::Selection;
 use serde::{Deserialize, Serialize};
 
 use self::piece::Output;
-use crate::connections::Destination;
+use crate::destination::Destination;
 use crate::error::{OrJobError as _, failed};
 use crate::reading::PathEnds;
 use crate::{BACKUP, Check, Service, Shared, Summary, spans};

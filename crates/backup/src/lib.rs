@@ -1,4 +1,4 @@
-//! BACKUP, RESTORE, their schedules and external connections. docs/internals/backup.md has the invariants B5 to B10.
+//! BACKUP, RESTORE and their schedules. docs/internals/backup.md has the invariants B5 to B10.
 //!
 //! ```text
 //!   exec ── Backups ──► statements ──► a job or a schedule (`jobs`)
@@ -9,7 +9,7 @@
 //! This crate moves keys and values. `catalog::backup` says which ones, and `exec::restore` what they become.
 
 mod backing_up;
-mod connections;
+mod destination;
 mod error;
 mod metrics;
 pub mod planted;
@@ -22,7 +22,7 @@ mod statements;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::Arc;
 
 pub use backup_files::Limits;
 use backup_files::{Collection, Keyring, Totals};
@@ -35,7 +35,6 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::OnceCell;
 use txn::{Transaction, TxnOptions};
 
-pub use crate::connections::ConnectionUser;
 use crate::error::OrJobError as _;
 use crate::metrics::Metrics;
 
@@ -47,6 +46,8 @@ const RESTORE: &str = "RESTORE";
 pub struct Parts {
     /// The SQL layer of this node.
     pub node: Arc<exec::Node>,
+    /// Resolves `external://` URLs.
+    pub connections: Arc<external_connections::Service>,
     /// Opens destinations.
     pub stores: Arc<dyn Stores>,
     /// The id of the cluster.
@@ -65,11 +66,10 @@ pub struct Service {
     selections: PerJob<backing_up::Selection>,
     checks: PerJob<backing_up::ChainCheck>,
     restores: PerJob<restoring::Input>,
-    connection_user: OnceLock<Weak<dyn ConnectionUser>>,
 }
 
 impl Service {
-    /// Makes the service, and gives it to the sessions of the node.
+    /// Makes the service. The caller runs its [kinds](Service::kinds).
     pub fn new(parts: Parts) -> Arc<Service> {
         let service = Arc::new(Service {
             env: parts.node.env.child(),
@@ -78,9 +78,8 @@ impl Service {
             selections: PerJob::default(),
             checks: PerJob::default(),
             restores: PerJob::default(),
-            connection_user: OnceLock::new(),
         });
-        service.node().set_backups(Arc::<Service>::downgrade(&service));
+        service.parts.connections.add_user(Arc::<Service>::downgrade(&service));
         service
     }
 

@@ -8,8 +8,8 @@ use catalog::Descriptor;
 use catalog::backup::Scope;
 use datum::error::sqlstate;
 use exec::backups::{
-    self, BackedUpObject, Backup, Backups, Caller, Connection, FullBackup, FullBackups, HistoryEvent,
-    IfExists, Restore, Secret, Totals,
+    self, BackedUpObject, Backup, Backups, Caller, FullBackup, FullBackups, HistoryEvent, IfExists, Restore,
+    Secret, Totals,
 };
 use external_storage::Location;
 use jobs::{
@@ -18,7 +18,6 @@ use jobs::{
 use proto::BoxFuture;
 
 use crate::backing_up::{self, Target};
-use crate::connections::Write;
 use crate::error::{OrJobError as _, UNDEFINED_FILE, failed};
 use crate::reading::PathEnds;
 use crate::schedule::State;
@@ -79,27 +78,6 @@ impl Backups for Service {
         table: Option<Vec<String>>,
     ) -> BoxFuture<'_, datum::Result<Vec<HistoryEvent>>> {
         statement(self.list_history(from, table))
-    }
-
-    fn create_connection(
-        &self,
-        name: String,
-        url: Secret,
-        if_exists: IfExists,
-    ) -> BoxFuture<'_, datum::Result<bool>> {
-        statement(self.write_connection(name, url.0, Write::Create(if_exists)))
-    }
-
-    fn alter_connection(&self, name: String, url: Secret) -> BoxFuture<'_, datum::Result<()>> {
-        statement(async move { self.write_connection(name, url.0, Write::Alter).await.map(drop) })
-    }
-
-    fn drop_connection(&self, name: String) -> BoxFuture<'_, datum::Result<()>> {
-        statement(self.delete_connection(name))
-    }
-
-    fn connections(&self) -> BoxFuture<'_, datum::Result<Vec<Connection>>> {
-        statement(self.list_connections())
     }
 }
 

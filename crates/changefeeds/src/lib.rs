@@ -48,8 +48,8 @@ pub struct Parts {
     pub node: Arc<exec::Node>,
     /// The id of the cluster.
     pub cluster: u128,
-    /// It keeps the external connections.
-    pub backups: Arc<backup::Service>,
+    /// Resolves `external://` URLs.
+    pub connections: Arc<external_connections::Service>,
     /// Opens the places of files.
     pub stores: Arc<dyn Stores>,
     /// Opens webhooks and Kafka.
@@ -63,12 +63,10 @@ pub struct Service {
 }
 
 impl Service {
-    /// Makes the service, and gives it to the sessions of the node. The caller runs its [kind](Service::add_kinds) and
-    /// [`Service::expire`].
+    /// Makes the service. The caller runs its [kind](Service::add_kinds) and [`Service::expire`].
     pub fn new(parts: Parts) -> Arc<Service> {
         let service = Arc::new(Service { metrics: Metrics::new(&parts.node.metrics), parts });
-        service.node().set_changefeeds(Arc::<Service>::downgrade(&service));
-        service.parts.backups.share_connections(Arc::<Service>::downgrade(&service));
+        service.parts.connections.add_user(Arc::<Service>::downgrade(&service));
         service
     }
 

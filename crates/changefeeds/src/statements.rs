@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use backup::ConnectionUser;
 use base::NodeId;
 use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec::backups::{Caller, Secret};
 use exec::changefeeds::{Changefeeds, FeedRequest, FeedRows, FeedStatus};
+use external_connections::{ConnectionUser, Dependent};
 use jobs::{JobId, JobStatus, NewJob, decode, encode};
 use proto::BoxFuture;
 
@@ -80,7 +80,7 @@ impl ConnectionUser for Service {
         remote_kind(url).map(|kind| Address::parse(url, self.node().coordinator.node()).map(|_| kind))
     }
 
-    fn job_with<'a>(&'a self, connection: &'a str) -> BoxFuture<'a, jobs::Result<Option<JobId>>> {
+    fn dependent<'a>(&'a self, connection: &'a str) -> BoxFuture<'a, jobs::Result<Option<Dependent>>> {
         Box::pin(async move {
             let all = self.node().durable_jobs.list().await?;
             let ids: Vec<JobId> = all.iter().filter(|job| job.kind == KIND).map(|job| job.id).collect();
@@ -91,7 +91,7 @@ impl ConnectionUser for Service {
                 .into_iter()
                 .zip(details)
                 .find(|(_, details)| details.as_ref().is_some_and(uses))
-                .map(|(id, _)| id))
+                .map(|(id, _)| Dependent::Job(id)))
         })
     }
 }
@@ -179,8 +179,7 @@ impl Service {
         if name.contains(['@', '=']) {
             return Err(invalid("external:// must be followed by the name of a connection"));
         }
-        let (url, here) =
-            self.parts.backups.connection_url(name, folder).await.map_err(jobs::Error::into_sql)?;
+        let (url, here) = self.parts.connections.url(name, folder).await.map_err(jobs::Error::into_sql)?;
         Address::parse(&format!("{url}{}{query}", if url.contains('?') { '&' } else { '?' }), here)
     }
 

@@ -2,20 +2,16 @@
 //!
 //! A session has checked the privileges, the cluster version and the names before it calls. It never repeats a call.
 
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ::jobs::{JobId, JobStatus, ScheduleStatus};
 use base::Timestamp;
 use catalog::backup::Scope;
-use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::Result;
 use proto::BoxFuture;
 pub use sql::statement::IfExists;
 
-use crate::node::Node;
-
-/// Backups, their schedules, and external connections. Each future may be dropped at any time.
+/// Backups and their schedules. Each future may be dropped at any time.
 pub trait Backups: Send + Sync {
     /// Starts the job of BACKUP. `as_of` is not in the future.
     fn backup(
@@ -59,23 +55,6 @@ pub trait Backups: Send + Sync {
         from: Option<Collection>,
         table: Option<Vec<String>>,
     ) -> BoxFuture<'_, Result<Vec<HistoryEvent>>>;
-
-    /// CREATE EXTERNAL CONNECTION. `false`: IF NOT EXISTS has found one.
-    fn create_connection(
-        &self,
-        name: String,
-        url: Secret,
-        if_exists: IfExists,
-    ) -> BoxFuture<'_, Result<bool>>;
-
-    /// ALTER EXTERNAL CONNECTION.
-    fn alter_connection(&self, name: String, url: Secret) -> BoxFuture<'_, Result<()>>;
-
-    /// DROP EXTERNAL CONNECTION. 42704 if there is none.
-    fn drop_connection(&self, name: String) -> BoxFuture<'_, Result<()>>;
-
-    /// SHOW EXTERNAL CONNECTIONS.
-    fn connections(&self) -> BoxFuture<'_, Result<Vec<Connection>>>;
 }
 
 /// A text that no log, view or error may show.
@@ -216,31 +195,4 @@ pub struct HistoryEvent {
     pub rows_deleted: Option<u64>,
     /// The last moment before it that can be restored.
     pub moment_before: Timestamp,
-}
-
-/// A row of SHOW EXTERNAL CONNECTIONS.
-#[derive(Clone, Debug)]
-pub struct Connection {
-    /// Its name.
-    pub name: String,
-    /// Its URL without secrets.
-    pub url: String,
-    /// Such as `s3`.
-    pub kind: &'static str,
-}
-
-impl Node {
-    /// Sets who makes backups. Only the first call counts.
-    pub fn set_backups(&self, backups: Weak<dyn Backups>) {
-        self.backups.get_or_init(|| backups);
-    }
-
-    pub(crate) fn backups(&self) -> Result<Arc<dyn Backups>> {
-        self.backups.get().and_then(Weak::upgrade).ok_or_else(|| {
-            Error::new(
-                sqlstate::CANNOT_CONNECT_NOW,
-                "backups are not available while the node starts or stops",
-            )
-        })
-    }
 }

@@ -2,18 +2,16 @@
 //!
 //! A session has checked the cluster version, the names, and the privilege that a sink needs. It never repeats a call.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use ::jobs::{JobId, JobStatus};
 use base::Timestamp;
 use catalog::DescriptorId;
 use catalog::access::Rights;
-use datum::error::sqlstate;
-use datum::{Batch, Error, Result};
+use datum::{Batch, Result};
 use proto::BoxFuture;
 
 use crate::backups::{Caller, Secret};
-use crate::node::Node;
 
 /// The changefeeds of the cluster. Each future may be dropped at any time.
 pub trait Changefeeds: Send + Sync {
@@ -61,19 +59,4 @@ pub struct FeedStatus {
     pub tables: Option<Vec<String>>,
     /// Its topics.
     pub topics: Option<Vec<String>>,
-}
-
-impl Node {
-    /// Sets who runs changefeeds. Only the first call counts.
-    pub fn set_changefeeds(&self, changefeeds: Weak<dyn Changefeeds>) {
-        self.changefeeds.get_or_init(|| changefeeds);
-    }
-
-    pub(crate) fn changefeeds(&self) -> Result<Arc<dyn Changefeeds>> {
-        let message = "changefeeds are not available while the node starts or stops";
-        self.changefeeds
-            .get()
-            .and_then(Weak::upgrade)
-            .ok_or_else(|| Error::new(sqlstate::CANNOT_CONNECT_NOW, message))
-    }
 }

@@ -11,8 +11,9 @@ use datum::{Datum, Error, Type};
 use sql::statement::JobCommand;
 
 use crate::api::Field;
-use crate::backups::{BackedUpObject, Connection, FullBackup, HistoryEvent, Totals};
+use crate::backups::{BackedUpObject, FullBackup, HistoryEvent, Totals};
 use crate::changefeeds::FeedStatus;
+use crate::connections::Connection;
 use crate::time::{to_numeric, to_postgres};
 
 pub(crate) type Row = Vec<Datum>;

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::env::Env;
@@ -18,9 +18,7 @@ use txn::Coordinator;
 
 use crate::advisory::Manager;
 use crate::advisory_host::AdvisoryHost;
-use crate::backups::Backups;
 use crate::cancel::Reason;
-use crate::changefeeds::Changefeeds;
 use crate::destinations::Destinations;
 use crate::gateways::Gateways;
 use crate::hot_rows::HotRows;
@@ -30,10 +28,10 @@ use crate::notify::Channels;
 use crate::replay_metrics::ReplayCounters;
 use crate::rmw_prediction::RmwPrediction;
 use crate::sequence::Sequences;
+use crate::services::Services;
 use crate::state::SessionShared;
 use crate::statement_stats::StatementStats;
 use crate::stored_catalog::StoredCatalog;
-use crate::subscriptions::Subscriptions;
 use crate::table_locks::StoredBarriers;
 use crate::telemetry::{StatementMetrics, TraceExport};
 use crate::time::to_postgres;
@@ -135,12 +133,9 @@ pub struct Node {
     pub table_locks: Arc<table_locks::Manager>,
     /// The stored jobs and schedules of the cluster.
     pub durable_jobs: Arc<::jobs::Jobs>,
-    pub(crate) backups: OnceLock<Weak<dyn Backups>>,
-    pub(crate) publisher: OnceLock<Weak<dyn crate::publisher::Publisher>>,
-    pub(crate) changefeeds: OnceLock<Weak<dyn Changefeeds>>,
+    pub(crate) services: OnceLock<Services>,
     /// It takes part in the jobs of schema changes, so its sessions may start them.
     pub(crate) runs_builds: AtomicBool,
-    pub(crate) subscriptions: OnceLock<Weak<dyn Subscriptions>>,
     pub(crate) barriers: Arc<StoredBarriers>,
     pub(crate) catalog: Arc<StoredCatalog>,
     pub(crate) layouts: LayoutCache,
@@ -256,11 +251,8 @@ impl Node {
         let durable_jobs = ::jobs::Jobs::new(parts.coordinator.clone(), parts.env.clone(), registry);
         let node = Arc::new(Node {
             durable_jobs,
-            backups: OnceLock::new(),
-            publisher: OnceLock::new(),
+            services: OnceLock::new(),
             runs_builds: AtomicBool::new(false),
-            changefeeds: OnceLock::new(),
-            subscriptions: OnceLock::new(),
             is_draining: tokio::sync::watch::Sender::new(false),
             table_locks,
             barriers,

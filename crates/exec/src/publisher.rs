@@ -1,16 +1,14 @@
 //! [`Publisher`]: what statements ask of the crate that keeps the replication slots, which lies above this one.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use base::Timestamp;
 use catalog::DatabaseDescriptor;
 use catalog::access::Rights;
-use datum::error::sqlstate;
-use datum::{Datum, Error, FormatSettings, Result};
+use datum::{Datum, FormatSettings, Result};
 use proto::BoxFuture;
 pub use system_views::SlotView;
 
-use crate::node::Node;
 use crate::state::SessionShared;
 pub use crate::state::snapshot::identifier as snapshot_identifier;
 
@@ -42,22 +40,4 @@ pub struct Caller {
     pub has_written: bool,
     /// The read timestamp, in a read-only block or AS OF SYSTEM TIME.
     pub read_ts: Option<Timestamp>,
-}
-
-impl Node {
-    /// Sets who keeps the slots. Only the first call counts.
-    pub fn set_publisher(&self, publisher: Weak<dyn Publisher>) {
-        self.publisher.get_or_init(|| publisher);
-    }
-
-    pub(crate) fn publisher(&self) -> Option<Arc<dyn Publisher>> {
-        self.publisher.get().and_then(Weak::upgrade)
-    }
-}
-
-pub(crate) fn unavailable() -> Error {
-    Error::new(
-        sqlstate::CANNOT_CONNECT_NOW,
-        "replication slots are not available while the node starts or stops",
-    )
 }

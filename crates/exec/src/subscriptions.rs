@@ -1,8 +1,7 @@
 //! [`Subscriptions`]: what statements and views ask of the crate `subscriber`, which lies above this one.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
-use base::version::Version;
 use catalog::access::Rights;
 use catalog::{DescriptorId, Snapshot};
 use datum::{Batch, Error, Result};
@@ -78,21 +77,8 @@ impl<'a> Caller<'a> {
 }
 
 impl Node {
-    /// Sets who runs subscriptions. Only the first call counts.
-    pub fn set_subscriptions(&self, subscriptions: Weak<dyn Subscriptions>) {
-        self.subscriptions.get_or_init(|| subscriptions);
-    }
-
     /// An id for an object that has no descriptor.
     pub fn next_oid(&self) -> BoxFuture<'_, Result<u32>> {
         Box::pin(async move { self.catalog.next_id().await })
-    }
-
-    /// `None` below the cluster version that has them.
-    pub(crate) fn subscriptions(&self) -> Option<Arc<dyn Subscriptions>> {
-        self.subscriptions
-            .get()
-            .filter(|_| self.version.is_active(Version::RELEASE_0_3))
-            .and_then(Weak::upgrade)
     }
 }

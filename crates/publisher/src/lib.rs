@@ -71,13 +71,13 @@ pub struct Service {
 }
 
 impl Service {
-    /// Makes the service, and connects the node's sessions to it. The caller runs [`Service::keep`].
+    /// Makes the service. The caller runs [`Service::keep`].
     pub fn new(node: Arc<exec::Node>, peers: Arc<dyn Peers>, cluster: u128) -> Arc<Service> {
         change_streams::register_metrics(&node.metrics);
         // No client may learn the id of the cluster: the gateway derives secrets from it.
         let digest = Sha256::digest(cluster.to_be_bytes());
         let system = digest.iter().take(8).fold(0_u64, |number, byte| (number << 8) | u64::from(*byte)) >> 1;
-        let service = Arc::new(Service {
+        Arc::new(Service {
             node,
             peers,
             system,
@@ -86,9 +86,7 @@ impl Service {
             exports: Mutex::default(),
             known: Mutex::default(),
             changed: Notify::new(),
-        });
-        service.node.set_publisher(Arc::<Service>::downgrade(&service));
-        service
+        })
     }
 
     async fn now(&self) -> Result<Timestamp> {

@@ -20,7 +20,7 @@ mod summary;
 mod views;
 mod worker;
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use catalog::{DescriptorId, Snapshot};
 use datum::{Batch, Result};
@@ -43,13 +43,9 @@ pub struct Service {
 }
 
 impl Service {
-    /// Makes the service, and gives it the node's statements. The caller runs its [kinds](Service::add_kinds) and
-    /// [`Service::measure`].
+    /// Makes the service. The caller runs its [kinds](Service::add_kinds) and [`Service::measure`].
     pub fn new(node: Arc<Node>) -> Arc<Service> {
-        let service = Arc::new(Service { metrics: Metrics::new(&node.metrics), node });
-        let weak: Weak<Service> = Arc::downgrade(&service);
-        service.node.set_subscriptions(weak);
-        service
+        Arc::new(Service { metrics: Metrics::new(&node.metrics), node })
     }
 
     /// Adds its kind of job.

@@ -175,17 +175,21 @@ impl JobRequest {
                 done
             }
             C::CreateConnection(if_exists) => {
-                if !node.backups()?.create_connection(self.connection()?, self.url()?, *if_exists).await? {
+                if !node
+                    .external_connections()?
+                    .create_connection(self.connection()?, self.url()?, *if_exists)
+                    .await?
+                {
                     self.note_existing("external connection")?;
                 }
                 done
             }
             C::AlterConnection => {
-                node.backups()?.alter_connection(self.connection()?, self.url()?).await?;
+                node.external_connections()?.alter_connection(self.connection()?, self.url()?).await?;
                 done
             }
             C::DropConnection { if_exists } => {
-                let dropped = node.backups()?.drop_connection(self.connection()?).await;
+                let dropped = node.external_connections()?.drop_connection(self.connection()?).await;
                 self.skip_missing(dropped, *if_exists)?;
                 done
             }
@@ -208,7 +212,9 @@ impl JobRequest {
                 let from = self.value(Argument::Url).map(|_| self.collection()).transpose()?;
                 rows(&node.backups()?.history(from, table.clone()).await?, job_rows::event)
             }
-            C::ShowConnections => rows(&node.backups()?.connections().await?, job_rows::connection),
+            C::ShowConnections => {
+                rows(&node.external_connections()?.connections().await?, job_rows::connection)
+            }
         })
     }
 

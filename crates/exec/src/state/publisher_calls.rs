@@ -6,7 +6,8 @@ use std::sync::atomic::Ordering;
 use datum::{Datum, Error, Result};
 
 use super::{AsyncOperation, StatementSession};
-use crate::publisher::{Caller, unavailable};
+use crate::publisher::Caller;
+use crate::services::unavailable;
 
 impl StatementSession {
     /// The result of a call. The row is evaluated again when it has returned.
@@ -29,7 +30,7 @@ impl StatementSession {
     pub(super) async fn call_publisher(&self) -> Result<()> {
         let pending = self.recorded.take_pending_call();
         let (call, _) = pending.ok_or_else(|| Error::internal("no call waits for the publisher"))?;
-        let publisher = self.node.publisher().ok_or_else(unavailable)?;
+        let publisher = self.node.publisher().ok_or_else(|| unavailable("replication slots"))?;
         let result = publisher.call(self.caller(), call.clone()).await?;
         self.recorded.note_published(call, result);
         Ok(())

@@ -8,10 +8,11 @@ use base::version::{ClusterVersion, Version};
 use bytes::Bytes;
 use datum::{Error, Result, Type};
 use exec::backups::{
-    BackedUpObject, Backup, Backups, Caller, Collection, Connection, FullBackup, HistoryEvent, IfExists,
-    Restore, Schedule, Secret, Totals,
+    BackedUpObject, Backup, Backups, Caller, Collection, FullBackup, HistoryEvent, IfExists, Restore,
+    Schedule, Secret, Totals,
 };
-use exec::{Completion, Node, NodeParts};
+use exec::connections::{Connection, ExternalConnections};
+use exec::{Completion, Node, NodeParts, Services};
 use jobs::{
     JobId, JobStatus, Jobs, Kinds, NewJob, NewSchedule, Outcome, PieceRun, Recurrence, Run, ScheduleStatus,
 };
@@ -128,7 +129,9 @@ impl Backups for Fake {
         };
         self.answer(format!("{} {table:?}", from.is_some()), Ok(vec![event]))
     }
+}
 
+impl ExternalConnections for Fake {
     fn create_connection(
         &self,
         name: String,
@@ -180,7 +183,11 @@ impl jobs::Worker for Fake {
 async fn with_fake(world: World) -> (World, Arc<Fake>, Client) {
     let jobs = world.node.durable_jobs.clone();
     let fake = Arc::new(Fake { jobs: jobs.clone(), calls: Mutex::default() });
-    world.node.set_backups(Arc::<Fake>::downgrade(&fake));
+    world.node.set_services(Services {
+        backups: Some(Arc::<Fake>::downgrade(&fake)),
+        connections: Some(Arc::<Fake>::downgrade(&fake)),
+        ..Services::default()
+    });
     tokio::spawn(jobs.work(Kinds { workers: vec![("BACKUP", fake.clone())], planners: Vec::new() }));
     let mut root = world.client().await;
     root.rows("CREATE TABLE t (id int PRIMARY KEY); CREATE USER ann").await;

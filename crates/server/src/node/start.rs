@@ -637,10 +637,18 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         lag
     }
 
-    /// Lets this node run backups and other jobs.
-    fn start_jobs(&mut self, node: &Arc<exec::Node>, stores: Arc<dyn Stores>, cluster: u128) {
+    /// Lets this node run backups and other jobs, and gives its sessions their services.
+    fn start_jobs(
+        &mut self,
+        node: &Arc<exec::Node>,
+        publisher: &Arc<publisher::Service>,
+        stores: Arc<dyn Stores>,
+        cluster: u128,
+    ) {
+        let connections = external_connections::Service::new(node.coordinator.clone());
         let backups = backup::Service::new(backup::Parts {
             node: node.clone(),
+            connections: connections.clone(),
             stores: stores.clone(),
             cluster,
             limits: self.config.backup_limits,
@@ -653,15 +661,22 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let feeds = changefeeds::Service::new(changefeeds::Parts {
             node: node.clone(),
             cluster,
-            backups,
+            connections: connections.clone(),
             stores,
             sinks,
+        });
+        let subscriptions = subscriber::Service::new(node.clone());
+        node.set_services(exec::Services {
+            backups: Some(Arc::<backup::Service>::downgrade(&backups)),
+            changefeeds: Some(Arc::<changefeeds::Service>::downgrade(&feeds)),
+            connections: Some(Arc::<external_connections::Service>::downgrade(&connections)),
+            publisher: Some(Arc::<publisher::Service>::downgrade(publisher)),
+            subscriptions: Some(Arc::<subscriber::Service>::downgrade(&subscriptions)),
         });
         feeds.add_kinds(&mut kinds);
         let measured = Arc::downgrade(&feeds);
         self.health.add_gauges(move || measured.upgrade().iter().for_each(|it| it.update_gauges()));
         self.spawn_until_stop("late changefeeds", feeds.expire());
-        let subscriptions = subscriber::Service::new(node.clone());
         subscriptions.add_kinds(&mut kinds);
         let measured = Arc::downgrade(&subscriptions);
         self.health.add_gauges(move || measured.upgrade().iter().for_each(|it| it.update_gauges()));
@@ -710,7 +725,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             waits: waits.clone(),
         });
 
-        self.start_jobs(&node, stores, identity.cluster);
+        self.start_jobs(&node, &publisher, stores, identity.cluster);
         let zones = Zones { sql: node.clone(), network: network.clone() };
         self.spawn("zones", zones.clone().run(overview.clone(), stop.clone()));
         let (pace, metrics) =
