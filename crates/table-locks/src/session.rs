@@ -249,7 +249,7 @@ impl SessionLocks {
 
     /// Releases these strong requests, granted or not, unless the client has taken them with LOCK TABLE.
     /// [`Self::released`] waits until their barriers are lifted and their gates are open.
-    pub(crate) fn give_up(&self, locks: &[StrongLock]) {
+    pub fn give_up(&self, locks: &[StrongLock]) {
         self.release(|_, hold| hold.is_strong_and_implicit() && locks.contains(&hold.as_strong_lock()));
     }
 

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 
 use super::partner::Partner;
 use super::pause::Pause;
-use crate::table_locks::{Fence, Wait};
+use crate::table_locks::{Fence, Mode, Wait};
 
 const FIRST_LOOK_AFTER: Duration = Duration::from_millis(5);
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -116,6 +116,9 @@ impl Partner<'_> {
     /// Lets the writers in, and asks for this lock first from now on. Insists if that cannot help.
     async fn back_off(&mut self, lock: StrongLock, pause: &mut Pause) {
         base::sometimes!("a schema change backed off");
+        if !self.can_back_off() {
+            self.step_aside(pause);
+        }
         if !self.can_back_off() || pause.failures >= FAILURES_WITH_CYCLES_MAX {
             pause.insists = true;
             let message = format!("writers of table \"{}\" wait until its change has its locks", pause.name);
@@ -124,6 +127,17 @@ impl Partner<'_> {
         pause.first_tables.insert(0, lock.table);
         self.shared.table_locks.suspend();
         self.shared.table_locks.released().await;
+    }
+
+    /// Releases the locks that only keep other DDL away from the build. An open writer may be waiting for one of them,
+    /// as with LOCK TABLE or TRUNCATE, and in PostgreSQL it would go first. If it changes the table, the migration is
+    /// replayed.
+    fn step_aside(&mut self, pause: &mut Pause) {
+        for table in std::mem::take(&mut self.first_locked) {
+            let lock = StrongLock { table: table.0, mode: Mode::ShareUpdateExclusive, spares_readers: false };
+            self.shared.table_locks.give_up(&[lock]);
+            pause.has_stepped_aside = true;
+        }
     }
 
     /// Whether the transaction holds a lock that it may suspend.

@@ -41,6 +41,8 @@ pub(crate) struct Partner<'a> {
     shown: Option<BuildProgress>,
     /// The activity that the jobs have been given last.
     activity: String,
+    /// The tables on which PostgreSQL would hold no lock yet, because the statement that locks them still waits.
+    pub(super) first_locked: Vec<DescriptorId>,
 }
 
 /// A statement that has run, but for its work on rows.
@@ -80,7 +82,7 @@ impl<'a> Partner<'a> {
         tx: &'a mut Tx,
         runner: &'static dyn RoutineRunner,
     ) -> Partner<'a> {
-        Partner { node, shared, tx, runner, shown: None, activity: String::new() }
+        Partner { node, shared, tx, runner, shown: None, activity: String::new(), first_locked: Vec::new() }
     }
 
     pub(super) fn follower(&self) -> Follower<'a> {
@@ -235,6 +237,7 @@ impl<'a> Partner<'a> {
             return Ok(());
         }
         let jobs = self.unsettled();
+        self.first_locked = std::mem::take(&mut self.tx.online.first_locked);
         self.resume().await?;
         if !self.tx.online.may_suspend_later {
             self.shared.table_locks.keep_locks();

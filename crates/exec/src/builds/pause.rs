@@ -57,6 +57,8 @@ pub(super) struct Pause {
     pub first_tables: Vec<u32>,
     /// The migration no longer backs off from a cycle of waits.
     pub insists: bool,
+    /// It has let other DDL in, and must keep that out again before the next round.
+    pub has_stepped_aside: bool,
     /// The number of rounds that have not shrunk. After a pause that was too short, the writers stay slowed down.
     stalled: u32,
 }
@@ -137,6 +139,7 @@ impl Partner<'_> {
             lock_timeout: lock_timeout.map(|timeout| timeout.max(built_for)),
             first_tables: Vec::new(),
             insists: false,
+            has_stepped_aside: false,
             stalled: 0,
         })
     }
@@ -221,7 +224,14 @@ impl Partner<'_> {
     async fn attempt(&mut self, pause: &mut Pause) -> Result<Option<Round>> {
         let began = Instant::now();
         let deadline = began + pause.length;
-        if !self.drain(pause, began + pause.length / 4 * 3).await? {
+        let is_drained = self.drain(pause, began + pause.length / 4 * 3).await?;
+        if std::mem::take(&mut pause.has_stepped_aside) {
+            if !is_drained {
+                self.shared.table_locks.suspend();
+            }
+            self.keep_ddl_out().await?;
+        }
+        if !is_drained {
             return Ok(None);
         }
         let jobs = self.unsettled();

@@ -62,6 +62,9 @@ impl Session {
         }
         let mut verdict = commutes(statement, tx);
         tx.online.obstacle = None;
+        if !tx.online.is_chosen {
+            tx.online.first_locked.clear();
+        }
         let kept = if locks.is_empty() { Vec::new() } else { shared.table_locks.kept_tables() };
         for (id, _) in locks.iter().filter(|(_, mode)| stops_writers(*mode)) {
             let Some(name) = tx.committed_catalog().table_by_id(*id).map(|table| table.name.clone()) else {
@@ -92,6 +95,9 @@ impl Session {
         let mut locker = self.locker()?;
         let strong = builds::split_locks(locker.node, locker.tx, locks);
         if locker.tx.online.may_suspend {
+            let held = locker.shared.table_locks.strong_locks();
+            let first = strong.iter().filter(|lock| held.iter().all(|(table, _)| *table != lock.table));
+            locker.tx.online.first_locked.extend(first.map(|lock| DescriptorId(lock.table)));
             locker.lock(locks, Wait::Block, Fence::Never).await?;
             locker.shared.table_locks.announce(&strong);
             return Ok(());

@@ -40,6 +40,8 @@ pub(crate) struct Online {
     pub is_alone: bool,
     /// It runs in a transaction block, so its client sees it succeed before the commit.
     pub is_in_block: bool,
+    /// The tables that no earlier statement has locked, and on which it holds SHARE UPDATE EXCLUSIVE for its build.
+    pub first_locked: Vec<DescriptorId>,
     /// Its locks may be suspended while it runs (S10).
     pub may_suspend: bool,
     /// They may also be suspended for the builds of later statements.

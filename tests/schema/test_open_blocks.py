@@ -1,4 +1,4 @@
-"""A serializable block has read one table of a migration, and goes on to another one whose columns have changed."""
+"""Transaction blocks that have used a table of a migration before it commits, and then go on."""
 
 import pytest
 
@@ -12,7 +12,7 @@ def client(connect, ddl):
 
 
 @pytest.mark.parametrize("waits", [True, False])
-def test_it_sees_the_new_columns_and_can_write(client, ddl, other, waits):
+def test_a_reader_of_one_table_sees_the_new_columns_of_another_and_can_write(client, ddl, other, waits):
     query = "SELECT pg_typeof(id)::text FROM t WHERE id = 1"
     ddl.run(MIGRATION)
     client.run("BEGIN; SELECT v FROM parent")
@@ -25,9 +25,19 @@ def test_it_sees_the_new_columns_and_can_write(client, ddl, other, waits):
     assert other.value("SELECT v FROM parent") == 1
 
 
-def test_it_keeps_its_snapshot_if_its_rows_have_changed(client, ddl):
+def test_a_reader_keeps_its_snapshot_if_its_rows_have_changed(client, ddl):
     ddl.run(MIGRATION)
     client.run("BEGIN; SELECT v FROM parent")
     ddl.run("UPDATE parent SET v = 5; UPDATE t SET a = 5; COMMIT")
     assert client.run("SELECT a, v FROM t, parent WHERE t.id = 1") == [(1, 0)]
     client.run("COMMIT")
+
+
+@pytest.mark.parametrize("statement", ["LOCK t IN SHARE MODE", "ALTER TABLE t ADD extra int", "TRUNCATE t"])
+def test_a_writer_that_asks_for_a_stronger_lock_stays_before_a_conversion(client, ddl, other, statement):
+    client.run("BEGIN; INSERT INTO t VALUES (-1, 5)")
+    converting = ddl.start("ALTER TABLE t ALTER a TYPE bigint USING a * 100")
+    other.sees_waiting(ddl, client, converting)
+    client.run(f"{statement}; INSERT INTO t VALUES (0, 6); COMMIT")
+    converting.result()
+    assert other.value("SELECT a FROM t WHERE id = 0") == 600
