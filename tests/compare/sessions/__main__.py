@@ -21,6 +21,7 @@ from conftest import Cluster
 from ..database import new_database
 from .generate import schedule
 from .judge import Difference, Servers
+from .play import Server
 
 
 @contextlib.contextmanager
@@ -82,7 +83,9 @@ def main() -> int:
             postgres = stack.enter_context(new_database(options.postgres, name))
             if not options.self_check:
                 stack.enter_context(new_database(urls[0], name))
-            databases.append(Servers([make_conninfo(url, dbname=name) for url in urls], postgres))
+            ours = stack.enter_context(contextlib.closing(Server([make_conninfo(url, dbname=name) for url in urls])))
+            theirs = stack.enter_context(contextlib.closing(Server([postgres])))
+            databases.append(Servers(ours, theirs))
         seeds = itertools.islice(itertools.count(options.seed), options.schedules)
         seconds = math.inf if options.schedules else options.minutes * 60
         return 1 if search(databases, seeds, seconds, not options.no_shrink) else 0

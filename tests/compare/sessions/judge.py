@@ -5,10 +5,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from .generate import FINAL_QUERIES, SETTINGS, SETUP, Step
-from .play import History, play
+from .play import History, Server
 
 # How many other orders of one schedule PostgreSQL plays.
 ORDERS_MAX = 8
+# How often it plays the same order again.
+REPEATS = 8
+DEADLOCK = "not compared: PostgreSQL has a deadlock, whose victim is open"
 
 
 @dataclass
@@ -34,22 +37,29 @@ class Difference:
 
 @dataclass
 class Servers:
-    holdfast: list[str]
-    postgres: str
+    holdfast: Server
+    postgres: Server
 
     def compare(self, steps: list[Step]) -> Difference | str:
         """The difference, or why there is none."""
-        theirs = play([self.postgres], steps)
+        theirs = self.postgres.play(steps)
         if theirs.has_deadlock():
-            return "not compared: PostgreSQL has a deadlock, whose victim is open"
-        ours = play(self.holdfast, theirs.sent)
+            return DEADLOCK
+        ours = self.holdfast.play(theirs.sent)
         if agree(ours, theirs):
             return "the same outcome"
         # Holdfast must not cause a deadlock by choosing another order.
         if not ours.has_deadlock() and len(ours.answers) == len(steps):
             for order in itertools.islice(other_orders(ours), ORDERS_MAX):
-                if agree(ours, play([self.postgres], order)):
+                if agree(ours, self.postgres.play(order)):
                     return "the outcome of another order"
+        # If one step lets two waiting sessions go on, they race.
+        for _ in range(REPEATS if len(theirs.waited) > 1 else 0):
+            again = self.postgres.play(theirs.sent)
+            if again.has_deadlock():
+                return DEADLOCK
+            if agree(ours, again):
+                return "the outcome of another run"
         return Difference(ours, theirs)
 
     def shrink(self, found: Difference) -> Difference:

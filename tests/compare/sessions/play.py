@@ -28,25 +28,48 @@ class History:
         return ["ERROR 40P01"] in self.answers.values()
 
 
-def play(urls: list[str], steps: list[Step]) -> History:
-    """Each session uses another one of the URLs. Each must end its last transaction."""
-    history = History()
-    with psycopg.connect(urls[0], autocommit=True) as watcher:
-        watcher.execute(TEARDOWN)
-        watcher.execute("; ".join(SETUP))
-        clients = {name: Client(urls[at % len(urls)], name, replay=True) for at, name in enumerate(SESSIONS)}
-        try:
-            for client in clients.values():
-                client.connection.execute(SETTINGS)
-            run(watcher, clients, list(steps), history)
-        finally:
-            for client in clients.values():
-                if not client.done.is_set():
-                    watcher.execute("SELECT pg_terminate_backend(%s)", [client.pid])
-                    client.done.wait(PATIENCE_SECONDS)
-                client.connection.close()
-        history.data = [watcher.execute(query).fetchall()[0][0] for query in FINAL_QUERIES]
-    return history
+class Server:
+    """One database, with a client for each session. Each client uses another one of the URLs.
+
+    The clients stay connected between schedules, as those of a pool do.
+    """
+
+    def __init__(self, urls: list[str]) -> None:
+        self.urls = urls
+        self.watcher = psycopg.connect(urls[0], autocommit=True)
+        self.clients: dict[str, Client] = {}
+
+    def play(self, steps: list[Step]) -> History:
+        """Each session must end its last transaction."""
+        self.watcher.execute(f"{TEARDOWN}; {'; '.join(SETUP)}")
+        if not self.clients:
+            self.connect()
+        history = History()
+        run(self.watcher, self.clients, list(steps), history)
+        if len(history.answers) < len(steps):
+            self.disconnect()
+        history.data = [self.watcher.execute(query).fetchall()[0][0] for query in FINAL_QUERIES]
+        return history
+
+    def connect(self) -> None:
+        for at, name in enumerate(SESSIONS):
+            client = Client(self.urls[at % len(self.urls)], name, replay=True)
+            # A prepared statement fails when a column gets another type.
+            client.connection.prepare_threshold = None
+            client.connection.execute(SETTINGS)
+            self.clients[name] = client
+
+    def disconnect(self) -> None:
+        while self.clients:
+            _, client = self.clients.popitem()
+            if not client.done.is_set():
+                self.watcher.execute("SELECT pg_terminate_backend(%s)", [client.pid])
+                client.done.wait(PATIENCE_SECONDS)
+            client.connection.close()
+
+    def close(self) -> None:
+        self.disconnect()
+        self.watcher.close()
 
 
 def run(watcher: psycopg.Connection[Any], clients: dict[str, Client], left: list[Step], history: History) -> None:
@@ -71,13 +94,13 @@ def run(watcher: psycopg.Connection[Any], clients: dict[str, Client], left: list
 
 
 def settle(watcher: psycopg.Connection[Any], clients: list[Client], deadline: float) -> None:
-    """Returns when each client has its answer or has waited for another one for a while, or at the deadline."""
-    since = time.monotonic()
+    """Returns when each client has its answer or was seen twice to wait for another one, or at the deadline."""
+    have_waited = False
     while (busy := [client for client in clients if not client.done.is_set()]) and time.monotonic() < deadline:
-        has_ended = busy[0].done.wait(0.02)
+        has_ended = busy[0].done.wait(STABLE_SECONDS)
         waits_for = {client.pid: watcher.execute("SELECT pg_blocking_pids(%s)", [client.pid]).fetchall()[0][0]
                      for client in busy if not has_ended}
-        if has_ended or not all(waits_for.values()) or has_circle(waits_for):
-            since = time.monotonic()
-        elif time.monotonic() - since >= STABLE_SECONDS:
+        are_waiting = not has_ended and all(waits_for.values()) and not has_circle(waits_for)
+        if are_waiting and have_waited:
             return
+        have_waited = are_waiting
