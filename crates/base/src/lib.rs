@@ -1,7 +1,9 @@
 //! Basic types that all other crates share: ids, keys, spans, order-preserving encoding, the environment a node
 //! runs in, invariants, metrics, traces and memory accounting. Does not depend on SQL, Raft, protobuf or RocksDB.
 
+pub mod backoff;
 pub mod coverage;
+pub mod duration;
 pub mod encoding;
 pub mod env;
 pub mod exhaustive;
@@ -12,6 +14,7 @@ pub mod key_map;
 pub mod map;
 pub mod memory;
 pub mod metrics;
+pub mod percent;
 pub mod planted;
 pub mod read_sources;
 pub mod round_trips;

@@ -6,7 +6,7 @@ use base::NodeId;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use datum::{Error, Result};
-use external_storage::{Location, percent_decode, redact};
+use external_storage::{Location, redact};
 
 use crate::files::Partitioning;
 use crate::options::BATCH_BYTES_MAX;
@@ -196,7 +196,7 @@ impl Parameters<'_> {
         self.0 = rest;
         match found[..] {
             [] => Ok(None),
-            [parameter] => match percent_decode(&parameter[start.len()..]) {
+            [parameter] => match base::percent::decode(&parameter[start.len()..]) {
                 Some(value) => Ok(Some(value).filter(|value| !value.is_empty())),
                 None => Err(invalid(format!("{name} has an invalid percent escape"))),
             },

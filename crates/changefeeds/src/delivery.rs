@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Timestamp;
+use base::backoff::Backoff;
 use datum::error::sqlstate;
 use jobs::{Error, Outcome, PieceRun, Progress, Result, Run, Worker, decode, encode};
 use proto::BoxFuture;
@@ -256,8 +257,8 @@ impl Delivery<'_> {
             if failures >= pace.quiet_failures {
                 self.show(Some(error.fields().message.clone())).await?;
             }
-            let pause = pace.backoff.saturating_mul(1 << failures.min(16));
-            tokio::time::sleep(pause.min(BACKOFF_MAX.max(pace.backoff))).await;
+            let backoff = Backoff { first: pace.backoff, max: BACKOFF_MAX.max(pace.backoff) };
+            tokio::time::sleep(backoff.pause(failures)).await;
             failures = failures.saturating_add(1);
         }
     }

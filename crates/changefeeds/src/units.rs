@@ -2,32 +2,14 @@
 
 use std::time::Duration;
 
+use base::duration::Syntax;
+
 /// Longer durations are taken as this, so that they can be added to any instant.
-const SECONDS_MAX: f64 = 1e9;
+const DURATION_MAX: Duration = Duration::from_secs(1_000_000_000);
 
 /// Such as `500ms`, `1.5h` and `1m30s`.
 pub(crate) fn duration(text: &str) -> Option<Duration> {
-    if text == "0" {
-        return Some(Duration::ZERO);
-    }
-    let (mut rest, mut seconds) = (text, 0.0);
-    loop {
-        let (number, tail) = leading_number(rest)?;
-        let (unit, tail) = tail.split_at(tail.find(is_of_number).unwrap_or(tail.len()));
-        seconds += match unit {
-            "ns" => number / 1e9,
-            "us" | "µs" => number / 1e6,
-            "ms" => number / 1e3,
-            "s" => number,
-            "m" => number * 60.0,
-            "h" => number * 3600.0,
-            _ => return None,
-        };
-        rest = tail;
-        if rest.is_empty() {
-            return Duration::try_from_secs_f64(f64::min(seconds, SECONDS_MAX)).ok();
-        }
-    }
+    Syntax::CHANGEFEED.parse(text).map(|duration| duration.min(DURATION_MAX))
 }
 
 /// Such as `100`, `16MB` and `1.5 KiB`.

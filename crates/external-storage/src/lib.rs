@@ -25,8 +25,8 @@ use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 pub use folder::Folder;
+pub use location::Location;
 pub use location::s3::{Credentials, S3Location, ServerEncryption};
-pub use location::{Location, decode as percent_decode};
 pub use memory::MemoryStore;
 pub use name::{check_folder, check_name, join};
 pub use redaction::redact;

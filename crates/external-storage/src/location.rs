@@ -5,6 +5,7 @@ pub(crate) mod s3;
 use std::fmt;
 
 use base::NodeId;
+use base::percent::decode;
 use serde::{Deserialize, Serialize};
 
 use self::s3::S3Location;
@@ -99,16 +100,6 @@ fn folder(path: &str) -> Result<String, String> {
     let path = path.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(&path);
     check_folder(path).map_err(|error| error.to_string())?;
     Ok(path.to_owned())
-}
-
-/// Undoes percent escapes. A `+` stays: secret keys have it, and none has a space.
-pub fn decode(text: &str) -> Option<String> {
-    let (mut bytes, mut decoded) = (text.bytes(), Vec::new());
-    while let Some(byte) = bytes.next() {
-        let mut digit = || char::from(bytes.next()?).to_digit(16);
-        decoded.push(if byte == b'%' { (digit()? * 16 + digit()?) as u8 } else { byte });
-    }
-    String::from_utf8(decoded).ok()
 }
 
 fn encode(path: &str) -> String {

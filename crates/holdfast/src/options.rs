@@ -342,22 +342,9 @@ fn read(path: &Path) -> Result<StartOptions> {
 /// # Errors
 /// [`WrongOption`] for anything else.
 pub fn duration(option: &str, text: &str) -> Result<Duration> {
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let scale = match unit {
-        "ms" => 1,
-        "s" => 1000,
-        "min" | "m" => 60 * 1000,
-        "h" => 60 * 60 * 1000,
-        "d" => 24 * 60 * 60 * 1000,
-        _ => 0,
-    };
-    number
-        .parse::<u64>()
-        .ok()
-        .filter(|_| scale > 0)
-        .and_then(|n| n.checked_mul(scale))
-        .map(Duration::from_millis)
+    base::duration::Syntax::FLAG
+        .parse(text)
+        .filter(|duration| u64::try_from(duration.as_millis()).is_ok())
         .ok_or_else(|| {
             WrongOption(format!("--{option}: `{text}` is not a duration such as 250ms, 30s or 4h")).into()
         })

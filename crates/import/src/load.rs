@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use base::backoff::Backoff;
 use bytes::Bytes;
 use futures::SinkExt as _;
 use tokio::sync::mpsc;
@@ -503,7 +504,8 @@ impl Loader<'_> {
         );
         tokio::time::sleep(Duration::from_millis(20) * (*attempts - 1)).await;
         let begin = tokio::time::Instant::now();
-        let mut pause = Duration::from_millis(50);
+        let backoff = Backoff { first: Duration::from_millis(50), max: Duration::from_secs(2) };
+        let mut pause = backoff.first;
         self.progress.println(&format!("{}; trying again", describe(why)));
         loop {
             let again = async {
@@ -526,7 +528,7 @@ impl Loader<'_> {
                 }
                 Err(_) => tokio::time::sleep(pause).await,
             }
-            pause = (pause * 2).min(Duration::from_secs(2));
+            pause = backoff.after(pause);
         }
     }
 

@@ -113,8 +113,7 @@ fn split(url: &str) -> (String, [Option<String>; 4]) {
             .and_then(|(name, value)| Some((NAMES.iter().position(|n| *n == name)?, value)));
         match known {
             Some((at, value)) if is_url => {
-                values[at] =
-                    Some(percent_encoding::percent_decode_str(value).decode_utf8_lossy().into_owned());
+                values[at] = Some(base::percent::decode_lossy(value.as_bytes()));
             }
             Some((at, value)) => values[at] = Some(value.trim_matches('\'').to_owned()),
             None => others.push(setting),

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use base::Timestamp;
+use base::backoff::Backoff;
 use txn::Transaction;
 
 use crate::error::{Error, replaced};
@@ -51,7 +52,7 @@ impl Claim {
             }
         };
         self.holder = None;
-        self.not_before = now.add(PAUSE_MIN.saturating_mul(1 << self.failures.min(16)).min(PAUSE_MAX));
+        self.not_before = now.add(Backoff { first: PAUSE_MIN, max: PAUSE_MAX }.pause(self.failures));
         self.failures = self.failures.saturating_add(1);
         self.last_error = cause.map(|cause| cause.fields().message.clone());
         None

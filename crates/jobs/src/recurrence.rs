@@ -5,6 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use base::Timestamp;
+use base::duration::Syntax;
 use chrono::DateTime;
 use croner::Cron;
 use datum::error::sqlstate;
@@ -85,23 +86,7 @@ impl Recurrence {
 
 /// The seconds of a text such as `1h30m` or `10 seconds`.
 fn seconds(text: &str) -> Option<u64> {
-    let (mut rest, mut total) = (text.trim(), 0_u64);
-    while !rest.is_empty() {
-        let (number, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit())?);
-        let after = after.trim_start();
-        let (unit, after) =
-            after.split_at(after.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(after.len()));
-        let unit = match unit {
-            "s" | "sec" | "second" | "seconds" => 1,
-            "m" | "min" | "minute" | "minutes" => 60,
-            "h" | "hour" | "hours" => 3_600,
-            "d" | "day" | "days" => 86_400,
-            _ => return None,
-        };
-        total = total.checked_add(number.parse::<u64>().ok()?.checked_mul(unit)?)?;
-        rest = after.trim_start();
-    }
-    Some(total)
+    Syntax::SCHEDULE.parse(text).map(|duration| duration.as_secs())
 }
 
 impl fmt::Display for Recurrence {

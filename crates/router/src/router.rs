@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use base::env::Env;
 use base::map::HashMap;
 use base::read_sources::ReadSources;
@@ -587,9 +588,7 @@ impl Router {
 
     fn pause(&self, tries: u32) -> Duration {
         let settings = &self.0.settings;
-        let doubled = settings.backoff_min.saturating_mul(1u32.checked_shl(tries).unwrap_or(u32::MAX));
-        let full = doubled.min(settings.backoff_max);
-        full / 2 + full.mul_f64(self.0.env.rng().next_f64() / 2.0)
+        Backoff { first: settings.backoff_min, max: settings.backoff_max }.jittered(tries, self.0.env.rng())
     }
 }
 

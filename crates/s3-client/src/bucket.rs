@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use base::env::Env;
 use bytes::Bytes;
 use external_storage::{Credentials, Entry, Error, S3Location, ServerEncryption, Store};
@@ -20,8 +21,7 @@ use crate::transport::Transport;
 
 /// A failed request is repeated for so long, and at least once: it may have failed on a connection that was too old.
 const RETRY_FOR: Duration = Duration::from_secs(3);
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const PAUSE_MAX: Duration = Duration::from_millis(800);
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(75), max: Duration::from_millis(1200) };
 /// Servers read the end of a range as a signed number.
 const OFFSET_MAX: u64 = 1 << 62;
 
@@ -52,17 +52,18 @@ impl Bucket {
         &self,
         request: impl Fn() -> F,
     ) -> Result<T, Failure> {
-        let (deadline, mut pause) = (Instant::now() + RETRY_FOR, FIRST_PAUSE);
+        let deadline = Instant::now() + RETRY_FOR;
+        let mut retries = 0;
         loop {
             let failure = match request().await {
                 Ok(answer) => return Ok(answer),
                 Err(error) => Failure::of(&error),
             };
-            if !failure.may_pass_soon() || pause > FIRST_PAUSE && Instant::now() > deadline {
+            if !failure.may_pass_soon() || retries > 0 && Instant::now() > deadline {
                 return Err(failure);
             }
-            tokio::time::sleep(pause.mul_f64(0.5 + self.env.rng().next_f64())).await;
-            pause = PAUSE_MAX.min(pause * 2);
+            tokio::time::sleep(BACKOFF.jittered(retries, self.env.rng())).await;
+            retries += 1;
         }
     }
 

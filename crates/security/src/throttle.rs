@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -46,7 +47,7 @@ impl Throttle {
             let least = all.iter().min_by_key(|(_, failures)| weight(failures)).map(|(key, _)| key.clone());
             least.and_then(|key| all.remove(&key));
         }
-        let delay = (delay * 2).clamp(DELAY_FIRST, DELAY_MAX);
+        let delay = Backoff { first: DELAY_FIRST, max: DELAY_MAX }.after(delay);
         all.insert(key, Failures { delay, last: Instant::now() });
         delay
     }

@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use base::env::Env;
 use base::memory::Account;
 use base::{NodeId, ProcessId, Timestamp, TxnId};
@@ -228,12 +229,8 @@ impl Coordinator {
 
     /// The pause before try number `tries`. It doubles each time, and half of it is random.
     pub(crate) fn pause(&self, tries: u32) -> Duration {
-        let full = self
-            .settings
-            .backoff_min
-            .saturating_mul(1u32.checked_shl(tries).unwrap_or(u32::MAX))
-            .min(self.settings.backoff_max);
-        full / 2 + full.mul_f64(self.env.rng().next_f64() / 2.0)
+        let backoff = Backoff { first: self.settings.backoff_min, max: self.settings.backoff_max };
+        backoff.jittered(tries, self.env.rng())
     }
 
     pub(crate) fn fresh_ref(&self, age: Timestamp) -> TxnRef {

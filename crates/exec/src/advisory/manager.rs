@@ -20,6 +20,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use base::NodeId;
+use base::backoff::Backoff;
 use base::env::Env;
 use base::map::HashMap;
 use base::version::ClusterVersion;
@@ -465,7 +466,7 @@ impl Manager {
                         let needs_row = |entry: &Entry, waiter: &Waiter| Some(waiter.mode) > entry.claim;
                         self.inner.lock().refuse(key, needs_row, &Err(refusal(&error)));
                     }
-                    wait * 2u32.saturating_pow(attempts)
+                    Backoff { first: wait, max: Duration::MAX }.pause(attempts)
                 }
             };
             if tokio::time::timeout(wait, changed.notified()).await.is_err() {

@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use datum::Result;
 use table_locks::{Options, StrongLock};
 use tokio::time::{Instant, timeout};
@@ -77,7 +78,7 @@ impl Partner<'_> {
             if !holders.is_empty() {
                 pause.spend(interval)?;
             }
-            interval = (interval * 2).min(LOOK_EVERY);
+            interval = Backoff { first: FIRST_LOOK_AFTER, max: LOOK_EVERY }.after(interval);
         }
         Ok(true)
     }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{decode, encode};
+use super::encode;
 use crate::redaction::{HIDDEN, is_parameter};
 
 const AUTH: &str = "AUTH";
@@ -162,7 +162,8 @@ fn parameters(query: &str) -> Result<BTreeMap<&str, String>, String> {
                 false => "each parameter must be NAME=VALUE; write an \"&\" in a value as %26".to_owned(),
             });
         }
-        let value = decode(value).ok_or_else(|| format!("{name} has an invalid percent escape"))?;
+        let value =
+            base::percent::decode(value).ok_or_else(|| format!("{name} has an invalid percent escape"))?;
         // A value that is shown must not swallow a secret whose `&` was mistyped.
         if value.contains(char::is_control) || is_public && value.contains(['=', '@']) {
             return Err(format!("the value of {name} is invalid"));

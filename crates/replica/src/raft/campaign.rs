@@ -15,6 +15,7 @@
 
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use base::env::Rng;
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -91,7 +92,7 @@ impl Campaign {
             let micros = self.longest.as_micros() as u64;
             let wait = Duration::from_micros(micros / 4 + rng.below(micros * 3 / 4 + 1));
             (self.term, self.until) = (term, now + wait);
-            self.longest = (self.longest * 2).clamp(WAIT_FIRST, WAIT_MAX);
+            self.longest = Backoff { first: WAIT_FIRST, max: WAIT_MAX }.after(self.longest);
         }
         now < self.until.max(self.deferred_until) || self.is_voting()
     }

@@ -622,8 +622,8 @@ impl RaftNetworkV2<Types> for Peer {
     }
 
     fn backoff(&self) -> Option<Backoff> {
-        let longer = |last: &Duration| Some((*last * 2).min(RETRY_PAUSE_MAX));
-        Some(Backoff::new(std::iter::successors(Some(RETRY_PAUSE_MIN), longer)))
+        let pauses = base::backoff::Backoff { first: RETRY_PAUSE_MIN, max: RETRY_PAUSE_MAX };
+        Some(Backoff::new(std::iter::successors(Some(pauses.first), move |last| Some(pauses.after(*last)))))
     }
 
     async fn transfer_leader(

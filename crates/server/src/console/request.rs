@@ -35,21 +35,9 @@ impl Fields {
     }
 }
 
-fn decode(mut rest: &[u8]) -> String {
-    let digit = |byte: Option<&u8>| char::from(*byte?).to_digit(16);
-    let mut out = Vec::with_capacity(rest.len());
-    while let [first, after @ ..] = rest {
-        rest = after;
-        out.push(match (first, digit(after.first()), digit(after.get(1))) {
-            (b'%', Some(high), Some(low)) => {
-                rest = &after[2..];
-                (high << 4 | low) as u8
-            }
-            (b'+', ..) => b' ',
-            _ => *first,
-        });
-    }
-    String::from_utf8_lossy(&out).into_owned()
+fn decode(encoded: &[u8]) -> String {
+    let with_spaces: Vec<u8> = encoded.iter().map(|&byte| if byte == b'+' { b' ' } else { byte }).collect();
+    base::percent::decode_lossy(&with_spaces)
 }
 
 impl fmt::Display for Fields {

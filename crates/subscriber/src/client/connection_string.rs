@@ -246,12 +246,7 @@ fn parse_url(url: &str) -> std::result::Result<Values, Mistake> {
 
 fn unescaped(text: &str) -> std::result::Result<String, Mistake> {
     let invalid = || Mistake("invalid percent-encoded token: \"{}\"", text.to_owned());
-    let (mut bytes, mut out) = (text.bytes(), Vec::new());
-    while let Some(byte) = bytes.next() {
-        let mut digit = || bytes.next().and_then(|digit| char::from(digit).to_digit(16)).ok_or_else(invalid);
-        out.push(if byte == b'%' { (digit()? * 16 + digit()?) as u8 } else { byte });
-    }
-    String::from_utf8(out).ok().filter(|text| !text.contains('\0')).ok_or_else(invalid)
+    base::percent::decode(text).filter(|text| !text.contains('\0')).ok_or_else(invalid)
 }
 
 #[cfg(test)]
