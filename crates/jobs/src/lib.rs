@@ -36,7 +36,7 @@ use base::metrics::{Counter, Registry};
 use base::{NodeId, Timestamp};
 use proto::BoxFuture;
 use tokio::sync::watch;
-use txn::{Coordinator, Transaction, TxnOptions};
+use txn::{Coordinator, FailureKind, RetryPolicy, Transaction, TxnOptions};
 
 pub use continuous::Progress;
 pub use control::Action;
@@ -129,28 +129,8 @@ impl Jobs {
         context: &C,
         body: impl for<'t> Fn(&'t mut Transaction, &'t C) -> BoxFuture<'t, txn::Result<T>>,
     ) -> txn::Result<T> {
-        let (mut options, mut attempt) = (TxnOptions::default(), 0);
-        loop {
-            let mut txn = self.coordinator.wait_begin(options.clone()).await?;
-            txn.begin_statement()?;
-            options.first_attempt = Some(txn.first_attempt());
-            let result = match body(&mut txn, context).await {
-                Ok(out) => txn.commit().await.map(|_| out),
-                Err(error) => {
-                    txn.rollback();
-                    Err(error)
-                }
-            };
-            // It reads the present. So its snapshot is too old only after a long wait, for example for a quorum.
-            let may_pass =
-                |error: &txn::Error| error.is_retryable() || matches!(error, txn::Error::BelowGc { .. });
-            match result {
-                Err(error) if may_pass(&error) && attempt + 1 < self.coordinator.settings().attempts_max => {
-                    self.coordinator.before_retry(&error, attempt).await;
-                    attempt += 1;
-                }
-                result => return result,
-            }
-        }
+        // The transaction reads the present. So its snapshot is too old only after a long wait, for example for a quorum.
+        let policy = RetryPolicy { also_after: &[FailureKind::SnapshotTooOld], ..RetryPolicy::DEFAULT };
+        self.coordinator.run_with(policy, TxnOptions::default(), context, body).await
     }
 }

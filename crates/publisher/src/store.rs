@@ -6,13 +6,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use base::version::Version;
 use base::{Span, Timestamp};
 use catalog::{DescriptorId, Snapshot, keys};
 use datum::Result;
-use datum::error::sqlstate;
 use jobs::Protection;
-use txn::{ScanOptions, TxnOptions};
+use txn::{FailureKind, RetryPause, RetryPolicy, ScanOptions, TxnOptions};
 
 use crate::record::{Loss, Slot};
 use crate::{Service, to_sql};
@@ -23,8 +23,11 @@ const UNREACHABLE_MAX: Duration = Duration::from_secs(3);
 const SILENT_AFTER: Duration = Duration::from_secs(5);
 const SILENT_MAX: Duration = Duration::from_secs(60);
 
-const ATTEMPTS_MAX: u32 = 30;
-const PAUSE: Duration = Duration::from_millis(5);
+const RETRIES: RetryPolicy = RetryPolicy {
+    attempts_max: Some(30),
+    also_after: &[FailureKind::SnapshotTooOld, FailureKind::UnknownOutcome],
+    pause: RetryPause::Growing(Backoff { first: Duration::from_millis(5), max: Duration::from_millis(80) }),
+};
 
 /// A time after the records were read, and its catalog.
 pub(crate) struct Moment {
@@ -74,22 +77,21 @@ impl Service {
         name: &str,
         change: impl Fn(&mut Option<Slot>, &Moment) -> Result<T> + Send + Sync,
     ) -> Result<T> {
-        let (mut unknown, mut attempt) = (None, 0);
+        let mut attempts = self.node.coordinator.attempts(RETRIES);
+        let mut unknown = None;
         loop {
             let error = match self.update_once(name, &change).await {
                 Ok(result) => return Ok(result),
                 Err(error) => error,
             };
-            attempt += 1;
-            match error.code() {
-                sqlstate::STATEMENT_COMPLETION_UNKNOWN => unknown = Some(error.clone()),
-                sqlstate::SERIALIZATION_FAILURE | sqlstate::SNAPSHOT_TOO_OLD => {}
-                _ => attempt = ATTEMPTS_MAX,
+            let failure = FailureKind::from(&error);
+            if failure == FailureKind::UnknownOutcome {
+                unknown = Some(error.clone());
             }
-            if attempt >= ATTEMPTS_MAX {
+            if !attempts.retry_after(failure).await {
+                // A later failure does not show that the earlier commit has had no effect.
                 return Err(unknown.unwrap_or(error));
             }
-            tokio::time::sleep(PAUSE * attempt).await;
         }
     }
 

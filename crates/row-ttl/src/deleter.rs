@@ -17,6 +17,7 @@ use exec::OwnerSession;
 use jobs::{Saver, encode};
 use sql::deparse::quote_identifier;
 use tokio::time::Instant;
+use txn::FailureKind;
 
 use crate::job::{Leftovers, Progress};
 use crate::plan::{Plan, Source};
@@ -231,7 +232,5 @@ fn interruption(error: &Error) -> Option<jobs::Error> {
 
 /// Whether another transaction was in the way.
 fn is_contention(error: &Error) -> bool {
-    use sqlstate::{DEADLOCK_DETECTED, LOCK_NOT_AVAILABLE, SERIALIZATION_FAILURE};
-    !error.fields().is_raised
-        && matches!(error.code(), SERIALIZATION_FAILURE | DEADLOCK_DETECTED | LOCK_NOT_AVAILABLE)
+    matches!(FailureKind::from(error), FailureKind::Conflict(_) | FailureKind::LockTimeout)
 }

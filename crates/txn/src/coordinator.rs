@@ -1,7 +1,5 @@
 //! [`Coordinator`]: the state that all transactions of a node share.
 
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -182,49 +180,6 @@ impl Coordinator {
     /// Waits until all background clean-up of this coordinator is done (for tests and drains).
     pub async fn settled(&self) {
         self.intent_resolver.settled().await;
-    }
-
-    /// Runs `body` in a transaction and commits it. After a conflict it tries again, with a new id, the same age and
-    /// growing pauses.
-    ///
-    /// # Errors
-    /// The error of `body` or of the commit. Conflicts are returned only after the last attempt.
-    pub async fn run<T, F>(self: &Arc<Self>, options: TxnOptions, mut body: F) -> Result<T, Error>
-    where
-        F: for<'t> FnMut(&'t mut Transaction) -> Pin<Box<dyn Future<Output = Result<T, Error>> + Send + 't>>,
-    {
-        let mut options = options;
-        let mut attempt = 0;
-        loop {
-            let mut txn = self.wait_begin(options.clone()).await?;
-            txn.begin_statement()?;
-            options.first_attempt = Some(txn.first_attempt());
-            let result = match body(&mut txn).await {
-                Ok(out) => txn.commit().await.map(|_| out),
-                Err(error) => {
-                    txn.rollback();
-                    Err(error)
-                }
-            };
-            match result {
-                Err(error) if error.is_retryable() && attempt + 1 < self.settings.attempts_max => {
-                    self.before_retry(&error, attempt).await;
-                    attempt += 1;
-                }
-                result => return result,
-            }
-        }
-    }
-
-    /// Before a retry: waits for the transaction that the attempt failed on, without holding locks, and then for a
-    /// pause that grows with the attempts.
-    pub async fn before_retry(&self, error: &Error, attempt: u32) {
-        if let Error::Conflict { blocker: Some(blocker), .. } = error {
-            self.live.ended(*blocker, self.settings.wait_max).await;
-        }
-        if attempt > 0 {
-            tokio::time::sleep(self.pause(attempt - 1)).await;
-        }
     }
 
     /// The pause before try number `tries`. It doubles each time, and half of it is random.

@@ -10,12 +10,12 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use proto::{BoxFuture, LockOptions, LockStrength, LockWait};
 use table_locks::{Fence, Mode, SessionLocks, Wait};
-use txn::TxnOptions;
+use txn::{RetryPolicy, TxnOptions};
 
 use super::draft::Draft;
 use super::selection::Selection;
 use super::{Options, Plan, Request, Restore, Source, Within, contents};
-use crate::error::{from_txn, is_retryable};
+use crate::error::from_txn;
 use crate::node::Node;
 use crate::state::builds::ONLINE_INDEX_IDS;
 use crate::state::{ReadsAt, Tx, transaction};
@@ -50,7 +50,7 @@ impl Node {
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let selection = Selection::new(source, options)?;
-            retried(|| try_out(self, source, options, &selection)).await.map(drop)
+            retried(self, || try_out(self, source, options, &selection)).await.map(drop)
         })
     }
 
@@ -66,8 +66,8 @@ impl Node {
     ) -> BoxFuture<'a, Result<Plan>> {
         Box::pin(async move {
             let selection = Selection::new(source, options)?;
-            let draft = retried(|| try_out(self, source, options, &selection)).await?;
-            retried(|| prepare(self, source, options, &selection, &draft, within)).await
+            let draft = retried(self, || try_out(self, source, options, &selection)).await?;
+            retried(self, || prepare(self, source, options, &selection, &draft, within)).await
         })
     }
 
@@ -84,7 +84,7 @@ impl Node {
     ) -> BoxFuture<'a, Result<Vec<Error>>> {
         Box::pin(async move {
             let selection = Selection::new(source, options)?;
-            retried(|| publish(self, source, options, &selection, plan, within)).await
+            retried(self, || publish(self, source, options, &selection, plan, within)).await
         })
     }
 
@@ -97,7 +97,7 @@ impl Node {
         plan: &'a Plan,
         within: Within<'a, ()>,
     ) -> BoxFuture<'a, Result<()>> {
-        Box::pin(retried(move || abandon(self, plan, within)))
+        Box::pin(retried(self, move || abandon(self, plan, within)))
     }
 
     /// A process id for work without a client. Those of clients are not negative.
@@ -106,15 +106,11 @@ impl Node {
     }
 }
 
-/// Runs a step again after a conflict. A wait for other DDL that has ended in vain is one too.
-async fn retried<T, F: Future<Output = Result<T>>>(step: impl Fn() -> F) -> Result<T> {
-    let mut tries = 1;
-    loop {
-        match step().await {
-            Err(error) if error.code() == sqlstate::LOCK_NOT_AVAILABLE => return Err(changed_concurrently()),
-            Err(error) if is_retryable(&error) && tries < TRIES_MAX => tries += 1,
-            done => return done,
-        }
+/// Runs a step again after a conflict. A wait for other DDL that times out is reported as a conflict at once.
+async fn retried<T, F: Future<Output = Result<T>>>(node: &Node, step: impl Fn() -> F) -> Result<T> {
+    match node.coordinator.repeat(RetryPolicy::at_once(TRIES_MAX), step).await {
+        Err(error) if error.code() == sqlstate::LOCK_NOT_AVAILABLE => Err(changed_concurrently()),
+        done => done,
     }
 }
 

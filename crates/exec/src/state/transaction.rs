@@ -10,14 +10,14 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use parking_lot::Mutex;
 use proto::Notification;
-use txn::{FirstAttempt, TxnOptions};
+use txn::{FailureKind, FirstAttempt, RetryPolicy, TxnOptions};
 
 use super::builds::Online;
 use super::deferred::Deferred;
 use super::open_objects::OpenObjects;
 use super::own_catalog::{OwnCatalog, SavedCatalog};
 use super::{Dependence, SessionShared, SettingsFrame};
-use crate::error::{from_txn, is_retryable};
+use crate::error::from_txn;
 use crate::kv::Txn;
 use crate::node::Node;
 use crate::settings::Settings;
@@ -109,19 +109,24 @@ const BEGIN_MAX: u32 = 10;
 
 /// Begins a transaction, and loads the catalog as of its snapshot.
 pub(crate) async fn begin(stored: &StoredCatalog, options: TxnOptions) -> Result<(Txn, Arc<Snapshot>)> {
-    let (mut tries, is_present) = (1, options.read_at.or(options.stay_at).is_none());
+    let is_present = options.read_at.or(options.stay_at).is_none();
+    let mut attempts = stored.coordinator().attempts(RetryPolicy::at_once(BEGIN_MAX));
     loop {
         let connections = stored.coordinator().connections();
         let txn = stored.coordinator().wait_begin(options.clone()).await;
         let mut txn = Txn::new(txn.map_err(|error| from_txn(&error))?);
         txn.begin_statement()?;
-        match stored.at(&mut txn).await {
-            Err(error) if is_retryable(&error) && tries < BEGIN_MAX => tries += 1,
+        let found = stored.at(&mut txn).await;
+        let failure = match &found {
+            Err(error) => FailureKind::from(error),
             // The other nodes may have given this one up, and then its snapshot may lie below a commit that has waited (G1).
-            Ok(_) if is_present && stored.coordinator().connections() != connections && tries < BEGIN_MAX => {
-                tries += 1;
+            Ok(_) if is_present && stored.coordinator().connections() != connections => {
+                FailureKind::Conflict(None)
             }
-            found => return Ok((txn, found?)),
+            Ok(_) => return Ok((txn, found?)),
+        };
+        if !attempts.retry_after(failure).await {
+            return Ok((txn, found?));
         }
     }
 }

@@ -21,9 +21,9 @@ use datum::{Error, Result};
 use parking_lot::Mutex;
 use proto::BoxFuture;
 use table_locks::{Barrier, Barriers, Mode, Owner, RequestId, conflict};
-use txn::TxnOptions;
+use txn::{FailureKind, RetryPolicy, TxnOptions};
 
-use crate::error::{corrupt, from_txn, is_retryable};
+use crate::error::{corrupt, from_txn};
 use crate::kv::Txn;
 use crate::stored_catalog::{self, StoredCatalog};
 
@@ -38,8 +38,9 @@ const MODES: [Mode; 5] = [
 ];
 /// The number of versions whose barriers a node remembers.
 const VERSIONS_KEPT: usize = 4;
-/// How often a change is tried.
-const TRIES_MAX: u32 = 16;
+/// A change is repeated after an unknown outcome too: a late commit of that attempt fails at the catalog's version.
+const RETRIES: RetryPolicy =
+    RetryPolicy { also_after: &[FailureKind::UnknownOutcome], ..RetryPolicy::at_once(16) };
 
 /// The barriers in the database, and those that this node has read.
 pub(crate) struct StoredBarriers {
@@ -99,23 +100,12 @@ impl StoredBarriers {
 
     /// Sets and lifts barriers. Returns one that stops a new one; then nothing has changed.
     async fn change(&self, set: &[Barrier], lift: &[Barrier]) -> Result<Option<Barrier>> {
-        let mut tries = 1;
-        loop {
-            // After an unknown outcome too: a late commit of that try fails at the version.
-            match self.try_change(set, lift).await {
-                Err(error)
-                    if is_retryable(&error) || error.code() == sqlstate::STATEMENT_COMPLETION_UNKNOWN =>
-                {
-                    if tries == TRIES_MAX {
-                        let message = "could not store a lock on a table";
-                        return Err(
-                            Error::new(sqlstate::CANNOT_CONNECT_NOW, message).detail(error.to_string())
-                        );
-                    }
-                    tries += 1;
-                }
-                done => return done,
+        match self.catalog.coordinator().repeat(RETRIES, || self.try_change(set, lift)).await {
+            Err(error) if RETRIES.repeats(FailureKind::from(&error)) => {
+                let message = "could not store a lock on a table";
+                Err(Error::new(sqlstate::CANNOT_CONNECT_NOW, message).detail(error.to_string()))
             }
+            done => done,
         }
     }
 

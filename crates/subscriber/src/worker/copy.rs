@@ -11,7 +11,7 @@ use datum::{Batch, Error};
 use exec::{ReplicaChanges, RowAddress};
 
 use super::Worker;
-use super::failure::{Conflicts, Failure};
+use super::failure::{Failure, RETRIES};
 use crate::pgoutput::Relation;
 use crate::planted::{self, Bug};
 use crate::present_catalog;
@@ -127,10 +127,12 @@ impl Worker<'_> {
         relation: &Arc<Relation>,
         step: CopyStep<'_>,
     ) -> Result<(), Failure> {
-        let mut conflicts = Conflicts::default();
+        let mut attempts = self.node.coordinator.attempts(RETRIES);
         while let Err(failure) = self.try_copy_step(id, relation, &step).await {
             self.session.rollback();
-            conflicts.outwait(failure).await?;
+            if !attempts.retry_after(failure.kind()).await {
+                return Err(failure);
+            }
         }
         Ok(())
     }

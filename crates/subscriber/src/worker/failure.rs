@@ -2,15 +2,20 @@
 
 use std::time::Duration;
 
+use base::backoff::Backoff;
 use catalog::streams::Lsn;
 use datum::Error;
-use datum::error::sqlstate;
+use txn::{FailureKind, RetryPause, RetryPolicy};
 
 use crate::records::Step;
 
-/// How often a transaction is repeated after conflicts. Then the attempt ends, and the user sees the error.
-const CONFLICTS_MAX: u32 = 30;
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// How a transaction is repeated after conflicts. Then the worker's attempt ends, and the user sees the error. An
+/// unknown outcome ends it at once, because the transaction may have committed.
+pub(super) const RETRIES: RetryPolicy = RetryPolicy {
+    attempts_max: Some(31),
+    also_after: &[FailureKind::LockTimeout],
+    pause: RetryPause::Growing(Backoff { first: Duration::from_millis(1), max: Duration::from_millis(500) }),
+};
 /// An error may show a row, and its record is read often.
 const TEXT_BYTES_MAX: usize = 4_000;
 
@@ -72,6 +77,14 @@ impl Failure {
         }
     }
 
+    /// What the failure means for [`RETRIES`].
+    pub fn kind(&self) -> FailureKind {
+        match self {
+            Failure::Cluster(error) => FailureKind::from(error),
+            Failure::Replaced | Failure::Publisher(_) | Failure::Rows(..) => FailureKind::Other,
+        }
+    }
+
     /// Whether `disable_on_error` applies.
     pub fn is_about_data(&self) -> bool {
         matches!(self, Failure::Rows(..))
@@ -92,25 +105,6 @@ impl Failure {
             Some((error, _)) => jobs::Error::Interrupted(Error::new(error.code(), self.message())),
             None => jobs::Error::Replaced,
         }
-    }
-}
-
-/// Counts the conflicts of one transaction.
-#[derive(Default)]
-pub(super) struct Conflicts(u32);
-
-impl Conflicts {
-    /// Waits before the transaction is repeated. Returns a failure after which it is not: it may have committed.
-    pub async fn outwait(&mut self, failure: Failure) -> Result<(), Failure> {
-        use sqlstate::{DEADLOCK_DETECTED, LOCK_NOT_AVAILABLE, SERIALIZATION_FAILURE};
-        let is_conflict = matches!(&failure, Failure::Cluster(error)
-            if matches!(error.code(), SERIALIZATION_FAILURE | DEADLOCK_DETECTED | LOCK_NOT_AVAILABLE));
-        if !is_conflict || self.0 >= CONFLICTS_MAX {
-            return Err(failure);
-        }
-        tokio::time::sleep(Duration::from_millis(1 << self.0.min(10)).min(PAUSE_MAX)).await;
-        self.0 += 1;
-        Ok(())
     }
 }
 

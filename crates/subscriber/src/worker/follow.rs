@@ -8,7 +8,7 @@ use catalog::streams::Lsn;
 use tokio::time::Instant;
 
 use super::Worker;
-use super::failure::{Conflicts, Failure};
+use super::failure::{Failure, RETRIES};
 use crate::planted::{self, Bug};
 use crate::records::Progress;
 use crate::rows::Applier;
@@ -93,10 +93,12 @@ impl Worker<'_> {
         transactions: &[SourceTransaction],
         progress: Progress,
     ) -> Result<(), Failure> {
-        let mut conflicts = Conflicts::default();
+        let mut attempts = self.node.coordinator.attempts(RETRIES);
         while let Err(failure) = self.try_whole(transactions, progress.clone()).await {
             self.session.rollback();
-            conflicts.outwait(failure).await?;
+            if !attempts.retry_after(failure.kind()).await {
+                return Err(failure);
+            }
         }
         let applied = transactions.iter().filter(|transaction| !transaction.changes.is_empty()).count();
         self.service.metrics.transactions.add(applied as u64);
