@@ -8,7 +8,7 @@ pub mod encoding;
 pub mod env;
 pub mod exhaustive;
 pub mod ids;
-mod invariant;
+pub mod invariant;
 pub mod key;
 pub mod key_map;
 pub mod map;

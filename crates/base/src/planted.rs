@@ -15,6 +15,16 @@ pub const VARIABLE: &str = "HOLDFAST_TEST_PLANT";
 /// One bit for each planted bug of a crate. The value belongs to a thread.
 pub type Switches = LocalKey<Cell<u64>>;
 
+std::thread_local! {
+    /// The number of live [`Planted`] values of this thread.
+    static PLANTED: Cell<usize> = const { Cell::new(0) };
+}
+
+/// Whether a test has switched on a bug of any crate in this thread.
+pub(crate) fn is_any_in_thread() -> bool {
+    PLANTED.get() > 0
+}
+
 /// A bug that stays switched on in this thread until this value is dropped. For tests on a current-thread runtime.
 #[must_use]
 pub struct Planted {
@@ -26,6 +36,7 @@ impl Planted {
     /// Switches a bug on. Called by [`planted_bugs!`](crate::planted_bugs).
     pub fn new(switches: &'static Switches, bit: u64) -> Planted {
         switches.set(switches.get() | bit);
+        PLANTED.set(PLANTED.get() + 1);
         Planted { switches, bit }
     }
 }
@@ -33,6 +44,7 @@ impl Planted {
 impl Drop for Planted {
     fn drop(&mut self) {
         self.switches.set(self.switches.get() & !self.bit);
+        PLANTED.set(PLANTED.get().saturating_sub(1));
     }
 }
 

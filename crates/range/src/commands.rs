@@ -13,6 +13,7 @@ pub(crate) mod export;
 pub(crate) mod gc;
 pub(crate) mod get;
 pub(crate) mod guards;
+mod invariants;
 pub(crate) mod lock;
 pub(crate) mod lock_free;
 pub(crate) mod merge;
@@ -328,6 +329,7 @@ impl Core {
         if let Some(detour) = eval.detour.take() {
             return Ok(Step::Detour(detour));
         }
+        let facts = eval.facts;
         let effect = eval.into_effect();
         match answer {
             Ok(response) if !effect.writes.is_empty() || effect.split.is_some() => {
@@ -335,6 +337,12 @@ impl Core {
                 if bytes > bytes_max {
                     return Err(KvError::TooLarge { bytes, bytes_max });
                 }
+                let has_reads = !command.reads().is_empty();
+                invariants::check_timestamp(self.id, registered.command(), has_reads, &facts, &response)
+                    .and_then(|()| {
+                        invariants::check_effect(self.id, registered.command().footprint(), &effect)
+                    })
+                    .map_err(|violation| KvError::Corrupt(violation.to_string()))?;
                 self.cut_dead_spans(&effect, registered.command().footprint());
                 self.changed_keys.note(&effect.writes);
                 if !command.is_upkeep() {

@@ -62,7 +62,6 @@ impl Command {
     }
 
     /// The command writes nothing below this timestamp.
-    #[cfg(debug_assertions)]
     pub(crate) fn bound(&self) -> Timestamp {
         *self.bound.lock()
     }

@@ -7,6 +7,8 @@
 pub enum Bug {
     /// Apply a command although its predecessor is missing, or in an entry of another leader (T6).
     ApplyInSpiteOfGap,
+    /// Leave out one entry of another leader when the log is applied (T6).
+    SkipEntry,
     /// Serve writes at once in a new incarnation, with no low-water mark (T7).
     ForgetLowWaterMark,
     /// Grant row locks before the low-water mark of a new incarnation has passed (RC5).

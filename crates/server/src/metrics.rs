@@ -42,6 +42,8 @@ impl Sampler {
         self.gauge("storage_volume_free_bytes", &[], help, data.volume_free_bytes);
         self.ranges();
         self.placement();
+        let help = "Violations of internal invariants that this node has detected.";
+        self.counter("invariant_violations_total", &[], help, base::invariant::violations());
         let traffic = self.ranges.peers.network().traffic();
         self.counter("rpc_sent_bytes_total", &[], "Bytes sent to other nodes.", traffic.sent_bytes.get());
         let help = "Bytes received from other nodes.";

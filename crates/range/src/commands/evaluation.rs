@@ -9,6 +9,7 @@ use proto::{Decision, Intent, KvError, Merge, TxnRef, Validation};
 use storage::mvcc::{History, ValidationConflict, write};
 use storage::{Reader, Snapshot, WriteBatch};
 
+use super::invariants::Facts;
 use crate::in_flight::Command;
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
@@ -36,6 +37,8 @@ pub(crate) struct Evaluation<'a> {
     promises: &'a Promises,
     /// Set if the command must be evaluated again. Then its answer does not count.
     pub detour: Option<Detour>,
+    /// What the checks of the invariants need to know.
+    pub facts: Facts,
 }
 
 /// What a validation needs first.
@@ -73,6 +76,7 @@ impl<'a> Evaluation<'a> {
             command,
             promises,
             detour: None,
+            facts: Facts { thresholds: *core.thresholds.lock(), ..Facts::default() },
         }
     }
 
@@ -121,6 +125,7 @@ impl<'a> Evaluation<'a> {
         if planted::on(Bug::SkipFirstLook) {
             return Ok(FirstLook::New { newest_ts, intent: history.intent });
         }
+        self.facts.has_looked = true;
         if let Some(own) = history.versions.iter().find(|version| version.txn == txn.id) {
             base::sometimes!("a commit found an earlier send of itself");
             return Err(KvError::AlreadyCommitted(own.ts));
@@ -220,6 +225,7 @@ impl<'a> Evaluation<'a> {
                     }
                 }
             }
+            self.facts.newest_ts = self.facts.newest_ts.max(newest_ts);
             floor = floor.max(self.floor(key, writer, newest_ts));
         }
         if !intents.is_empty() {
@@ -252,7 +258,10 @@ impl<'a> Evaluation<'a> {
             Some(guards) => super::guards::check_at_once(self.core, reader, txn, guards, upto),
         };
         self.detour = Some(match checked {
-            Ok(None) => return Ok(()),
+            Ok(None) => {
+                self.facts.validated_ts = Some(upto);
+                return Ok(());
+            }
             Ok(Some(read)) => Detour::Watch(read),
             Err(KvError::Intents(intents)) if intents.iter().any(|(_, intent)| intent.is_open()) => {
                 Detour::Promises(intents, upto)

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use base::RangeId;
 use base::env::Env;
+use base::invariant::Violation;
 use futures::{Stream, TryStreamExt};
 use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine, Snapshot};
@@ -177,6 +178,15 @@ impl StateMachine {
 
     fn corrupt(&self, what: impl std::fmt::Display) -> io::Error {
         io::Error::new(io::ErrorKind::InvalidData, format!("{}: {what}", self.range))
+    }
+
+    /// T6: no entry is left out. Otherwise this replica would ignore the rest of the chain, while the others apply it.
+    /// The check does not look at the contents of the entry, so one bad entry cannot fail it on all replicas.
+    fn check_follows(&self, entry: &RaftEntry) -> Result<(), Violation> {
+        // openraft's test suite applies arbitrary entries to a state machine without a store.
+        let Some(last) = self.applied.last.filter(|_| self.neighbours.is_connected()) else { return Ok(()) };
+        let next = log_id_from(&entry.log_id);
+        base::check_invariant!(next.index <= last.index + 1, "T6: {} applies {next} after {last}", self.range)
     }
 
     /// Adds the effects of an entry to the batch.
@@ -400,6 +410,15 @@ impl RaftStateMachine<Types> for StateMachine {
         while let Some((entry, responder)) = entries.try_next().await? {
             if let Some(trace) = trace_of(&entry) {
                 trace.committed();
+            }
+            let is_command = matches!(entry.payload, openraft::EntryPayload::Normal(_));
+            if self.bugs.has(Bug::SkipEntry) && is_command && responder.is_none() {
+                self.bugs = Bugs::default();
+                continue;
+            }
+            if let Err(violation) = self.check_follows(&entry) {
+                self.neighbours.quarantine(self.range).await?;
+                return Err(io::Error::other(violation));
             }
             let verdicts = self.step(&entry, &mut batch)?;
             waiting.extend(responder.map(|r| (r, verdicts)));

@@ -70,6 +70,22 @@ impl Neighbours {
         Box::pin(self.stop_right(merge, batch))
     }
 
+    /// Whether the state machine belongs to a store. That of a test or of a repair does not.
+    pub(crate) fn is_connected(&self) -> bool {
+        self.0.get().is_some()
+    }
+
+    /// Quarantines the replica whose state machine calls this. The state machine must apply nothing more.
+    pub(crate) fn quarantine(&self, range: RangeId) -> BoxFuture<'_, io::Result<()>> {
+        Box::pin(async move {
+            let store = self.store()?;
+            store
+                .give_up(range, "its replica on this node has violated an invariant")
+                .await
+                .map_err(io::Error::other)
+        })
+    }
+
     async fn stop_right(&self, merge: &Merge, batch: &mut WriteBatch) -> io::Result<Absorbed> {
         let (store, range) = (self.store()?, merge.right.id);
         let lock = store.0.locks.lock(range).await;
@@ -94,7 +110,12 @@ impl Neighbours {
                 .await
                 .map_err(io::Error::other)?;
         }
-        store.give_up(merge.left.id).await.map_err(io::Error::other)?;
+        tracing::warn!(range = %merge.left.id, "this replica cannot apply a merge and will be rebuilt from a snapshot");
+        base::sometimes!("a replica could not apply a merge");
+        store
+            .give_up(merge.left.id, "its replica on this node cannot apply a merge")
+            .await
+            .map_err(io::Error::other)?;
         Err(io::Error::other(format!("this node lacks the data of {range}, which was merged into the range")))
     }
 
@@ -158,9 +179,7 @@ impl Store {
     }
 
     /// Quarantines a replica from within its state machine, which cannot wait for its own end.
-    async fn give_up(&self, range: RangeId) -> Result<(), Error> {
-        tracing::warn!(%range, "this replica cannot apply a merge and will be rebuilt from a snapshot");
-        base::sometimes!("a replica could not apply a merge");
+    async fn give_up(&self, range: RangeId, why: &'static str) -> Result<(), Error> {
         self.mark(&[range]).await?;
         let known = self.stored_descriptor(range)?.unwrap_or_else(|| removal::empty_descriptor(range));
         let Some(replica) = self.0.get(range) else {
@@ -168,7 +187,7 @@ impl Store {
             self.0.quarantined.write().insert(range, known);
             return Ok(());
         };
-        replica.close("its replica on this node cannot apply a merge");
+        replica.close(why);
         let store = self.clone();
         self.0.shared.env.spawn("quarantine", async move {
             if let Err(error) = store.quarantine(range).await {

@@ -295,3 +295,18 @@ async fn one_follower_that_misses_a_quiescent_leader_gets_the_vote_of_the_other(
     assert!(gets_a_leader(&cluster).await);
     cluster.network.shutdown().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn t6_a_replica_that_leaves_out_an_entry_is_quarantined_and_its_node_goes_on() {
+    base::invariant::enforce();
+    let bugs = crate::planted::Bugs::planted(crate::planted::Bug::SkipEntry);
+    let cluster = super::split::Cluster::start_with(bugs, (1 << 20, 1 << 24)).await;
+    let (leader, _) = cluster.send(R1, commit(&["a"])).await;
+    cluster.send(R1, commit(&["b"])).await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    for (node, store) in cluster.network.all() {
+        assert_eq!(store.quarantined() == [R1], node != leader, "{node}");
+        assert_eq!(*store.failure().borrow(), None);
+    }
+    cluster.network.shutdown().await;
+}

@@ -2,6 +2,7 @@
 
 mod anchored;
 mod forwarded;
+mod invariants;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -187,6 +188,7 @@ pub struct Machine {
     stage: u32,
     /// The record as far as this coordinator knows.
     record: Option<TxnRecord>,
+    confirmed: invariants::Confirmations,
     once: AtMostOnce,
     /// The number of parts that are prepared, and their highest timestamp.
     prepared: (usize, Timestamp),
@@ -221,6 +223,7 @@ impl Machine {
             deadline: Timestamp::ZERO,
             stage: 1,
             record: None,
+            confirmed: invariants::Confirmations::default(),
             once: AtMostOnce::new(Timestamp::ZERO),
             prepared: (0, Timestamp::ZERO),
             locked_since: BTreeMap::new(),
@@ -327,6 +330,7 @@ impl Machine {
     }
 
     fn on_answer(&mut self, sent: Sent, answer: Result<Response, KvError>) {
+        self.note_confirmation(sent, &answer);
         if !matches!(answer, Err(KvError::Unavailable { .. })) {
             self.unavailable_since = None;
         }
@@ -595,6 +599,9 @@ impl Machine {
 
     /// Writes STAGING again at the later c, at which all reads were validated.
     fn restage(&mut self) {
+        if let Err(violation) = self.check_may_commit() {
+            return self.finish_unknown(violation.to_string());
+        }
         base::sometimes!("a commit was staged again");
         self.state = State::Restaging;
         self.stage += 1;
@@ -626,6 +633,9 @@ impl Machine {
 
     /// An open commit: c lies above all promises, and no more are given (A6).
     fn decide(&mut self) {
+        if let Err(violation) = self.check_may_commit() {
+            return self.finish_unknown(violation.to_string());
+        }
         self.state = State::Deciding;
         self.send(
             Sent::Record,
@@ -635,6 +645,9 @@ impl Machine {
 
     /// The transaction is committed at c by T4. Tell the client first, then write COMMITTED.
     fn committed(&mut self) {
+        if let Err(violation) = self.check_prepared() {
+            return self.finish_unknown(violation.to_string());
+        }
         self.answer(Outcome::Committed(self.commit_ts));
         if planted::on(Bug::ResolveUnrecorded) {
             self.clean_up(Decision::Committed(self.commit_ts));
@@ -720,13 +733,12 @@ impl Machine {
                 self.clean_up(Decision::Committed(commit_ts));
                 self.finish(Outcome::Committed(commit_ts));
             }
-            (Some(TxnRecord::Aborted { .. }), State::Recording) => {
-                panic!(
-                    "invariant broken: T4: {} was committed, and its record says ABORTED",
+            (Some(TxnRecord::Aborted { .. }), state) => {
+                invariant!(
+                    state != State::Recording,
+                    "T4: {} was committed, and its record says ABORTED",
                     self.setup.txn.id
                 );
-            }
-            (Some(TxnRecord::Aborted { .. }), _) => {
                 self.clean_up(Decision::Aborted);
                 let failure = self.failure.take();
                 self.finish(failure.unwrap_or_else(|| Outcome::Failed(self.conflict(None, None))));
@@ -841,11 +853,19 @@ impl Machine {
         if let Some(outcome) = outcome
             && !std::mem::replace(&mut self.answered, true)
         {
+            let outcome = match self.check_outcome(&outcome) {
+                Ok(()) => outcome,
+                Err(violation) => Outcome::Failed(Error::unknown(self.setup.txn.id, violation.to_string())),
+            };
             self.actions.push(Action::Answer(outcome));
         }
     }
 
     fn clean_up(&mut self, decision: Decision) {
+        if self.check_decided(decision).is_err() {
+            // Recovery resolves the intents.
+            return;
+        }
         let sent: Vec<&Part> = self.parts_with_intents(self.next_part).collect();
         let (mut spans, mut joined_bytes) = (Vec::<(Piece, Vec<Span>)>::new(), u64::MAX);
         for part in &sent {

@@ -446,3 +446,39 @@ fn a_forwarded_command_without_an_answer_is_repeated_only_after_a_validation() {
         assert_eq!(answer(&m.step(at(122), event)), Some(&outcome));
     }
 }
+
+#[test]
+#[cfg(debug_assertions)]
+fn a_violated_invariant_makes_the_outcome_unknown_and_commits_nothing() {
+    use crate::planted::{Bug, plant};
+    base::invariant::enforce();
+    for (bug, second, invariant) in [
+        (Bug::IgnorePrepareTs, Ok(Response::Prepared(at(20))), "T4"),
+        (Bug::RestageUnvalidated, Ok(Response::Prepared(at(20))), "T2"),
+        (Bug::AbortUnrecorded, Err(conflict()), "T11"),
+    ] {
+        let _planted = plant(bug);
+        let (setup, plan) = inputs(Form::Staged, 2, 0);
+        let mut m = Machine::new(setup, Plan { reads: true, ..plan });
+        m.step(at(10), Event::Start);
+        m.step(at(11), Event::Answer(Sent::Prepare(0), Ok(Response::Prepared(at(10)))));
+        let actions = m.step(at(21), Event::Answer(Sent::Prepare(1), second));
+        let Some(Outcome::Failed(error @ Error::Unknown { .. })) = answer(&actions) else {
+            panic!("{actions:?}")
+        };
+        assert!(format!("{error:?}").contains(&format!("invariant violated: {invariant}:")), "{error:?}");
+        assert_eq!(sent(&actions).is_empty(), bug != Bug::AbortUnrecorded, "only ABORTED may follow");
+    }
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn t3_intents_stay_if_the_decision_is_not_durable() {
+    base::invariant::enforce();
+    let _planted = crate::planted::plant(crate::planted::Bug::ResolveUnrecorded);
+    let mut m = machine(Form::Staged, 2, 0);
+    m.step(at(10), Event::Start);
+    m.step(at(11), Event::Answer(Sent::Prepare(0), Ok(Response::Prepared(at(10)))));
+    let actions = m.step(at(12), Event::Answer(Sent::Prepare(1), Ok(Response::Prepared(at(10)))));
+    assert_eq!(actions, [Action::Answer(Outcome::Committed(at(10))), Action::Done]);
+}
