@@ -32,8 +32,11 @@ use write_rate::WriteRate;
 
 /// The keys of one slice of bulk work: a few milliseconds, even if each one needs a seek.
 pub const SLICE_KEYS: usize = 1_024;
-/// A step that writes this many bytes is bulk work, however few its keys are.
-const BULK_BYTES: u64 = 256 << 10;
+
+base::threshold! {
+    /// A step that writes this many bytes is bulk work, however few its keys are.
+    BULK_BYTES: u64 = 256 << 10, Bytes "admission.bulk_bytes", drawn 512..=(16 << 10);
+}
 
 /// Paces the bulk work of a node. Cheap to clone. The default paces nothing: it is for tests without a node.
 #[derive(Clone)]
@@ -81,7 +84,7 @@ impl Admission {
     /// Whether a step of this size needs [`Admission::write`] and [`Admission::turn`].
     pub fn is_bulk(&self, cost: Cost) -> bool {
         checker::step(cost.keys, self.step_keys_max());
-        cost.keys >= self.bulk_keys() || cost.bytes >= BULK_BYTES
+        cost.keys >= self.bulk_keys() || cost.bytes >= BULK_BYTES.get()
     }
 
     /// Waits for a permit for one step. Drop it before the next `await` (A3).

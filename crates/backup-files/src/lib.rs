@@ -52,10 +52,24 @@ pub struct Limits {
     pub iterations: NonZeroU32,
 }
 
+base::threshold! {
+    /// The size of a block of a backup file before compression.
+    BLOCK_BYTES: usize = 256 << 10, Bytes "backup.block_bytes", drawn 128..=(4 << 10);
+    /// The size at which a backup begins its next file.
+    FILE_BYTES: usize = 16 << 20, Bytes "backup.file_bytes", drawn (4 << 10)..=(64 << 10);
+    /// The sorted runs that a restore merges in one pass.
+    MERGE_RUNS: usize = 32, Count "backup.merge_runs", drawn 3..=8;
+}
+
 impl Default for Limits {
     fn default() -> Limits {
         let iterations = NonZeroU32::new(600_000).expect("it is not zero");
-        Limits { block_bytes: 256 << 10, file_bytes: 16 << 20, merge_runs: 32, iterations }
+        Limits {
+            block_bytes: BLOCK_BYTES.get(),
+            file_bytes: FILE_BYTES.get(),
+            merge_runs: MERGE_RUNS.get(),
+            iterations,
+        }
     }
 }
 

@@ -6,12 +6,15 @@ use catalog::keys;
 use jobs::{NewPiece, encode};
 use proto::RangeStatus;
 
-/// Each node reads the records of all pieces once a second.
-const PIECES_MAX: usize = 256;
 /// Each piece reads all small increments. So if there are many, there are few pieces.
 const PIECES_MAX_WITH_PASSES: usize = 8;
 /// The bytes of a system key that say what it is.
 const SYSTEM_KIND_BYTES: usize = 3;
+
+base::threshold! {
+    /// The most pieces of a backup or restore. Each node reads the records of all pieces once a second.
+    PIECES_MAX: usize = 256, Count "backup.pieces", drawn 1..=8;
+}
 
 /// Fewer spans that cover these sorted ones: one for each kind of system key, and at most `rows_max` for rows.
 pub fn hulls(spans: &[Span], rows_max: usize) -> Vec<Span> {
@@ -43,7 +46,8 @@ pub fn pieces_of_ranges(ranges: &[RangeStatus], spans: &[Span]) -> Vec<NewPiece>
     // The list is put together from several nodes, and may show ranges before and after a split.
     ranges.sort_by_key(|range| &range.descriptor.span.start);
     ranges.dedup_by_key(|range| &range.descriptor.span.start);
-    let groups: Vec<&[&RangeStatus]> = ranges.chunks(ranges.len().div_ceil(PIECES_MAX).max(1)).collect();
+    let groups: Vec<&[&RangeStatus]> =
+        ranges.chunks(ranges.len().div_ceil(PIECES_MAX.get()).max(1)).collect();
     let mut pieces = Vec::new();
     let mut start = Key::MIN;
     for (index, group) in groups.iter().enumerate() {
@@ -64,7 +68,7 @@ pub fn pieces_of_files(path: &[Layer], spans: &[Span], limits: &backup_files::Li
         .map(|file| (&file.first, file.bytes))
         .collect();
     wanted.sort();
-    let count = if path.len() > limits.merge_runs { PIECES_MAX_WITH_PASSES } else { PIECES_MAX };
+    let count = if path.len() > limits.merge_runs { PIECES_MAX_WITH_PASSES } else { PIECES_MAX.get() };
     let total = wanted.iter().fold(0_u64, |total, (_, bytes)| total.saturating_add(*bytes));
     let piece_bytes = (total / count as u64).max(limits.file_bytes as u64 / 8);
     // A piece passes over keys that are not wanted, but not over a whole file of the full backup.

@@ -26,8 +26,13 @@ const INTERVAL: Duration = Duration::from_millis(50);
 /// After so long without a change it slows down: it then reads for a twentieth of the time, within these bounds.
 const IDLE_AFTER: Duration = Duration::from_secs(2);
 const IDLE_INTERVALS: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(5));
-const BATCH_EVENTS: usize = 1024;
-const BATCH_BYTES: usize = 256 << 10;
+
+base::threshold! {
+    /// The events that the reader of a change stream hands over at once.
+    BATCH_EVENTS: usize = 1024, Count "streams.batch_events", drawn 1..=16;
+    /// The bytes that the reader of a change stream hands over at once.
+    BATCH_BYTES: usize = 256 << 10, Bytes "streams.batch_bytes", drawn 64..=(4 << 10);
+}
 
 /// What a reader reads.
 #[derive(Clone)]
@@ -230,7 +235,7 @@ impl Task {
     async fn push(&mut self, event: Event, bytes: usize) {
         self.batch.push(event);
         self.batch_bytes += bytes;
-        if self.batch.len() >= BATCH_EVENTS || self.batch_bytes >= BATCH_BYTES {
+        if self.batch.len() >= BATCH_EVENTS.get() || self.batch_bytes >= BATCH_BYTES.get() {
             self.flush().await;
         }
         admission::yield_point().await;

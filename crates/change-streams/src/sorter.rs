@@ -9,10 +9,12 @@ use txn::{OwnWrites, WriteBuffer};
 
 use crate::history::{History, to_sql};
 
-/// More than this goes to temporary files.
-const MEMORY_BYTES: u64 = 16 << 20;
-/// So much of the result is read at once.
-const CHUNK_BYTES: usize = 1 << 20;
+base::threshold! {
+    /// The changes of a window beyond this size are sorted in temporary files.
+    MEMORY_BYTES: u64 = 16 << 20, Bytes "streams.sort_memory_bytes", drawn (8 << 10)..=(256 << 10);
+    /// How much of the sorted changes of a window is read at once.
+    CHUNK_BYTES: usize = 1 << 20, Bytes "streams.sort_chunk_bytes", drawn 64..=(4 << 10);
+}
 
 /// Takes records, and then returns them in the order of their keys.
 pub(crate) struct Sorter {
@@ -25,7 +27,7 @@ pub(crate) struct Sorter {
 
 impl Sorter {
     pub fn new(history: &History) -> Sorter {
-        let buffer = history.node.coordinator.sort_buffer(&history.memory, MEMORY_BYTES);
+        let buffer = history.node.coordinator.sort_buffer(&history.memory, MEMORY_BYTES.get());
         Sorter { buffer, chunk: VecDeque::new(), resume: Some(Key::MIN), bytes: 0 }
     }
 
@@ -48,7 +50,7 @@ impl Sorter {
             let all = self.buffer.read_sequence(OwnWrites::All);
             let (mut cursor, mut bytes) = (self.buffer.cursor(&Span::new(start, Key::MAX), false, all), 0);
             while let Some((key, record)) = cursor.next().map_err(to_sql)? {
-                if bytes >= CHUNK_BYTES {
+                if bytes >= CHUNK_BYTES.get() {
                     self.resume = Some(key);
                     break;
                 }

@@ -8,14 +8,17 @@ use std::collections::BTreeSet;
 use base::Span;
 use catalog::{IndexId, Snapshot, keys};
 
-/// Up to so many tables are never joined.
-const SEPARATE_MAX: usize = 8;
-const SPANS_MAX: usize = 32;
+base::threshold! {
+    /// A stream of more tables than this reads neighbouring tables with one export.
+    SEPARATE_MAX: usize = 8, Count "streams.separate_tables", drawn 1..=4;
+    /// The most exports for one window of a stream of many tables.
+    SPANS_MAX: usize = 32, Count "streams.spans", drawn 1..=4;
+}
 
 /// Spans that cover these indexes, which are named by their storage.
 pub(crate) fn covering(indexes: &BTreeSet<(u32, IndexId)>, catalog: &Snapshot) -> Vec<Span> {
     let mut others = Vec::new();
-    if indexes.len() > SEPARATE_MAX {
+    if indexes.len() > SEPARATE_MAX.get() {
         let tables = catalog.databases().flat_map(|database| catalog.tables(database.id));
         let stored = tables.filter(|table| !table.indexes.is_empty() && !table.is_partitioned());
         others.extend(stored.map(|table| table.storage_id));
@@ -31,10 +34,10 @@ fn joined(indexes: &[(u32, IndexId)], storages: &[u32]) -> Vec<Span> {
         let after = storages.partition_point(|storage| *storage <= pair[0].0);
         gaps.push((storages.partition_point(|storage| *storage < pair[1].0).saturating_sub(after), at + 1));
     }
-    if indexes.len() > SEPARATE_MAX {
+    if indexes.len() > SEPARATE_MAX.get() {
         gaps.retain(|(tables, _)| *tables > 0);
         gaps.sort_unstable_by(|a, b| b.cmp(a));
-        gaps.truncate(SPANS_MAX - 1);
+        gaps.truncate(SPANS_MAX.get() - 1);
     }
     let starts: BTreeSet<usize> = gaps.into_iter().map(|(_, at)| at).collect();
     let mut spans: Vec<Span> = Vec::new();
@@ -67,6 +70,6 @@ mod tests {
         assert_eq!(count(0..5), 5);
         assert_eq!(count(0..1000), 1);
         assert_eq!(count((0..400).chain(600..1000)), 2);
-        assert_eq!(count((0..1000).step_by(2)), SPANS_MAX);
+        assert_eq!(count((0..1000).step_by(2)), SPANS_MAX.get());
     }
 }

@@ -23,16 +23,23 @@ use crate::planted::{self, Bug};
 use crate::sorter::Sorter;
 use crate::spans;
 
-/// A window ends early after so many commits of DDL, or when its epochs have so many tables together.
-const DDL_COMMITS_MAX: usize = 4096;
-const MEMBERS_MAX: usize = 200_000;
-/// A window with more bytes is given up for one that is so many times shorter. So a backlog does not fill the disk.
-const BYTES_MAX: u64 = 1 << 30;
+/// A window that is too large is given up for one that is so many times shorter.
 const SHORTEN_BY: u64 = 4;
-const EXPORTS_AT_ONCE: usize = 8;
-/// The first read of old rows has so many keys, and the next ones about so many bytes.
-const OLD_ROWS_FIRST: usize = 256;
-const OLD_ROWS_BYTES: usize = 2 << 20;
+
+base::threshold! {
+    /// A window of a stream ends early after this many commits of DDL.
+    DDL_COMMITS_MAX: usize = 4096, Count "streams.window_ddl_commits", drawn 1..=4;
+    /// A window of a stream ends early when its versions of the catalog have this many tables together.
+    MEMBERS_MAX: usize = 200_000, Count "streams.window_tables", drawn 1..=16;
+    /// A window with more changes than this is read again as a shorter one, so that a backlog does not fill the disk.
+    BYTES_MAX: u64 = 1 << 30, Bytes "streams.window_bytes", drawn (16 << 10)..=(1 << 20);
+    /// The exports that a window of a stream runs at the same time.
+    EXPORTS_AT_ONCE: usize = 8, Count "streams.exports_at_once", drawn 1..=4;
+    /// The keys in a stream's first read of the previous versions of rows.
+    OLD_ROWS_FIRST: usize = 256, Count "streams.old_rows_first", drawn 1..=16;
+    /// The size that a stream's later reads of previous versions aim at.
+    OLD_ROWS_BYTES: usize = 2 << 20, Bytes "streams.old_rows_bytes", drawn (1 << 10)..=(16 << 10);
+}
 
 /// What a transaction has done to a key.
 #[derive(Clone, Serialize, Deserialize)]
@@ -132,7 +139,7 @@ impl Frontier {
         let mut commits = BTreeSet::new();
         while let Some(page) = history.next_page(&mut export).await? {
             commits.extend(page.iter().map(|version| version.commit_ts));
-            while commits.len() > DDL_COMMITS_MAX
+            while commits.len() > DDL_COMMITS_MAX.get()
                 && let Some(&last) = commits.last().filter(|last| Lsn::below(**last) > self.lsn)
             {
                 end = end.min(Lsn::below(last));
@@ -152,7 +159,7 @@ impl Frontier {
                 members += epoch.len();
                 epochs.push(Arc::new(epoch));
             }
-            if members > MEMBERS_MAX {
+            if members > MEMBERS_MAX.get() {
                 end = end.min(Lsn::above(commit_ts));
             }
             previous = catalog;
@@ -163,7 +170,7 @@ impl Frontier {
 
 /// The indexes of temporary files stay in memory, so a small node sorts less.
 fn bytes_max(history: &History) -> u64 {
-    BYTES_MAX.min(history.node.memory.bytes_max() / 2)
+    BYTES_MAX.get().min(history.node.memory.bytes_max() / 2)
 }
 
 fn differs_in_temporary_objects_only(old: &Snapshot, new: &Snapshot) -> bool {
@@ -180,7 +187,7 @@ fn spans_of(epochs: &[Arc<Epoch>], database: DescriptorId) -> Vec<Span> {
 }
 
 async fn together(all: Vec<BoxFuture<'_, Result<()>>>) -> Result<()> {
-    futures::stream::iter(all).buffer_unordered(EXPORTS_AT_ONCE).try_collect().await
+    futures::stream::iter(all).buffer_unordered(EXPORTS_AT_ONCE.get()).try_collect().await
 }
 
 impl Window {
@@ -248,12 +255,12 @@ impl Window {
         read_ts: Timestamp,
         history: &History,
     ) -> Result<()> {
-        let (mut versions, mut count) = (versions.into_iter(), OLD_ROWS_FIRST);
+        let (mut versions, mut count) = (versions.into_iter(), OLD_ROWS_FIRST.get());
         while !versions.as_slice().is_empty() && !self.is_overfull() {
             let keys: Vec<Key> = versions.as_slice().iter().take(count).map(|it| it.key.clone()).collect();
             let rows = history.values(&keys, read_ts).await?;
             let bytes: usize = rows.iter().flatten().map(Bytes::len).sum();
-            count = (OLD_ROWS_BYTES * keys.len() / bytes.max(1)).clamp(1, 4 * keys.len());
+            count = (OLD_ROWS_BYTES.get() * keys.len() / bytes.max(1)).clamp(1, 4 * keys.len());
             rows.into_iter().zip(&mut versions).try_for_each(|(old, version)| self.push(version, old))?;
         }
         Ok(())

@@ -28,11 +28,15 @@ use crate::spec::Spec;
 use crate::tables::{FeedTables, check_privileges};
 use crate::{now, to_sql};
 
-const CHUNK_BYTES: usize = 1 << 20;
 /// A feed that lags learns of a REVOKE within this time. Any other learns of it with its commit.
 const PRIVILEGES_AGE_MAX: Duration = Duration::from_secs(1);
 /// After so long without an event the source says what it waits for.
 const SILENT_MAX: Duration = Duration::from_secs(2);
+
+base::threshold! {
+    /// The size of the messages that a changefeed encodes before it passes them on for delivery.
+    CHUNK_BYTES: usize = 1 << 20, Bytes "streams.changefeed_chunk_bytes", drawn 64..=(4 << 10);
+}
 
 /// One step of a feed.
 pub(crate) enum Item {
@@ -251,7 +255,7 @@ impl Task {
         let messages = self.encoder.change(table, change, origin)?;
         let count = messages.len() as u64;
         messages.into_iter().for_each(|message| self.push(message));
-        if self.chunk_bytes >= CHUNK_BYTES {
+        if self.chunk_bytes >= CHUNK_BYTES.get() {
             self.flush().await?;
         }
         admission::yield_point().await;

@@ -26,10 +26,6 @@ use base::map::HashMap;
 use catalog::TableDescriptor;
 use parking_lot::Mutex;
 
-/// How long a row stays hot after the last conflict or concurrent change.
-const HOT_FOR: Duration = Duration::from_secs(10);
-/// The maximum number of hot rows. Beyond it, all are forgotten.
-const ROWS_MAX: usize = 10_000;
 /// Reads of more rows take no such locks: they rarely update the rows one by one.
 pub(crate) const KEYS_MAX: usize = 32;
 /// The number of reads that are remembered for each transaction.
@@ -40,6 +36,14 @@ const COMPARED_MAX: u32 = 256;
 /// afterwards, otherwise it subtracts one. So an access path that is mostly used for reading becomes cold.
 const SCORE_FAILED: u8 = 16;
 const SCORE_MAX: u8 = 32;
+
+base::threshold! {
+    /// How long a row counts as hot after the last conflict or concurrent change.
+    HOT_FOR: Duration = Duration::from_secs(10), Time "contention.hot_row_time",
+        drawn Duration::from_millis(50)..=Duration::from_millis(1000);
+    /// The most hot rows that a node knows. Beyond them, it forgets all.
+    ROWS_MAX: usize = 10_000, Count "contention.hot_rows", drawn 2..=16;
+}
 
 /// Which rows a statement locks before it returns them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -174,7 +178,7 @@ impl HotRows {
 
     pub fn guard_plan(&self, path: AccessPath, keys: &[Key], now: Duration) -> GuardPlan {
         let mut inner = self.inner.lock();
-        if now >= inner.swept + HOT_FOR {
+        if now >= inner.swept + HOT_FOR.get() {
             inner.swept = now;
             inner.rows.retain(|_, until| *until > now);
             inner.paths.retain(|_, state| state.until > now);
@@ -192,23 +196,23 @@ impl HotRows {
         let mut inner = self.inner.lock();
         for key in keys {
             if let Some(until) = inner.rows.get_mut(key) {
-                *until = now + HOT_FOR;
+                *until = now + HOT_FOR.get();
             }
         }
         if let Some(state) = inner.paths.get_mut(&path) {
-            state.until = now + HOT_FOR;
+            state.until = now + HOT_FOR.get();
         }
         if let Some(until) = inner.gates.get_mut(&path.storage) {
-            *until = now + HOT_FOR;
+            *until = now + HOT_FOR.get();
         }
     }
 
     /// Records a conflict on this key that was returned to a client.
     pub fn failed(&self, key: &Key, seen: &ReadKeys, now: Duration) {
         let mut inner = self.inner.lock();
-        let until = now + HOT_FOR;
+        let until = now + HOT_FOR.get();
         for (path, _) in seen.rows.iter().filter(|(_, row)| row == key) {
-            if inner.rows.len() >= ROWS_MAX {
+            if inner.rows.len() >= ROWS_MAX.get() {
                 inner.rows.clear();
             }
             inner.rows.insert(key.clone(), until);

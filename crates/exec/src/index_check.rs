@@ -27,12 +27,15 @@ use crate::kv::Txn;
 use crate::node::Node;
 use crate::table_key::TableKey;
 
-/// The size of a page.
-const PAGE_BYTES: u64 = 256 << 10;
-/// How many rows are looked up at once. The rows of a page of small entries can be large.
-const LOOKUPS_MAX: usize = 256;
 /// Further problems of a table are only counted.
 const PROBLEMS_MAX: usize = 100;
+
+base::threshold! {
+    /// The size of a page when a table is compared with its indexes.
+    PAGE_BYTES: u64 = 256 << 10, Bytes "check.page_bytes", drawn 512..=(8 << 10);
+    /// The rows that the check of an index looks up at once. The rows of a page of small entries can be large.
+    LOOKUPS_MAX: usize = 256, Count "check.lookups", drawn 4..=32;
+}
 
 /// A table with secondary indexes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -246,7 +249,7 @@ impl Checker<'_> {
                     None => self.report(index.position(), ProblemKind::Unreadable, key, None),
                 }
             }
-            for wanted in wanted.chunks(LOOKUPS_MAX) {
+            for wanted in wanted.chunks(LOOKUPS_MAX.get()) {
                 let rows = self.get(wanted.iter().map(|(_, row_key)| row_key.clone()).collect()).await?;
                 for ((key, row_key), row) in wanted.iter().zip(rows) {
                     let belongs = match row.map(|row| decode(&self.rows, row_key, &row)) {
@@ -265,7 +268,7 @@ impl Checker<'_> {
     }
 
     fn scan(&mut self, index: IndexId) -> ScanStream {
-        let options = ScanOptions { byte_limit: PAGE_BYTES, untracked: true, ..ScanOptions::default() };
+        let options = ScanOptions { byte_limit: PAGE_BYTES.get(), untracked: true, ..ScanOptions::default() };
         self.txn.scan(keys::index_span(self.table.storage_id, index), options)
     }
 

@@ -7,7 +7,10 @@ use catalog::{DescriptorId, SessionCatalog, TableDescriptor, TableLayout};
 use datum::Result;
 use parking_lot::Mutex;
 
-const LAYOUTS_MAX: usize = 4096;
+base::threshold! {
+    /// The row layouts of tables that a node caches.
+    LAYOUTS_MAX: usize = 4096, Count "cache.table_layouts", drawn 1..=8;
+}
 
 /// Cached layouts, by table, version and [`TableDescriptor::has_xmin`].
 #[derive(Default)]
@@ -28,7 +31,7 @@ impl LayoutCache {
         }
         let layout = Arc::new(TableLayout::new(table, |index| sql::bind_index(table, index, catalog))?);
         let mut layouts = self.0.lock();
-        if layouts.len() >= LAYOUTS_MAX {
+        if layouts.len() >= LAYOUTS_MAX.get() {
             // Old versions are never needed again, and the current ones are cheap to compute.
             layouts.clear();
         }

@@ -26,8 +26,12 @@ const BUDGET_DIVISOR: u64 = 8;
 const BUDGET_BYTES_MIN: u64 = 16 << 20;
 /// The memory of a notification, beside its channel and payload.
 const NOTIFICATION_BYTES: u64 = 100;
-/// About this much leaves a mailbox at once. The rest stays within the budget until the client has read that.
-const TAKE_BYTES: u64 = 256 << 10;
+
+base::threshold! {
+    /// How much of its notifications a session sends at once. The rest stays within the budget until the client has
+    /// read that.
+    TAKE_BYTES: u64 = 256 << 10, Bytes "notify.take_bytes", drawn 1..=(1 << 10);
+}
 
 /// What a notification counts in a budget.
 pub fn queued_bytes(notification: &Notification) -> u64 {
@@ -107,7 +111,7 @@ impl Mailbox {
         let mut queue = self.queue.lock();
         let mut taken = Vec::new();
         let mut bytes = 0;
-        while bytes < TAKE_BYTES {
+        while bytes < TAKE_BYTES.get() {
             let Some(unread) = queue.pop_front() else {
                 queue.shrink_to_fit();
                 break;

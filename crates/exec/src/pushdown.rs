@@ -11,8 +11,10 @@ use datum::{Datum, EvalContext, Expr, Result, Type, released};
 
 use crate::node::Node;
 
-/// With fewer values than this, a linear search is as fast as a set.
-const SET_MIN: usize = 9;
+base::threshold! {
+    /// `= ANY` of this many values uses a set. For fewer, a linear search is as fast.
+    SET_MIN: usize = 9, Count "pushdown.set_values", drawn 1..=4;
+}
 
 /// Replaces parameters, registers and stable parts of an expression by their values.
 pub(crate) fn fold(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {
@@ -41,7 +43,7 @@ pub(crate) fn member_of<'d>(
 ) -> Option<Expr> {
     let is_int = |ty| matches!(ty, Type::Int2 | Type::Int4 | Type::Int8);
     let is_alike = (left.ty() == ty && !ty.innermost().is_row()) || (is_int(left.ty()) && is_int(ty));
-    if function.comparison != Some(Comparison::Eq) || !is_alike || values.len() < SET_MIN {
+    if function.comparison != Some(Comparison::Eq) || !is_alike || values.len() < SET_MIN.get() {
         return None;
     }
     let list = InList::new(values.map(|value| Expr::Const(value.clone(), ty)).collect());

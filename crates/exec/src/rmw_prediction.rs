@@ -16,8 +16,11 @@ use crate::hot_rows::{AccessPath, ReadKeys};
 const UNKNOWN: i8 = 2;
 /// The limit of a score, in both directions.
 const SCORE_MAX: i8 = 16;
-/// The maximum number of access paths. Beyond it, all are forgotten.
-const PATHS_MAX: usize = 10_000;
+
+base::threshold! {
+    /// The access paths for which a node predicts whether a write follows a read. Beyond them, it forgets all.
+    PATHS_MAX: usize = 10_000, Count "contention.predicted_paths", drawn 1..=8;
+}
 
 /// The scores of the access paths that this gateway has seen.
 #[derive(Default)]
@@ -39,7 +42,7 @@ impl RmwPrediction {
     /// Records that a committed transaction has read rows by this access path.
     fn learn(&self, path: AccessPath, wrote_back: bool) {
         let mut scores = self.0.lock();
-        if scores.len() >= PATHS_MAX {
+        if scores.len() >= PATHS_MAX.get() {
             scores.clear();
         }
         let score = scores.entry(path).or_insert(UNKNOWN);

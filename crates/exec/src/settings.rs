@@ -302,6 +302,14 @@ fn invalid(definition: &Definition, value: &str) -> Error {
     )
 }
 
+// SHOW does not follow these thresholds, because the answers of a test must not depend on its draw.
+base::threshold! {
+    /// The memory of a sort or a hash table before it spills, unless `work_mem` is set.
+    WORK_MEM: u64 = 4 << 20, Bytes "spill.work_mem_bytes", drawn 512..=(64 << 10);
+    /// The rows from which the schema of a table is changed online, unless `schema_change_online_rows` is set.
+    ONLINE_ROWS: u64 = 10_000, Count "ddl.online_rows", drawn 1..=16;
+}
+
 /// Parsed values of the settings that every statement uses.
 #[derive(Clone, Debug, Default)]
 pub struct Fast {
@@ -405,6 +413,17 @@ impl Settings {
         }
     }
 
+    /// Whether the session, its role or its database has given the setting a value. `name` must be canonical.
+    fn is_given(&self, name: &str) -> bool {
+        self.values.contains_key(name) || self.defaults.contains_key(name)
+    }
+
+    /// The number of rows from which the schema of a table is changed online. `None` means never.
+    pub fn online_rows(&self) -> Option<u64> {
+        let name = "schema_change_online_rows";
+        if self.is_given(name) { self.get(name)?.parse().ok() } else { Some(ONLINE_ROWS.get()) }
+    }
+
     /// The value that RESET gives a setting.
     pub fn after_reset(&self, d: &Definition) -> &str {
         self.defaults.get(d.name).map_or_else(|| self.built_in_default(d), String::as_str)
@@ -436,7 +455,7 @@ impl Settings {
             transaction_timeout: self.timeout("transaction_timeout"),
             idle_session_timeout: self.timeout("idle_session_timeout"),
             idle_in_transaction_timeout: self.timeout("idle_in_transaction_session_timeout"),
-            work_mem: self.bytes("work_mem").unwrap_or(4 << 20),
+            work_mem: self.bytes("work_mem").filter(|_| self.is_given("work_mem")).unwrap_or(WORK_MEM.get()),
             read_only: self.is_on("default_transaction_read_only"),
             follower_reads: self.is_on("default_transaction_use_follower_reads"),
             default_isolation: self

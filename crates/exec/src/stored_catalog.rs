@@ -33,14 +33,17 @@ use txn::{Coordinator, LeasedKey, TxnOptions};
 use crate::error::{corrupt, from_txn};
 use crate::kv::Txn;
 
-/// Snapshots kept for transactions that read slightly in the past.
-const SNAPSHOTS_KEPT: usize = 4;
 /// Entries kept in the change log. A node that is further behind reads the whole catalog.
 const CHANGES_KEPT: u64 = 256;
 /// How long a commit of DDL waits for other such commits, if no client can cancel it.
 pub(crate) const VERSION_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The number of ids in a block.
 const ID_BLOCK: u32 = 64;
+
+base::threshold! {
+    /// The versions of the catalog that a node keeps for transactions that read slightly in the past.
+    SNAPSHOTS_KEPT: usize = 4, Count "cache.catalog_versions", drawn 1..=3;
+}
 
 /// The catalog in the database, and the snapshots of it that this node has loaded.
 pub(crate) struct StoredCatalog {
@@ -114,12 +117,12 @@ impl StoredCatalog {
             }
             self.audited.store(snapshot.has_audited_tables(), Ordering::Release);
         }
-        if snapshots.len() > SNAPSHOTS_KEPT
+        if snapshots.len() > SNAPSHOTS_KEPT.get()
             && let Some(oldest) = snapshots.pop_back()
         {
             let mut older = self.older.lock();
             older.push_front(oldest);
-            older.truncate(SNAPSHOTS_KEPT);
+            older.truncate(SNAPSHOTS_KEPT.get());
         }
     }
 

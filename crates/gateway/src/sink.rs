@@ -15,10 +15,12 @@ use crate::error::notice_response;
 use crate::out::Out;
 use crate::wire::Wire;
 
-/// The buffer is written when it has this many bytes, so that a large result is never in memory as a whole.
-const WRITE_BYTES: usize = 64 << 10;
-/// A buffer that a large row has made longer than this is freed.
-const KEEP_BYTES: usize = 256 << 10;
+base::threshold! {
+    /// A connection writes its buffer at this size, so that a large result is never in memory as a whole.
+    WRITE_BYTES: usize = 64 << 10, Bytes "gateway.write_bytes", drawn 32..=(4 << 10);
+    /// A connection frees a buffer that a large row has made longer than this.
+    KEEP_BYTES: usize = 256 << 10, Bytes "gateway.kept_buffer_bytes", drawn 64..=(4 << 10);
+}
 
 /// Buffers messages and writes them to the client.
 #[derive(Debug)]
@@ -57,7 +59,7 @@ impl<W: AsyncWrite + Unpin + Send> ClientSink<W> {
     pub async fn flush(&mut self) -> Result<(), ClientGone> {
         if !self.out.buf.is_empty() {
             self.wire.write(&self.out.buf).await?;
-            if self.out.buf.capacity() > KEEP_BYTES {
+            if self.out.buf.capacity() > KEEP_BYTES.get() {
                 self.out.buf = BytesMut::new();
             } else {
                 self.out.buf.clear();
@@ -106,7 +108,7 @@ impl<W: AsyncWrite + Unpin + Send> Sink for ClientSink<W> {
     fn rows(&mut self, rows: &mut Rows<'_>) -> Result<(), ClientGone> {
         let Rows { types, formats, settings, .. } = *rows;
         let start = self.out.buf.len();
-        let written = self.out.rows(rows, WRITE_BYTES, types, formats, settings);
+        let written = self.out.rows(rows, WRITE_BYTES.get(), types, formats, settings);
         if self.is_function_call {
             crate::function_call::row_to_response(&mut self.out.buf, start);
         }
@@ -159,7 +161,7 @@ impl<W: AsyncWrite + Unpin + Send> Sink for ClientSink<W> {
     }
 
     fn is_full(&self) -> bool {
-        self.out.buf.len() >= WRITE_BYTES
+        self.out.buf.len() >= WRITE_BYTES.get()
     }
 
     fn flush(&mut self) -> BoxFuture<'_, Result<(), ClientGone>> {

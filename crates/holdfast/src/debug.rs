@@ -26,6 +26,9 @@ pub enum DebugCommand {
     /// Shows a plan and asks for confirmation. Then all surviving nodes restart themselves. The lost nodes can never
     /// return with their data.
     Recover(recover::Options),
+    /// List the thresholds of this binary as JSON, with the values that a test would draw.
+    #[command(hide = true)]
+    Thresholds,
 }
 
 /// Runs the command.
@@ -35,6 +38,7 @@ pub fn run(command: DebugCommand) -> Result<()> {
         match command {
             DebugCommand::Check(options) => check::run(&options).await,
             DebugCommand::Recover(options) => recover::run(&options).await,
+            DebugCommand::Thresholds => crate::thresholds::list().map(say),
         }
     })
 }

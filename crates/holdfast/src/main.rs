@@ -24,6 +24,7 @@ mod runtime;
 mod sql;
 mod start;
 mod telemetry;
+mod thresholds;
 
 use std::process::ExitCode;
 

@@ -35,10 +35,14 @@ const HINT_AFTER: Duration = Duration::from_secs(20);
 
 /// Runs a node until SIGTERM or Ctrl-C.
 pub fn run(options: StartOptions) -> Result<()> {
+    let test_mode = crate::thresholds::apply_environment()?;
     let options = options.with_file()?;
     let descriptors_max = raise_file_limit();
     let settings = NodeSettings::from(&options, descriptors_max)?;
     let (telemetry, _exporter) = crate::telemetry::start(&options)?;
+    if let Some(test_mode) = test_mode {
+        tracing::warn!("{test_mode}");
+    }
     if settings.descriptors.sessions < settings.connections_max {
         tracing::warn!(
             "the limit of {descriptors_max} open files allows only {} of the {} connections of --max-connections; \
@@ -392,7 +396,7 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         memory_bytes: settings.memory.query_bytes,
         process_bytes: settings.memory.process_bytes,
         scan_helpers: std::thread::available_parallelism().map_or(0, |cpus| cpus.get() - 1),
-        slice_keys: admission::SLICE_KEYS,
+        slice_keys: crate::thresholds::SLICE_KEYS.get(),
         backup_limits: server::BackupLimits::default(),
         temp_dir: dir.temporary(),
         encrypts_temp_files: settings.encryption.keys.is_some(),
@@ -402,8 +406,8 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         commit_deadline_max: Duration::from_secs(600),
         // Coordinators resolve their intents within milliseconds. A transaction that meets an older one recovers it.
         recover_after: Duration::from_secs(5),
-        log_bytes_max: 16 << 20,
-        hibernate_after: Duration::from_secs(5),
+        log_bytes_max: crate::thresholds::LOG_BYTES_MAX.get(),
+        hibernate_after: crate::thresholds::HIBERNATE_AFTER.get(),
         drain_wait: settings.drain_wait,
         drain_timeout: settings.drain_timeout,
     })

@@ -26,10 +26,6 @@ use storage::{Op, Space, WriteBatch};
 const WINDOW_MIN: Duration = Duration::from_secs(60);
 /// … and at most for this long.
 const WINDOW_MAX: Duration = Duration::from_secs(3 * 3600);
-/// A generation takes the writes of this time, so that an export passes few keys that are too old for it.
-const GENERATION_TIME: Duration = Duration::from_secs(10);
-/// A generation of this size is complete too: dropping it takes a fraction of a millisecond.
-const GENERATION_BYTES_MAX: u64 = 512 << 10;
 /// One trim frees about this much at most, because the writes of the range wait for it (A1).
 const TRIM_BYTES_MAX: u64 = 8 << 20;
 /// The memory of an empty generation, and of an entry without its key.
@@ -37,6 +33,15 @@ const GENERATION_BYTES: u64 = 448;
 const ENTRY_BYTES: u64 = 64;
 /// A step may pass this many entries for each key that it may return. They cost far less than a seek.
 const ENTRIES_PER_KEY: usize = 16;
+
+base::threshold! {
+    /// A range begins a new list of changed keys after this time, so that an export passes few keys that are too old
+    /// for it.
+    GENERATION_TIME: Duration = Duration::from_secs(10), Time "range.changed_keys_time",
+        drawn Duration::from_millis(100)..=Duration::from_millis(1000);
+    /// A range begins a new list of changed keys at this size, so that freeing one takes a fraction of a millisecond.
+    GENERATION_BYTES_MAX: u64 = 512 << 10, Bytes "range.changed_keys_bytes", drawn (1 << 10)..=(16 << 10);
+}
 
 /// What the exports of all ranges of a node share: the memory for changed keys, and metrics. Cheap to clone.
 #[derive(Clone)]
@@ -221,7 +226,7 @@ fn decoded(prefix: &[u8]) -> storage::Result<Key> {
 impl State {
     fn insert(&mut self, prefix: &[u8], commit_ts: Timestamp) {
         let is_open = |last: &Generation| {
-            last.bytes < GENERATION_BYTES_MAX && commit_ts < last.first.add(GENERATION_TIME)
+            last.bytes < GENERATION_BYTES_MAX.get() && commit_ts < last.first.add(GENERATION_TIME.get())
         };
         if !self.generations.back().is_some_and(is_open) {
             let (keys, bytes) = (BTreeMap::new(), GENERATION_BYTES);

@@ -110,10 +110,13 @@ pub(crate) trait Write: Send + Sync {
     fn evaluate(&self, eval: &mut Evaluation<'_>) -> Result<Response, KvError>;
 }
 
-/// A command with at least this many writes is a bulk write: it latches the span around them until it is applied.
-/// Other commands of the same load are in flight at the same time. Any other transaction that needs a key in between
-/// waits for one log entry.
-pub(crate) const BULK_WRITES: usize = 256;
+base::threshold! {
+    /// A command with this many writes latches the span around them until it is applied.
+    ///
+    /// Other commands of the same load are in flight at the same time. Any other transaction that needs a key in
+    /// between waits for one log entry.
+    pub(crate) BULK_WRITES: usize = 256, Count "range.bulk_writes", drawn 2..=16;
+}
 
 /// The size of a command with these writes.
 fn cost_of(writes: &[proto::Write]) -> Cost {

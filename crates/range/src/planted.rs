@@ -81,4 +81,6 @@ base::planted_bugs! {
     ChangedKeysSurviveMerge,
     /// G4: a deferred update is applied without its filter and its checks.
     DeltaSkipsCheck,
+    /// No row lock is packed, and a full lock table refuses all further ones.
+    FullLockTableRefuses,
 }

@@ -107,25 +107,47 @@ pub struct Settings {
     pub read_lease: Duration,
 }
 
+base::threshold! {
+    /// The keys whose last read a range remembers exactly.
+    TS_CACHE_POINTS_MAX: usize = 16_384, Count "contention.timestamp_cache_keys", drawn 8..=256;
+    /// The spans whose last read a range remembers exactly.
+    TS_CACHE_SPANS_MAX: usize = 1_024, Count "contention.timestamp_cache_spans", drawn 8..=64;
+    /// The size at which a range ends a page, whatever limit the request has.
+    ANSWER_BYTES_MAX: u64 = 4 << 20, Bytes "range.answer_bytes", drawn 256..=(16 << 10);
+    /// The keys that a scan looks at before other tasks may run.
+    SCAN_ROWS_PER_TURN: u64 = 1_024, Count "range.scan_turn_keys", drawn 2..=64;
+    /// The rows that a scan reads before it asks other threads for help.
+    SCAN_ROWS_ALONE: u64 = 32_768, Count "range.parallel_scan_rows", drawn 2..=256;
+    /// The unpacked row locks of a range. From a quarter of them on, locks are packed early. From half of them on,
+    /// new keys are not claimed.
+    LOCKS_MAX: usize = 200_000, Count "contention.lock_table_size", drawn 16..=256;
+    /// A transaction with this many row locks in a range packs its further ones.
+    QUEUED_LOCKS_MAX: usize = 1_024, Count "locks.packed_after", drawn 1..=16;
+    /// The outcomes of transactions that a node remembers for readers of their intents.
+    DECIDED_MAX: usize = 16_384, Count "cache.decided_transactions", drawn 2..=64;
+    /// The most intents that a range reports to a request that they block.
+    INTENTS_MAX: usize = 4_096, Count "range.reported_intents", drawn 4..=64;
+}
+
 impl Default for Settings {
     fn default() -> Settings {
         Settings {
             max_offset: Duration::from_millis(250),
             commit_deadline_max: Duration::from_secs(600),
-            ts_cache_points_max: 16_384,
-            ts_cache_spans_max: 1_024,
-            answer_bytes_max: 4 << 20,
-            scan_rows_per_turn: 1_024,
-            scan_rows_alone: 32_768,
+            ts_cache_points_max: TS_CACHE_POINTS_MAX.get(),
+            ts_cache_spans_max: TS_CACHE_SPANS_MAX.get(),
+            answer_bytes_max: ANSWER_BYTES_MAX.get(),
+            scan_rows_per_turn: SCAN_ROWS_PER_TURN.get(),
+            scan_rows_alone: SCAN_ROWS_ALONE.get(),
             scanned_keys: Counter::default(),
             scan_helpers: None,
             exports: Exports::default(),
             command_bytes_max: 128 << 20,
-            locks_max: 200_000,
-            queued_locks_max: 1_024,
+            locks_max: LOCKS_MAX.get(),
+            queued_locks_max: QUEUED_LOCKS_MAX.get(),
             lock_memory: Account::root("row locks", 256 << 20),
-            decided_max: 16_384,
-            intents_max: 4_096,
+            decided_max: DECIDED_MAX.get(),
+            intents_max: INTENTS_MAX.get(),
             lock_wait_max: Duration::from_secs(10),
             attempts_max: 8,
             admission: Admission::default(),

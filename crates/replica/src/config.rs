@@ -53,6 +53,18 @@ pub(crate) fn rounded(duration: Duration) -> String {
     format!("{:.1} s", duration.as_secs_f64())
 }
 
+base::threshold! {
+    /// The log entries of a range that are in flight at once.
+    ENTRIES_IN_FLIGHT_MAX: usize = 4, Count "raft.entries_in_flight", drawn 1..=3;
+    /// The size up to which commands share a log entry.
+    ENTRY_BYTES_MAX: usize = 1 << 20, Bytes "raft.entry_bytes", drawn 256..=(16 << 10);
+    /// How long a command that nobody waits for tries to share a log entry with another.
+    COMPANY_WAIT_MAX: Duration = Duration::from_millis(10), Time "raft.deferred_command_wait",
+        drawn Duration::from_millis(1)..=Duration::from_millis(5);
+    /// The keys whose newest version a node caches.
+    HEADS: usize = 1 << 16, Count "cache.newest_versions", drawn 4..=256;
+}
+
 impl Default for Config {
     fn default() -> Config {
         Config {
@@ -61,16 +73,16 @@ impl Default for Config {
             beat: Duration::from_secs(1),
             close_behind: Duration::from_secs(2),
             hibernate_after: Duration::from_secs(5),
-            entries_in_flight_max: 4,
-            entry_bytes_max: 1 << 20,
-            company_wait_max: Duration::from_millis(10),
+            entries_in_flight_max: ENTRIES_IN_FLIGHT_MAX.get(),
+            entry_bytes_max: ENTRY_BYTES_MAX.get(),
+            company_wait_max: COMPANY_WAIT_MAX.get(),
             sync_wait_max: Duration::from_micros(100),
             log_bytes_max: 16 << 20,
             log_bytes_flush: 128 << 20,
             log_bytes_kept: 1 << 30,
             snapshot_bytes_per_second: 0,
             admission: Admission::default(),
-            heads: 1 << 16,
+            heads: HEADS.get(),
             leaseholder_wait_max: Duration::from_secs(2),
             size_check_interval: Duration::from_secs(60),
         }

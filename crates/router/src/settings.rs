@@ -24,6 +24,13 @@ pub struct Settings {
     pub batch_wait_max: Duration,
 }
 
+base::threshold! {
+    /// The parts of one request that are sent to their ranges at once.
+    PARALLEL_MAX: usize = 16, Count "router.parallel_requests", drawn 1..=4;
+    /// A read of several keys is divided if all ranges together answer more than this.
+    GET_BYTES_MAX: u64 = 64 << 20, Bytes "router.get_bytes", drawn (1 << 10)..=(64 << 10);
+}
+
 impl Default for Settings {
     fn default() -> Self {
         Settings {
@@ -32,8 +39,8 @@ impl Default for Settings {
             backoff_min: Duration::from_millis(1),
             backoff_max: Duration::from_millis(100),
             cuts_max: 32,
-            parallel_max: 16,
-            get_bytes_max: 64 << 20,
+            parallel_max: PARALLEL_MAX.get(),
+            get_bytes_max: GET_BYTES_MAX.get(),
             batch_wait_max: Duration::from_secs(2),
         }
     }

@@ -15,8 +15,11 @@ use txn::{ScanOptions, Transaction, TxnOptions};
 use crate::Service;
 use crate::plan::Position;
 
-/// The entries of one read, and so the most that one transaction deletes.
-const PAGE_ROWS: u64 = 500;
+base::threshold! {
+    /// The idempotency keys that are read at once to find the expired ones, and so the most that one transaction
+    /// deletes.
+    PAGE_ROWS: u64 = 500, Count "sql.expired_idempotency_keys", drawn 2..=16;
+}
 
 /// The entries of the idempotency keys of one database.
 #[derive(Clone, Copy)]
@@ -50,7 +53,7 @@ impl KeyEntries {
         let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
         let mut txn = service.node.coordinator.wait_begin(options).await?;
         txn.begin_statement()?;
-        let options = ScanOptions { first_rows: PAGE_ROWS, untracked: true, ..ScanOptions::default() };
+        let options = ScanOptions { first_rows: PAGE_ROWS.get(), untracked: true, ..ScanOptions::default() };
         let mut scan = txn.scan(left, options);
         let mut entries = Vec::new();
         if let Some(ScanRows::Raw(rows)) = scan.next_page(&mut txn).await? {

@@ -21,9 +21,12 @@ use tokio::time::Instant;
 use crate::packet::{Frame, Kind, add_frame};
 use crate::send_window::SendWindow;
 
-/// A longer call or answer is a large message.
-const SMALL_BYTES_MAX: usize = 16 << 10;
-const FRAGMENT_BYTES: usize = 64 << 10;
+base::threshold! {
+    /// A longer call or answer is a large message, which small ones may overtake.
+    SMALL_BYTES_MAX: usize = 16 << 10, Bytes "rpc.small_message_bytes", drawn 128..=(4 << 10);
+    /// A large message is sent in fragments of this size.
+    FRAGMENT_BYTES: usize = 64 << 10, Bytes "rpc.fragment_bytes", drawn 512..=(8 << 10);
+}
 
 /// Frames and messages that wait until the connection is ready for the next packet.
 pub(crate) struct Outbox {
@@ -56,7 +59,7 @@ impl Outbox {
 
     /// Adds a call or an answer of any size.
     pub fn push_message(&self, kind: Kind, id: u64, body: impl AsRef<[u8]> + Into<Vec<u8>>) {
-        if body.as_ref().len() <= SMALL_BYTES_MAX {
+        if body.as_ref().len() <= SMALL_BYTES_MAX.get() {
             return self.push(kind, id, body.as_ref());
         }
         let body: Vec<u8> = body.into();
@@ -110,11 +113,11 @@ impl Queues {
         let mut message = self.large.pop_front()?;
         let id = message.id;
         // A page of a scan is a little longer than a fragment, and needs no second packet for that.
-        let is_last = message.body.len() <= FRAGMENT_BYTES + SMALL_BYTES_MAX;
+        let is_last = message.body.len() <= FRAGMENT_BYTES.get() + SMALL_BYTES_MAX.get();
         let frame = if is_last {
             Frame { kind: Kind::LastFragment, id, body: message.body }
         } else {
-            let body = message.body.split_to(FRAGMENT_BYTES);
+            let body = message.body.split_to(FRAGMENT_BYTES.get());
             self.large.push_back(message);
             Frame { kind: Kind::Fragment, id, body }
         };

@@ -12,8 +12,10 @@ use base::metrics::Registry;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-/// When so many records wait for the disk, audited statements wait too.
-pub const QUEUE: usize = 1024;
+base::threshold! {
+    /// When this many audit records wait for the disk, audited statements wait too.
+    pub QUEUE: usize = 1024, Count "audit.queue_records", drawn 1..=4;
+}
 
 /// Appends text. Creates the file if it is missing; only its owner may read it.
 pub fn append(path: &Path, text: &str) -> std::io::Result<()> {
@@ -35,9 +37,9 @@ pub async fn run(
     let failures = metrics.counter("audit_file_failures_total", &[], help);
     let mut batch = Vec::new();
     loop {
-        if stop.run_until_cancelled(records.recv_many(&mut batch, QUEUE)).await.is_none() {
+        if stop.run_until_cancelled(records.recv_many(&mut batch, QUEUE.get())).await.is_none() {
             records.close();
-            records.recv_many(&mut batch, QUEUE).await;
+            records.recv_many(&mut batch, QUEUE.get()).await;
         }
         if batch.is_empty() {
             return;

@@ -7,6 +7,8 @@ base::planted_bugs! {
     NotifyOnce,
     /// Against NT1: a node delivers the notifications of a repeated message again.
     NotifyTwice,
+    /// Against NT1: an accepted message counts as not sent, so notifications that do not fit into it never arrive.
+    NotifyIgnoresAnswer,
     /// Against CL3: a node follows a large step of its machine's clock at once.
     FollowClockStep,
     /// Against CL4: a leader keeps its leases after a step that it has not followed.

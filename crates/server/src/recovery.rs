@@ -24,12 +24,15 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use txn::Coordinator;
 
-/// The number of intents or records read at once.
-const PAGE: usize = 1_000;
 /// The number of records collected concurrently.
 const COLLECT_AT_ONCE: usize = 32;
 /// The pause after a pass is at least this many times the duration of the pass.
 const REST: u32 = 20;
+
+base::threshold! {
+    /// The abandoned intents or transaction records that recovery reads at once.
+    PAGE: usize = 1_000, Count "commit.recovery_page", drawn 2..=16;
+}
 
 /// The task that recovers abandoned intents and collects old transaction records.
 #[derive(Clone)]
@@ -147,7 +150,7 @@ impl Recovery {
         for span in spans {
             let (live, skipped) = (self.coordinator.live().clone(), open.clone());
             let read = move |reader: &Reader, span: &Span| {
-                reader.old_intents(span, before, PAGE, &|txn| {
+                reader.old_intents(span, before, PAGE.get(), &|txn| {
                     live.is_live(txn) || skipped.lock().contains(&txn)
                 })
             };
@@ -173,7 +176,7 @@ impl Recovery {
         let before = self.ago(self.collect_after);
         let mut left = 0;
         for span in spans {
-            let read = move |reader: &Reader, span: &Span| reader.old_records(span, before, PAGE);
+            let read = move |reader: &Reader, span: &Span| reader.old_records(span, before, PAGE.get());
             let mut pages = Pages::new(self, span, read);
             while let Some(page) = pages.next(&mut left).await {
                 let collecting = futures::stream::iter(page)

@@ -18,10 +18,13 @@ use crate::error::engine_error;
 use crate::options::Options;
 
 pub(crate) const DIRECTORY: &str = "incoming";
-/// Fewer bytes than this stay in memory: small files make reads slower.
-const BATCH_BYTES_MAX: usize = 4 << 20;
-/// A file ends at about the size of those that compactions write.
-const FILE_BYTES: u64 = 32 << 20;
+
+base::threshold! {
+    /// A smaller snapshot is written through memory and not as files, because small files make reads slower.
+    BATCH_BYTES_MAX: usize = 4 << 20, Bytes "node.ingest_memory_bytes", drawn 256..=(16 << 10);
+    /// The size of the files of a received snapshot. The default is about that of the files that compactions write.
+    FILE_BYTES: u64 = 32 << 20, Bytes "node.ingest_file_bytes", drawn (16 << 10)..=(256 << 10);
+}
 
 /// The format of the files.
 pub(crate) fn format(
@@ -64,7 +67,7 @@ impl FileWriter {
             None => self.begin_file()?,
         };
         writer.put(key, value).map_err(|e| engine_error(&e))?;
-        if writer.file_size() >= FILE_BYTES {
+        if writer.file_size() >= FILE_BYTES.get() {
             return writer.finish().map_err(|e| engine_error(&e));
         }
         self.open = Some(writer);
@@ -88,7 +91,7 @@ impl FileWriter {
 
 impl SortedWriter for FileWriter {
     fn put(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
-        if self.files.is_empty() && self.batch.byte_len() < BATCH_BYTES_MAX {
+        if self.files.is_empty() && self.batch.byte_len() < BATCH_BYTES_MAX.get() {
             self.batch.put(Space::Mvcc, key, value);
             return Ok(());
         }

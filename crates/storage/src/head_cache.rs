@@ -28,11 +28,13 @@ use crate::error::Result;
 use crate::keys::{INTENT_SUFFIX, SUFFIX_LEN, user_key_prefix};
 use crate::sorted::{Sorted, SortedWriter};
 
-/// Heads with more bytes than this are not cached: copying them costs as much as finding them.
-const HEAD_BYTES_MAX: usize = 1024;
-/// A batch with this many operations counts as the removal of a span, which drops all heads. That costs less than two
-/// visits to a slot for each key.
-const BULK_OPS: usize = 4096;
+base::threshold! {
+    /// A larger newest version of a key is not cached: copying it costs as much as finding it.
+    HEAD_BYTES_MAX: usize = 1024, Bytes "cache.newest_version_bytes", drawn 48..=256;
+    /// A write of this many keys empties the cache of newest versions. That costs less than two visits to a slot for
+    /// each key.
+    BULK_OPS: usize = 4096, Count "cache.bulk_write_keys", drawn 4..=64;
+}
 
 /// An engine that wraps another one, and caches the first entry of recently used keys.
 #[derive(Clone)]
@@ -74,7 +76,7 @@ struct Head {
 
 impl Head {
     fn new(prefix_len: usize, key: &[u8], value: &[u8]) -> Option<Arc<Head>> {
-        if key.len() + value.len() > HEAD_BYTES_MAX {
+        if key.len() + value.len() > HEAD_BYTES_MAX.get() {
             return None;
         }
         Some(Arc::new(Head { bytes: [key, value].concat().into(), prefix_len, key_len: key.len() }))
@@ -128,9 +130,9 @@ struct Writing<'a> {
 
 /// The operations of a batch, as far as the cache is concerned.
 fn effects(batch: &WriteBatch) -> impl Iterator<Item = Op<'_>> {
-    let is_bulk = batch.len() >= BULK_OPS;
+    let is_bulk = batch.len() >= BULK_OPS.get();
     let everything = is_bulk.then_some(Op::DeleteRange { space: Space::Mvcc, start: &[], end: &[] });
-    everything.into_iter().chain(batch.iter().take(if is_bulk { 0 } else { BULK_OPS }))
+    everything.into_iter().chain(batch.iter().take(if is_bulk { 0 } else { BULK_OPS.get() }))
 }
 
 impl<'a> Writing<'a> {

@@ -108,10 +108,14 @@ impl From<base::encoding::DecodeError> for ReadError {
     }
 }
 
+base::threshold! {
+    /// An intent with a larger value is reported without it to the requests that it blocks.
+    VALUE_BYTES_MAX: usize = 4 << 10, Bytes "storage.reported_intent_bytes", drawn 1..=64;
+}
+
 /// An intent as it is reported to a request that it blocks: a wide value is replaced by an empty one. The sender only
 /// needs to know whom to wait for, and thousands of wide rows would not fit into an answer.
 pub fn blocker(intent: Intent) -> Intent {
-    const VALUE_BYTES_MAX: usize = 4 << 10;
-    let is_wide = intent.value.as_ref().is_some_and(|value| value.len() > VALUE_BYTES_MAX);
+    let is_wide = intent.value.as_ref().is_some_and(|value| value.len() > VALUE_BYTES_MAX.get());
     if is_wide { Intent { value: Some(bytes::Bytes::new()), ..intent } } else { intent }
 }

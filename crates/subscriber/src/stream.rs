@@ -25,10 +25,13 @@ const REPORT_EVERY: Duration = Duration::from_millis(500);
 const LINGER: Duration = Duration::from_millis(5);
 /// How much longer a batch grows while its messages need no waiting.
 const OVERTIME: Duration = Duration::from_millis(100);
-/// The memory of a batch.
-const BATCH_BYTES: usize = 2 << 20;
-/// A transaction that needs more memory is applied while it arrives.
-const LARGE_BYTES: usize = 16 << 20;
+
+base::threshold! {
+    /// The memory of the source transactions that a subscription commits together.
+    BATCH_BYTES: usize = 2 << 20, Bytes "subscriptions.batch_bytes", drawn (1 << 10)..=(16 << 10);
+    /// A source transaction that needs more memory is applied while it arrives.
+    LARGE_BYTES: usize = 16 << 20, Bytes "subscriptions.large_transaction_bytes", drawn (1 << 10)..=(64 << 10);
+}
 
 /// A transaction of the publisher, or a part of a large one.
 pub(crate) struct SourceTransaction {
@@ -107,7 +110,8 @@ impl<'a> ChangeStream<'a> {
     /// What arrives until `due`, or until a little after the first change. It ends early before a large transaction.
     pub async fn next_batch(&mut self, mut due: Instant) -> Result<SourceBatch> {
         let (mut batch, mut bytes) = (SourceBatch::default(), 0);
-        while bytes < BATCH_BYTES && !self.is_in_large_transaction() && Instant::now() < due + OVERTIME {
+        while bytes < BATCH_BYTES.get() && !self.is_in_large_transaction() && Instant::now() < due + OVERTIME
+        {
             let Some(arrival) = self.next_arrival(due).await? else { break };
             match arrival {
                 Arrival::Part => {}
@@ -131,12 +135,12 @@ impl<'a> ChangeStream<'a> {
 
     /// Whether [`ChangeStream::next_part`] must be called, until the transaction has ended.
     pub fn is_in_large_transaction(&self) -> bool {
-        self.open.is_some() && self.decoder.decoded_bytes >= LARGE_BYTES
+        self.open.is_some() && self.decoder.decoded_bytes >= LARGE_BYTES.get()
     }
 
     /// The next changes of the transaction that is arriving.
     pub async fn next_part(&mut self) -> Result<SourceTransaction> {
-        while self.decoder.decoded_bytes < BATCH_BYTES {
+        while self.decoder.decoded_bytes < BATCH_BYTES.get() {
             if let Some(Arrival::Commit(last)) = self.next_arrival(Instant::now() + SILENCE_MAX).await? {
                 self.decoder.decoded_bytes = 0;
                 return Ok(last);

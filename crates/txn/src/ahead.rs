@@ -23,14 +23,17 @@ use crate::planted::{self, Bug};
 use crate::scan::{PageRead, ScanOptions, run_program};
 use crate::transaction::Transaction;
 
-/// The most reads of one batch.
-const READS_MAX: usize = 8192;
 /// About the most bytes of the programs in one batch.
 const CODE_BYTES_MAX: usize = 1 << 20;
-/// About the most bytes of the values, and of the pages, in the answers to one batch.
-const ANSWER_BYTES_MAX: u64 = 2 << 20;
-/// About the most keys that the scans of one batch look at: some milliseconds of work.
-const EXAMINED_MAX: u64 = 64 << 10;
+
+base::threshold! {
+    /// The most reads in one batch that is read ahead.
+    READS_MAX: usize = 8192, Count "read_ahead.batch_reads", drawn 1..=32;
+    /// About the most bytes of the values, and of the pages, in the answers to one batch.
+    ANSWER_BYTES_MAX: u64 = 2 << 20, Bytes "read_ahead.answer_bytes", drawn 64..=(8 << 10);
+    /// About the most keys that the scans of one batch look at. The default is some milliseconds of work.
+    EXAMINED_MAX: u64 = 64 << 10, Count "read_ahead.examined_keys", drawn 4..=256;
+}
 
 /// The reads of the next batch, in the order in which they were wanted.
 #[derive(Default)]
@@ -64,7 +67,7 @@ pub(crate) fn end_of_dry_run() -> Error {
 
 impl Wanted {
     fn is_full(&self) -> bool {
-        self.keys.len() + self.known_spans.len() >= READS_MAX || self.code_bytes >= CODE_BYTES_MAX
+        self.keys.len() + self.known_spans.len() >= READS_MAX.get() || self.code_bytes >= CODE_BYTES_MAX
     }
 
     fn add_page(&mut self, page: &PageRead, code: Option<Code>) {
@@ -213,7 +216,7 @@ impl Transaction {
         if planted::on(Bug::AheadIgnoresUncertainty) {
             read.uncertainty_limit = read.read_ts;
         }
-        let (bytes_max, examined_max) = (ANSWER_BYTES_MAX, EXAMINED_MAX);
+        let (bytes_max, examined_max) = (ANSWER_BYTES_MAX.get(), EXAMINED_MAX.get());
         let batch = BatchRequest { keys: keys.to_vec(), scans, bytes_max, examined_max, read };
         let mut response = self.coordinator.sender.read_batch(batch).await;
         self.coordinator.metrics.batches.inc();
@@ -297,7 +300,7 @@ impl Transaction {
 
 fn lacking_rows(arrived: &[Arrived], memory: &Memory) -> Vec<Key> {
     let keys = arrived.iter().flat_map(|(_, _, keys)| keys);
-    keys.filter(|key| memory.lacks_row(key)).take(2 * READS_MAX).cloned().collect()
+    keys.filter(|key| memory.lacks_row(key)).take(2 * READS_MAX.get()).cloned().collect()
 }
 
 fn is_answer<T>(answer: &BatchAnswer<T>) -> bool {

@@ -24,10 +24,13 @@ use crate::transaction::Transaction;
 /// For the position and the value of a key that exists: the key of its row, if it is an entry of a secondary index.
 pub type RowOf<'a> = &'a (dyn Fn(usize, &Bytes) -> Option<Key> + Sync);
 
-/// The result of a claim of at most this many keys is kept: ON CONFLICT asks for them again when it inserts.
-const KEPT_MAX: usize = 8;
 /// An announcement counts as this many claims, since each one makes the leaseholder look at the earlier ones.
 const ANNOUNCEMENT_COST: usize = 10;
+
+base::threshold! {
+    /// The result of a claim of at most this many keys is kept: ON CONFLICT asks for them again when it inserts.
+    KEPT_MAX: usize = 8, Count "cache.claimed_keys", drawn 1..=2;
+}
 
 /// The claims of a transaction.
 #[derive(Default)]
@@ -129,7 +132,7 @@ impl Transaction {
             values[i] = value;
         }
         self.add_claimed(keys, &absent);
-        if keys.len() <= KEPT_MAX && absent.len() == keys.len() {
+        if keys.len() <= KEPT_MAX.get() && absent.len() == keys.len() {
             self.locks.claims.last = (asked, self.read_ts().unwrap_or_default());
         }
         Ok(values)

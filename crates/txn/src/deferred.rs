@@ -24,12 +24,16 @@ use crate::error::Error;
 use crate::planted::{self, Bug};
 use crate::transaction::Transaction;
 
-/// The leaseholder evaluates all deferred updates of a transaction in one step. This limits the size of their rows.
-const BYTES_MAX: usize = 1 << 20;
 /// The cost of an update beside its row.
 const UPDATE_BYTES: usize = 1 << 10;
 /// No rollback to a savepoint frees a lock with this number. The updates that it serves may be older than the savepoint.
 const LASTING_NUMBER: u64 = u64::MAX;
+
+base::threshold! {
+    /// The size of the rows whose updates a transaction defers to its commit. The leaseholder evaluates them all in
+    /// one step.
+    BYTES_MAX: usize = 1 << 20, Bytes "contention.deferred_update_bytes", drawn (2 << 10)..=(16 << 10);
+}
 
 /// The deferred updates of a transaction.
 #[derive(Default)]
@@ -126,7 +130,7 @@ impl Transaction {
         wait: LockWait,
     ) -> Result<bool, Error> {
         let is_known = self.coordinator.settings.version.is_active(Version::RELEASE_0_3);
-        let fits = self.deferred.bytes + keys.len() * UPDATE_BYTES <= BYTES_MAX;
+        let fits = self.deferred.bytes + keys.len() * UPDATE_BYTES <= BYTES_MAX.get();
         if self.read_only || self.stays || !is_known || !fits {
             return Ok(false);
         }
@@ -153,7 +157,7 @@ impl Transaction {
         }
         let bytes =
             self.deferred.bytes + values.iter().map(|value| value.len() + UPDATE_BYTES).sum::<usize>();
-        if bytes > BYTES_MAX {
+        if bytes > BYTES_MAX.get() {
             return Ok(false);
         }
         self.deferred.bytes = bytes;

@@ -22,10 +22,13 @@ use crate::error::Error;
 use crate::push::Waiter;
 use crate::read::{Tries, unexpected};
 
-/// How many ranges are asked at once.
-const PARTS_MAX: usize = 64;
 /// Each part but the first holds at most this fraction of a page.
 const AHEAD_SHARE: u64 = 4;
+
+base::threshold! {
+    /// The ranges that an export asks at once.
+    PARTS_MAX: usize = 64, Count "txn.export_ranges", drawn 1..=4;
+}
 
 /// What an export returns.
 #[derive(Clone, Debug)]
@@ -124,7 +127,7 @@ impl ExportStream {
         let ExportOptions { after, upto, all_versions, .. } = self.options;
         let span = &mut self.options.span;
         let mut tries = Tries::start();
-        while self.parts.len() < PARTS_MAX && !span.is_empty() {
+        while self.parts.len() < PARTS_MAX.get() && !span.is_empty() {
             let found = self.coordinator.partition.piece_end(&span.start).await;
             match found {
                 Ok(end) => {

@@ -12,12 +12,17 @@ use crate::error::Error;
 use crate::read_set::{ReadSet, is_successor};
 use crate::transaction::Transaction;
 
-/// Further guards are joined as the spans of a read set are, which can cause conflicts but cannot hide one.
-const EXACT_MAX: usize = 50_000;
-/// Only so many locks are guarded. With more, the [holds](crate::holds) are checked before the commit.
-const LOCKS_MAX: usize = 10_000;
-/// With more locks than this, those on written rows are not guarded. The rows themselves are.
-const WRITTEN_LOCKS_MAX: usize = 1_000;
+base::threshold! {
+    /// The guards that a transaction keeps exactly. Further ones are joined, which can cause conflicts but cannot
+    /// hide one.
+    EXACT_MAX: usize = 50_000, Count "contention.exact_guards", drawn 4..=256;
+    /// The row locks that a commit checks itself. A transaction with more checks them before its commit.
+    ///
+    /// See [`crate::holds`].
+    LOCKS_MAX: usize = 10_000, Count "locks.guarded", drawn 1..=16;
+    /// With more row locks than this, a commit does not check those on written rows. It checks the rows themselves.
+    WRITTEN_LOCKS_MAX: usize = 1_000, Count "locks.guarded_written", drawn 1..=16;
+}
 
 /// The guards of a transaction.
 #[derive(Default)]
@@ -54,12 +59,12 @@ impl Guards {
 
     /// Whether the next guard keeps its kind.
     pub fn has_room(&self) -> bool {
-        self.exact.len() + self.late.len() < EXACT_MAX
+        self.exact.len() + self.late.len() < EXACT_MAX.get()
     }
 
     /// Whether there are too many locks to guard them all.
     pub fn omits_locks(&self) -> bool {
-        self.locks > LOCKS_MAX
+        self.locks > LOCKS_MAX.get()
     }
 
     /// Adds a span to [`Guards::long`].
@@ -146,7 +151,7 @@ impl Transaction {
     /// Guards a lock that has just been granted (RC4). The answer has moved the clock above the grant.
     pub(crate) fn guard_lock(&mut self, key: &Key) {
         self.guards.locks += 1;
-        if self.guards.locks <= LOCKS_MAX {
+        if self.guards.locks <= LOCKS_MAX.get() {
             let since = self.coordinator.clock.last();
             self.guard_since(Guard { span: Span::point(key.clone()), since, kind: GuardKind::Locked });
         }
@@ -164,7 +169,7 @@ impl Transaction {
 
     /// Whether further guards will soon be joined, so that they cover rows which the transaction has not locked.
     pub fn is_short_of_guards(&self) -> bool {
-        self.guards.exact.len() + self.guards.late.len() >= EXACT_MAX - EXACT_MAX / 20
+        self.guards.exact.len() + self.guards.late.len() >= EXACT_MAX.get() - EXACT_MAX.get() / 20
     }
 
     /// The present position among the guards.
@@ -212,7 +217,7 @@ impl Transaction {
         for guard in self.guards.all() {
             if !matches!(guard.kind, GuardKind::Locked) {
                 all.push(guard);
-            } else if self.guards.locks <= WRITTEN_LOCKS_MAX
+            } else if self.guards.locks <= WRITTEN_LOCKS_MAX.get()
                 || self.buffer.get(&guard.span.start, self.buffer.read_sequence(OwnWrites::All))?.is_none()
             {
                 locks.push(guard);

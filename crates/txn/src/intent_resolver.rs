@@ -23,12 +23,15 @@ use crate::coordinator::Coordinator;
 
 /// Large jobs that run at once.
 const LARGE_AT_ONCE: usize = 4;
-/// A job with more bytes than this is large.
-const SMALL_BYTES: u64 = 64 << 10;
 /// Commands for small jobs that run at once.
 const COMMANDS_AT_ONCE: usize = 16;
-/// Transactions in one such command.
-const GATHERED_MAX: usize = 128;
+
+base::threshold! {
+    /// The clean-up of a larger commit does not share its commands with others.
+    SMALL_BYTES: u64 = 64 << 10, Bytes "commit.small_cleanup_bytes", drawn 64..=(4 << 10);
+    /// The transactions whose intents one command resolves.
+    GATHERED_MAX: usize = 128, Count "commit.cleanup_transactions", drawn 1..=8;
+}
 
 /// The number of small jobs that are not delayed after [`IntentResolver::hurry`].
 const HURRIED: usize = 8;
@@ -121,7 +124,7 @@ impl IntentResolver {
         let take_one = |left: usize| left.checked_sub(1);
         let is_hurried =
             intent_resolver.hurried.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take_one).is_ok();
-        let large = if job.bytes > SMALL_BYTES {
+        let large = if job.bytes > SMALL_BYTES.get() {
             Some(job)
         } else {
             let mut gathered = intent_resolver.gathered.lock();
@@ -168,7 +171,7 @@ impl Coordinator {
         }
         let commands: Vec<Vec<ResolveRequest>> = pieces
             .into_values()
-            .flat_map(|of| of.chunks(GATHERED_MAX).map(<[_]>::to_vec).collect::<Vec<_>>())
+            .flat_map(|of| of.chunks(GATHERED_MAX.get()).map(<[_]>::to_vec).collect::<Vec<_>>())
             .collect();
         let resolving = futures::stream::iter(commands).for_each_concurrent(COMMANDS_AT_ONCE, |all| async {
             match self.send_idempotent(Request::ResolveAll(all.clone())).await {

@@ -17,12 +17,16 @@ use crate::transaction::{Snapshot, Transaction};
 
 /// Keys in more ranges than this go out as a batch, which is one message to each node.
 const SCATTERED_RANGES: usize = 4;
-/// A larger value or page that was read in the ordinary way is not remembered: its transfer costs more than the trip.
-const REMEMBERED_BYTES_MAX: u64 = 16 << 10;
-/// Neither is a page with more rows.
-const REMEMBERED_ROWS_MAX: usize = 256;
-/// A dry run asks for a later page of a scan only if that has a row limit up to this. A long scan pays its own way.
-const LATER_PAGE_ROWS_MAX: u64 = 1024;
+
+base::threshold! {
+    /// A transaction does not remember a larger value or page that it has read: its transfer costs more than the
+    /// round trip.
+    REMEMBERED_BYTES_MAX: u64 = 16 << 10, Bytes "cache.read_bytes", drawn 16..=(1 << 10);
+    /// A transaction does not remember a page with more rows.
+    REMEMBERED_ROWS_MAX: usize = 256, Count "cache.read_page_rows", drawn 1..=8;
+    /// A later page of a scan is read ahead only if its row limit is at most this. A long scan pays its own way.
+    LATER_PAGE_ROWS_MAX: u64 = 1024, Count "read_ahead.later_page_rows", drawn 1..=16;
+}
 
 /// Positions among some keys, with their values.
 pub(crate) type Values = Vec<(usize, Option<Bytes>)>;
@@ -179,7 +183,8 @@ impl Transaction {
         let Some(memory) = self.known_or_new() else { return };
         memory.make_room();
         for (i, value) in found {
-            if value.as_ref().map_or(lock.is_none(), |value| value.len() as u64 <= REMEMBERED_BYTES_MAX) {
+            if value.as_ref().map_or(lock.is_none(), |value| value.len() as u64 <= REMEMBERED_BYTES_MAX.get())
+            {
                 memory.add_row(keys[*i].clone(), value.clone(), held, true);
             }
         }
@@ -201,7 +206,7 @@ impl Transaction {
             if let Some(known) = self.known().and_then(|memory| memory.use_page(&page, is_dry_run)) {
                 return Ok(known.into());
             }
-            if is_dry_run && (page.is_first || (1..=LATER_PAGE_ROWS_MAX).contains(&page.row_limit)) {
+            if is_dry_run && (page.is_first || (1..=LATER_PAGE_ROWS_MAX.get()).contains(&page.row_limit)) {
                 self.want_page(&page);
             }
         }
@@ -219,8 +224,8 @@ impl Transaction {
             return Err(unexpected("scan"));
         };
         if far > 0
-            && found.rows.len() <= REMEMBERED_ROWS_MAX
-            && page_bytes(&found.rows) <= REMEMBERED_BYTES_MAX
+            && found.rows.len() <= REMEMBERED_ROWS_MAX.get()
+            && page_bytes(&found.rows) <= REMEMBERED_BYTES_MAX.get()
             && let Some(memory) = self.known_or_new()
         {
             let ScanResponse { rows, resume, examined } = found.clone();

@@ -22,12 +22,16 @@ use crate::read_set::ReadSet;
 use crate::scan::{PageRead, examined};
 use crate::transaction::Snapshot;
 
-/// When the young generation has more bytes than this, the old one is dropped. It holds the batches of a few joins.
-const GENERATION_BYTES: u64 = 8 << 20;
 /// The node's account is charged in steps of this size. The first one is free, so small transactions never touch it.
 const STEP_BYTES: u64 = 64 << 10;
 /// The cost of an entry, beside its bytes.
 const ENTRY_BYTES: u64 = 128;
+
+base::threshold! {
+    /// A transaction forgets its older remembered reads when the newer ones have this size. The default holds the
+    /// batches of a few joins.
+    GENERATION_BYTES: u64 = 8 << 20, Bytes "cache.read_generation_bytes", drawn 256..=(32 << 10);
+}
 
 /// A program as it is sent. Equal bytes get equal answers.
 pub(crate) type Code = Arc<[u8]>;
@@ -210,7 +214,7 @@ impl Memory {
 
     /// Call this before answers are added.
     pub fn make_room(&mut self) {
-        if self.generations[0].bytes > GENERATION_BYTES {
+        if self.generations[0].bytes > GENERATION_BYTES.get() {
             self.generations[1] = std::mem::take(&mut self.generations[0]);
         }
     }

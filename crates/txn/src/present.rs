@@ -13,8 +13,10 @@ use crate::read::GetOptions;
 use crate::read_committed::ReadMode;
 use crate::transaction::Transaction;
 
-/// So many locked keys are remembered. Further ones are asked for each time.
-const PARENTS_MAX: usize = 1024;
+base::threshold! {
+    /// The referenced rows whose locks a transaction remembers. Further ones are asked for each time.
+    PARENTS_MAX: usize = 1024, Count "cache.locked_parents", drawn 1..=4;
+}
 
 impl Transaction {
     /// Whether each key exists, with all writes of this transaction. The lock is taken on those that do.
@@ -79,7 +81,7 @@ impl Transaction {
     /// Records that a key has existed at this timestamp.
     pub(crate) fn note_present(&mut self, key: &Key, since: Timestamp, is_locked: bool) {
         self.guard_since(Guard { span: Span::point(key.clone()), since, kind: GuardKind::Present });
-        if is_locked && self.locks.claims.parents.len() < PARENTS_MAX {
+        if is_locked && self.locks.claims.parents.len() < PARENTS_MAX.get() {
             self.locks.claims.parents.insert(key.clone());
         }
     }

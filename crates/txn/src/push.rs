@@ -114,8 +114,11 @@ const SLOW: Duration = Duration::from_secs(2);
 const OPEN_OUTLIVES: Duration = Duration::from_millis(1500);
 /// How long a read waits for an open commit before it tries again to get a promise.
 const PROMISE_AGAIN: Duration = Duration::from_millis(100);
-/// At most this many intents are resolved key by key. For more, one request resolves the span around them.
-const RESOLVE_POINTS_MAX: usize = 16;
+
+base::threshold! {
+    /// A reader resolves at most this many intents key by key. For more, one request resolves the span around them.
+    RESOLVE_POINTS_MAX: usize = 16, Count "txn.resolved_points", drawn 1..=4;
+}
 
 impl Coordinator {
     /// Waits for or recovers the transactions of these intents, so that `waiter` can go on.
@@ -331,7 +334,7 @@ impl Coordinator {
         let mut points: Vec<Key> = keys;
         points.sort();
         let hull = match (points.first(), points.last()) {
-            (Some(first), Some(last)) if points.len() > RESOLVE_POINTS_MAX => {
+            (Some(first), Some(last)) if points.len() > RESOLVE_POINTS_MAX.get() => {
                 Some(Span::new(first.clone(), last.next()))
             }
             _ => None,

@@ -19,14 +19,17 @@ use crate::transaction::Transaction;
 
 /// See [`ScanOptions::first_rows`].
 const PAGE_GROWTH: u64 = 4;
-/// A page that could have more rows has no row limit, so that a leaseholder may divide it among threads.
-const PAGE_ROWS_MAX: u64 = 16_384;
-/// Joins multiply the work and the output of a page. So they get few stored rows at a time if they run here, and stop
-/// at an output of this size.
-const JOINED_PAGE_BYTES: u64 = 64 << 10;
-const JOINED_OUTPUT_BYTES: usize = 4 << 20;
-/// A command that writes can check the guard of a search that has passed so many rows.
-const SHORT_SEARCH_ROWS: u64 = 1024;
+
+base::threshold! {
+    /// A page that could have more rows has no row limit, so that a leaseholder may divide it among threads.
+    PAGE_ROWS_MAX: u64 = 16_384, Count "txn.limited_page_rows", drawn 2..=64;
+    /// The size of a page of stored rows whose joins run in the transaction. Joins multiply the work of a page.
+    JOINED_PAGE_BYTES: u64 = 64 << 10, Bytes "pushdown.own_writes_page_bytes", drawn 64..=(4 << 10);
+    /// Joins that run in the transaction pause when their output has this size.
+    JOINED_OUTPUT_BYTES: usize = 4 << 20, Bytes "pushdown.own_writes_output_bytes", drawn 64..=(4 << 10);
+    /// A command that writes can check the guard of a search that has passed at most this many rows.
+    SHORT_SEARCH_ROWS: u64 = 1024, Count "commit.short_search_rows", drawn 1..=16;
+}
 
 /// Options of a scan.
 #[derive(Clone, Debug, Default)]
@@ -153,7 +156,7 @@ impl Transaction {
             reverse: options.reverse,
             row_limit: limits.into_iter().flatten().min().unwrap_or(0),
             byte_limit: match options.byte_limit {
-                _ if is_raw && options.program.as_deref().is_some_and(has_joins) => JOINED_PAGE_BYTES,
+                _ if is_raw && options.program.as_deref().is_some_and(has_joins) => JOINED_PAGE_BYTES.get(),
                 0 => self.coordinator.settings.page_bytes,
                 bytes => bytes,
             },
@@ -223,7 +226,7 @@ impl ScanStream {
         self.page_rows = self
             .page_rows
             .and_then(|rows| rows.checked_mul(PAGE_GROWTH))
-            .filter(|rows| *rows <= PAGE_ROWS_MAX);
+            .filter(|rows| *rows <= PAGE_ROWS_MAX.get());
         let lock = self.options.lock;
         if lock.is_some() {
             txn.check_lockable()?;
@@ -262,7 +265,8 @@ impl ScanStream {
                 _ => Some(GuardKind::Unchanged),
             };
             let examined = examined(&span, resume.as_ref(), reverse);
-            if matches!(guard, Some(GuardKind::Unmatched(_))) && self.last_examined > SHORT_SEARCH_ROWS {
+            if matches!(guard, Some(GuardKind::Unmatched(_))) && self.last_examined > SHORT_SEARCH_ROWS.get()
+            {
                 txn.guards.note_long(&examined);
             }
             txn.track(examined, guard);
@@ -401,7 +405,9 @@ pub(crate) fn run_program(
     for (key, value) in rows {
         used += 1;
         taken += u64::from(runner.push(key.as_bytes(), value).map_err(Error::User)?);
-        if (limit > 0 && taken >= limit) || (has_joins(program) && runner.bytes() >= JOINED_OUTPUT_BYTES) {
+        if (limit > 0 && taken >= limit)
+            || (has_joins(program) && runner.bytes() >= JOINED_OUTPUT_BYTES.get())
+        {
             break;
         }
     }

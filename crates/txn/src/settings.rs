@@ -66,17 +66,43 @@ pub struct Settings {
     pub version: ClusterVersion,
 }
 
+base::threshold! {
+    /// The writes of a transaction go to temporary files beyond this size.
+    WRITE_BUFFER_BYTES_MAX: u64 = 32 << 20, Bytes "spill.write_buffer_bytes", drawn (8 << 10)..=(256 << 10);
+    /// A larger commit writes intents even if it lies in one range.
+    COMMIT_BYTES_MAX: u64 = 4 << 20, Bytes "commit.one_command_bytes", drawn 64..=(4 << 10);
+    /// The size of one prepare of a large commit.
+    PREPARE_BYTES_MAX: u64 = 1 << 20, Bytes "commit.prepare_bytes", drawn 256..=(16 << 10);
+    /// The size of the prepares that a commit has in flight at once. A larger commit is an open one.
+    PREPARE_WINDOW_BYTES_MAX: u64 = 8 << 20, Bytes "commit.window_bytes", drawn 512..=(64 << 10);
+    /// A commit with more prepares is an open one.
+    EVIDENCE_COUNT_MAX: usize = 64, Count "commit.staged_prepares", drawn 1..=8;
+    /// A transaction that has read more spans joins neighbouring ones, which can cause conflicts but cannot hide one.
+    READ_SET_SPANS_MAX: usize = 10_000, Count "contention.read_set_spans", drawn 4..=64;
+    /// The spans in one message that validates reads.
+    VALIDATE_SPANS_MAX: usize = 1_000, Count "commit.validated_spans", drawn 2..=32;
+    /// The size of a page of a scan that has no limit of its own.
+    PAGE_BYTES: u64 = 1 << 20, Bytes "txn.page_bytes", drawn 256..=(16 << 10);
+    /// How long the clean-up after commits is collected, so that one command serves many transactions.
+    CLEANUP_DELAY: Duration = Duration::from_millis(50), Time "commit.cleanup_delay",
+        drawn Duration::from_millis(1)..=Duration::from_millis(20);
+    /// The commits that wait for their clean-up. The intents of further ones are resolved by readers and by recovery.
+    JANITOR_QUEUE_MAX: usize = 4_096, Count "commit.cleanup_queue", drawn 2..=64;
+    /// The new unique keys that one transaction claims. For further ones it only waits for the claims of others.
+    CLAIMS_MAX: usize = 10_000, Count "contention.claimed_keys", drawn 2..=64;
+}
+
 impl Default for Settings {
     fn default() -> Self {
         Settings {
-            write_buffer_bytes_max: 32 << 20,
+            write_buffer_bytes_max: WRITE_BUFFER_BYTES_MAX.get(),
             spill_dir: None,
             admission: Admission::default(),
             temp_room: TempRoom::default(),
-            commit_bytes_max: 4 << 20,
-            prepare_bytes_max: 1 << 20,
-            prepare_window_bytes_max: 8 << 20,
-            evidence_count_max: 64,
+            commit_bytes_max: COMMIT_BYTES_MAX.get(),
+            prepare_bytes_max: PREPARE_BYTES_MAX.get(),
+            prepare_window_bytes_max: PREPARE_WINDOW_BYTES_MAX.get(),
+            evidence_count_max: EVIDENCE_COUNT_MAX.get(),
             commit_deadline: Duration::from_secs(10),
             commit_deadline_open: Duration::from_secs(600),
             wait_max: Duration::from_secs(10),
@@ -85,14 +111,14 @@ impl Default for Settings {
             unavailable_max: Duration::from_secs(3),
             backoff_min: Duration::from_millis(1),
             backoff_max: Duration::from_millis(100),
-            read_set_spans_max: 10_000,
-            validate_spans_max: 1_000,
+            read_set_spans_max: READ_SET_SPANS_MAX.get(),
+            validate_spans_max: VALIDATE_SPANS_MAX.get(),
             refresh_count_max: 64,
             attempts_max: 16,
-            page_bytes: 1 << 20,
-            cleanup_delay: Duration::from_millis(50),
-            janitor_queue_max: 4_096,
-            claims_max: 10_000,
+            page_bytes: PAGE_BYTES.get(),
+            cleanup_delay: CLEANUP_DELAY.get(),
+            janitor_queue_max: JANITOR_QUEUE_MAX.get(),
+            claims_max: CLAIMS_MAX.get(),
             version: ClusterVersion::new(Version::NEWEST),
         }
     }

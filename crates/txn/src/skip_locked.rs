@@ -15,8 +15,10 @@ use crate::error::Error;
 use crate::read::{GetOptions, Tries, unexpected};
 use crate::transaction::Transaction;
 
-/// The most rows that one request should skip.
-pub const SKIPPED_MAX: usize = 256;
+base::threshold! {
+    /// The most rows that one request of SKIP LOCKED skips.
+    pub SKIPPED_MAX: usize = 256, Count "locks.skipped_rows", drawn 1..=8;
+}
 
 impl Transaction {
     /// Locks those of these rows that no other transaction has locked, or has changed since `as_of`, when they were

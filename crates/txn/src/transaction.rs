@@ -538,11 +538,11 @@ impl Transaction {
         let number = self.locks.numbering.last;
         self.locks.numbering.last_used = number;
         self.locks.keys.extend(keys.into_iter().map(|key| (key, number)));
-        if self.locks.keys.len() > LOCK_KEYS_MAX {
+        if self.locks.keys.len() > LOCK_KEYS_MAX.get() {
             // One key in each piece is enough to release all locks there.
             let all: Vec<Key> = self.locks.keys.keys().cloned().collect();
             let kept = Box::pin(by_piece(&self.coordinator, all)).await;
-            if kept.len() < LOCK_KEYS_MAX / 2 {
+            if kept.len() < LOCK_KEYS_MAX.get() / 2 {
                 self.locks.keys =
                     kept.into_values().filter_map(|keys| Some((keys.into_iter().next()?, number))).collect();
             }
@@ -562,9 +562,13 @@ impl Drop for Transaction {
 
 /// Smaller changes of the boot time are errors of measurement: its two clocks are read one after the other.
 const CLOCK_STEP_MIN: Duration = Duration::from_millis(1);
-const LOCK_KEYS_MAX: usize = 4096;
 /// The piece of keys whose piece is not known.
 const UNKNOWN_PIECE: Piece = Piece(u64::MAX);
+
+base::threshold! {
+    /// A transaction with more row locks remembers only one key in each range, which is enough to release them.
+    LOCK_KEYS_MAX: usize = 4096, Count "locks.remembered_keys", drawn 8..=64;
+}
 
 /// The keys on which a transaction may hold locks or places in read-modify-write queues.
 #[derive(Default)]

@@ -30,8 +30,12 @@ pub struct UpdateOptions {
 
 /// How often an update at an exact timestamp is tried again because the row has changed in between.
 const MOVES_MAX: u32 = 3;
-/// On a slow link, a larger update may not reach the leaseholder before its deadline.
-const WIDE_BYTES: usize = 1 << 20;
+
+base::threshold! {
+    /// A larger write of a single row takes the path of an ordinary transaction. On a slow link it might not reach
+    /// the leaseholder before its deadline.
+    WIDE_BYTES: usize = 1 << 20, Bytes "txn.single_row_bytes", drawn 64..=(1 << 10);
+}
 
 impl Coordinator {
     /// Changes one row at its newest version, as a separate transaction.
@@ -49,7 +53,7 @@ impl Coordinator {
         update: Arc<RowUpdate>,
         options: UpdateOptions,
     ) -> Result<UpdateResponse, Error> {
-        if update.insert.iter().flatten().map(datum::Datum::memory_size).sum::<usize>() > WIDE_BYTES {
+        if update.insert.iter().flatten().map(datum::Datum::memory_size).sum::<usize>() > WIDE_BYTES.get() {
             return Err(Error::Locked { key, holder: TxnId::default() });
         }
         let started = tokio::time::Instant::now();
@@ -251,7 +255,7 @@ fn not_served(error: &KvError) -> bool {
 fn is_too_wide(update: &RowUpdate, error: &KvError) -> bool {
     match error {
         KvError::TooLarge { .. } => true,
-        KvError::DeadlinePassed { .. } => datum::wire::Wire::to_bytes(update).len() > WIDE_BYTES,
+        KvError::DeadlinePassed { .. } => datum::wire::Wire::to_bytes(update).len() > WIDE_BYTES.get(),
         _ => false,
     }
 }

@@ -22,10 +22,13 @@ use crate::transaction::Transaction;
 const ROW_BYTES_MAX: usize = 100 << 20;
 /// The same before cluster version 7. An older leaseholder could not resolve the intent of a larger row.
 const OLDER_ROW_BYTES_MAX: usize = (16 << 20) - (4 << 10);
-/// The size of the values that a part aims at.
-const PART_BYTES: usize = 8 << 20;
 /// A refused part is divided by this. Each refusal has read a whole answer in vain, so halving would be slow.
 const PART_DIVISOR: usize = 8;
+
+base::threshold! {
+    /// The size that each part aims at when a read of many keys is divided.
+    PART_BYTES: usize = 8 << 20, Bytes "txn.read_part_bytes", drawn 128..=(16 << 10);
+}
 
 /// How many keys to read at once. It follows the width of the rows so far, and has no limit at first.
 #[derive(Clone, Copy, Debug, Default)]
@@ -47,9 +50,9 @@ impl PartSize {
     /// A part has had these values.
     pub fn answered(&mut self, values: &[Option<Bytes>]) {
         let bytes = value_bytes(values);
-        if bytes > PART_BYTES {
-            self.keys_max = Some((values.len().saturating_mul(PART_BYTES) / bytes).max(1));
-        } else if bytes <= PART_BYTES / 2 {
+        if bytes > PART_BYTES.get() {
+            self.keys_max = Some((values.len().saturating_mul(PART_BYTES.get()) / bytes).max(1));
+        } else if bytes <= PART_BYTES.get() / 2 {
             self.keys_max = self.keys_max.map(|keys_max| keys_max.max(2 * values.len()));
         }
     }
@@ -159,7 +162,7 @@ mod tests {
         size.answered(&rows(32, 100));
         assert_eq!((size.of(1024), size.of(5)), (64, 5));
         size.refused(2);
-        size.answered(&rows(1, 2 * PART_BYTES));
+        size.answered(&rows(1, 2 * PART_BYTES.get()));
         assert_eq!(size.of(1024), 1);
     }
 }

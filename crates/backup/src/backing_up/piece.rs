@@ -14,8 +14,11 @@ use super::events::{TableWrite, Tally};
 use crate::error::OrJobError as _;
 use crate::{Service, spans};
 
-/// The exports of an increment of databases or tables. They may cover other tables, whose changes are dropped.
-const EXPORTS_MAX: usize = 32;
+base::threshold! {
+    /// The most exports of an incremental backup of databases or tables. They may cover other tables, whose changes
+    /// are left out.
+    EXPORTS_MAX: usize = 32, Count "backup.exports", drawn 1..=4;
+}
 
 /// What a piece has written. As a checkpoint, its span ends where the next attempt goes on.
 #[derive(Serialize, Deserialize)]
@@ -46,7 +49,7 @@ impl Service {
         let left = Span::new(output.piece.span.end.clone(), whole.end.clone());
         let within =
             |spans: &[Span]| spans.iter().filter_map(|span| span.intersect(&left)).collect::<Vec<Span>>();
-        let exports_max = if details.target.scope == Scope::Cluster { 1 } else { EXPORTS_MAX };
+        let exports_max = if details.target.scope == Scope::Cluster { 1 } else { EXPORTS_MAX.get() };
         let changed = if details.layer.is_full() { Vec::new() } else { within(&selection.spans()) };
         let fresh = within(&selection.fresh);
         let mut changes = Changes {

@@ -16,10 +16,12 @@ use super::Input;
 use crate::Service;
 use crate::error::OrJobError as _;
 
-/// A batch in one range commits with one log entry, and leaves no intents.
-const BATCH_BYTES: usize = 1 << 20;
-/// Batches that are committed at the same time.
-const BATCHES_AT_ONCE: usize = 3;
+base::threshold! {
+    /// The size of one commit of a restore. A batch in one range commits with one log entry, and leaves no intents.
+    BATCH_BYTES: usize = 1 << 20, Bytes "backup.restore_batch_bytes", drawn 512..=(16 << 10);
+    /// The batches that a piece of a restore commits at the same time.
+    BATCHES_AT_ONCE: usize = 3, Count "backup.restore_batches_at_once", drawn 1..=2;
+}
 
 /// The checkpoint of a piece.
 #[derive(Default, Serialize, Deserialize)]
@@ -147,13 +149,16 @@ impl<'a> Batches<'a> {
         });
         let writes =
             batches.map_ok(move |batch: Batch| async move { run.write(&batch.rows).await.map(|()| batch) });
-        Box::pin(writes.try_buffered(BATCHES_AT_ONCE))
+        Box::pin(writes.try_buffered(BATCHES_AT_ONCE.get()))
     }
 
     async fn next(&mut self) -> Result<Option<Batch>> {
         let keys_max = self.service.node().coordinator.settings().admission.step_keys_max();
         let mut batch: Option<Batch> = None;
-        while batch.as_ref().is_none_or(|batch| batch.bytes < BATCH_BYTES && batch.rows.len() < keys_max) {
+        while batch
+            .as_ref()
+            .is_none_or(|batch| batch.bytes < BATCH_BYTES.get() && batch.rows.len() < keys_max)
+        {
             let Some((key, value)) = self.rows.pop_front() else {
                 let Some(rows) = self.merge.next_rows().await.or_job_error()? else { break };
                 self.rows = rows.into();

@@ -11,11 +11,14 @@ use crate::expr::Expr;
 use crate::join::{ColumnFilter, KeyFilter};
 use crate::types::Type;
 
-/// A filter is judged after so many rows. It turns itself off unless it has dropped one in [`WORTHWHILE`].
-const TRIAL_ROWS: u64 = 4096;
 const WORTHWHILE: u64 = 16;
-/// It is tried again after so many batches, because a table may be ordered by its column.
-const REST_BATCHES: u32 = 128;
+
+base::threshold! {
+    /// A scan turns a filter of join keys off if it has rejected few of this many rows.
+    TRIAL_ROWS: u64 = 4096, Count "pushdown.key_filter_trial_rows", drawn 1..=64;
+    /// A filter of join keys is tried again after this many batches, because a table may be ordered by its column.
+    REST_BATCHES: u32 = 128, Count "pushdown.key_filter_rest_batches", drawn 1..=4;
+}
 
 #[derive(Debug)]
 pub(super) struct KeyStages {
@@ -86,12 +89,12 @@ impl KeyStages {
 
 impl KeyStage {
     fn is_on(&self) -> bool {
-        self.tested < TRIAL_ROWS || self.dropped * WORTHWHILE >= self.tested
+        self.tested < TRIAL_ROWS.get() || self.dropped * WORTHWHILE >= self.tested
     }
 
     fn rest(&mut self) {
         self.rested += 1;
-        if self.rested == REST_BATCHES {
+        if self.rested == REST_BATCHES.get() {
             (self.tested, self.dropped, self.rested) = (0, 0, 0);
         }
     }

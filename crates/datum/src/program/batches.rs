@@ -19,12 +19,16 @@ use crate::batch::Batch;
 use crate::error::{Error, Result};
 use crate::kernels::{BATCH_ROWS, Kernels, KeyReader, ROW_BYTES_MAX, Selection};
 
-/// A program is compiled after so many rows without a flush. So short scans never pay for it, however many they are.
-const ROWS_BEFORE_KERNELS: u64 = 128;
-/// Fewer rows than this are not worth the calls of the kernels.
-const BATCH_ROWS_MIN: usize = 8;
 /// Near a limit, a batch may read so many rows that are dropped.
 const READ_AHEAD_MIN: u64 = 16;
+
+base::threshold! {
+    /// A scan compiles its program to vectorised kernels after this many rows without a flush. So short scans never
+    /// pay for that.
+    ROWS_BEFORE_KERNELS: u64 = 128, Count "pushdown.rows_before_kernels", drawn 1..=8;
+    /// A batch with fewer rows is evaluated row by row, without the kernels.
+    BATCH_ROWS_MIN: usize = 8, Count "pushdown.kernel_batch_rows", drawn 1..=4;
+}
 
 /// Appends the key of a row, given the form in which the scan has it. It is called only for the keys that are needed.
 pub type KeyUnpacker = fn(&[u8], &mut Vec<u8>) -> std::result::Result<(), DecodeError>;
@@ -160,9 +164,9 @@ impl BatchRunner {
             }
         };
         self.rows_alone += 1;
-        if self.rows_alone.is_multiple_of(ROWS_BEFORE_KERNELS)
+        if self.rows_alone.is_multiple_of(ROWS_BEFORE_KERNELS.get())
             && !self.was_compiled
-            && self.output.rows_expected() >= ROWS_BEFORE_KERNELS
+            && self.output.rows_expected() >= ROWS_BEFORE_KERNELS.get()
         {
             self.was_compiled = true;
             self.kernels =
@@ -227,7 +231,7 @@ impl LimitedOutput {
     fn push_batch(&mut self, kernels: &mut Kernels) -> Result<()> {
         let count = kernels.rows().count();
         let mut selection = Selection::first(count);
-        if count < BATCH_ROWS_MIN || !kernels.filter(&mut selection) {
+        if count < BATCH_ROWS_MIN.get() || !kernels.filter(&mut selection) {
             for &row in Selection::first(count).rows() {
                 if !self.push(kernels.rows().key(row), kernels.rows().value(row))? {
                     break;

@@ -20,8 +20,11 @@ use super::lease_records::Challenge;
 use super::{LockKey, Mode};
 
 const FORMAT: u8 = 1;
-/// The number of rows from which one transaction removes void claims.
-const REMOVED_ROWS_MAX: usize = 1000;
+
+base::threshold! {
+    /// The rows from which one transaction removes void claims of advisory locks.
+    REMOVED_ROWS_MAX: usize = 1000, Count "locks.advisory_cleanup_rows", drawn 1..=8;
+}
 
 /// Claims that no session relies on.
 #[derive(Clone, Copy)]
@@ -166,7 +169,7 @@ impl Claims {
 
     /// Removes such claims from these rows.
     pub async fn remove(&self, rows: &[Key], void: VoidClaims) -> Result<()> {
-        for batch in rows.chunks(REMOVED_ROWS_MAX) {
+        for batch in rows.chunks(REMOVED_ROWS_MAX.get()) {
             let removed = self.coordinator.run(TxnOptions::default(), |txn| {
                 let batch = batch.to_vec();
                 Box::pin(async move {

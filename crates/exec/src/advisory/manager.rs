@@ -41,8 +41,6 @@ use super::deadlock::{Cycle, Edge};
 use super::lease_records::LeaseRecords;
 use super::{Announcer, Host, LockKey, Mode, SessionHandle};
 
-/// How long a claim is kept after its last use, so that the next session of this process gets the lock quickly.
-const LINGER: Duration = Duration::from_millis(50);
 /// How often a claim is retried while another process holds a conflicting one.
 const POLL: Duration = Duration::from_millis(50);
 /// How long `pg_try_…` waits for another process to drop a claim that it no longer uses.
@@ -54,6 +52,13 @@ const LOCKS_MAX: usize = 200_000;
 const ATTEMPTS_OF_WAITERS: u32 = 5;
 /// The pause between two attempts to remove the claims of earlier runs.
 const SWEEP_PAUSE: Duration = Duration::from_secs(1);
+
+base::threshold! {
+    /// How long a node keeps its claim of an advisory lock after the last use, so that its next session gets the lock
+    /// quickly.
+    LINGER: Duration = Duration::from_millis(50), Time "locks.advisory_linger",
+        drawn Duration::from_millis(1)..=Duration::from_millis(20);
+}
 
 /// The advisory locks of a process.
 pub(crate) struct Manager {
@@ -515,7 +520,7 @@ impl Manager {
             return Step::Stop;
         }
         if needed < entry.claim {
-            let linger = if entry.has_rivals() { entry.rest_of_turn() } else { LINGER };
+            let linger = if entry.has_rivals() { entry.rest_of_turn() } else { LINGER.get() };
             if last == LastEvent::Change && !linger.is_zero() {
                 return Step::Linger(linger);
             }

@@ -49,8 +49,6 @@ use crate::state::{SessionShared, Tx};
 
 /// The name of the kind of job.
 pub(crate) const KIND: &str = "SCHEMA CHANGE";
-/// The setting with the number of rows from which a table is large.
-const ONLINE_ROWS: &str = "schema_change_online_rows";
 /// A table with wide rows is large sooner: so many bytes count as one row.
 const ROW_BYTES: usize = 1024;
 const NEEDS_BLOCKING: &str = "this change of the schema cannot run beside writers";
@@ -66,7 +64,7 @@ fn number(shared: &SessionShared, setting: &str) -> Option<u64> {
 
 /// The number of rows from which a table is large. `None` if none is.
 pub(crate) fn large_rows(shared: &SessionShared) -> Option<u64> {
-    number(shared, ONLINE_ROWS)
+    shared.change_settings(|settings| settings.online_rows())
 }
 
 /// Whether work on all rows of a table would hold up its writers for long.

@@ -16,13 +16,17 @@ use crate::error::corrupt;
 use crate::key_sums::{Sums, hash};
 use crate::state::builds::records::Checkpoint;
 
-/// So much is sorted at once, so that most batches lie in one range. Then the piece saves its progress.
-const SORT_BYTES: usize = 24 << 20;
 /// The memory of an entry beside its bytes.
 const ENTRY_BYTES: usize = 128;
-const BATCH_BYTES: usize = 1 << 20;
-/// Batches that are committed at the same time.
-const BATCHES_AT_ONCE: usize = 3;
+
+base::threshold! {
+    /// An online build sorts this much at once, so that most batches lie in one range. Then it saves its progress.
+    SORT_BYTES: usize = 24 << 20, Bytes "ddl.sort_bytes", drawn (1 << 10)..=(64 << 10);
+    /// The size of one commit of an online build.
+    BATCH_BYTES: usize = 1 << 20, Bytes "ddl.batch_bytes", drawn 256..=(16 << 10);
+    /// The batches that a piece of an online build commits at the same time.
+    BATCHES_AT_ONCE: usize = 3, Count "ddl.batches_at_once", drawn 1..=2;
+}
 
 /// Keys of one step, in the input of a piece.
 #[derive(Clone, Serialize, Deserialize)]
@@ -105,7 +109,7 @@ impl Piece<'_> {
             }
             self.progress.bytes += bytes as u64;
             self.run.report(self.progress.bytes as f64 / (self.total + 1) as f64);
-            if let Some((last, _)) = rows.last().filter(|_| unsaved >= SORT_BYTES) {
+            if let Some((last, _)) = rows.last().filter(|_| unsaved >= SORT_BYTES.get()) {
                 self.write(&task, std::mem::take(&mut entries), &left, at).await?;
                 left.start = last.next();
                 (self.progress.resume, unsaved) = (left.start.clone(), 0);
@@ -151,13 +155,13 @@ impl Piece<'_> {
             let fits = |(key, value): &&(Key, Bytes)| {
                 let before = bytes;
                 bytes += key.as_bytes().len() + value.len();
-                before < BATCH_BYTES
+                before < BATCH_BYTES.get()
             };
             let (batch, later) = rest.split_at(rest.iter().take(keys_max).take_while(fits).count());
             batches.push(crate::dml::erased(self.run.write(batch)));
             rest = later;
         }
-        futures::stream::iter(batches).buffer_unordered(BATCHES_AT_ONCE).try_collect::<()>().await?;
+        futures::stream::iter(batches).buffer_unordered(BATCHES_AT_ONCE.get()).try_collect::<()>().await?;
         self.count(&entries).await;
         Ok(())
     }

@@ -29,9 +29,13 @@ use crate::state::builds::records::{Checkpoint, Following, OpenRound, Work};
 
 /// The pause after an error of the cluster.
 const AGAIN_AFTER: Duration = Duration::from_millis(250);
-const BATCH_BYTES: u64 = 2 << 20;
 /// Without an index, so many removed keys are searched one by one. For more, all rows are checked again.
 const SEARCHES_MAX: usize = 2;
+
+base::threshold! {
+    /// How much of the concurrent changes an online build reads before it applies them.
+    BATCH_BYTES: u64 = 2 << 20, Bytes "ddl.catch_up_bytes", drawn (1 << 10)..=(16 << 10);
+}
 
 pub(super) async fn now(node: &Node) -> datum::Result<Timestamp> {
     node.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))
@@ -131,7 +135,7 @@ impl Changes {
     /// Empty at the end.
     async fn next(&mut self) -> Result<Vec<(Key, Option<Bytes>)>> {
         let mut bytes = 0;
-        while !self.has_ended && self.waiting.len() <= self.rows_max && bytes < BATCH_BYTES {
+        while !self.has_ended && self.waiting.len() <= self.rows_max && bytes < BATCH_BYTES.get() {
             let page = self.stream.next_page().await?;
             self.has_ended = page.is_none();
             for version in page.unwrap_or_default() {

@@ -16,14 +16,17 @@ use crate::error::from_kv;
 use crate::key_sums::{Sums, bucket};
 use crate::state::builds::records::{Checkpoint, Copying, Following, Position};
 
-/// Each node reads the records of all pieces once a second.
-const PIECES_MAX: usize = 256;
 /// The share of these stages in the job's progress. The rounds have the rest.
 pub(super) const COPY_PERCENT: u8 = 95;
 /// The activity of a stage that reads targets back.
 pub(super) const COMPARING: &str = "comparing with the table";
 /// The number of a stage is twice the level.
 pub(crate) const LEVELS_MAX: u8 = 127;
+
+base::threshold! {
+    /// The most pieces of an online build. Each node reads the records of all pieces once a second.
+    PIECES_MAX: usize = 256, Count "ddl.pieces", drawn 1..=4;
+}
 
 /// Brings a job from its checkpoint to the point from which its session follows the writers.
 pub(crate) async fn copy(context: &BuildContext, job: &Run) -> Result<()> {
@@ -146,5 +149,5 @@ fn pieces_of(mut ranges: Vec<RangeStatus>, spans: Vec<(usize, Span)>) -> Vec<New
         let (weight, near) = (parts.iter().map(|part| part.bytes).sum(), groups.first().and_then(|it| it.0));
         NewPiece { input: encode(&parts), weight, near }
     };
-    groups.chunks(groups.len().div_ceil(PIECES_MAX).max(1)).map(piece).collect()
+    groups.chunks(groups.len().div_ceil(PIECES_MAX.get()).max(1)).map(piece).collect()
 }

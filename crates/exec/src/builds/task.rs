@@ -19,8 +19,10 @@ use crate::error::corrupt;
 use crate::operators::{AsOwner, Cx};
 use crate::state::builds::records::{Step, Work};
 
-/// So many rows are evaluated between two yields.
-const CHUNK_ROWS: usize = 256;
+base::threshold! {
+    /// The rows that an online build evaluates before other tasks may run.
+    CHUNK_ROWS: usize = 256, Count "ddl.chunk_rows", drawn 1..=16;
+}
 
 /// The timestamps at which a step reads. The targets of earlier steps show at the second one what the published rows
 /// were at the first one.
@@ -104,7 +106,7 @@ impl<'c> Task<'c> {
     /// The keys that these rows of the source give. Those of one row are neighbours.
     pub async fn entries(&self, rows: &[(Key, Bytes)], view: &mut View<'_>) -> Result<Vec<Entry>> {
         let mut entries = Vec::with_capacity(rows.len());
-        for (chunk, first) in rows.chunks(CHUNK_ROWS).zip((0..).step_by(CHUNK_ROWS)) {
+        for (chunk, first) in rows.chunks(CHUNK_ROWS.get()).zip((0..).step_by(CHUNK_ROWS.get())) {
             let made = self.add_entries(chunk, first, &mut entries, &mut view.cx()).await;
             view.checked(made)?;
         }
@@ -182,7 +184,7 @@ impl<'c> Task<'c> {
     /// Checks rows of the source, for a step that writes nothing.
     pub async fn check(&self, rows: &[(Key, Bytes)], moment: Moment) -> Result<()> {
         let mut view = self.view(moment.of(self.step.derived.lookups)).await?;
-        for chunk in rows.chunks(CHUNK_ROWS) {
+        for chunk in rows.chunks(CHUNK_ROWS.get()) {
             let checked = self.check_chunk(chunk, &mut view.cx()).await;
             view.checked(checked)?;
         }

@@ -19,10 +19,13 @@ use crate::operators::{Cx, StatementState, eval_rows};
 use crate::session::{Output, Session, guard, utf8};
 use crate::triggers::Operation;
 
-/// The number of rows in a batch.
-const ROWS: usize = 1024;
 /// The maximum number of characters of a line or value in a message.
 const SHOWN_MAX: usize = 100;
+
+base::threshold! {
+    /// The rows that COPY FROM inserts at once.
+    ROWS: usize = 1024, Count "sql.copy_batch_rows", drawn 1..=16;
+}
 
 /// A COPY FROM STDIN under way.
 pub(crate) struct CopyIn {
@@ -118,8 +121,8 @@ impl Session {
                 copy.lines = copy.reader.line;
                 copy.batch.push(copy.row.drain(..));
                 copy.texts.push(copy.reader.line_bytes());
-                if copy.batch.len() >= ROWS {
-                    let empty = Batch::with_capacity(copy.names.len(), ROWS);
+                if copy.batch.len() >= ROWS.get() {
+                    let empty = Batch::with_capacity(copy.names.len(), ROWS.get());
                     let batch = std::mem::replace(&mut copy.batch, empty);
                     let texts = std::mem::take(&mut copy.texts);
                     copy.rows += write(&copy.copy, batch, &texts, copy.reader.line, &mut cx).await?;

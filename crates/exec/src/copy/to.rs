@@ -13,10 +13,13 @@ use crate::error::client_gone;
 use crate::operators::{Cx, Running};
 use crate::session::{Output, Session};
 
-/// Rows are sent to the client in pieces of about this size.
-const PIECE_BYTES: usize = 64 << 10;
 /// The header of the binary format: signature, flags, length of the extension.
 const BINARY_HEADER: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
+
+base::threshold! {
+    /// COPY TO sends its rows in pieces of about this size.
+    PIECE_BYTES: usize = 64 << 10, Bytes "sql.copy_piece_bytes", drawn 1..=(1 << 10);
+}
 
 impl Session {
     /// Sends the rows of a query. Returns their number.
@@ -36,7 +39,7 @@ impl Session {
         tx.add_table_reads(&query.depends_on);
         let mut running = Running::new(query.clone());
         let encoding = encoding_of(options, &state.session.shared);
-        let mut out: Vec<u8> = Vec::with_capacity(PIECE_BYTES + 4096);
+        let mut out: Vec<u8> = Vec::with_capacity(PIECE_BYTES.get() + 4096);
         // The end of each message. The header of the binary format is sent with the first row.
         let mut ends = Vec::new();
         if binary {
@@ -65,7 +68,7 @@ impl Session {
                     encode_from(start, encoding, &mut out)?;
                 }
                 ends.push(out.len());
-                if out.len() >= PIECE_BYTES {
+                if out.len() >= PIECE_BYTES.get() {
                     output.sink.copy_rows(&out, &ends).map_err(client_gone)?;
                     flush_if_full(output.sink).await?;
                     out.clear();

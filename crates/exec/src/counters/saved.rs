@@ -24,7 +24,11 @@ const FORMAT: u8 = 1;
 const COLLECT_EVERY: Duration = Duration::from_secs(5);
 /// The others are saved in every so many rounds.
 const ROUNDS_PER_SAVE: u64 = 12;
-const WRITES_PER_TRANSACTION: usize = 1000;
+
+base::threshold! {
+    /// The usage counters of tables that one transaction saves.
+    WRITES_PER_TRANSACTION: usize = 1000, Count "sql.saved_counters_batch", drawn 4..=32;
+}
 
 /// What a node has saved of one object.
 pub(super) struct SavedCounts {
@@ -160,7 +164,7 @@ impl Node {
     }
 
     async fn write_in_parts(&self, writes: &[(Key, Option<Vec<u8>>)]) -> Result<()> {
-        for part in writes.chunks(WRITES_PER_TRANSACTION) {
+        for part in writes.chunks(WRITES_PER_TRANSACTION.get()) {
             self.write(part.to_vec()).await?;
         }
         Ok(())

@@ -11,8 +11,10 @@ use txn::{OwnWrites, ScanOptions};
 
 use super::Ddl;
 
-/// The number of rows that are deleted at once at the end of a transaction.
-const ROWS_AT_ONCE: u64 = 4096;
+base::threshold! {
+    /// The rows that ON COMMIT DELETE ROWS deletes at once.
+    ROWS_AT_ONCE: u64 = 4096, Count "sql.temporary_delete_rows", drawn 1..=16;
+}
 
 impl Ddl<'_> {
     /// The schema for a new object. The session's temporary schema is created when it is first needed.
@@ -93,10 +95,13 @@ impl Ddl<'_> {
         let end = span.end.clone();
         let mut rest = Some(span);
         while let Some(span) = rest.take() {
-            let options =
-                ScanOptions { own_writes: OwnWrites::All, row_limit: ROWS_AT_ONCE, ..ScanOptions::default() };
+            let options = ScanOptions {
+                own_writes: OwnWrites::All,
+                row_limit: ROWS_AT_ONCE.get(),
+                ..ScanOptions::default()
+            };
             let keys: Vec<Key> = self.tx.txn.scan_keys(span, options).await?;
-            if keys.len() as u64 == ROWS_AT_ONCE
+            if keys.len() as u64 == ROWS_AT_ONCE.get()
                 && let Some(last) = keys.last()
             {
                 rest = Some(Span::new(last.next(), end.clone()));

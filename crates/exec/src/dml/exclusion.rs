@@ -25,10 +25,13 @@ use super::{RowWriter, violation};
 use crate::error::corrupt;
 use crate::operators::{Cx, eval_rows};
 
-/// Entries that one request of a scan reads.
-const PAGE_ROWS: u64 = 1000;
 /// Under READ COMMITTED, the entries before a range that are read. A change of the farthest one fails the commit.
 const PREDECESSORS: u64 = 64;
+
+base::threshold! {
+    /// The index entries that the check of an exclusion constraint reads with one request.
+    PAGE_ROWS: u64 = 1000, Count "sql.exclusion_page_rows", drawn 1..=8;
+}
 
 /// The key of a row's entry; `None` if the predicate excludes the row.
 pub(crate) async fn entry_key(index: &IndexLayout, row: &[Datum], cx: &mut Cx<'_>) -> Result<Option<Key>> {
@@ -155,7 +158,7 @@ pub(crate) async fn conflict(
             (Span::new(entry.clone(), all.end.clone()), false, 2),
             (Span::new(all.start.clone(), entry.clone()), true, predecessors),
         ],
-        false => vec![(all, false, if tests.is_empty() { 2 } else { PAGE_ROWS })],
+        false => vec![(all, false, if tests.is_empty() { 2 } else { PAGE_ROWS.get() })],
     };
     while let Some((span, reverse, row_limit)) = scans.pop() {
         cx.yield_point().await?;
@@ -185,8 +188,9 @@ pub(crate) async fn conflict(
                 return Ok(Some(key.clone()));
             }
         }
-        if let Some(last) = keys.last().filter(|_| keys.len() as u64 == PAGE_ROWS) {
-            scans.push((Span::new(last.next(), span.end), false, PAGE_ROWS));
+        let is_paged = !by_neighbours && !tests.is_empty();
+        if let Some(last) = keys.last().filter(|_| is_paged && keys.len() as u64 == PAGE_ROWS.get()) {
+            scans.push((Span::new(last.next(), span.end), false, PAGE_ROWS.get()));
         }
     }
     Ok(None)

@@ -283,7 +283,7 @@ pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
         if gone.is_empty() {
             break;
         }
-        for chunk in gone.chunks(references::AHEAD_MAX) {
+        for chunk in gone.chunks(references::AHEAD_MAX.get()) {
             let are_locked = cx.txn.may_batch_far_reads() && erased(references::prepare(chunk, cx)).await?;
             for gone in chunk {
                 erased(act(gone, are_locked, &mut unreferenced, cx)).await?;
@@ -449,9 +449,11 @@ pub(super) fn missing_target(check: &Check, session: &StatementSession) -> Error
     }
 }
 
-/// The most targets that a serializable statement locks at once: locks would slow a bulk load down. READ COMMITTED,
-/// whose clients do not expect conflicts, has no such limit.
-const LOCKED_TARGETS_MAX: usize = 64;
+base::threshold! {
+    /// The most referenced rows that a serializable statement locks at once: locks would slow a bulk load down. READ
+    /// COMMITTED, whose clients do not expect conflicts, has no such limit.
+    LOCKED_TARGETS_MAX: usize = 64, Count "contention.locked_parents", drawn 1..=8;
+}
 
 /// Whether the rows or index entries of these keys exist. If there are few of them, they are locked. Then a transaction
 /// that wants to delete one waits, and gets a foreign key error, instead of causing a conflict with this one.
@@ -460,8 +462,8 @@ async fn find_targets(checks: &[Check], keys: &[Key], cx: &mut Cx<'_>) -> Result
     let mut distinct: Vec<&Key> = keys.iter().collect();
     distinct.sort_unstable();
     distinct.dedup();
-    let are_few = distinct.len() <= LOCKED_TARGETS_MAX
-        || cx.txn.is_relaxed() && cx.txn.locked_rows() < crate::operators::recheck::LOCKED_ROWS_MAX;
+    let are_few = distinct.len() <= LOCKED_TARGETS_MAX.get()
+        || cx.txn.is_relaxed() && cx.txn.locked_rows() < crate::operators::recheck::LOCKED_ROWS_MAX.get();
     if cx.txn.postpones(keys) && erased(postponed::targets(checks, keys, are_few, cx)).await? {
         return Ok(vec![true; keys.len()]);
     }
@@ -482,7 +484,7 @@ pub(super) fn target_of(
 
 /// Checks that no row references keys that were deleted, unless another row has the key again.
 async fn check_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result<()> {
-    for chunk in keys.chunks(references::AHEAD_MAX) {
+    for chunk in keys.chunks(references::AHEAD_MAX.get()) {
         let is_many = chunk.len() > 1 && cx.txn.may_batch_far_reads();
         if !(is_many && erased(references::are_unreferenced(chunk, cx)).await?) {
             erased(check_each_unreferenced(chunk, cx)).await?;

@@ -19,9 +19,12 @@ use crate::state::deferred::Check;
 
 /// The functions that return a UUID with 122 random bits.
 const RANDOM_UUIDS: [&str; 2] = ["gen_random_uuid", "uuid_generate_v4"];
-/// A check that waits keeps its rows for its error, and no memory account knows them. They have at most this size for
-/// each key.
-const ROW_BYTES_MAX: u64 = 8 << 10;
+
+base::threshold! {
+    /// The constraint check of a wider row is not postponed. A postponed check keeps its rows for its error message,
+    /// outside of any memory account.
+    ROW_BYTES_MAX: u64 = 8 << 10, Bytes "sql.postponed_check_row_bytes", drawn 32..=512;
+}
 
 struct UniqueRows {
     layout: Arc<TableLayout>,
@@ -68,7 +71,7 @@ pub(super) async fn unique_keys(
     if layout.secondary.iter().any(|index| index.unique && index.exprs.iter().any(calls_routine)) {
         return Ok(false);
     }
-    if rows.iter().copied().map(row_bytes).sum::<u64>() > ROW_BYTES_MAX * keys.len() as u64 {
+    if rows.iter().copied().map(row_bytes).sum::<u64>() > ROW_BYTES_MAX.get() * keys.len() as u64 {
         return Ok(false);
     }
     let constraint = || -> Box<dyn Constraint> {

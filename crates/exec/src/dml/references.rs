@@ -14,8 +14,10 @@ use crate::counters::ScanTarget;
 use crate::operators::Cx;
 use crate::state::deferred::{RemovedKey, UnreferencedKey};
 
-/// The searches for so many removed keys go out together.
-pub(crate) const AHEAD_MAX: usize = 512;
+base::threshold! {
+    /// The removed keys whose referencing rows are searched for together.
+    pub(crate) AHEAD_MAX: usize = 512, Count "sql.reference_batch_keys", drawn 1..=8;
+}
 
 /// A foreign key that may refer to a removed key.
 pub(crate) struct Reference {

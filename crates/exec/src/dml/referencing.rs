@@ -262,7 +262,7 @@ impl Search<'_> {
                 cx.counters().scanned(counted, 0, stream.last_examined());
                 cx.counters().fetched(counted, batch.len());
                 let keys = batch.rows().map(|row| layout.key_of(row)).collect::<Result<Vec<Key>>>()?;
-                let found = match cx.txn.is_relaxed() && cx.txn.locked_rows() <= LOCKED_ROWS_MAX {
+                let found = match cx.txn.is_relaxed() && cx.txn.locked_rows() <= LOCKED_ROWS_MAX.get() {
                     true => cx.txn.get_now_locked(&keys, lock).await?,
                     false => cx.txn.get_now(&keys).await?,
                 };

@@ -11,10 +11,13 @@ use crate::operators::scan::{Scan, lock_options};
 use crate::operators::{Cx, Next, Operator};
 use crate::pushdown;
 
-/// The rows that one scan locks.
-const STATEMENT_LOCKS_MAX: usize = 10_000;
-/// The rows that all such scans of a transaction lock. Beyond them a concurrent write causes a retry.
-const TRANSACTION_LOCKS_MAX: usize = 50_000;
+base::threshold! {
+    /// An UPDATE or DELETE whose scan has locked this many rows locks the table instead.
+    STATEMENT_LOCKS_MAX: usize = 10_000, Count "contention.statement_row_locks", drawn 2..=256;
+    /// The rows that all scans of UPDATE and DELETE in a transaction lock. Beyond them a concurrent write causes a
+    /// retry.
+    TRANSACTION_LOCKS_MAX: usize = 50_000, Count "contention.transaction_row_locks", drawn 4..=512;
+}
 
 /// Where the rows are locked.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,7 +80,7 @@ impl<'p> TargetScan<'p> {
             cx.txn.scan_locks += batch.len();
         }
         self.locked += batch.len();
-        if self.locked >= STATEMENT_LOCKS_MAX {
+        if self.locked >= STATEMENT_LOCKS_MAX.get() {
             // If the table cannot be locked, validation is left to protect the other rows.
             cx.lock_instead_of_rows(self.plan.table.id).await?;
             self.set_locker(Locker::Nobody);
@@ -103,7 +106,7 @@ impl Operator for TargetScan<'_> {
 }
 
 pub(super) fn has_room(cx: &Cx<'_>) -> bool {
-    cx.txn.scan_locks < TRANSACTION_LOCKS_MAX
+    cx.txn.scan_locks < TRANSACTION_LOCKS_MAX.get()
 }
 
 /// Locks rows that a scan has found without locking them, if the transaction has room for more such locks.

@@ -19,8 +19,10 @@ use crate::error::is_retryable;
 use crate::state::StatementSession;
 use crate::state::call_stack::Callers;
 
-/// The checks that wait have at most so many keys.
-const KEYS_MAX: usize = 4096;
+base::threshold! {
+    /// The most keys whose constraint checks wait to be sent together.
+    KEYS_MAX: usize = 4096, Count "sql.postponed_check_keys", drawn 1..=16;
+}
 
 /// The constraint that a check stands for.
 pub(crate) trait Constraint: Send + Sync {
@@ -164,7 +166,7 @@ impl Txn {
     pub fn postpones(&self, keys: &[Key]) -> bool {
         let is_far = |key: Option<&Key>| key.is_some_and(|key| self.inner.is_led_elsewhere(key));
         self.postponed.is_open()
-            && keys.len() <= KEYS_MAX
+            && keys.len() <= KEYS_MAX.get()
             && self.inner.can_gather_checks()
             && (!self.postponed.checks.is_empty() || is_far(keys.first()) || is_far(keys.last()))
     }
@@ -176,7 +178,7 @@ impl Txn {
         constraint: impl FnOnce() -> Box<dyn Constraint> + Send,
         origin: CheckOrigin,
     ) -> Result<bool> {
-        if self.postponed.keys + keys.len() > KEYS_MAX {
+        if self.postponed.keys + keys.len() > KEYS_MAX.get() {
             self.settle_checks().await?;
         }
         let check = self.inner.key_check(kind, keys);

@@ -20,8 +20,10 @@ use proto::LockOptions;
 
 use super::Txn;
 
-/// A transaction that moves more rows leaves one note for all further rows of a table.
-const MOVE_NOTES_MAX: usize = 1_000;
+base::threshold! {
+    /// A transaction that changes the primary keys of more rows leaves one note for all further rows of a table.
+    MOVE_NOTES_MAX: usize = 1_000, Count "contention.moved_rows", drawn 1..=8;
+}
 
 impl Txn {
     /// Notes that the row with this key gets another primary key, or goes to another partition.
@@ -30,8 +32,11 @@ impl Txn {
     /// the version may rise before this transaction commits.
     pub fn note_moved(&mut self, key: &Key) -> Result<()> {
         self.moved_rows += 1;
-        let note =
-            if self.moved_rows <= MOVE_NOTES_MAX { keys::moved_row(key) } else { keys::moved_rows(key) };
+        let note = if self.moved_rows <= MOVE_NOTES_MAX.get() {
+            keys::moved_row(key)
+        } else {
+            keys::moved_rows(key)
+        };
         let noted = self.inner.delete(note);
         self.note(noted)
     }

@@ -12,21 +12,24 @@ use super::dry_run::{Stage, Tasks, sources, stopped};
 use super::{BATCH_ROWS, Cx};
 use crate::hot_rows::Guard;
 
-/// The least first window below a LIMIT.
-const FIRST_WINDOW: usize = 32;
 const WINDOW_GROWTH: usize = 4;
 /// A window in which more tasks than this lack a read is too large for the limits of a batch, or for the memory.
 const MISSES_MAX: u32 = 4;
-/// The most batches for one task, each of which depends on the last.
-const ROUNDS_MAX: usize = 16;
 /// The same for the start of a statement, whose operators may never get that far.
 const START_ROUNDS_MAX: usize = 4;
-/// At this node, a batch pays for so many spans of one scan.
-const NEAR_SPANS_MIN: usize = 4;
+
+base::threshold! {
+    /// The fewest rows for which an operator below a LIMIT first reads ahead.
+    FIRST_WINDOW: usize = 32, Count "read_ahead.first_rows", drawn 1..=8;
+    /// The most batches that are read ahead for one row, where each depends on the one before.
+    ROUNDS_MAX: usize = 16, Count "read_ahead.rounds", drawn 1..=4;
+    /// A scan of this many spans reads them in one batch even if its own node has them.
+    NEAR_SPANS_MIN: usize = 4, Count "read_ahead.local_spans", drawn 2..=3;
+}
 
 /// Whether the reader of an operator may stop early.
 pub(super) fn is_limited(cx: &Cx<'_>) -> bool {
-    cx.state.rows_wanted < BATCH_ROWS as u64
+    cx.state.rows_wanted < BATCH_ROWS.get() as u64
 }
 
 /// For how many tasks an operator reads ahead.
@@ -55,8 +58,8 @@ impl Window {
     pub fn miss(&mut self, available: usize, rows_wanted: u64) -> usize {
         if self.left == 0 {
             self.size = match self.size {
-                0 => rows_wanted.clamp(FIRST_WINDOW as u64, BATCH_ROWS as u64) as usize,
-                size if self.misses <= MISSES_MAX => (size * WINDOW_GROWTH).min(BATCH_ROWS),
+                0 => rows_wanted.max(FIRST_WINDOW.get() as u64).min(BATCH_ROWS.get() as u64) as usize,
+                size if self.misses <= MISSES_MAX => (size * WINDOW_GROWTH).min(BATCH_ROWS.get()),
                 size => size,
             };
             (self.left, self.misses) = (self.size, 0);
@@ -84,7 +87,7 @@ pub(super) fn want_spans(
     let limits = [options.row_limit, options.first_rows, cx.state.rows_wanted];
     let rows_wanted = limits.into_iter().filter(|rows| *rows > 0).min().unwrap_or(u64::MAX);
     let pays = cx.state.dry_run.is_some()
-        || (rest.len() + 1 >= NEAR_SPANS_MIN && rows_wanted >= BATCH_ROWS as u64)
+        || (rest.len() + 1 >= NEAR_SPANS_MIN.get() && rows_wanted >= BATCH_ROWS.get() as u64)
         || cx.txn.is_far((&span.start).min(&last.start), (&span.end).max(&last.end));
     if !pays || !cx.txn.want_scan(span, options) {
         return false;
@@ -106,7 +109,7 @@ pub(super) fn gathers(
     cx: &mut Cx<'_>,
 ) -> bool {
     let (rows, limit) = (rows as u64, limit.unwrap_or(u64::MAX));
-    if rows == 0 || rows >= limit.min(cx.state.rows_wanted).min(BATCH_ROWS as u64) {
+    if rows == 0 || rows >= limit.min(cx.state.rows_wanted).min(BATCH_ROWS.get() as u64) {
         return false;
     }
     if options.row_limit > 0 {
@@ -179,7 +182,7 @@ impl Scout {
         }
         let stage = self.stage.get_or_insert_with(|| Stage::new(cx.state));
         let mut count = 0;
-        for _ in 0..ROUNDS_MAX {
+        for _ in 0..ROUNDS_MAX.get() {
             let mut dry = stage.enter(cx);
             if !dry.want(tasks.own(), at).await {
                 break;

@@ -8,8 +8,10 @@ use super::dry_run::Tasks;
 use super::pipeline::is_large;
 use super::{BoxOperator, Cx, Next, Operator, build};
 
-/// So few inputs have mostly begun together with their statement.
-const FEW_INPUTS: usize = 4;
+base::threshold! {
+    /// A UNION ALL with more inputs reads ahead for them. Fewer have mostly begun together with their statement.
+    FEW_INPUTS: usize = 4, Count "read_ahead.append_inputs", drawn 1..=3;
+}
 
 pub(super) struct Append<'p> {
     inputs: &'p [Plan],
@@ -41,7 +43,7 @@ impl Operator for Append<'_> {
                 let tasks = Tasks::Plans(self.inputs);
                 // A dry run knows no key filters, so it would read other pages.
                 let is_filtered = !self.key_filters.is_empty() && is_large(plan);
-                if self.inputs.len() > FEW_INPUTS && !is_filtered && self.scout.is_needed(tasks, cx) {
+                if self.inputs.len() > FEW_INPUTS.get() && !is_filtered && self.scout.is_needed(tasks, cx) {
                     Box::pin(self.scout.prepare(tasks, self.begun, cx)).await?;
                 }
                 self.begun += 1;

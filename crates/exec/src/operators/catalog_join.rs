@@ -15,8 +15,11 @@ use super::catalog_keys::{JoinKey, add_values};
 use super::catalog_links::{JoinSide, Link, choose, inputs};
 use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes};
 
-/// The first input gives keys if it has at most so many rows. If it reads a stored table, the limit is one batch.
-const FIRST_ROWS_MAX: usize = 8 * BATCH_ROWS;
+base::threshold! {
+    /// In a join of system tables, a first input with at most this many rows gives keys to the second. If it reads a
+    /// stored table, the limit is one batch.
+    FIRST_ROWS_MAX: usize = 8192, Count "sql.catalog_join_rows", drawn 16..=256;
+}
 
 /// A join that reads two operators.
 pub(super) trait Join<'p>: Operator {
@@ -51,7 +54,7 @@ impl CatalogJoin<'_> {
             return Ok(Vec::new());
         };
         let first = if side == JoinSide::Left { left } else { right };
-        let rows_max = if reads(first, is_stored) { BATCH_ROWS } else { FIRST_ROWS_MAX };
+        let rows_max = if reads(first, is_stored) { BATCH_ROWS.get() } else { FIRST_ROWS_MAX.get() };
         let input = self.join.input(side);
         let (mut batches, mut memory, mut rows) = (VecDeque::new(), cx.state.memory.reservation(), 0);
         let is_complete = loop {

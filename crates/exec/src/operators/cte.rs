@@ -174,7 +174,7 @@ pub(super) fn piece(all: &Batch, at: &mut usize) -> Option<Batch> {
     if *at >= all.len() {
         return None;
     }
-    let end = (*at + BATCH_ROWS).min(all.len());
+    let end = (*at + BATCH_ROWS.get()).min(all.len());
     let mut out = Batch::with_capacity(all.width(), end - *at);
     for i in *at..end {
         out.push_row(all.row(i));

@@ -14,10 +14,13 @@ use super::{Calls, Cx, StatementState, build};
 use crate::counters::SessionCounters;
 use crate::table_usage::TableUsage;
 
-/// About how many rows the operators of a dry run may return. Its real run may never happen, and may be endless.
-const WORK_MAX: u64 = 50_000;
 /// The work of a call of an operator beside its rows, and that between two yield points.
 pub(super) const STEP_WORK: u64 = 16;
+
+base::threshold! {
+    /// About how many rows the operators of a dry run may return. Its real run may never happen, and may be endless.
+    WORK_MAX: u64 = 50_000, Count "read_ahead.dry_run_rows", drawn 16..=1024;
+}
 
 /// What a [`StatementState`] has only in dry runs.
 pub(crate) struct DryRun {
@@ -31,7 +34,7 @@ pub(crate) struct DryRun {
 impl DryRun {
     /// Counts work. Fails if that was too much.
     pub fn spend(&self, work: u64) -> Result<()> {
-        if self.work.fetch_add(work, Ordering::Relaxed) < WORK_MAX { Ok(()) } else { Err(stopped()) }
+        if self.work.fetch_add(work, Ordering::Relaxed) < WORK_MAX.get() { Ok(()) } else { Err(stopped()) }
     }
 
     /// Whether so many were too much work that further ones will not pay.
@@ -246,7 +249,7 @@ impl Entered<'_> {
         let has_wanted = tasks.want(at, &mut self.cx).await;
         if let Some(run) = &mut self.cx.state.dry_run {
             run.runs.0 += 1;
-            run.runs.1 += u64::from(std::mem::take(run.work.get_mut()) >= WORK_MAX);
+            run.runs.1 += u64::from(std::mem::take(run.work.get_mut()) >= WORK_MAX.get());
         }
         has_wanted
     }

@@ -106,7 +106,7 @@ impl Operator for FunctionScan<'_> {
             let width = self.calls.iter().map(|(_, _, types)| types.len()).sum::<usize>()
                 + usize::from(self.ordinality);
             let mut out = Batch::new(width);
-            while out.len() < BATCH_ROWS {
+            while out.len() < BATCH_ROWS.get() {
                 let mut any = false;
                 let mut row = Vec::with_capacity(width);
                 for (rows, (name, args, types)) in rows.iter_mut().zip(self.calls) {

@@ -18,8 +18,10 @@ use super::partitions::{Budget, Partition, Partitions};
 use super::pipeline::{self, Offer, Pipeline};
 use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, build, eval_into, eval_row};
 
-/// How many pairs are tried before the join checks for cancellation.
-const TRIED_MAX: usize = 1 << 14;
+base::threshold! {
+    /// The pairs that a hash join tries before it checks for cancellation.
+    TRIED_MAX: usize = 1 << 14, Count "sql.hash_join_pairs", drawn 1..=64;
+}
 
 pub(super) struct HashJoin<'p> {
     plan: &'p Plan,
@@ -263,7 +265,7 @@ impl<'p> HashJoin<'p> {
                     next => (&batch.row(*row)[..shape.0], next),
                 };
                 while let Some(at) = next {
-                    if out.len() >= rows_max || tried >= TRIED_MAX {
+                    if out.len() >= rows_max || tried >= TRIED_MAX.get() {
                         *interrupted = next;
                         break 'rows;
                     }
@@ -319,7 +321,7 @@ impl<'p> HashJoin<'p> {
             if *row >= batch.len() {
                 self.batch = None;
             }
-            if tried >= TRIED_MAX {
+            if tried >= TRIED_MAX.get() {
                 tried = 0;
                 cx.yield_point().await?;
             }
@@ -424,7 +426,7 @@ impl Operator for HashJoin<'_> {
                 if let Some(mut table) = table {
                     self.probe(&mut table, &mut out, cx).await?;
                     while let Some(at) = self.tail.as_mut().filter(|at| **at < table.matched.len())
-                        && out.len() < BATCH_ROWS
+                        && out.len() < BATCH_ROWS.get()
                     {
                         if table.matched[*at] == (self.kind == JoinKind::RightSemi) {
                             let nulls = std::iter::repeat_n(Datum::Null, left_width);

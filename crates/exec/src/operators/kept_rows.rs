@@ -12,10 +12,12 @@ use super::{StatementState, row_bytes};
 use crate::node::Node;
 use crate::state::SessionShared;
 
-/// The number of pages that a [`PageCache`] holds: half of work_mem.
-const CACHED_PAGES: usize = 32;
-/// The number of pages that are written at once, after the first ones.
-const WRITTEN_PAGES: u64 = 8;
+base::threshold! {
+    /// The pages of spilled rows that a window or a cursor caches. The default is half of work_mem.
+    CACHED_PAGES: usize = 32, Count "spill.cached_pages", drawn 1..=4;
+    /// The pages that a window or a cursor spills at once, after the first ones.
+    WRITTEN_PAGES: u64 = 8, Count "spill.written_pages", drawn 1..=4;
+}
 
 /// Rows in their original order, with random access.
 pub(crate) struct KeptRows {
@@ -66,7 +68,7 @@ impl KeptRows {
         self.len += 1;
         self.tail_bytes += row_bytes(self.tail.row(self.tail.len() - 1));
         let page_bytes = block_bytes(work_mem) as u64;
-        let bytes_max = if self.pages.is_empty() { work_mem } else { WRITTEN_PAGES * page_bytes };
+        let bytes_max = if self.pages.is_empty() { work_mem } else { WRITTEN_PAGES.get() * page_bytes };
         // Reserve in steps, since all sessions of the node share the account.
         let lacking = self.tail_bytes.saturating_sub(self.memory.bytes());
         if self.tail_bytes > bytes_max || (lacking > page_bytes && self.memory.grow(lacking).is_err()) {
@@ -86,7 +88,7 @@ impl KeptRows {
             }
             self.pages.push(Page { first, at: self.file.len() + start as u64, bytes: encoded.len() - start });
             (first, start, bytes) = (next, encoded.len(), 0);
-            if start as u64 >= WRITTEN_PAGES * page_bytes || next == self.len {
+            if start as u64 >= WRITTEN_PAGES.get() * page_bytes || next == self.len {
                 self.file.append(std::mem::take(&mut encoded), node, &self.session.counters).await?;
                 start = 0;
             }
@@ -115,7 +117,7 @@ impl KeptRows {
         // A cursor does not come back to earlier pages soon.
         cache.0.truncate(1);
         let (rows, from) = self.page(from, cache, node).await?;
-        let count = max.min(super::BATCH_ROWS).min(if backward { from + 1 } else { rows.len() - from });
+        let count = max.min(super::BATCH_ROWS.get()).min(if backward { from + 1 } else { rows.len() - from });
         let mut out = Batch::with_capacity(rows.width(), count);
         for i in 0..count {
             out.push_row(rows.row(if backward { from - i } else { from + i }));
@@ -142,7 +144,7 @@ impl KeptRows {
             Some(page) => page,
             None => Box::pin(self.load(at, node)).await?,
         };
-        cache.0.truncate(CACHED_PAGES - 1);
+        cache.0.truncate(CACHED_PAGES.get() - 1);
         cache.0.push_front(page);
         let (first, rows) = &cache.0[0];
         Ok((rows, at - first))

@@ -15,8 +15,11 @@ use sql::plan::{KeyBound, KeyBounds};
 use super::{Cx, Operator};
 use crate::bounds;
 
-/// A join with more values than fill this has no filters. They would not fit the processor's cache, or a request.
-const COLLECTED_BYTES_MAX: u64 = 4 << 20;
+base::threshold! {
+    /// A join with more keys than fit this size sends no filter to its scan. It would not fit the processor's cache,
+    /// or a request.
+    COLLECTED_BYTES_MAX: u64 = 4 << 20, Bytes "pushdown.key_filter_bytes", drawn 64..=(4 << 10);
+}
 
 /// The keys of a build side so far. They are collected even if its rows go to disk.
 pub(super) struct BuildKeys {
@@ -42,7 +45,7 @@ impl BuildKeys {
     pub fn charge(&mut self) {
         let bytes: u64 = self.columns.iter().map(|(_, _, values)| values.bytes() as u64).sum();
         let more = bytes.saturating_sub(self.memory.bytes());
-        if bytes > COLLECTED_BYTES_MAX || self.memory.grow(more).is_err() {
+        if bytes > COLLECTED_BYTES_MAX.get() || self.memory.grow(more).is_err() {
             self.columns.clear();
             self.memory.clear();
         }

@@ -24,14 +24,18 @@ use crate::error::corrupt;
 
 /// The most entries of a part without an estimate, in each round.
 const LIMITS: [usize; 3] = [256, 8192, 131_072];
-/// An AND stops when so few rows are left: to check them is cheaper than to read another part.
-const FEW_ROWS: usize = 8;
 /// An AND reads at most so many of its parts.
 const PARTS_MAX: usize = 32;
 /// The fetch of a row costs as much as so many entries, and so does the start of a span.
 const ROW_ENTRIES: usize = 4;
-/// The most keys of a result.
-const KEYS_MAX: usize = 1 << 20;
+
+base::threshold! {
+    /// An AND of index searches stops when this few rows are left: checking them is cheaper than reading another
+    /// index.
+    FEW_ROWS: usize = 8, Count "sql.index_search_few_rows", drawn 0..=2;
+    /// The most keys that a search of several index entries keeps in memory.
+    KEYS_MAX: usize = 1 << 20, Count "sql.index_search_keys", drawn 2..=64;
+}
 
 /// The keys in order, and the index that their fetch counts for. `None` if the indexes do not limit the rows. `filter`
 /// is that of the plan, with constants for its parameters.
@@ -50,7 +54,7 @@ pub(super) async fn candidates(
         table,
         untracked: plan.skips_locked,
         limit: 0,
-        keys_max: allowed.map_or(KEYS_MAX, |rows| KEYS_MAX.min(rows as usize)),
+        keys_max: allowed.map_or(KEYS_MAX.get(), |rows| KEYS_MAX.get().min(rows as usize)),
         entries_left: plan.search.as_ref().map_or(usize::MAX, |search| search.entries_max as usize),
         is_cut: false,
         counts: BTreeMap::new(),
@@ -145,7 +149,7 @@ impl Search<'_> {
                         if let Some(all) = &all {
                             found.retain(|key| all.contains(key));
                         }
-                        if all.insert(found).len() <= FEW_ROWS {
+                        if all.insert(found).len() <= FEW_ROWS.get() {
                             break;
                         }
                     }

@@ -229,7 +229,7 @@ async fn lock_first_free(
 ) -> Result<(Batch, Option<Batch>)> {
     let layout = (!target.table.is_tree()).then(|| cx.layout(&target.table)).transpose()?;
     let mut keys = Vec::new();
-    for row in batch.rows().take(wanted.saturating_add(txn::SKIPPED_MAX)) {
+    for row in batch.rows().take(wanted.saturating_add(txn::SKIPPED_MAX.get())) {
         let Some(key) = row_key(row, target, layout.as_deref(), cx)? else { break };
         keys.push(key);
     }

@@ -194,7 +194,7 @@ impl Open {
         }
         let rows = Arc::new(scan.next(cx).await?.unwrap_or_default());
         self.has_more = !rows.is_empty() && !scan.is_finished();
-        if is_first && !self.has_more && self.found_bytes < BATCH_BYTES as u64 {
+        if is_first && !self.has_more && self.found_bytes < BATCH_BYTES.get() as u64 {
             self.found_bytes += batch_bytes(&rows);
             self.found.insert(key.to_vec(), rows.clone());
         }
@@ -245,7 +245,7 @@ impl LookupJoin<'_> {
         let mut scanned_bytes = 0;
         while current.at < current.end
             && out.len() < cx.batch_rows(self.pace)
-            && scanned_bytes < BATCH_BYTES as u64
+            && scanned_bytes < BATCH_BYTES.get() as u64
         {
             let left = current.batch.row(current.at);
             let rows = match &current.keys[current.at] {

@@ -75,11 +75,13 @@ pub(crate) use running::Running;
 pub(crate) use stack::Deep;
 use virtual_scan::{CatalogScans, virtual_rows};
 
-/// The number of rows that an operator tries to return at once.
-pub(crate) const BATCH_ROWS: usize = 1024;
-/// The approximate size at which the values of a batch are cut off: a function can make megabytes from a few bytes,
-/// and a batch has many rows.
-const BATCH_BYTES: usize = 4 << 20;
+base::threshold! {
+    /// The rows that an operator tries to return at once.
+    pub(crate) BATCH_ROWS: usize = 1024, Count "sql.batch_rows", drawn 1..=32;
+    /// The size at which an operator ends a batch early. A function can make megabytes from a few bytes, and a batch
+    /// has many rows.
+    BATCH_BYTES: usize = 4 << 20, Bytes "sql.batch_bytes", drawn 64..=(16 << 10);
+}
 
 /// The future of an operator's next batch.
 pub(crate) type Next<'a> = BoxFuture<'a, Result<Option<Batch>>>;

@@ -8,8 +8,10 @@ use super::catalog_join::{Ended, Join};
 use super::catalog_links::JoinSide;
 use super::{BoxOperator, Cx, Next, Operator, build, collect};
 
-/// How many pairs are tried before the join checks for cancellation.
-const TRIED_MAX: usize = 1 << 14;
+base::threshold! {
+    /// The pairs that a nested loop tries before it checks for cancellation.
+    TRIED_MAX: usize = 1 << 14, Count "sql.nested_loop_pairs", drawn 1..=64;
+}
 
 pub(super) struct NestedLoopJoin<'p> {
     left: BoxOperator<'p>,
@@ -112,13 +114,13 @@ impl Operator for NestedLoopJoin<'_> {
                     }
                 }
                 let Some((batch, row, from, matched)) = &mut self.batch else { continue };
-                while *row < batch.len() && out.len() < rows_max && tried < TRIED_MAX {
+                while *row < batch.len() && out.len() < rows_max && tried < TRIED_MAX.get() {
                     let left = batch.row(*row);
                     pair.clear();
                     pair.extend_from_slice(left);
                     // A comparison returned NULL, so NOT IN is not true.
                     let mut unknown = false;
-                    while *from < inner.rows.len() && out.len() < rows_max && tried < TRIED_MAX {
+                    while *from < inner.rows.len() && out.len() < rows_max && tried < TRIED_MAX.get() {
                         pair.truncate(self.left_width);
                         pair.extend_from_slice(inner.rows.row(*from));
                         tried += 1;
@@ -167,7 +169,7 @@ impl Operator for NestedLoopJoin<'_> {
                 if out.len() >= rows_max {
                     return Ok(Some(out));
                 }
-                if tried >= TRIED_MAX {
+                if tried >= TRIED_MAX.get() {
                     tried = 0;
                     cx.yield_point().await?;
                 }

@@ -22,7 +22,7 @@ impl Cx<'_> {
 
     /// The most rows that a node of this pace gathers for one batch.
     pub(super) fn batch_rows(&self, pace: Pace) -> usize {
-        if self.is_stepwise(pace) { 1 } else { BATCH_ROWS }
+        if self.is_stepwise(pace) { 1 } else { BATCH_ROWS.get() }
     }
 }
 
@@ -128,7 +128,8 @@ impl Operator for Gather<'_> {
         Box::pin(async move {
             let mut out: Option<Batch> = None;
             let mut bytes = 0;
-            while out.as_ref().map_or(0, Batch::len) < cx.batch_rows(self.pace) && bytes < BATCH_BYTES as u64
+            while out.as_ref().map_or(0, Batch::len) < cx.batch_rows(self.pace)
+                && bytes < BATCH_BYTES.get() as u64
             {
                 let next = self.rows.next(cx).await?;
                 let Some(batch) = next else {

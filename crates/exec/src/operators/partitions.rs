@@ -140,7 +140,7 @@ impl Partition {
     /// The bytes of the next blocks.
     async fn read(&mut self, cx: &Cx<'_>) -> Result<Vec<u8>> {
         let (mut blocks, mut total) = (Vec::new(), 0);
-        while total < self.read_max.min(BATCH_BYTES)
+        while total < self.read_max.min(BATCH_BYTES.get())
             && let Some((at, length)) = self.part.blocks.pop_front()
         {
             blocks.push((at, length));

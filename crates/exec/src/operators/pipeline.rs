@@ -27,23 +27,28 @@ use crate::counters::ScanTarget;
 use crate::hot_rows::Guard;
 use crate::{bounds, pushdown};
 
-/// A plan is large from this cost on, which is that of a scan of some thousand rows.
-const LARGE_COST: f64 = 2000.0;
-/// Each bound of a scan needs a request, which repeats the program.
-const BOUNDS_MAX: usize = 64;
-/// The most memory of all tables of a program. On this node they are shared.
-const NEAR_TABLE_BYTES_MAX: usize = 64 << 20;
-/// The same if another node will be asked. Each request has a copy, and its receiver builds the tables again.
-const FAR_TABLE_BYTES_MAX: usize = 2 << 20;
 /// Projections are substituted into each other, which may double their size each time.
 const EXPRESSION_PARTS_MAX: usize = 256;
+
+base::threshold! {
+    /// From this cost on, a plan sends its joins and aggregates to the ranges. The default is a scan of some thousand
+    /// rows.
+    LARGE_COST: u32 = 2000, Count "pushdown.large_plan_cost", drawn 0..=1024;
+    /// The most spans of a scan that runs joins. Each span needs a request, which repeats the program.
+    BOUNDS_MAX: usize = 64, Count "pushdown.spans", drawn 1..=4;
+    /// The most memory of the hash tables of a scan on the session's own node, where they are shared.
+    NEAR_TABLE_BYTES_MAX: usize = 64 << 20, Bytes "pushdown.local_table_bytes", drawn 512..=(64 << 10);
+    /// The most memory of the hash tables that a scan sends to other nodes. Each request has a copy, and its receiver
+    /// builds the tables again.
+    FAR_TABLE_BYTES_MAX: usize = 2 << 20, Bytes "pushdown.remote_table_bytes", drawn 512..=(64 << 10);
+}
 
 /// The future of [`super::Operator::pipeline`].
 pub(crate) type Offer<'a> = BoxFuture<'a, Result<Option<Box<Pipeline>>>>;
 
 /// Whether a pipeline or a key filter can be worth its making.
 pub(super) fn is_large(plan: &Plan) -> bool {
-    plan.cost >= LARGE_COST
+    plan.cost >= f64::from(LARGE_COST.get())
 }
 
 /// Whether all nodes understand joins in programs, and the session allows them.
@@ -131,7 +136,8 @@ impl Pipeline {
         cx: &mut Cx<'_>,
     ) -> Result<Option<Box<Pipeline>>> {
         let reads_plainly = !scan.skips_locked && scan.limit.is_none() && scan.early_end.is_none();
-        let has_few_spans = scan.bounds.len() <= BOUNDS_MAX && scan.bounds.iter().all(|b| b.any.is_none());
+        let has_few_spans =
+            scan.bounds.len() <= BOUNDS_MAX.get() && scan.bounds.iter().all(|b| b.any.is_none());
         let may_lock = cx.session().guard == Guard::All || cx.state.substitutes.is_some();
         if !reads_plainly || !has_few_spans || may_lock {
             return Ok(None);
@@ -176,7 +182,11 @@ impl Pipeline {
             fan_out: 1,
             is_far,
             is_heavy: false,
-            table_bytes_left: if is_far { FAR_TABLE_BYTES_MAX / spans.len() } else { NEAR_TABLE_BYTES_MAX },
+            table_bytes_left: if is_far {
+                FAR_TABLE_BYTES_MAX.get() / spans.len()
+            } else {
+                NEAR_TABLE_BYTES_MAX.get()
+            },
             budgets: Vec::new(),
             scan: node_id(plan),
             nodes: Vec::new(),
@@ -258,8 +268,9 @@ impl Pipeline {
         self.fan_out *= kind.fan_out(&table, residual.is_some());
         self.table_bytes_left -= table.bytes();
         if !self.is_far {
-            let sent_bytes = (NEAR_TABLE_BYTES_MAX - self.table_bytes_left).saturating_mul(self.spans.len());
-            self.is_heavy |= repeats_values || sent_bytes > FAR_TABLE_BYTES_MAX;
+            let sent_bytes =
+                (NEAR_TABLE_BYTES_MAX.get() - self.table_bytes_left).saturating_mul(self.spans.len());
+            self.is_heavy |= repeats_values || sent_bytes > FAR_TABLE_BYTES_MAX.get();
         }
         (self.width, self.columns) = (self.width + table.rows().width(), columns);
         self.budgets.push(budget);

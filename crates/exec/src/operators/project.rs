@@ -86,7 +86,7 @@ async fn project(
     let mut memory = cx.state.memory.reservation();
     let mut bytes = 0;
     eval_rows(cx, |eval| {
-        while out.len() < rows.len() && bytes < BATCH_BYTES {
+        while out.len() < rows.len() && bytes < BATCH_BYTES.get() {
             row.clear();
             bytes += project_row(exprs, input.row(rows.start + out.len()), eval, &mut memory, &mut row)?;
             out.push(row.drain(..));
@@ -108,7 +108,7 @@ pub(super) fn project_row(
 ) -> Result<usize> {
     let mut bytes = 0;
     for expr in exprs {
-        if bytes > BATCH_BYTES {
+        if bytes > BATCH_BYTES.get() {
             memory.clear();
             memory.grow(bytes as u64).map_err(out_of_memory)?;
         }

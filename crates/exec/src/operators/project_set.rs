@@ -68,7 +68,7 @@ impl Operator for ProjectSet<'_> {
                 let out = out.get_or_insert_with(|| Batch::new(width));
                 let mut members = Vec::with_capacity(self.calls.len());
                 let input_bytes = row_bytes(row);
-                while out.len() < BATCH_ROWS && bytes < BATCH_BYTES as u64 {
+                while out.len() < BATCH_ROWS.get() && bytes < BATCH_BYTES.get() as u64 {
                     let mut any = false;
                     for (set, (name, ..)) in sets.iter_mut().zip(self.calls) {
                         members.push(match set.next()? {
@@ -90,7 +90,7 @@ impl Operator for ProjectSet<'_> {
                     bytes += input_bytes + row_bytes(&members);
                     out.push(row.iter().cloned().chain(members.drain(..)));
                 }
-                if out.len() >= cx.batch_rows(self.pace) || bytes >= BATCH_BYTES as u64 {
+                if out.len() >= cx.batch_rows(self.pace) || bytes >= BATCH_BYTES.get() as u64 {
                     return Ok(Some(std::mem::take(out)));
                 }
             }

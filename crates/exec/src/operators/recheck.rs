@@ -29,11 +29,14 @@ use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, build};
 use crate::error::not_obtained_in;
 use crate::planted::{self, Bug};
 
-/// Row locks take memory. A transaction with more than these locks the tables that it changes in bulk instead.
-pub(crate) const LOCKED_ROWS_MAX: usize = 1_000_000;
-/// Each recheck reads the other side of a join again. After so many, UPDATE and DELETE collect the changed rows of
-/// several batches.
-const PROMPT_RECHECKS_MAX: usize = 2;
+base::threshold! {
+    /// A READ COMMITTED transaction with more row locks than this locks the tables that it changes in bulk, because
+    /// row locks take memory.
+    pub(crate) LOCKED_ROWS_MAX: usize = 1_000_000, Count "contention.read_committed_row_locks", drawn 4..=512;
+    /// After this many rechecks, UPDATE and DELETE collect the changed rows of several batches. Each recheck reads
+    /// the other side of a join again.
+    PROMPT_RECHECKS_MAX: usize = 2, Count "sql.prompt_rechecks", drawn 0..=1;
+}
 
 /// Finds the key of a table's row in a row of a plan. `None` on the outer side of a join.
 pub(crate) type KeyOf<'p> = Box<dyn Fn(&[Datum], &Cx<'_>) -> Result<Option<Key>> + Send + Sync + 'p>;
@@ -104,8 +107,8 @@ impl<'p> LockNewest<'p> {
             let table = &self.tables[at];
             let keys = batch.rows().filter_map(|row| (table.key)(row, cx).transpose());
             let keys = keys.collect::<Result<Vec<Key>>>()?;
-            let has_too_many = cx.txn.locked_rows() > LOCKED_ROWS_MAX;
-            let is_bulk = self.purpose == Purpose::Change && self.rows_found >= BATCH_ROWS;
+            let has_too_many = cx.txn.locked_rows() > LOCKED_ROWS_MAX.get();
+            let is_bulk = self.purpose == Purpose::Change && self.rows_found >= BATCH_ROWS.get();
             // Joined guards also cover the rows in between, so any writer of the table could fail the commit.
             if is_bulk && !self.has_table_lock && (has_too_many || cx.txn.inner().is_short_of_guards()) {
                 self.has_table_lock = cx.lock_instead_of_rows(table.table.id).await?;
@@ -168,7 +171,7 @@ impl<'p> LockNewest<'p> {
             self.stale = gone.pop();
             return Ok(batch);
         }
-        if self.purpose == Purpose::Hold || self.rechecks < PROMPT_RECHECKS_MAX {
+        if self.purpose == Purpose::Hold || self.rechecks < PROMPT_RECHECKS_MAX.get() {
             let rechecked = self.recheck(cx).await?;
             for row in rechecked.into_rows() {
                 newest.extend((self.tables[table].key)(&row, cx)?.map(|key| (key, Some(row))));
@@ -224,8 +227,8 @@ impl<'p> LockNewest<'p> {
         !self.pending.is_empty()
             && self.stale.is_none()
             && (self.is_input_done
-                || self.pending.len() >= BATCH_ROWS
-                || self.pending.iter().map(|(_, value)| value.len()).sum::<usize>() >= BATCH_BYTES)
+                || self.pending.len() >= BATCH_ROWS.get()
+                || self.pending.iter().map(|(_, value)| value.len()).sum::<usize>() >= BATCH_BYTES.get())
     }
 }
 

@@ -59,7 +59,7 @@ impl Calls {
 
     /// The most rows of a batch, for an operator that may call a routine for each row.
     pub fn batch_rows(&self) -> usize {
-        if self.is_one_by_one { 1 } else { super::BATCH_ROWS }
+        if self.is_one_by_one { 1 } else { super::BATCH_ROWS.get() }
     }
 
     /// Whether a routine has been called.

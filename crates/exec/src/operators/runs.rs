@@ -8,10 +8,13 @@ use datum::{Datum, Result};
 use super::Cx;
 use super::spill::{SpillFile, block_bytes, corrupt, put_row, take_row};
 
-/// So many runs of one level are merged into one run of the next. This limits open files and their buffers.
-const FAN_IN: usize = 32;
 /// The number of blocks that are written at once.
 const WRITTEN_BLOCKS: usize = 4;
+
+base::threshold! {
+    /// The runs of a spilled sort that are merged into one. This limits open files and their buffers.
+    FAN_IN: usize = 32, Count "spill.merged_runs", drawn 2..=8;
+}
 
 /// The order of two rows.
 pub(super) type Order<'o> = &'o (dyn Fn(&[Datum], &[Datum]) -> Ordering + Sync);
@@ -83,10 +86,10 @@ impl Runs {
             run.flush(cx).await?;
             let level = run.level;
             self.0.push(run);
-            if self.0.iter().filter(|run| run.level == level).count() < FAN_IN {
+            if self.0.iter().filter(|run| run.level == level).count() < FAN_IN.get() {
                 return Ok(());
             }
-            let mut merge = Runs(self.0.split_off(self.0.len() - FAN_IN)).merge(order, cx).await?;
+            let mut merge = Runs(self.0.split_off(self.0.len() - FAN_IN.get())).merge(order, cx).await?;
             run = Run { level: level + 1, ..Run::new() };
             while let Some(row) = merge.next(order, cx).await? {
                 run.push(&row, cx).await?;

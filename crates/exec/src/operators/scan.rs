@@ -34,10 +34,13 @@ use crate::pushdown;
 
 /// The wait for a lock without lock_timeout: practically unlimited, but within the range of clocks.
 pub(crate) const LOCK_WAIT_MAX: Duration = Duration::from_secs(10 * 365 * 86_400);
-/// The size of a page in bytes.
-const PAGE_BYTES: u64 = 64 << 10;
-/// The fewest rows of the first page under SKIP LOCKED. Other workers of a job queue hold the first ones.
-const SKIP_LOCKED_ROWS: u64 = 32;
+
+base::threshold! {
+    /// The size of a page of a table or index scan.
+    PAGE_BYTES: u64 = 64 << 10, Bytes "sql.scan_page_bytes", drawn 64..=(8 << 10);
+    /// The fewest rows of the first page under SKIP LOCKED. Other workers of a job queue hold the first ones.
+    SKIP_LOCKED_ROWS: u64 = 32, Count "sql.skip_locked_first_rows", drawn 1..=8;
+}
 
 /// The lock options of the KV layer for an SQL lock clause.
 pub(crate) fn lock_options(lock: RowLock, wait: LockWaitPolicy, cx: &Cx<'_>) -> LockOptions {
@@ -238,7 +241,7 @@ impl Open {
             spans.reverse();
         }
         let first_rows = match plan.skips_locked {
-            true => plan.first_rows.unwrap_or(0).max(SKIP_LOCKED_ROWS),
+            true => plan.first_rows.unwrap_or(0).max(SKIP_LOCKED_ROWS.get()),
             false => limit.or(plan.first_rows).unwrap_or(0),
         };
         let mut open = Open::of_index(plan, layout, index_id, filter, lock, plan.skips_locked, cx.node)?;
@@ -268,7 +271,7 @@ impl Open {
             reverse: self.reverse,
             // With a residual filter, the limit cannot be pushed down.
             row_limit: self.limit.filter(|_| self.residual.is_none() && !is_masked).unwrap_or(0),
-            byte_limit: PAGE_BYTES,
+            byte_limit: PAGE_BYTES.get(),
             first_rows: self.first_rows,
             program: self.program.clone(),
             lock: self.lock.filter(|_| self.fetcher.is_none()),
@@ -419,7 +422,7 @@ impl Open {
         let (mut options, mut gathered) = (self.options(), None::<Batch>);
         match &mut self.source {
             Source::Points(keys) => {
-                let chunk = &keys.as_slice()[..keys.len().min(BATCH_ROWS)];
+                let chunk = &keys.as_slice()[..keys.len().min(BATCH_ROWS.get())];
                 let Some(fetcher) = self.fetcher.as_mut().filter(|_| !chunk.is_empty()) else {
                     return Ok(None);
                 };

@@ -115,7 +115,7 @@ impl<'p> Sort<'p> {
             }
             let grown = memory.grow(bytes);
             if let Some(limit) = limit
-                && rows.len() >= limit.saturating_mul(2).saturating_add(BATCH_ROWS)
+                && rows.len() >= limit.saturating_mul(2).saturating_add(BATCH_ROWS.get())
             {
                 rows.sort_by(order);
                 rows.truncate(limit);
@@ -163,14 +163,14 @@ impl Output {
         let mut bytes = 0;
         match self {
             Output::Memory { rows, memory } => {
-                for keyed in rows.by_ref().take(BATCH_ROWS) {
+                for keyed in rows.by_ref().take(BATCH_ROWS.get()) {
                     bytes += row_bytes(&keyed) + 24;
                     out.push(keyed.into_iter().skip(skipped));
                 }
                 memory.shrink(bytes);
             }
             Output::Merge(merge) => {
-                while out.len() < BATCH_ROWS
+                while out.len() < BATCH_ROWS.get()
                     && bytes <= cx.state.work_mem / 8
                     && let Some(keyed) = merge.next(&|a, b| compare_keys(a, b, keys), cx).await?
                 {

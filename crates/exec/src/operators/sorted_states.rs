@@ -85,7 +85,7 @@ impl Results {
         cx: &Cx<'_>,
     ) -> Result<Option<Batch>> {
         let (mut out, mut bytes) = (None, 0);
-        let last = self.table.len().min(self.group + BATCH_ROWS);
+        let last = self.table.len().min(self.group + BATCH_ROWS.get());
         while self.group < last && bytes <= cx.state.work_mem / 8 {
             let (key, states) = self.table.group_at(self.group);
             let mut row = key.to_vec();

@@ -22,12 +22,12 @@ impl<'p> Values<'p> {
 impl Operator for Values<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
-            let mut out = Batch::with_capacity(self.width, (self.rows.len() - self.at).min(BATCH_ROWS));
+            let mut out = Batch::with_capacity(self.width, (self.rows.len() - self.at).min(BATCH_ROWS.get()));
             let mut memory = cx.state.memory.reservation();
             let mut bytes = 0;
             while let Some(row) = self.rows.get(self.at) {
                 if out.len() >= cx.state.calls.batch_rows().min(cx.batch_rows(self.pace))
-                    || bytes >= BATCH_BYTES
+                    || bytes >= BATCH_BYTES.get()
                 {
                     break;
                 }

@@ -15,8 +15,10 @@ use crate::state::CatalogQuery;
 use crate::subscriptions::Caller;
 use crate::view_state;
 
-/// Fewer rows are computed again for each outer row.
-const KEPT_ROWS_MIN: usize = 64;
+base::threshold! {
+    /// A subquery keeps this many rows of a system table or more. Fewer are computed again for each outer row.
+    KEPT_ROWS_MIN: usize = 64, Count "cache.system_table_rows", drawn 1..=8;
+}
 
 /// What the scans of virtual tables in one statement share.
 #[derive(Default)]
@@ -95,7 +97,7 @@ impl Operator for VirtualScan<'_> {
             self.memory = Some(cx.state.memory.reserve(bytes).map_err(out_of_memory)?);
             // A correlated subquery scans the table again for each outer row. Tables with keys show no sessions.
             if !cx.state.registers.is_empty()
-                && batch.len() >= KEPT_ROWS_MIN
+                && batch.len() >= KEPT_ROWS_MIN.get()
                 && TableKeys::of(self.table.id).is_some()
                 && let Ok(memory) = cx.state.memory.reserve(bytes)
             {

@@ -54,7 +54,7 @@ impl Operator for WayOut<'_> {
 
 async fn choose<'p>(plans: &'p plan::WayOut, cx: &mut Cx<'_>) -> Result<Chosen<'p>> {
     let hint = cx.state.rows_wanted;
-    let wanted = hint.min(plans.rows_wanted).clamp(1, BATCH_ROWS as u64) as usize;
+    let wanted = hint.min(plans.rows_wanted).clamp(1, BATCH_ROWS.get() as u64) as usize;
     let turns = [&plans.whole, &plans.early];
     for rows_allowed in plans.rounds.iter().copied() {
         for plan in turns.into_iter().skip(usize::from(!plans.tries_whole)) {

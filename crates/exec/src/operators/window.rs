@@ -212,7 +212,7 @@ impl<'p> Window<'p> {
             return Ok(out);
         }
         let (mut row, mut bytes) = (Vec::new(), 0);
-        while out.len() < BATCH_ROWS && bytes <= (cx.state.work_mem / 8).min(BATCH_BYTES as u64) {
+        while out.len() < BATCH_ROWS.get() && bytes <= (cx.state.work_mem / 8).min(BATCH_BYTES.get() as u64) {
             // The reader may need no more than the rows so far.
             let may_read = out.is_empty() || !self.flow.is_presorted;
             if !self.prepare_row(may_read, cx).await? {

@@ -13,12 +13,15 @@ use sql::plan::Query;
 use super::Session;
 use crate::operators::StatementState;
 
-/// After so many custom plans with the shape of the generic plan, that one stays.
-const TRIES: u32 = 5;
 /// From this cost on, planning takes little time beside the execution. Such a plan does not count as a try.
 const COST_LARGE: f64 = 20_000.0;
 /// The count after a custom plan with another shape.
 const DIFFERED: u32 = u32::MAX;
+
+base::threshold! {
+    /// A prepared statement keeps its generic plan after this many custom plans of the same shape.
+    TRIES: u32 = 5, Count "sql.custom_plan_tries", drawn 1..=2;
+}
 
 /// How many custom plans of a statement had the shape of its generic plan.
 #[derive(Default)]
@@ -39,7 +42,7 @@ impl Session {
         match self.shared.change_settings(|settings| settings.get("plan_cache_mode")).as_deref() {
             Some("force_generic_plan") => return Ok(generic),
             Some("force_custom_plan") => {}
-            _ if so_far == TRIES => return Ok(generic),
+            _ if so_far == TRIES.get() => return Ok(generic),
             _ => {}
         }
         let _span = trace::span(Kind::Plan);
@@ -52,7 +55,7 @@ impl Session {
         if !custom.has_shape_of(&generic) {
             tries.0.store(DIFFERED, Ordering::Relaxed);
             self.observe_custom_plan(&custom);
-        } else if so_far < TRIES && custom.cost() < COST_LARGE {
+        } else if so_far < TRIES.get() && custom.cost() < COST_LARGE {
             tries.0.store(so_far + 1, Ordering::Relaxed);
         }
         Ok(custom)

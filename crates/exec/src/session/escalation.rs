@@ -25,12 +25,6 @@ use crate::state::{ReadsAt, Tx};
 use crate::table_locks::{Fence, Locker, Mode, Wait};
 use crate::table_usage::RowCounts;
 
-/// A statement that writes is large in a table if it reads so many of its rows,
-const LARGE_READ: u64 = 1_000;
-/// or writes so many.
-const LARGE_WRITE: u64 = 10_000;
-/// In a block, a scan of a whole table with so many rows does not wait for a conflict.
-const EAGER_READ: u64 = 10_000;
 /// A scan of fewer rows than this never leads to a table lock: it is the search for one row.
 const SHORT_READ: u64 = 10;
 /// After so many runs a short scan locks its table too, because the transaction would fail otherwise.
@@ -39,6 +33,15 @@ const SHORT_AFTER_RUNS: u32 = 8;
 const DRAIN: Duration = Duration::from_secs(1);
 /// An end for runs under table locks, in case a node does not keep its writers out.
 const UNCOUNTED_RUNS_MAX: u32 = 100;
+
+base::threshold! {
+    /// A writing statement that reads this many rows of a table locks the table after a conflict.
+    LARGE_READ: u64 = 1_000, Count "contention.escalation_read_rows", drawn 2..=64;
+    /// A statement that writes this many rows of a table locks the table after a conflict.
+    LARGE_WRITE: u64 = 10_000, Count "contention.escalation_written_rows", drawn 2..=64;
+    /// In a block, a writing statement that scans a whole table of this many rows locks it before any conflict.
+    EAGER_READ: u64 = 10_000, Count "contention.escalation_eager_rows", drawn 2..=256;
+}
 
 /// What a transaction has learnt about its statements. It outlasts the attempts.
 #[derive(Default)]
@@ -52,7 +55,7 @@ pub(super) struct Escalation {
 }
 
 fn is_large(counts: &RowCounts) -> bool {
-    counts.read >= LARGE_READ || counts.written >= LARGE_WRITE
+    counts.read >= LARGE_READ.get() || counts.written >= LARGE_WRITE.get()
 }
 
 impl Escalation {
@@ -94,7 +97,7 @@ impl Session {
                 && (counts.written > 0 || !tx.txn.is_read_committed())
             {
                 self.log.escalation.note(*counts);
-                has_scanned |= counts.read >= LARGE_READ;
+                has_scanned |= counts.read >= LARGE_READ.get();
             }
         }
         has_scanned && !self.autocommit && tx.txn.has_writes() && !tx.txn.is_read_committed()
@@ -111,8 +114,11 @@ impl Session {
         if !(is_large(lost) || self.log.runs >= SHORT_AFTER_RUNS) || !self.has_table_locks() {
             return false;
         }
-        let wanted: Vec<RowCounts> =
-            tables.iter().filter(|it| it.storage == lost.storage || it.read >= LARGE_READ).copied().collect();
+        let wanted: Vec<RowCounts> = tables
+            .iter()
+            .filter(|it| it.storage == lost.storage || it.read >= LARGE_READ.get())
+            .copied()
+            .collect();
         let more = self.locks_for(&wanted);
         if more.is_empty() {
             return false;
@@ -162,11 +168,11 @@ impl Session {
             locks.retain(|(table, _)| !session.shared.keeps_writers_out(*table));
             locks
         };
-        if !self.has_table_locks() || unlocked(self, |it| it.read >= LARGE_READ).is_empty() {
+        if !self.has_table_locks() || unlocked(self, |it| it.read >= LARGE_READ.get()).is_empty() {
             return Ok(());
         }
         // Any write to such a table would defeat the transaction, so the lock holds up no writer in vain.
-        let eager = unlocked(self, |it| it.is_scanned_whole && it.read >= EAGER_READ);
+        let eager = unlocked(self, |it| it.is_scanned_whole && it.read >= EAGER_READ.get());
         if eager.is_empty() {
             return self.parts()?.0.txn.catch_up().await;
         }
@@ -208,7 +214,7 @@ impl Session {
             if scan.bounds.iter().any(KeyBounds::is_whole)
                 && !scan.skips_locked
                 && scan.search.is_none()
-                && limit.is_none_or(|rows| rows >= LARGE_READ)
+                && limit.is_none_or(|rows| rows >= LARGE_READ.get())
                 && !self.shared.keeps_writers_out(scan.table.id)
                 && self.has_many_rows(&scan.table).await?
             {
@@ -227,10 +233,10 @@ impl Session {
     /// Statistics may be missing or old, so this looks.
     async fn has_many_rows(&mut self, table: &TableDescriptor) -> Result<bool> {
         let Some(primary) = table.indexes.first() else { return Ok(false) };
-        let first = ScanOptions { row_limit: LARGE_READ, untracked: true, ..ScanOptions::default() };
+        let first = ScanOptions { row_limit: LARGE_READ.get(), untracked: true, ..ScanOptions::default() };
         let found =
             self.parts()?.0.txn.scan_keys(keys::index_span(table.storage_id, primary.id), first).await?;
-        Ok(found.len() as u64 >= LARGE_READ)
+        Ok(found.len() as u64 >= LARGE_READ.get())
     }
 
     fn has_table_locks(&self) -> bool {

@@ -11,11 +11,12 @@ use crate::api::{Field, Format, Rows, Sink as _, flush_if_full};
 use crate::error::{client_gone, out_of_memory};
 use crate::operators::batch_bytes;
 
-/// Results up to this size are held back until their transaction has ended.
-const HELD_BYTES_MAX: u64 = 64 << 10;
-
-/// Results above this size are reserved while they are sent.
-const LARGE_BYTES: u64 = 1 << 20;
+base::threshold! {
+    /// Results up to this size are held back until their transaction has ended, so that it can be retried.
+    HELD_BYTES_MAX: u64 = 64 << 10, Bytes "contention.held_result_bytes", drawn 64..=(4 << 10);
+    /// Results above this size count as the session's memory while they are sent.
+    LARGE_BYTES: u64 = 1 << 20, Bytes "sql.reserved_result_bytes", drawn 64..=(4 << 10);
+}
 
 /// Results for the client.
 pub(crate) struct Output<'r, 's> {
@@ -103,7 +104,7 @@ impl<'r, 's> Output<'r, 's> {
     /// Adds rows. If `may_send`, sends them once much has been collected.
     pub async fn push(&mut self, batch: Batch, may_send: bool) -> Result<()> {
         self.hold(batch);
-        if may_send && self.held_bytes > HELD_BYTES_MAX {
+        if may_send && self.held_bytes > HELD_BYTES_MAX.get() {
             self.flush().await?;
         }
         Ok(())
@@ -139,7 +140,7 @@ impl<'r, 's> Output<'r, 's> {
         // A slow client keeps the values, their text, and the buffer of its connection.
         let bytes = std::mem::take(&mut self.held_bytes);
         // After the commit, an error would tell the client that its statement had no effect.
-        let memory = self.memory.as_ref().filter(|_| bytes > LARGE_BYTES && !self.sink.is_stopped());
+        let memory = self.memory.as_ref().filter(|_| bytes > LARGE_BYTES.get() && !self.sink.is_stopped());
         let _sending = memory.map(|memory| memory.reserve(bytes * 3)).transpose().map_err(out_of_memory)?;
         for batch in std::mem::take(&mut self.held) {
             let mut rows = Rows::new(&batch, &self.types, &self.formats, &settings);

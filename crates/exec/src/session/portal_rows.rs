@@ -21,10 +21,13 @@ use crate::node::Node;
 use crate::operators::kept_rows::{KeptRows, PageCache};
 use crate::operators::{BATCH_ROWS, Cx, Running, StatementState, TxHandle, split};
 
-/// Under READ COMMITTED, a query can run again until its rows have this size.
-const BYTES_HELD: u64 = 1 << 20;
-/// The same for one that locks rows, and so is more likely to meet a conflict.
-const LOCKED_BYTES_HELD: u64 = 16 << 20;
+base::threshold! {
+    /// Under READ COMMITTED, a query can run again until its rows have this size.
+    BYTES_HELD: u64 = 1 << 20, Bytes "contention.restartable_result_bytes", drawn 64..=(4 << 10);
+    /// Under READ COMMITTED, a query that locks rows can run again until they have this size. It is more likely to
+    /// meet a conflict than a plain query.
+    LOCKED_BYTES_HELD: u64 = 16 << 20, Bytes "contention.restartable_locked_bytes", drawn 64..=(4 << 10);
+}
 
 /// The rows of a portal, and the current position in them.
 pub(super) struct PortalRows {
@@ -263,7 +266,7 @@ impl PortalRows {
         let Some(at) = row.checked_sub(self.kept_from).filter(|at| *at < kept.len() as u64) else {
             return Ok(None);
         };
-        let max = max.min(BATCH_ROWS as u64);
+        let max = max.min(BATCH_ROWS.get() as u64);
         kept.read(
             at as usize,
             backward,
@@ -315,7 +318,7 @@ impl PortalRows {
         state.rows_wanted = wanted;
         let mut cx = Cx::new(tx.reborrow(), state, node);
         if !running.has_begun() && restart::is_possible(&cx) {
-            let bytes = if running.writes() { LOCKED_BYTES_HELD } else { BYTES_HELD };
+            let bytes = if running.writes() { LOCKED_BYTES_HELD.get() } else { BYTES_HELD.get() };
             let first =
                 Box::pin(restart::first_rows(running, RowLimit { rows: wanted, bytes }, &mut cx)).await?;
             cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());

@@ -11,12 +11,16 @@ use system_views::{CatalogCall, CatalogFunction, ClusterReport, ScanKeys, Virtua
 
 use super::StatementSession;
 
-/// The reads that are remembered, in calls. After more, each change of the catalog is a conflict.
-const WEIGHT_MAX: usize = 1 << 14;
 /// A scan counts as this many calls, and so does each further catalog that must be kept.
 const SCAN_WEIGHT: usize = 32;
 /// So many values of its keys count as one more call.
 const KEY_VALUES_PER_CALL: usize = 16;
+
+base::threshold! {
+    /// The reads of system tables that a transaction remembers, counted in calls. After more, each change of the
+    /// catalog is a conflict.
+    WEIGHT_MAX: usize = 1 << 14, Count "contention.catalog_reads", drawn 1..=64;
+}
 
 /// One read of the catalog.
 pub(crate) enum CatalogQuery {
@@ -100,7 +104,7 @@ impl CatalogQuery {
 
 impl CatalogQueries {
     fn add(&mut self, catalog: &SessionCatalog, query: impl FnOnce() -> CatalogQuery) {
-        if self.weight > WEIGHT_MAX {
+        if self.weight > WEIGHT_MAX.get() {
             self.full_at.get_or_insert(catalog.snapshot.version);
             return;
         }

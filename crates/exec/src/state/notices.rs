@@ -15,10 +15,13 @@ use crate::api::{Severity, Sink, flush_if_full};
 use crate::error::out_of_memory;
 use crate::node::Node;
 
-/// Notices go to the file when they take this much memory.
-const BLOCK_BYTES: usize = 256 << 10;
 /// An endless loop must not fill the disk.
 const FILE_BYTES_MAX: u64 = 4 << 30;
+
+base::threshold! {
+    /// The notices of a statement go to a temporary file when they take this much memory.
+    BLOCK_BYTES: usize = 256 << 10, Bytes "spill.notice_bytes", drawn 1..=(2 << 10);
+}
 
 /// The notices that the client has not got yet, oldest first.
 #[derive(Clone, Default)]
@@ -68,7 +71,7 @@ impl Notices {
 
     /// Whether it is time for [`SessionShared::spill_notices`].
     pub fn should_spill(&self) -> bool {
-        self.newest_bytes >= BLOCK_BYTES
+        self.newest_bytes >= BLOCK_BYTES.get()
     }
 
     /// Keeps the first `count` notices.
@@ -193,7 +196,7 @@ impl SessionShared {
                 .hint("A higher client_min_messages suppresses them."));
         }
         // A single long notice makes the block larger, and exists three times while it is encoded.
-        let excess_bytes = self.notices.lock().newest_bytes.saturating_sub(2 * BLOCK_BYTES);
+        let excess_bytes = self.notices.lock().newest_bytes.saturating_sub(2 * BLOCK_BYTES.get());
         let _copies = memory.reserve(3 * excess_bytes as u64).map_err(out_of_memory)?;
         let (block, bytes) = self.notices.lock().encode_newest(file.len());
         file.append(bytes, node, &self.counters).await?;

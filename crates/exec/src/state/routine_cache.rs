@@ -10,9 +10,12 @@ use parking_lot::Mutex;
 
 use super::Invocation;
 
-/// Beyond this number of routines, or of variants of one, the session starts again with none.
-const ROUTINES_MAX: usize = 256;
-const VARIANTS_MAX: usize = 64;
+base::threshold! {
+    /// The compiled routines that a session caches.
+    ROUTINES_MAX: usize = 256, Count "cache.routines", drawn 1..=4;
+    /// The compiled variants of one routine that a session caches.
+    VARIANTS_MAX: usize = 64, Count "cache.routine_variants", drawn 1..=4;
+}
 
 /// What the languages have compiled for a session, by routine and kind of call.
 #[derive(Default)]
@@ -61,11 +64,11 @@ impl RoutineCache {
             return Ok(value);
         }
         let mut all = self.0.lock();
-        if all.len() >= ROUTINES_MAX {
+        if all.len() >= ROUTINES_MAX.get() {
             all.clear();
         }
         let variants = all.entry(id).or_default();
-        let is_full = variants.len() >= VARIANTS_MAX;
+        let is_full = variants.len() >= VARIANTS_MAX.get();
         variants.retain(|variant| !is_full && Arc::ptr_eq(&variant.routine, &call.routine));
         variants.push(Variant {
             routine: call.routine.clone(),

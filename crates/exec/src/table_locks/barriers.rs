@@ -36,11 +36,14 @@ const MODES: [Mode; 5] = [
     Mode::Exclusive,
     Mode::AccessExclusive,
 ];
-/// The number of versions whose barriers a node remembers.
-const VERSIONS_KEPT: usize = 4;
 /// A change is repeated after an unknown outcome too: a late commit of that attempt fails at the catalog's version.
 const RETRIES: RetryPolicy =
     RetryPolicy { also_after: &[FailureKind::UnknownOutcome], ..RetryPolicy::at_once(16) };
+
+base::threshold! {
+    /// The versions of the catalog whose barriers a node remembers.
+    VERSIONS_KEPT: usize = 4, Count "cache.barrier_versions", drawn 1..=3;
+}
 
 /// The barriers in the database, and those that this node has read.
 pub(crate) struct StoredBarriers {
@@ -74,7 +77,7 @@ impl StoredBarriers {
         let mut known = self.known.lock();
         if known.iter().all(|(other, _)| *other != version) {
             known.push_front((version, all.clone()));
-            known.truncate(VERSIONS_KEPT);
+            known.truncate(VERSIONS_KEPT.get());
         }
         if all.is_empty() {
             self.free_version.fetch_max(version, Ordering::Relaxed);

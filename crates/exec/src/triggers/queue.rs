@@ -181,7 +181,7 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
     let had_guessed_keys = cx.txn.has_guessed_keys;
     loop {
         if left == 0 {
-            left = cx.state.triggers.queue.events.len().min(references::AHEAD_MAX);
+            left = cx.state.triggers.queue.events.len().min(references::AHEAD_MAX.get());
             watched.clear();
             if left > 1 && cx.txn.may_batch_far_reads() {
                 erased(search_ahead(left, cx)).await?;

@@ -79,7 +79,7 @@ impl Claimant<'_> {
         let mut reader = core.newest_reader(read, txn.id, keys, ahead).await?;
         let mut newer: Option<(Timestamp, &Key)> = None;
         let (mut intents, mut lost) = (Vec::new(), Vec::new());
-        let is_load = keys.len() >= ASCENDING_MIN && keys.is_sorted();
+        let is_load = keys.len() >= ASCENDING_MIN.get() && keys.is_sorted();
         let vacant = if is_load { reader.count_vacant(keys).map_err(|e| e.into_kv(core.id))? } else { 0 };
         for (key, value) in keys.iter().zip(values).skip(vacant) {
             // Whether another version changes the answer.

@@ -209,7 +209,7 @@ impl<'a> Evaluation<'a> {
                 // A resolution copies the value. If there is no room for that, the sender resolves the intent.
                 let bytes = self.batch.byte_len() + intent.value.as_ref().map_or(0, |value| value.len());
                 let recorded = self.core.decided.recorded(intent.txn.id);
-                if let Some(decision) = recorded.filter(|_| bytes <= super::resolve::EFFECT_BYTES) {
+                if let Some(decision) = recorded.filter(|_| bytes <= super::resolve::EFFECT_BYTES.get()) {
                     // The coordinator of that transaction would do the same a moment later (T3), so the writer need
                     // not wait.
                     self.resolve(key, &intent, decision);

@@ -17,8 +17,11 @@ use crate::served_span::ServedSpan;
 use crate::serving_checker;
 use crate::settings::Settings;
 
-/// A page ends after this many steps even if it is empty. So its answer comes soon, and its snapshot is short-lived.
-const STEPS_MAX: usize = 32;
+base::threshold! {
+    /// A page of an export ends after this many steps even if it is empty. So its answer comes soon, and its snapshot
+    /// is short-lived.
+    STEPS_MAX: usize = 32, Count "range.export_page_steps", drawn 1..=4;
+}
 
 pub(crate) async fn execute(core: &Core, request: ExportRequest) -> Result<Response, KvError> {
     core.chain.check()?;
@@ -68,7 +71,7 @@ pub(crate) async fn answer(
     }
     let (mut versions, mut promises) = (Vec::new(), Promises::default());
     let (mut steps, mut has_scanned) = (0, false);
-    while !rest.is_done() && rest.bytes_max > 0 && steps < STEPS_MAX {
+    while !rest.is_done() && rest.bytes_max > 0 && steps < STEPS_MAX.get() {
         // A job on this node runs the pages of many ranges in its own task, where `turn` does not wait.
         admission::wait_for_slice().await;
         let listed = candidates(&reader, changed_keys, &rest, keys_max).map_err(|e| e.into_kv(range))?;

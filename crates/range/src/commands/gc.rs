@@ -17,8 +17,10 @@ use crate::latch::{LatchSet, Mode};
 use crate::leaseholder::Core;
 use crate::state::put_threshold;
 
-/// Bytes of deletions in one command. Small, so that the log is not held up.
-const BATCH_BYTES: usize = 256 << 10;
+base::threshold! {
+    /// The deletions in one command of garbage collection. They are few, so that the log is not held up.
+    BATCH_BYTES: usize = 256 << 10, Bytes "range.gc_batch_bytes", drawn (1 << 10)..=(16 << 10);
+}
 
 /// The deletions of one command. They are collected before, without latches. Below the threshold nothing changes,
 /// except that intents are resolved there, and the resulting versions are newer than what is removed.
@@ -39,10 +41,10 @@ pub(crate) async fn execute(core: &Arc<Core>, request: GcRequest) -> Result<Resp
     let mut rest = span;
     while !rest.is_empty() {
         let mut piece = GcPiece { span: rest.clone(), removals: WriteBatch::new() };
-        while !rest.is_empty() && piece.removals.byte_len() < BATCH_BYTES {
+        while !rest.is_empty() && piece.removals.byte_len() < BATCH_BYTES.get() {
             let snapshot = core.engine.snapshot().map_err(|e| e.into_kv(core.id))?;
             let removals = &mut piece.removals;
-            let found = collect(removals, &snapshot, &rest, threshold, BATCH_BYTES, keys_max);
+            let found = collect(removals, &snapshot, &rest, threshold, BATCH_BYTES.get(), keys_max);
             let found = found.map_err(|e| e.into_kv(core.id))?;
             collected += found.versions;
             rest.start = found.resume.unwrap_or_else(|| rest.end.clone());

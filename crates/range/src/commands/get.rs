@@ -13,8 +13,11 @@ use crate::settings::Settings;
 /// An answer to Get may be this many times as large as one page of a scan, since it cannot be resumed. After
 /// a refusal the sender asks for fewer keys, so a single key is always answered.
 const ANSWER_FACTOR: u64 = 16;
-/// For this many ascending keys, one seek first finds out whether they are all new, as in a bulk load.
-pub(super) const ASCENDING_MIN: usize = 32;
+
+base::threshold! {
+    /// For this many ascending keys, one seek first finds out whether they are all new, as in a bulk load.
+    pub(super) ASCENDING_MIN: usize = 32, Count "range.ascending_keys", drawn 2..=8;
+}
 
 pub(crate) async fn execute(core: &Core, request: GetRequest) -> Result<Response, KvError> {
     let GetRequest { keys, read } = request;
@@ -91,7 +94,9 @@ pub(crate) fn answer(
     let mut intents = Vec::new();
     for ascending in keys.chunk_by(|a, b| a < b) {
         let vacant = match ascending.len() {
-            ASCENDING_MIN.. => reader.count_vacant(ascending).map_err(|e| e.into_kv(range))?,
+            count if count >= ASCENDING_MIN.get() => {
+                reader.count_vacant(ascending).map_err(|e| e.into_kv(range))?
+            }
             _ => 0,
         };
         values.resize(values.len() + vacant, None);

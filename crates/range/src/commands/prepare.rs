@@ -18,7 +18,7 @@ const INTENT_BYTES: usize = 128;
 /// The span around the writes, if this is a bulk write.
 fn bulk(request: &PrepareRequest) -> Option<Span> {
     match request.writes.as_slice() {
-        many @ [first, .., last] if many.len() >= BULK_WRITES => {
+        many @ [first, .., last] if many.len() >= BULK_WRITES.get() => {
             Some(Span::new(first.key.clone(), last.key.next()))
         }
         _ => None,

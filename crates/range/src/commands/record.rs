@@ -17,10 +17,13 @@ use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
 use crate::state::put_threshold;
 
-/// The most intents that are resolved with a record, and their size. A record must stay a small write: it is accepted
-/// on a full disk.
-const INTENTS_MAX: usize = 16;
-const INTENT_BYTES_MAX: usize = 8 << 10;
+base::threshold! {
+    /// The most intents that are resolved together with their transaction's record. A record must stay a small write,
+    /// because it is accepted on a full disk.
+    INTENTS_MAX: usize = 16, Count "commit.record_intents", drawn 1..=4;
+    /// The size of the intents that are resolved together with their transaction's record.
+    INTENT_BYTES_MAX: usize = 8 << 10, Bytes "commit.record_intent_bytes", drawn 16..=512;
+}
 
 /// Once a record is decided, all ranges of the node can read the transaction's intents without waiting.
 pub(crate) async fn execute(core: &Arc<Core>, request: RecordRequest) -> Result<Response, KvError> {
@@ -69,8 +72,8 @@ fn keys_to_resolve(core: &Core, request: &RecordRequest) -> Vec<Key> {
     let spans = proven_commit(request).map_or(&[][..], |(_, spans)| spans);
     let range = core.served_span.read().descriptor.clone();
     let points = spans.iter().filter(|span| span.is_point() && range.span.contains_span(span));
-    let keys: Vec<Key> = points.map(|span| span.start.clone()).take(INTENTS_MAX + 1).collect();
-    if keys.len() <= INTENTS_MAX { keys } else { Vec::new() }
+    let keys: Vec<Key> = points.map(|span| span.start.clone()).take(INTENTS_MAX.get() + 1).collect();
+    if keys.len() <= INTENTS_MAX.get() { keys } else { Vec::new() }
 }
 
 impl Write for Change<'_> {
@@ -107,7 +110,7 @@ impl Write for Change<'_> {
             let intent = eval.reader.intent(key.as_bytes()).map_err(|e| eval.error(e))?;
             let Some(intent) = intent.filter(|intent| intent.txn.id == self.request.txn) else { continue };
             bytes += key.as_bytes().len() + intent.value.as_ref().map_or(0, |value| value.len());
-            if bytes > INTENT_BYTES_MAX {
+            if bytes > INTENT_BYTES_MAX.get() {
                 break;
             }
             eval.resolve(key, &intent, Decision::Committed(commit_ts));

@@ -17,10 +17,12 @@ use crate::latch::{LatchSet, Mode};
 use crate::leaseholder::Core;
 use crate::read::Extent;
 
-/// A command takes no more single keys once their values have this size.
-const BYTES_PER_COMMAND: usize = 1 << 20;
-/// A command resolves no more intents once its effect has this size. The values in a span are not known before.
-pub(super) const EFFECT_BYTES: usize = 4 << 20;
+base::threshold! {
+    /// A command that resolves intents takes no more single keys once their values have this size.
+    BYTES_PER_COMMAND: usize = 1 << 20, Bytes "range.resolved_value_bytes", drawn 128..=(16 << 10);
+    /// A command resolves no more intents once its effect has this size. The values in a span are not known before.
+    pub(super) EFFECT_BYTES: usize = 4 << 20, Bytes "range.resolved_effect_bytes", drawn 512..=(32 << 10);
+}
 
 /// Keys with intents of one transaction.
 struct Resolution {
@@ -34,7 +36,7 @@ impl Resolution {
     /// The span around the keys, if they are many. The command then latches it until it is applied.
     fn bulk(&self) -> Option<Span> {
         match self.keys.as_slice() {
-            many @ [first, .., last] if many.len() >= BULK_WRITES => {
+            many @ [first, .., last] if many.len() >= BULK_WRITES.get() => {
                 Some(Span::new(first.clone(), last.next()))
             }
             _ => None,
@@ -83,7 +85,7 @@ pub(crate) async fn execute(
                 found.keys += keys.len();
                 found.bytes += bytes;
                 found.of.push(Resolution { txn, keys, number, decision });
-                if found.keys >= keys_max || found.bytes >= BYTES_PER_COMMAND {
+                if found.keys >= keys_max || found.bytes >= BYTES_PER_COMMAND.get() {
                     let full =
                         std::mem::replace(&mut found, Resolutions { patient, ..Resolutions::default() });
                     resolved += resolve(core, full).await?;
@@ -155,7 +157,7 @@ impl Write for Resolutions {
     }
 
     fn exclusive_until_applied(&self) -> bool {
-        self.keys >= BULK_WRITES
+        self.keys >= BULK_WRITES.get()
     }
 
     fn footprint(&self) -> Footprint {
@@ -203,14 +205,14 @@ impl Write for Resolutions {
                     &**snapshot,
                     &of.keys,
                     of.decision,
-                    EFFECT_BYTES,
+                    EFFECT_BYTES.get(),
                     chosen,
                 );
                 count += resolved.map_err(|e| eval.error(e))?;
                 continue;
             }
             for key in &of.keys {
-                if eval.batch.byte_len() >= EFFECT_BYTES {
+                if eval.batch.byte_len() >= EFFECT_BYTES.get() {
                     break;
                 }
                 let intent = eval.reader.intent(key.as_bytes()).map_err(|e| eval.error(e))?;
@@ -220,7 +222,7 @@ impl Write for Resolutions {
                 }
             }
         }
-        self.is_cut.store(eval.batch.byte_len() >= EFFECT_BYTES, Ordering::Relaxed);
+        self.is_cut.store(eval.batch.byte_len() >= EFFECT_BYTES.get(), Ordering::Relaxed);
         Ok(Response::Resolved(count))
     }
 }

@@ -16,15 +16,19 @@ use tokio::time::Instant;
 
 use super::grants::Grants;
 use super::{GONE_INTERVAL, Inner, LockTable, conflicts};
+use crate::planted::{self, Bug};
 
-/// A transaction with fewer locks than this in a range gets each further one, however full the table is.
-const SMALL_TXN_LOCKS: usize = 64;
 /// Memory is reserved in steps of this size.
 const RESERVATION_STEP_BYTES: u64 = 16 << 10;
 /// So many of the latest classes are searched for one that a lock can join.
 const RECENT_CLASSES: usize = 8;
 /// The class of keys that are not locked any more.
 const UNLOCKED: usize = 0;
+
+base::threshold! {
+    /// A transaction with fewer row locks than this in a range gets each further one, however full the lock table is.
+    SMALL_TXN_LOCKS: usize = 64, Count "locks.small_transaction", drawn 1..=16;
+}
 
 /// The packed locks of one transaction in one range.
 #[derive(Debug)]
@@ -182,6 +186,10 @@ impl LockTable {
         txn: &TxnRef,
         grant: Grant,
     ) -> Result<bool, KvError> {
+        if planted::on(Bug::FullLockTableRefuses) {
+            let full = KvError::Unavailable { range: self.range, why: "it holds too many row locks".into() };
+            return if inner.held >= self.locks_max { Err(full) } else { Ok(false) };
+        }
         let is_packing = inner.packed.contains_key(&txn.id);
         if !is_packing && !self.is_large(inner, txn.id) {
             return Ok(false);
@@ -218,7 +226,7 @@ impl LockTable {
 
     fn is_large(&self, inner: &Inner, txn: TxnId) -> bool {
         let is_crowded = inner.held >= self.locks_max / 4;
-        let limit = if is_crowded { SMALL_TXN_LOCKS.min(self.queued_max) } else { self.queued_max };
+        let limit = if is_crowded { SMALL_TXN_LOCKS.get().min(self.queued_max) } else { self.queued_max };
         inner.held >= limit && inner.by_txn.get(&txn).map_or(0, |locks| locks.keys.len()) >= limit
     }
 

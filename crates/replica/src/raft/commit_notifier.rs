@@ -25,8 +25,11 @@ use tokio::time::Instant;
 
 use super::types::{RaftLogId, RaftVote, Types};
 
-/// A follower learns of a commit within twice this time. Reads at closed timestamps are seconds behind anyway.
-const DEFER_FOR: Duration = Duration::from_millis(20);
+base::threshold! {
+    /// A follower learns of a commit within twice this time. Reads at closed timestamps are seconds behind anyway.
+    DEFER_FOR: Duration = Duration::from_millis(20), Time "raft.commit_notice_delay",
+        drawn Duration::from_millis(2)..=Duration::from_millis(10);
+}
 
 /// The deferred message for one follower. Clones share it.
 #[derive(Clone, Default)]
@@ -67,7 +70,7 @@ impl CommitNotifier {
             state.waiting = None;
             let is_open = request.entries.last().map(|entry| entry.log_id()) > request.leader_commit;
             match state.told {
-                Some((told, since)) if known && is_open && since.elapsed() < DEFER_FOR => {
+                Some((told, since)) if known && is_open && since.elapsed() < DEFER_FOR.get() => {
                     request.leader_commit = told;
                 }
                 _ => state.told = Some((request.leader_commit, Instant::now())),
@@ -90,7 +93,7 @@ impl CommitNotifier {
 
     /// The deferred message, after [`DEFER_FOR`]. Call this until it returns `None`.
     pub(super) async fn next(&self) -> Option<AppendEntriesRequest<Types>> {
-        tokio::time::sleep(DEFER_FOR).await;
+        tokio::time::sleep(DEFER_FOR.get()).await;
         let mut state = self.0.lock();
         let next = state.waiting.take();
         state.timed = next.is_some();
@@ -172,7 +175,7 @@ mod tests {
             entries.leader_commit.map(|id| id.index)
         };
         assert_eq!([send(4, 4), send(5, 5), send(6, 6)], [Some(4); 3]);
-        tokio::time::advance(DEFER_FOR).await;
+        tokio::time::advance(DEFER_FOR.get()).await;
         assert_eq!([send(7, 7), send(8, 8)], [Some(7); 2]);
         assert_eq!(send(9, 10), Some(10), "no other request follows entries that are committed already");
     }

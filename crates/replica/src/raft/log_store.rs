@@ -39,12 +39,14 @@ use super::types::{RaftEntry, RaftLogId, RaftVote, Types, trace_of};
 use crate::disk_admission::Writers;
 use crate::planted::{Bug, Bugs};
 
-/// Positions in the log are remembered about this many bytes apart, to know how much a purge would free.
-const MARK_BYTES: u64 = 64 << 10;
-/// At most this many entries are read from the engine at once.
-const READ_ENTRIES_MAX: u64 = 4096;
-/// A message to a follower takes more entries from the engine until it has this many bytes.
-const MESSAGE_BYTES: usize = 2 << 20;
+base::threshold! {
+    /// Positions in a log are remembered about this far apart, to know how much a truncation would free.
+    MARK_BYTES: u64 = 64 << 10, Bytes "raft.log_mark_bytes", drawn 256..=(8 << 10);
+    /// The most log entries that are read from the engine at once.
+    READ_ENTRIES_MAX: u64 = 4096, Count "raft.read_entries", drawn 1..=16;
+    /// A message to a follower takes more entries from the engine until it has this size.
+    MESSAGE_BYTES: usize = 2 << 20, Bytes "raft.message_bytes", drawn (4 << 10)..=(64 << 10);
+}
 
 /// The engine whose durable applied index a purge must respect (T13). Only a log without a state machine has none.
 pub(crate) type PurgeGuard = Option<Arc<dyn Engine>>;
@@ -128,7 +130,7 @@ impl Size {
         self.appended += bytes;
         let before = self.marks.len().checked_sub(2).map_or(self.purged, |i| self.marks[i].1);
         match self.marks.back_mut() {
-            Some(mark) if self.appended - before <= MARK_BYTES => *mark = (index, self.appended),
+            Some(mark) if self.appended - before <= MARK_BYTES.get() => *mark = (index, self.appended),
             _ => self.marks.push_back((index, self.appended)),
         }
     }
@@ -419,7 +421,7 @@ impl LogStore {
         let mut out = Vec::new();
         let mut at = from;
         while at < to && bytes > 0 {
-            let end = to.min(at + READ_ENTRIES_MAX);
+            let end = to.min(at + READ_ENTRIES_MAX.get());
             let mut chunk;
             (chunk, bytes) = self.read_engine(at, end, bytes).await?;
             if chunk.len() as u64 != end - at && bytes > 0 {
@@ -485,7 +487,7 @@ impl RaftLogReader<Types> for LogStore {
     /// openraft's replication reads with this. It takes nothing for "no entries to send", and must not be given entries that
     /// begin after a gap.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<RaftEntry>, io::Error> {
-        let entries = self.read(start..end, MESSAGE_BYTES).await?;
+        let entries = self.read(start..end, MESSAGE_BYTES.get()).await?;
         let is_purged = entries.first().is_some_and(|entry| entry.log_id.index > start);
         Ok(if is_purged { Vec::new() } else { entries })
     }

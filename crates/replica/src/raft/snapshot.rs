@@ -29,14 +29,17 @@ use crate::incoming_snapshots::Claim;
 use crate::missing_spans;
 use crate::planted::{Bug, Bugs};
 
-/// A piece ends once it is about this large: a fraction of what a connection transfers between two heartbeats.
-const PIECE_BYTES: usize = 512 << 10;
 /// The format of the mark that exists during an installation.
 const MARK_FORMAT: u8 = 2;
 /// The number of the next piece when no further one is accepted.
 const CLOSED: u64 = u64::MAX;
 /// In place of the staged piece with this number is the range's descriptor, from an ingestion to the mark.
 const INGESTING: u64 = u64::MAX;
+
+base::threshold! {
+    /// The size of a piece of a snapshot: a fraction of what a connection transfers between two heartbeats.
+    PIECE_BYTES: usize = 512 << 10, Bytes "raft.snapshot_piece_bytes", drawn (4 << 10)..=(64 << 10);
+}
 
 /// The contents of a snapshot.
 #[derive(Clone, Default)]
@@ -112,7 +115,7 @@ impl Pieces {
 
     /// The next piece, as a write batch; `None` after the last.
     pub fn next(&mut self) -> Result<Option<WriteBatch>> {
-        let mut piece = WriteBatch::with_capacity(PIECE_BYTES + (64 << 10));
+        let mut piece = WriteBatch::with_capacity(PIECE_BYTES.get() + (64 << 10));
         loop {
             let Some((space, cursor)) = &mut self.at else {
                 let Some((space, start, end)) = self.left.next() else { break };
@@ -130,7 +133,7 @@ impl Pieces {
             if !cursor.next()? {
                 self.at = None;
             }
-            if piece.byte_len() >= PIECE_BYTES {
+            if piece.byte_len() >= PIECE_BYTES.get() {
                 break;
             }
         }

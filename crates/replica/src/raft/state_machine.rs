@@ -41,10 +41,13 @@ mod replay;
 
 pub(crate) use replay::{Replayed, Replayer};
 
-/// A batch is written once it is about this large, even if more entries are waiting.
-const BATCH_BYTES: usize = 4 << 20;
-/// A batch up to this size is written in the task that applies the log, a larger one on a thread that may block.
-const INLINE_BYTES_MAX: usize = 64 << 10;
+base::threshold! {
+    /// Applied entries are written once they have this size, even if more are waiting.
+    BATCH_BYTES: usize = 4 << 20, Bytes "raft.apply_batch_bytes", drawn 64..=(16 << 10);
+    /// Applied entries up to this size are written by the task that applies the log, larger ones on a thread that may
+    /// block.
+    INLINE_BYTES_MAX: usize = 64 << 10, Bytes "raft.apply_inline_bytes", drawn 256..=(8 << 10);
+}
 
 /// Reports the progress of a state machine.
 pub(crate) struct Changes {
@@ -329,7 +332,7 @@ impl StateMachine {
     }
 
     async fn try_to_write(&self, batch: &mut WriteBatch) -> Result<(), Error> {
-        if batch.byte_len() <= INLINE_BYTES_MAX {
+        if batch.byte_len() <= INLINE_BYTES_MAX.get() {
             // A write without a sync takes microseconds, less than a change of thread. But a write stall can take
             // seconds. A few ranges that waited for it here would block all threads of the node, and so its heartbeats.
             let written = self.data.write_unless_stalled(batch);
@@ -431,7 +434,7 @@ impl RaftStateMachine<Types> for StateMachine {
                 openraft::EntryPayload::Normal(proposal) => proposal.0.check,
                 _ => None,
             };
-            if self.merge.is_some() || check.is_some() || batch.byte_len() >= BATCH_BYTES {
+            if self.merge.is_some() || check.is_some() || batch.byte_len() >= BATCH_BYTES.get() {
                 let absorbed = match self.merge.take() {
                     Some(merge) => Some(self.neighbours.absorb(&merge, &mut batch).await?),
                     None => None,

@@ -17,12 +17,15 @@ use proto::{
 use super::Router;
 use crate::source::Seek;
 
-/// The most ranges that one batch asks.
-const RANGES_MAX: usize = 128;
-/// The most ranges that are asked for one page. A scan with a row limit mostly ends in its first range.
-const PAGE_RANGES_MAX: usize = 8;
 /// How often the reads of a range are sent, if its replicas name another leaseholder.
 const TRIES_MAX: usize = 3;
+
+base::threshold! {
+    /// The most ranges that one batch of reads asks.
+    RANGES_MAX: usize = 128, Count "router.batch_ranges", drawn 1..=4;
+    /// The most ranges that a batch asks for one page. A scan with a row limit mostly ends in its first range.
+    PAGE_RANGES_MAX: usize = 8, Count "router.page_ranges", drawn 1..=3;
+}
 
 /// The reads of a batch that lie in one range.
 struct Part {
@@ -100,7 +103,7 @@ impl Router {
             }
         }
         for (number, scan) in batch.scans.iter().enumerate() {
-            let ranges_max = if scan.row_limit > 0 { 1 } else { PAGE_RANGES_MAX };
+            let ranges_max = if scan.row_limit > 0 { 1 } else { PAGE_RANGES_MAX.get() };
             for (position, whole) in scan.spans.iter().enumerate() {
                 let mut left = whole.clone();
                 for _ in 0..ranges_max {
@@ -124,7 +127,7 @@ impl Router {
     /// The position of the part for a range, unless there are too many.
     async fn part_at(&self, parts: &mut Vec<Part>, seek: &Seek) -> Result<Option<usize>, KvError> {
         let known = parts.iter().rposition(|part| seek.finds(&part.range));
-        if known.is_some() || parts.len() >= RANGES_MAX {
+        if known.is_some() || parts.len() >= RANGES_MAX.get() {
             return Ok(known);
         }
         let range = self.find(seek, false).await?;

@@ -25,8 +25,6 @@ use super::calls::Call;
 use super::peers::Peers;
 use crate::planted::{self, Bug};
 
-/// A message takes more notifications until it has this size.
-const MESSAGE_BYTES: u64 = 1 << 20;
 /// The pause before a message is sent again.
 const PAUSE: Duration = Duration::from_millis(200);
 /// The queue of a node is given up if the node has been silent for this long, and ...
@@ -36,6 +34,11 @@ const GIVE_UP_USAGE: f64 = 0.5;
 /// How long a node that stops waits until its queues are sent, and how often it looks.
 const FLUSH_WAIT_MAX: Duration = Duration::from_secs(5);
 const FLUSH_PAUSE: Duration = Duration::from_millis(10);
+
+base::threshold! {
+    /// A message to another node takes more notifications until it has this size.
+    MESSAGE_BYTES: u64 = 1 << 20, Bytes "notify.message_bytes", drawn 1..=(1 << 10);
+}
 
 /// Notifications to and from other nodes.
 pub struct Notifications {
@@ -134,7 +137,7 @@ impl Notifications {
 /// Sends the queue of a node, until it is empty or this node has stopped.
 async fn deliver(all: Weak<Notifications>, to: NodeId) {
     let mut answered_at = Instant::now();
-    let mut bytes_max = MESSAGE_BYTES;
+    let mut bytes_max = MESSAGE_BYTES.get();
     while let Some(all) = all.upgrade() {
         let Some((first, notifications, ages)) = all.with_queue(to, |queue| queue.next(bytes_max)) else {
             return;
@@ -148,12 +151,17 @@ async fn deliver(all: Weak<Notifications>, to: NodeId) {
         } else {
             peers.call_around::<()>(to, &Call::Notify(notices)).await.map(|()| true)
         };
+        if planted::on(Bug::NotifyIgnoresAnswer) {
+            drop(all);
+            tokio::time::sleep(PAUSE).await;
+            continue;
+        }
         if answer.is_ok() {
             answered_at = Instant::now();
         }
         if answer == Ok(true) || planted::on(Bug::NotifyOnce) {
             all.with_queue(to, |queue| queue.accepted(count));
-            bytes_max = MESSAGE_BYTES;
+            bytes_max = MESSAGE_BYTES.get();
             continue;
         }
         let has_left = !peers.members().contains(&to);
@@ -310,22 +318,22 @@ mod tests {
         let mut queue = Queue::default();
         assert!(queue.push(outgoing("a")));
         assert!(!queue.push(outgoing("b")), "a task is already delivering");
-        assert_eq!(next(&mut queue, MESSAGE_BYTES), Some((0, notifications("ab"), false)));
+        assert_eq!(next(&mut queue, MESSAGE_BYTES.get()), Some((0, notifications("ab"), false)));
         // The answer is lost, and another notification is queued.
         queue.push(outgoing("c"));
-        assert_eq!(next(&mut queue, MESSAGE_BYTES), Some((0, notifications("abc"), false)));
+        assert_eq!(next(&mut queue, MESSAGE_BYTES.get()), Some((0, notifications("abc"), false)));
         queue.accepted(3);
-        assert_eq!(next(&mut queue, MESSAGE_BYTES), None);
+        assert_eq!(next(&mut queue, MESSAGE_BYTES.get()), None);
         assert!(queue.push(outgoing("def")));
         assert_eq!(next(&mut queue, 1), Some((3, notifications("d"), false)));
         queue.accepted(1);
-        assert_eq!(next(&mut queue, MESSAGE_BYTES), Some((4, notifications("ef"), false)));
+        assert_eq!(next(&mut queue, MESSAGE_BYTES.get()), Some((4, notifications("ef"), false)));
         // NT3: the node is told of the gap, even if no notification follows.
         assert_eq!(queue.give_up(), 2);
         assert_eq!(room.used(), 0);
-        assert_eq!(next(&mut queue, MESSAGE_BYTES), Some((6, Vec::new(), true)));
+        assert_eq!(next(&mut queue, MESSAGE_BYTES.get()), Some((6, Vec::new(), true)));
         queue.accepted(0);
-        assert_eq!(next(&mut queue, MESSAGE_BYTES), None);
+        assert_eq!(next(&mut queue, MESSAGE_BYTES.get()), None);
     }
 
     #[test]

@@ -8,8 +8,10 @@ use external_storage::{Error, Folder, Store as _};
 use proto::wire::message::encode;
 use serde::{Deserialize, Serialize};
 
-/// The greatest part of a file or of a list in one message.
-pub(super) const PIECE_BYTES: usize = 256 << 10;
+base::threshold! {
+    /// The largest part of a file, or of a list of files, in one message between nodes.
+    pub(super) PIECE_BYTES: usize = 256 << 10, Bytes "backup.remote_piece_bytes", drawn (2 << 10)..=(16 << 10);
+}
 
 /// Each answer is a `Result` with an [`Error`], and with the type at the start of the comment.
 #[derive(Serialize, Deserialize)]
@@ -55,11 +57,11 @@ impl FolderCall {
             FolderCall::FinishUpload(upload) => encode(&store.finish_upload(upload).await),
             FolderCall::CancelUpload(upload) => encode(&store.cancel_upload(upload).await),
             FolderCall::ReadPiece(name, Range { start, end }) => {
-                let end = end.min(start.saturating_add(PIECE_BYTES as u64));
+                let end = end.min(start.saturating_add(PIECE_BYTES.get() as u64));
                 encode(&store.read_piece(&name, Some(start..end)).await)
             }
             FolderCall::List { folder, after } => {
-                encode(&store.list_page(&folder, &after, PIECE_BYTES).await)
+                encode(&store.list_page(&folder, &after, PIECE_BYTES.get()).await)
             }
             FolderCall::Delete(name) => encode(&store.delete(&name).await),
         }

@@ -87,8 +87,8 @@ impl RemoteFolder {
         let (name, id, whole) = (name.to_owned(), self.env.rng().next_u128(), content.clone());
         let upload = self.env.run_blocking(move || Upload::of(name, id, &whole)).await;
         let mut unfinished = CancelOnDrop { folder: self, upload: Some(upload.clone()) };
-        for start in (0..content.len()).step_by(PIECE_BYTES) {
-            let piece = content.slice(start..content.len().min(start + PIECE_BYTES));
+        for start in (0..content.len()).step_by(PIECE_BYTES.get()) {
+            let piece = content.slice(start..content.len().min(start + PIECE_BYTES.get()));
             self.call::<()>(FolderCall::WritePiece(upload.clone(), start as u64, piece)).await?;
         }
         self.call::<()>(FolderCall::FinishUpload(upload)).await?;
@@ -120,7 +120,7 @@ impl RemoteFolder {
 impl Store for RemoteFolder {
     fn put<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            if bytes.len() <= PIECE_BYTES {
+            if bytes.len() <= PIECE_BYTES.get() {
                 return self.call(FolderCall::Put(name.to_owned(), bytes)).await;
             }
             let mut attempts = 1;

@@ -514,7 +514,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             router::Settings::default(),
         );
         let audit_file = self.config.audit_file.clone().map(|path| {
-            let (sender, records) = mpsc::channel(audit_file::QUEUE);
+            let (sender, records) = mpsc::channel(audit_file::QUEUE.get());
             let writing = audit_file::run(self.env.clone(), path, records, self.metrics.clone(), self.stop());
             self.spawn("audit-file", writing);
             sender

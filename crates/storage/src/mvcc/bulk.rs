@@ -17,10 +17,16 @@ use crate::keys::{
     user_key_prefix, version_suffix,
 };
 
-/// Shorter runs are removed key by key: each range deletion slows reads a little until it is compacted.
+/// The default of the threshold `storage.range_deletion_keys`.
 pub const RUN_MIN: usize = 512;
 /// A seek costs about as much as this many steps.
 const STEPS_BEFORE_SEEK: usize = 6;
+
+base::threshold! {
+    /// Fewer consecutive intents are removed key by key, because each range deletion slows reads a little until it is
+    /// compacted.
+    RANGE_DELETION_KEYS: usize = RUN_MIN, Count "storage.range_deletion_keys", drawn 8..=64;
+}
 
 /// Writes an intent like `like` on each key, with the value beside the key.
 pub fn put_intents<'a>(
@@ -114,7 +120,7 @@ fn advance(cursor: &mut dyn Cursor, target: &[u8]) -> Result<bool> {
 /// Removes the intents of a run, and then writes its versions, which a later range deletion would remove too.
 fn end_run(batch: &mut WriteBatch, run: &[Key], versions: &mut WriteBatch) {
     match run {
-        [first, .., last] if run.len() >= RUN_MIN => {
+        [first, .., last] if run.len() >= RANGE_DELETION_KEYS.get() => {
             // The deletion ends before the last key, which may have older versions. RocksDB seeks to the end of a
             // deletion, and its filters would hide those versions if that end had another user key prefix.
             let (first, last) = (first.as_bytes(), last.as_bytes());

@@ -31,12 +31,15 @@ use crate::batch::{Op, WriteBatch};
 use crate::engine::Space;
 use crate::keys::{decode_mvcc_prefix, user_key_prefix};
 
-/// Fewer deleted keys in a row are not remembered: a step over them costs about as much as a new cursor.
-const RUN_MIN: u64 = 32;
-/// A scan over this many fragments is a reason for a survey. Most of them are empty, and each costs a cursor.
-const FRAGMENTS_MAX: usize = 8;
-/// The most pieces of one range.
-const PIECES_MAX: usize = 1_024;
+base::threshold! {
+    /// Scans remember and skip this many consecutive deleted keys. A step over fewer costs about as much as a new
+    /// cursor.
+    RUN_MIN: u64 = 32, Count "storage.dead_span_keys", drawn 2..=8;
+    /// A scan over this many fragments of deleted spans surveys them again. Most are empty, and each costs a cursor.
+    FRAGMENTS_MAX: usize = 8, Count "storage.dead_span_fragments", drawn 2..=4;
+    /// The most spans of deleted keys that one range remembers.
+    PIECES_MAX: usize = 1_024, Count "storage.dead_spans", drawn 4..=32;
+}
 
 /// The dead spans of one incarnation of a range.
 #[derive(Default)]
@@ -112,13 +115,13 @@ impl DeadSpans {
 
     /// Whether a survey would make the next scan of the span cheaper. The last one has met `run` deleted keys in a row.
     pub fn wants_survey(&self, run: u64, span: impl FnOnce() -> Span) -> Option<Span> {
-        if run >= RUN_MIN {
+        if run >= RUN_MIN.get() {
             return Some(span());
         }
         let span = self.is_used().then(span)?;
         let state = self.state.lock();
         let fragments = state.overlapping(&span).filter(|piece| piece.is_fragment);
-        let is_frayed = fragments.take(FRAGMENTS_MAX).count() == FRAGMENTS_MAX;
+        let is_frayed = fragments.take(FRAGMENTS_MAX.get()).count() == FRAGMENTS_MAX.get();
         is_frayed.then_some(span)
     }
 
@@ -153,7 +156,7 @@ impl DeadSpans {
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.state.lock();
         let out = change(&mut state);
-        if state.pieces.len() > PIECES_MAX {
+        if state.pieces.len() > PIECES_MAX.get() {
             state.shrink();
         }
         self.is_used.store(!state.pieces.is_empty() || !state.candidates.is_empty(), Ordering::SeqCst);
@@ -212,7 +215,7 @@ impl State {
         // Jobs with random keys leave young pieces between old ones, which age alone never joins.
         let joinable = pieces.windows(2).filter(|pair| pair[0].adjoins(&pair[1]));
         let mut joined_ts: Vec<_> = joinable.map(|pair| pair[0].deleted_ts.max(pair[1].deleted_ts)).collect();
-        if joined_ts.len() > PIECES_MAX / 4 {
+        if joined_ts.len() > PIECES_MAX.get() / 4 {
             joined_ts.sort_unstable();
             let median_ts = joined_ts[joined_ts.len() / 2];
             join(&mut pieces, |deleted_ts, _| deleted_ts <= median_ts);
@@ -222,7 +225,7 @@ impl State {
             true => (Some(common_prefix_len(&piece.span)), Reverse(piece.keys)),
             false => (None, Reverse(piece.keys)),
         });
-        pieces.into_iter().take(PIECES_MAX * 3 / 4).for_each(|piece| self.insert(piece));
+        pieces.into_iter().take(PIECES_MAX.get() * 3 / 4).for_each(|piece| self.insert(piece));
     }
 }
 

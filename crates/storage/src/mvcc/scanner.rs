@@ -15,11 +15,14 @@ use super::{ReadAt, ReadError};
 use crate::error::Result;
 use crate::keys::{INTENT_SUFFIX, Suffix, decode_mvcc_prefix};
 
-/// After the first intent the scan has failed. It continues only to collect more intents.
-const KEYS_AFTER_INTENT: usize = 256;
 const INTENTS_MAX: usize = 128;
-/// A reverse scan steps over at most this many versions of a key before it seeks.
-const STEPS_BEFORE_SEEK: usize = 6;
+
+base::threshold! {
+    /// A scan that an intent blocks looks at this many further keys, only to collect more intents.
+    KEYS_AFTER_INTENT: usize = 256, Count "storage.keys_after_intent", drawn 4..=32;
+    /// A reverse scan steps over at most this many versions of a key before it seeks.
+    STEPS_BEFORE_SEEK: usize = 6, Count "storage.reverse_steps", drawn 1..=3;
+}
 
 /// A row, valid until the scan continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -215,7 +218,8 @@ impl Scanner {
             self.place = if self.reverse { Place::NextKey } else { Place::InKey };
             if !self.intents.is_empty() {
                 self.keys_after_intent += 1;
-                if self.intents.len() >= self.intents_max || self.keys_after_intent > KEYS_AFTER_INTENT {
+                if self.intents.len() >= self.intents_max || self.keys_after_intent > KEYS_AFTER_INTENT.get()
+                {
                     return Ok(ScanStop::End);
                 }
             } else if seen == Visibility::Value {
@@ -285,7 +289,7 @@ impl Scanner {
         let mut steps = 0;
         while self.walk.in_key() {
             steps += 1;
-            if steps > STEPS_BEFORE_SEEK {
+            if steps > STEPS_BEFORE_SEEK.get() {
                 return self.see_backward_by_seek();
             }
             match self.walk.suffix()? {

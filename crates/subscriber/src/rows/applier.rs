@@ -18,8 +18,10 @@ use crate::planted::{self, Bug};
 use crate::records::Tables;
 use crate::remote::TableName;
 
-/// The changes that wait in all queues.
-const WAITING_MAX: usize = 4_096;
+base::threshold! {
+    /// The changes that a subscription collects before it applies them.
+    WAITING_MAX: usize = 4_096, Count "subscriptions.queued_changes", drawn 1..=16;
+}
 
 pub(crate) struct Applier<'a> {
     session: &'a mut ReplicaSession,
@@ -92,7 +94,7 @@ impl<'a> Applier<'a> {
         let added = self.queues[at].add(self.session, change).await;
         added.map_err(|error| in_table(error, &relation.name))?;
         self.waiting += 1;
-        if is_ordered || self.waiting >= WAITING_MAX {
+        if is_ordered || self.waiting >= WAITING_MAX.get() {
             self.flush().await?;
         }
         Ok(())

@@ -13,8 +13,10 @@ use super::net_changes::{Line, PrimaryKey};
 use crate::pgoutput::{Relation, Value};
 use crate::remote::{TableName, quoted, quoted_list};
 
-/// Beyond so many plans, all are made anew.
-const PLANS_MAX: usize = 1_000;
+base::threshold! {
+    /// The plans that a subscription caches.
+    PLANS_MAX: usize = 1_000, Count "cache.subscription_plans", drawn 1..=4;
+}
 
 /// The plans of tables, by the text of their statement. They outlast transactions.
 #[derive(Default)]
@@ -39,7 +41,7 @@ impl Plans {
         if let Some(plan) = self.0.get(&text) {
             return Ok(plan.clone());
         }
-        if self.0.len() >= PLANS_MAX {
+        if self.0.len() >= PLANS_MAX.get() {
             self.0.clear();
         }
         let plan = Arc::new(ReplicaTable::new(&text)?);

@@ -19,9 +19,12 @@ use crate::records::{self, Progress, Step, TableState};
 use crate::remote::{Remote, TableName};
 use crate::rows::{Target, copy_text, journal};
 
-/// The rows and bytes of one commit.
-const ROWS_MAX: usize = 2_048;
-const BYTES_MAX: usize = 2 << 20;
+base::threshold! {
+    /// The rows in one commit of a subscription's initial copy.
+    ROWS_MAX: usize = 2_048, Count "subscriptions.copy_rows", drawn 4..=64;
+    /// The size of one commit of a subscription's initial copy.
+    BYTES_MAX: usize = 2 << 20, Bytes "subscriptions.copy_bytes", drawn 256..=(16 << 10);
+}
 
 /// One commit of a copy.
 enum CopyStep<'a> {
@@ -101,7 +104,7 @@ impl Worker<'_> {
         let (mut number, mut has_ended) = (0, false);
         while !has_ended {
             let (mut lines, mut bytes) = (Vec::new(), 0);
-            while !has_ended && lines.len() < ROWS_MAX && bytes < BYTES_MAX {
+            while !has_ended && lines.len() < ROWS_MAX.get() && bytes < BYTES_MAX.get() {
                 let line = remote.next_line(patience).await.map_err(Failure::Publisher)?;
                 has_ended = line.is_none();
                 bytes += line.as_ref().map_or(0, Bytes::len);

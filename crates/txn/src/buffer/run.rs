@@ -23,11 +23,15 @@ use crate::TempFile;
 use crate::TempRoom;
 use crate::error::Error;
 
-const BLOCK_BYTES: usize = 16 << 10;
 const SUFFIX: &str = ".spill";
 /// Ten bits and seven probes for each key give about one false positive in a hundred.
 const BLOOM_BITS: usize = 10;
 const BLOOM_PROBES: u32 = 7;
+
+base::threshold! {
+    /// The size of a block in the temporary files of a transaction's writes.
+    BLOCK_BYTES: usize = 16 << 10, Bytes "spill.write_block_bytes", drawn 64..=(2 << 10);
+}
 
 /// The versions of a key, newest first. There is nearly always one.
 pub(crate) type Versions = SmallVec<[Version; 1]>;
@@ -192,7 +196,7 @@ impl RunWriter {
         Ok(RunWriter {
             file,
             out: Vec::with_capacity(1 << 20),
-            block: Vec::with_capacity(BLOCK_BYTES * 2),
+            block: Vec::with_capacity(BLOCK_BYTES.get() * 2),
             block_first: None,
             offset: 0,
             blocks: Vec::new(),
@@ -224,7 +228,7 @@ impl RunWriter {
         }
         self.last.clear();
         self.last.extend_from_slice(key.as_bytes());
-        if self.block.len() >= BLOCK_BYTES {
+        if self.block.len() >= BLOCK_BYTES.get() {
             self.end_block()?;
         }
         Ok(())

@@ -6,8 +6,10 @@ use std::slice;
 
 use base::{Key, Span};
 
-/// A smaller map has no tail, so small transactions use one structure only.
-const TREE_MIN: usize = 16;
+base::threshold! {
+    /// A write buffer with this many keys keeps ascending ones in a list. Smaller transactions use a tree only.
+    TREE_MIN: usize = 16, Count "txn.appended_after_keys", drawn 1..=4;
+}
 
 /// A tree, and a vector for the keys above all keys of the tree.
 pub(super) struct SortedMap<V> {
@@ -37,7 +39,8 @@ impl<V> SortedMap<V> {
         match self.tail.last() {
             Some((last, _)) => key > last,
             None => {
-                self.tree.len() >= TREE_MIN && self.tree.last_key_value().is_some_and(|(last, _)| key > last)
+                self.tree.len() >= TREE_MIN.get()
+                    && self.tree.last_key_value().is_some_and(|(last, _)| key > last)
             }
         }
     }

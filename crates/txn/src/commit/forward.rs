@@ -8,18 +8,21 @@ use proto::{ForwardOutcome, Request};
 use super::{Event, Form, Plan, Sent};
 use crate::coordinator::Coordinator;
 
-/// A larger commit takes longer to send than a round trip, and a failed validation would waste that.
-const BYTES_MAX: u64 = 256 << 10;
-/// The same for its reads.
-const SPANS_MAX: usize = 4096;
+base::threshold! {
+    /// A larger commit is not forwarded to its leaseholder as a whole. It takes longer to send than a round trip, and
+    /// a failed validation would waste that.
+    BYTES_MAX: u64 = 256 << 10, Bytes "commit.forwarded_bytes", drawn 64..=(2 << 10);
+    /// A commit that has read more spans is not forwarded to its leaseholder as a whole.
+    SPANS_MAX: usize = 4096, Count "commit.forwarded_spans", drawn 1..=8;
+}
 
 /// Whether the commit begins with a validation, and one other node seems to lead all its ranges.
 pub(super) fn pays(coordinator: &Coordinator, plan: &Plan) -> bool {
     let leader = |key: &base::Key| coordinator.sender.far_leaseholder(key);
     matches!(plan.form, Form::OneRange | Form::Staged)
-        && (1..=SPANS_MAX).contains(&plan.elsewhere.len())
+        && (1..=SPANS_MAX.get()).contains(&plan.elsewhere.len())
         && coordinator.settings.version.is_active(Version::RELEASE_0_3)
-        && plan.parts.iter().map(|part| part.bytes).sum::<u64>() <= BYTES_MAX
+        && plan.parts.iter().map(|part| part.bytes).sum::<u64>() <= BYTES_MAX.get()
         && leader(&plan.elsewhere[0].start)
             .is_some_and(|node| plan.parts.iter().all(|part| leader(&part.first) == Some(node)))
 }

@@ -21,17 +21,22 @@ use crate::settle::SentCommit;
 const EXACT_MOVES_MAX: u32 = 2;
 /// Validations before the first write may take the time to the deadline, divided by this.
 const VALIDATION_DIVISOR: u32 = 5;
-/// The prepares that an open commit has in flight at once.
-const WINDOW_PREPARES: usize = 16;
 /// How long a prepare of an open commit is sent again while a key is locked. Longer than the holder of a lock waits for
 /// an intent, so that in a cycle the small transaction fails.
 const LOCKED_MAX: Duration = Duration::from_secs(3);
 /// After this many validations an open commit gives no more promises.
 const PROMISING_VALIDATIONS_MAX: u32 = 3;
-/// Neighbouring parts of an open commit are resolved together, up to this size.
-const RESOLUTION_BYTES: u64 = 1 << 20;
 /// Why an outcome is unknown that could be found out if the disk had free space.
 const UNKNOWN_ON_FULL_DISK: &str = "the disk became full before it was known";
+
+base::threshold! {
+    /// The prepares that an open commit has in flight at once.
+    WINDOW_PREPARES: usize = 16, Count "commit.window_prepares", drawn 1..=8;
+    /// Neighbouring parts of an open commit are resolved together, up to this size.
+    RESOLUTION_BYTES: u64 = 1 << 20, Bytes "commit.resolved_bytes", drawn 512..=(32 << 10);
+    /// The record of a commit with more parts lists neighbouring ones as one span.
+    SPANS_MAX: usize = 256, Count "commit.record_spans", drawn 1..=8;
+}
 
 /// The inputs of a machine.
 #[derive(Clone, Debug)]
@@ -481,7 +486,7 @@ impl Machine {
             // The evidence needs all prepares, so they are sent at once. Open commits send one window at a time.
             let open = self.plan.form == Form::Open;
             let is_full = self.window_bytes > 0 && self.window_bytes + bytes > self.setup.window_bytes_max;
-            if open && (is_full || self.outstanding.len() >= WINDOW_PREPARES) {
+            if open && (is_full || self.outstanding.len() >= WINDOW_PREPARES.get()) {
                 return;
             }
             self.next_part += 1;
@@ -873,7 +878,7 @@ impl Machine {
             joined_bytes = joined_bytes.saturating_add(part.bytes);
             match spans.last_mut() {
                 Some((piece, joined))
-                    if is_wide && *piece == part.piece && joined_bytes <= RESOLUTION_BYTES =>
+                    if is_wide && *piece == part.piece && joined_bytes <= RESOLUTION_BYTES.get() =>
                 {
                     joined[0].end = part.last.next();
                 }
@@ -942,12 +947,11 @@ impl Machine {
 
     /// The spans with intents. If there are very many parts, neighbours are joined.
     fn spans(&self) -> Vec<Span> {
-        const SPANS_MAX: usize = 256;
         let parts = &self.plan.parts;
-        if parts.len() <= SPANS_MAX {
+        if parts.len() <= SPANS_MAX.get() {
             return self.parts_with_intents(parts.len()).flat_map(Part::spans).collect();
         }
-        let together = parts.len().div_ceil(SPANS_MAX);
+        let together = parts.len().div_ceil(SPANS_MAX.get());
         let hull = |parts: &[super::Part]| {
             let (first, last) = (parts.first()?, parts.last()?);
             Some(Span::new(first.first.clone(), last.last.next()))

@@ -12,8 +12,10 @@ use crate::buffer::{OwnWrites, WriteBuffer};
 use crate::coordinator::Coordinator;
 use crate::error::Error;
 
-/// The size of the parts that are read at once.
-const AHEAD_BYTES: u64 = 1 << 20;
+base::threshold! {
+    /// How much of its write buffer a large commit reads at once.
+    AHEAD_BYTES: u64 = 1 << 20, Bytes "commit.read_parts_bytes", drawn 256..=(32 << 10);
+}
 
 /// The writes of the parts that are sent next. A cursor reads a block of each temporary file before its first key, which
 /// would cost more than the keys of one part.
@@ -37,7 +39,7 @@ impl ReadAhead {
         }
         let (mut last, mut bytes) = (at, parts[at].bytes);
         while at == self.unread
-            && let Some(next) = parts.get(last + 1).filter(|next| bytes + next.bytes <= AHEAD_BYTES)
+            && let Some(next) = parts.get(last + 1).filter(|next| bytes + next.bytes <= AHEAD_BYTES.get())
         {
             (last, bytes) = (last + 1, bytes + next.bytes);
         }

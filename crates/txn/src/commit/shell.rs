@@ -33,19 +33,24 @@ use crate::read_set::ReadSet;
 use crate::registry::Registration;
 use crate::transaction::{Committed, Transaction};
 
-/// Keys whose pieces are requested at once.
-const PLAN_KEYS: usize = 1024;
 /// The cost of a write in a command, beside its bytes.
 const WRITE_BYTES: u64 = 24;
-/// The size of all listed keys of a commit, with [`WRITE_BYTES`] for each. They become part of its record.
-const LISTED_BYTES_MAX: u64 = 8 << 10;
-/// A larger part lists no keys: single keys are resolved on a full disk too, so their values must be small.
-const LISTED_PART_BYTES_MAX: u64 = 64 << 10;
 /// A commit with the keys of more steps than this is open. Otherwise all its prepares would be sent at once, and readers
 /// would wait for them.
 const STAGED_STEPS_MAX: usize = 2;
 /// How often one commit is planned before it fails because the ranges of its keys keep changing.
 const PLANS_MAX: u32 = 8;
+
+base::threshold! {
+    /// The keys whose ranges a commit looks up at once.
+    PLAN_KEYS: usize = 1024, Count "commit.planned_keys", drawn 2..=32;
+    /// The size of the single keys that the record of a commit lists, with their overhead. Further keys are listed as
+    /// spans.
+    LISTED_BYTES_MAX: u64 = 8 << 10, Bytes "commit.listed_key_bytes", drawn 32..=(1 << 10);
+    /// A larger part of a commit lists no single keys. Those are resolved on a full disk too, so their values must be
+    /// small.
+    LISTED_PART_BYTES_MAX: u64 = 64 << 10, Bytes "commit.listed_part_bytes", drawn 64..=(2 << 10);
+}
 
 type Pending = Pin<Box<dyn Future<Output = Event> + Send>>;
 
@@ -471,7 +476,7 @@ async fn plan(
             }
             None => more = false,
         }
-        if keys.len() == PLAN_KEYS || (!more && !keys.is_empty()) {
+        if keys.len() == PLAN_KEYS.get() || (!more && !keys.is_empty()) {
             let found = pieces(coordinator, &keys, fresh).await?;
             for ((key, bytes), piece) in keys.drain(..).zip(sizes.drain(..)).zip(found) {
                 planner.add(key, bytes, piece);
@@ -554,7 +559,7 @@ impl Planner {
                 let size = |key: &Key| key.as_bytes().len() as u64 + WRITE_BYTES;
                 self.listed_bytes += size(&previous);
                 part.listed.push(previous);
-                if self.listed_bytes > LISTED_BYTES_MAX || part.bytes > LISTED_PART_BYTES_MAX {
+                if self.listed_bytes > LISTED_BYTES_MAX.get() || part.bytes > LISTED_PART_BYTES_MAX.get() {
                     self.listed_bytes -= std::mem::take(&mut part.listed).iter().map(size).sum::<u64>();
                 }
             }
@@ -578,7 +583,7 @@ async fn place_reads(
     fresh: bool,
 ) -> Result<(), Error> {
     let spans: Vec<Span> = reads.spans().collect();
-    for chunk in spans.chunks(PLAN_KEYS / 2) {
+    for chunk in spans.chunks(PLAN_KEYS.get() / 2) {
         let mut keys = Vec::with_capacity(chunk.len() * 2);
         for span in chunk {
             keys.push(span.start.clone());

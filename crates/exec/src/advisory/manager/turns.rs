@@ -25,12 +25,17 @@ use tokio::time::Instant;
 use super::{Entry, Inner, Manager, POLL, Waiter};
 use crate::advisory::{Announcer, LockKey, Mode};
 
-/// How long a node passes a lock on among its own sessions, whoever waits elsewhere, after it has got the claim.
-const TURN: Duration = Duration::from_millis(20);
 /// How often requests are announced again while they wait.
 const RENEWAL: Duration = Duration::from_millis(250);
 /// K14: a rival that has not been announced again for this long is forgotten. Its node may have died.
 const LAPSE: Duration = Duration::from_secs(1);
+
+base::threshold! {
+    /// How long a node that has just claimed an advisory lock passes it on among its own sessions, whoever waits
+    /// elsewhere.
+    TURN: Duration = Duration::from_millis(20), Time "locks.advisory_turn",
+        drawn Duration::from_millis(5)..=Duration::from_millis(10);
+}
 
 /// The first requests of a node for an advisory lock. They replace those that it has announced before.
 #[derive(Serialize, Deserialize)]
@@ -125,7 +130,7 @@ impl Entry {
     pub(super) fn set_claim(&mut self, claim: Option<Mode>) {
         let is_raised = claim > self.claim;
         (self.claim, self.unsure) = (claim, false);
-        self.turn_ends = is_raised.then(|| Instant::now() + TURN);
+        self.turn_ends = is_raised.then(|| Instant::now() + TURN.get());
         if let Some(contest) = &mut self.contest {
             contest.has_yielded |= !is_raised && !contest.rivals.is_empty();
         }

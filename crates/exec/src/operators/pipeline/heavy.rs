@@ -11,8 +11,10 @@ use txn::ScanOptions;
 
 use crate::operators::{BATCH_ROWS, Cx};
 
-/// A run at the gateway ends with the stored row that brings its output to this size.
-const OUTPUT_BYTES: usize = 4 << 20;
+base::threshold! {
+    /// A program that runs at the gateway pauses when its output has this size.
+    OUTPUT_BYTES: usize = 4 << 20, Bytes "pushdown.gateway_output_bytes", drawn 1..=(4 << 10);
+}
 
 /// Whether this node serves all ranges of a span. The router knows that only of ranges that have answered it, so each
 /// gets a request that finds no row.
@@ -53,9 +55,9 @@ impl GatewayRun {
             return Ok(None);
         }
         let mut runner = ProgramRunner::new(self.program.clone())?;
-        for (key, value) in self.rows.by_ref().take(BATCH_ROWS) {
+        for (key, value) in self.rows.by_ref().take(BATCH_ROWS.get()) {
             runner.push(key.as_bytes(), &value)?;
-            if runner.bytes() >= OUTPUT_BYTES {
+            if runner.bytes() >= OUTPUT_BYTES.get() {
                 break;
             }
         }

@@ -21,8 +21,11 @@ use crate::operators::{BATCH_ROWS, Cx, Next, Operator, batch_bytes};
 
 /// A page has the size of work_mem, within these limits. Only a large one can be the work of several threads.
 const PAGE_BYTES: (u64, u64) = (64 << 10, 4 << 20);
-/// If few rows are wanted, the first page ends after at least so many stored rows. Some of them find no match.
-const FIRST_ROWS_MIN: u64 = 64;
+
+base::threshold! {
+    /// The fewest stored rows in the first page of a join below a LIMIT. Some of them find no match.
+    FIRST_ROWS_MIN: u64 = 64, Count "pushdown.first_page_rows", drawn 1..=8;
+}
 
 pub(super) struct Pages {
     options: ScanOptions,
@@ -62,7 +65,7 @@ impl Pages {
         }
         let page_bytes = cx.state.work_mem.clamp(PAGE_BYTES.0, PAGE_BYTES.1);
         let has_room = cx.state.memory.reserve(page_bytes).is_ok();
-        let few = (wanted <= BATCH_ROWS as u64).then_some(wanted.max(FIRST_ROWS_MIN));
+        let few = (wanted <= BATCH_ROWS.get() as u64).then_some(wanted.max(FIRST_ROWS_MIN.get()));
         let options = ScanOptions {
             reverse,
             // A leaseholder reads with one thread under any row limit.
@@ -197,7 +200,7 @@ impl Operator for Pages {
                 };
                 // The page exists already, and is soon gone. Failing the statement for it would help nobody.
                 let _ = self.page_memory.grow(batch_bytes(&page));
-                self.batches = page.into_pieces(BATCH_ROWS).into_iter();
+                self.batches = page.into_pieces(BATCH_ROWS.get()).into_iter();
             }
         })
     }

@@ -147,7 +147,7 @@ impl Sliding {
         }
         for at in added.into_iter().flatten() {
             self.state.update(call, rows.row(at, cx).await?, &cx.eval())?;
-            if at.is_multiple_of(crate::operators::BATCH_ROWS) {
+            if at.is_multiple_of(crate::operators::BATCH_ROWS.get()) {
                 cx.yield_point().await?;
             }
         }

@@ -19,8 +19,6 @@ use crate::leaseholder::Core;
 use crate::read::{Extent, ReadSpec, read_at};
 use crate::settings::Settings;
 
-/// A scan with so many spans has one entry in the timestamp cache, and one cursor.
-const MANY_SPANS: usize = 16;
 /// The spans of a scan are read in key order within these stretches of their list. So the first ones are answered
 /// if not all are.
 const STRETCH_ENDS: [usize; 5] = [1, 32, 128, 512, usize::MAX];
@@ -28,6 +26,11 @@ const STRETCH_ENDS: [usize; 5] = [1, 32, 128, 512, usize::MAX];
 const SEEK_KEYS: u64 = 4;
 /// An index entry whose row is wanted too counts this many times its size.
 const ROW_FACTOR: u64 = 8;
+
+base::threshold! {
+    /// A scan with this many spans has one entry in the timestamp cache, and one cursor.
+    MANY_SPANS: usize = 16, Count "range.scan_joined_spans", drawn 2..=4;
+}
 
 pub(crate) async fn execute(core: &Arc<Core>, request: BatchRequest) -> Result<Response, KvError> {
     let mut response = BatchResponse::default();
@@ -74,7 +77,7 @@ async fn view(core: &Core, extent: Extent<'_>, read: &ReadOptions) -> Result<(Re
 
 /// The span around those of a scan, if it has many.
 fn hull(scan: &BatchScan) -> Option<Span> {
-    if scan.spans.len() < MANY_SPANS {
+    if scan.spans.len() < MANY_SPANS.get() {
         return None;
     }
     let start = scan.spans.iter().map(|span| &span.start).min()?;

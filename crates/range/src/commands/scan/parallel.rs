@@ -28,13 +28,17 @@ use crate::settings::Settings;
 const HELPERS_MAX: usize = 7;
 /// With several parts for each thread, the threads end at about the same time even if the parts differ in size.
 const PARTS_PER_THREAD: usize = 12;
-/// With more groups than this, merging their states would cost the gateway more than the threads save.
-const SCATTERED_GROUPS_BYTES_MAX: u64 = 512 << 10;
-/// The start of a team costs little beside the work on a page of this size.
-const LARGE_PAGE_BYTES: u64 = 2 << 20;
 /// If a page has room for more than so many stretches like the one that was read alone, all of the span is divided.
 const STRETCHES_MAX: u64 = 256;
 const HALVINGS_MAX: usize = 12;
+
+base::threshold! {
+    /// A scan with more groups than fit this size uses one thread. Merging their states would cost the gateway more
+    /// than threads save.
+    SCATTERED_GROUPS_BYTES_MAX: u64 = 512 << 10, Bytes "range.parallel_group_bytes", drawn 256..=(16 << 10);
+    /// A page of rows of this size is worth the start of several threads.
+    LARGE_PAGE_BYTES: u64 = 2 << 20, Bytes "range.parallel_page_bytes", drawn 256..=(64 << 10);
+}
 
 /// The threads that help with long scans. All ranges of a node share them.
 #[derive(Clone)]
@@ -56,8 +60,8 @@ pub(super) fn pays(request: &ScanRequest, bytes: u64, byte_limit: u64) -> bool {
     let reads_all = request.row_limit == 0 && request.read.lock.is_none() && !request.reverse;
     let Some(program) = request.program.as_ref().filter(|_| reads_all) else { return false };
     let bytes_max = match (program.output.is_partial(), grows_steadily(program)) {
-        (true, false) => SCATTERED_GROUPS_BYTES_MAX.min(byte_limit / 2),
-        (false, _) if byte_limit < LARGE_PAGE_BYTES => byte_limit / 32,
+        (true, false) => SCATTERED_GROUPS_BYTES_MAX.get().min(byte_limit / 2),
+        (false, _) if byte_limit < LARGE_PAGE_BYTES.get() => byte_limit / 32,
         _ => byte_limit / 2,
     };
     bytes <= bytes_max

@@ -20,8 +20,10 @@ use crate::raft::types::RaftEntry;
 use crate::raft::{LogStore, LogWriter};
 use crate::store::{Neighbours, is_frozen_on, remove_state};
 
-/// How many entries are in memory at once.
-const ENTRIES_MAX: u64 = 64;
+base::threshold! {
+    /// The entries that are in memory at once while a log is replayed.
+    ENTRIES_MAX: u64 = 64, Count "raft.replay_entries", drawn 1..=8;
+}
 
 /// Applies the whole log of a replica without Raft, to repair a range that has lost its quorum. It never writes the
 /// log.
@@ -72,7 +74,7 @@ impl Replayer {
         let mut is_stuck = false;
         while machine.applied.last < last && !is_stuck {
             let next = machine.applied.last.map_or(0, |last| last.index + 1);
-            let entries = log.limited_get_log_entries(next, next + ENTRIES_MAX).await?;
+            let entries = log.limited_get_log_entries(next, next + ENTRIES_MAX.get()).await?;
             if entries.is_empty() {
                 return Err(machine.corrupt(format!("the log lacks entry {next}")));
             }

@@ -135,7 +135,7 @@ impl Runs<'_> {
     }
 
     fn end_run(&mut self) {
-        if self.pieces[self.run_start..].iter().map(|piece| piece.keys).sum::<u64>() < RUN_MIN {
+        if self.pieces[self.run_start..].iter().map(|piece| piece.keys).sum::<u64>() < RUN_MIN.get() {
             self.pieces.truncate(self.run_start);
         }
         self.run_start = self.pieces.len();
@@ -199,14 +199,14 @@ impl Runs<'_> {
     /// Narrows a fragment to its keys, so that the next insert beside them does not cut it again. If it has only a few,
     /// they count like any other deleted keys.
     fn add_fragment(&mut self, fragment: Piece) -> Result<()> {
-        if self.keys_left < 2 * RUN_MIN {
-            self.add(Piece { keys: fragment.keys.max(RUN_MIN), ..fragment });
+        if self.keys_left < 2 * RUN_MIN.get() {
+            self.add(Piece { keys: fragment.keys.max(RUN_MIN.get()), ..fragment });
             return Ok(());
         }
         let mut walk = self.walk(&fragment.span)?;
         let (mut first, mut keys) = (None, 0);
         let mut more = walk.cursor().seek_to_first()?;
-        while more && keys < RUN_MIN {
+        while more && keys < RUN_MIN.get() {
             walk.enter()?;
             if first.is_none() {
                 first = Some(walk.key()?);
@@ -221,7 +221,7 @@ impl Runs<'_> {
         }
         walk.enter()?;
         let span = Span::new(first, walk.key()?.next());
-        self.add(Piece { span, keys: fragment.keys.max(RUN_MIN), is_fragment: false, ..fragment });
+        self.add(Piece { span, keys: fragment.keys.max(RUN_MIN.get()), is_fragment: false, ..fragment });
         Ok(())
     }
 }
