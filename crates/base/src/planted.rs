@@ -101,14 +101,14 @@ macro_rules! planted_bugs {
         /// Whether the bug is switched on in this thread.
         #[cfg(debug_assertions)]
         #[inline]
-        pub(crate) fn on(bug: Bug) -> bool {
+        pub fn on(bug: Bug) -> bool {
             SWITCHES.get() & (1 << bug as u32) != 0
         }
 
         /// Whether the bug is switched on: never.
         #[cfg(not(debug_assertions))]
         #[inline(always)]
-        pub(crate) const fn on(_bug: Bug) -> bool {
+        pub const fn on(_bug: Bug) -> bool {
             false
         }
     };
