@@ -1,11 +1,9 @@
 //! The log of a node, its filter, and `holdfast node log-level`, which changes the filter of a running node.
 
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
-use server::cluster::join_service::{Answer, Question};
 use server::telemetry::{LogChange, LogFilter};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -16,7 +14,6 @@ use crate::options::{NodeOptions, WrongOption};
 /// openraft logs every step of its core at INFO.
 const DEFAULT_FILTER: &str = "info,openraft=error";
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// Options of `holdfast node log-level`.
 #[derive(Args, Debug)]
@@ -112,17 +109,14 @@ pub async fn log_level(options: &LogLevelOptions) -> Result<()> {
         None => LogChange::Keep,
     };
     if !options.all {
-        println!("{}", ask(&options.node, change).await?);
+        println!("{}", change_filter(&options.node, &change).await?);
         return Ok(());
     }
-    let Answer::Nodes(nodes) = options.node.ask(Question::Nodes, ANSWER_WITHIN).await? else {
-        bail!("{} does not belong to a cluster yet", options.node.rpc_addr);
-    };
     let mut failures = Vec::new();
-    for entry in nodes.into_iter().map(|node| node.entry) {
-        match ask(&options.node.at(&entry.addr), change.clone()).await {
-            Ok(filter) => println!("node {}: {filter}", entry.node.0),
-            Err(error) => failures.push(format!("node {}: {error:#}", entry.node.0)),
+    for node in options.node.nodes().await? {
+        match change_filter(&options.node.at(&node.address), &change).await {
+            Ok(filter) => println!("node {}: {filter}", node.node_id),
+            Err(error) => failures.push(format!("node {}: {error:#}", node.node_id)),
         }
     }
     if !failures.is_empty() {
@@ -131,9 +125,6 @@ pub async fn log_level(options: &LogLevelOptions) -> Result<()> {
     Ok(())
 }
 
-async fn ask(node: &NodeOptions, change: LogChange) -> Result<String> {
-    match node.ask(Question::LogFilter(change), ANSWER_WITHIN).await? {
-        Answer::LogFilter(filter) => Ok(filter),
-        other => bail!("the node gave an unexpected answer: {other:?}"),
-    }
+async fn change_filter(options: &NodeOptions, change: &LogChange) -> Result<String> {
+    options.call(async |node| node.log_filter(change).await).await
 }

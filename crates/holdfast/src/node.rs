@@ -3,18 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Result, anyhow, bail};
-use base::NodeId;
+use admin_api::pb::{GetStatusResponse, Node, NodeState};
+use admin_api::{Client, Error};
+use anyhow::{Result, anyhow};
+use base::env::Env;
 use base::version::Version;
 use security::net::Mutual;
 use server::cluster::admin::{self, AdminError};
-use server::cluster::join_service::{Answer, NodeStatus, Question};
-use server::placement::overview::Summary;
+use server::cluster::join_service::{Answer, Question};
 
 use crate::cluster_version;
 use crate::options::{DepartureOptions, NodeCommand, NodeOptions};
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// Interval between two looks at the progress of a removal.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
@@ -23,118 +23,102 @@ pub fn run(command: NodeCommand) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         match command {
-            NodeCommand::Ls(options) => match answer(&options, Question::Nodes).await? {
-                Answer::Nodes(nodes) => {
-                    println!("{:>4}  {:<6}  address", "node", "state");
-                    for node in nodes {
-                        println!("{:>4}  {:<6}  {}", node.entry.node.0, state(&node), node.entry.addr);
-                    }
-                    Ok(())
+            NodeCommand::Ls(options) => {
+                let nodes = options.nodes().await?;
+                println!("{:>4}  {:<6}  address", "node", "state");
+                for node in nodes {
+                    println!("{:>4}  {:<6}  {}", node.node_id, state(&node), node.address);
                 }
-                other => Err(unexpected(&other)),
-            },
-            NodeCommand::Status(options) => match answer(&options, Question::Nodes).await? {
-                Answer::Nodes(nodes) => status(&options, &nodes).await,
-                other => Err(unexpected(&other)),
-            },
-            NodeCommand::Drain(options) => match answer(&options, Question::Drain).await? {
-                Answer::Draining => {
-                    println!("{} is draining", options.rpc_addr);
-                    Ok(())
-                }
-                other => Err(unexpected(&other)),
-            },
+                Ok(())
+            }
+            NodeCommand::Status(options) => status(&options).await,
+            NodeCommand::Drain(options) => {
+                options.call(async |node| node.drain().await).await?;
+                println!("{} is draining", options.rpc_addr);
+                Ok(())
+            }
             NodeCommand::LogLevel(options) => crate::logging::log_level(&options).await,
             NodeCommand::Decommission(options) => decommission(&options).await,
             NodeCommand::Recommission(options) => {
-                match answer(&options.through, Question::SetLeaving(ids(&options), false)).await? {
-                    Answer::Changed => {
-                        println!("the nodes stay in the cluster");
-                        Ok(())
-                    }
-                    other => Err(unexpected(&other)),
-                }
+                options.through.call(async |node| node.recommission(&options.nodes).await).await?;
+                println!("the nodes stay in the cluster");
+                Ok(())
             }
         }
     })
 }
 
-fn state(node: &NodeStatus) -> &'static str {
-    match (node.live, node.entry.process.0) {
-        (true, _) => "live",
-        (false, 0) => "new",
-        (false, _) => "silent",
+fn state(node: &Node) -> &'static str {
+    match node.state() {
+        NodeState::Live => "live",
+        NodeState::New => "new",
+        NodeState::Silent => "silent",
+        NodeState::Unspecified => "?",
     }
 }
 
-async fn status(options: &NodeOptions, nodes: &[NodeStatus]) -> Result<()> {
-    let (placement, lines) = match answer(options, Question::Versions).await {
-        Ok(Answer::Versions(report)) => (placement(options).await?, cluster_version::describe(&report)),
-        Ok(other) => return Err(unexpected(&other)),
+async fn status(options: &NodeOptions) -> Result<()> {
+    match options.status().await {
+        Ok(status) => {
+            show_placement(&status);
+            println!("\n{}", cluster_version::describe(&status.version_report()).join("\n"));
+        }
         Err(error) if matches!(error.downcast_ref(), Some(AdminError::TooOld { .. })) => {
-            let line = format!(
-                "{} has a binary of version {}, which reports no more",
+            let nodes = options.nodes().await?;
+            show_placement(&GetStatusResponse { nodes, ..GetStatusResponse::default() });
+            println!(
+                "\n{} has a binary of version {}, which reports no more",
                 options.rpc_addr,
                 Version::INITIAL
             );
-            (Summary::default(), vec![line])
         }
         Err(error) => return Err(error),
-    };
-    show_placement(nodes, &placement);
-    println!("\n{}", lines.join("\n"));
+    }
     Ok(())
 }
 
-fn show_placement(nodes: &[NodeStatus], placement: &Summary) {
+fn show_placement(status: &GetStatusResponse) {
     println!("node  state    replicas  leaders       size  locality");
-    for node in nodes {
-        let Some(known) = placement.node(node.entry.node) else {
-            println!("{:>4}  {}", node.entry.node.0, state(node));
+    for node in &status.nodes {
+        let id = node.node_id;
+        let Some(known) = status.placements.get(&id) else {
+            println!("{id:>4}  {}", state(node));
             continue;
         };
         let state = if known.leaving { "leaving" } else { state(node) };
-        let (size, locality) = (known.bytes as f64 / 1e6, known.locality.to_string());
-        let (id, replicas, leaders) = (known.node.0, known.replicas, known.leaders);
-        let line = format!("{id:>4}  {state:<7}  {replicas:>8}  {leaders:>7}  {size:>6.0} MB  {locality}");
+        let size = known.size_bytes as f64 / 1e6;
+        let line = format!(
+            "{id:>4}  {state:<7}  {:>8}  {:>7}  {size:>6.0} MB  {}",
+            known.replica_count, known.leader_count, known.locality
+        );
         println!("{}", line.trim_end());
     }
 }
 
-fn ids(options: &DepartureOptions) -> Vec<NodeId> {
-    options.nodes.iter().copied().map(NodeId).collect()
-}
-
 /// Starts to remove nodes, and shows how many replicas they still have until they have left.
 async fn decommission(options: &DepartureOptions) -> Result<()> {
-    let Answer::Nodes(nodes) = answer(&options.through, Question::Nodes).await? else {
-        bail!("{} does not belong to a cluster yet", options.through.rpc_addr);
-    };
-    match answer(&options.through, Question::SetLeaving(ids(options), true)).await? {
-        Answer::Changed => {}
-        other => return Err(unexpected(&other)),
-    }
+    let nodes = options.through.nodes().await?;
+    options.through.call(async |node| node.decommission(&options.nodes).await).await?;
     let mut shown = None;
     loop {
-        let mut asked = placement(&options.through).await;
+        let mut asked = options.through.status().await;
         // That node may be one of those that leave, and have stopped.
-        for node in nodes.iter().filter(|node| !ids(options).contains(&node.entry.node)) {
+        for node in nodes.iter().filter(|node| !options.nodes.contains(&node.node_id)) {
             if asked.is_err() {
-                asked = placement(&options.through.at(&node.entry.addr)).await;
+                asked = options.through.at(&node.address).status().await;
             }
         }
-        let placement = asked?;
-        let is_gone = |node: &NodeId| placement.left.contains(node) && placement.node(*node).is_none();
-        let left: Vec<NodeId> = ids(options).into_iter().filter(|node| !is_gone(node)).collect();
-        if left.is_empty() {
+        let status = asked?;
+        let replicas = |id: &u64| {
+            status.placements.get(id).map_or_else(|| "?".to_owned(), |known| known.replica_count.to_string())
+        };
+        let remaining = options.nodes.iter().filter(|id| !status.decommissioned_node_ids.contains(id));
+        let now: Vec<String> =
+            remaining.map(|id| format!("node {id}: {} replicas left", replicas(id))).collect();
+        if now.is_empty() {
             println!("done: the nodes have left the cluster. Their data directories can be deleted");
             return Ok(());
         }
-        let replicas = |node: &NodeId| {
-            placement.node(*node).map_or_else(|| "?".to_owned(), |known| known.replicas.to_string())
-        };
-        let now: Vec<String> =
-            left.iter().map(|node| format!("node {}: {} replicas left", node.0, replicas(node))).collect();
         if shown.as_ref() != Some(&now) {
             println!("{}", now.join(", "));
             shown = Some(now);
@@ -143,40 +127,50 @@ async fn decommission(options: &DepartureOptions) -> Result<()> {
     }
 }
 
-async fn placement(options: &NodeOptions) -> Result<Summary> {
-    match answer(options, Question::Placement).await? {
-        Answer::Placement(summary) => Ok(summary),
-        other => Err(unexpected(&other)),
-    }
-}
-
-async fn answer(options: &NodeOptions, question: Question) -> Result<Answer> {
-    options.ask(question, ANSWER_WITHIN).await
-}
-
 impl NodeOptions {
     /// The same options for another node.
     pub fn at(&self, addr: &str) -> NodeOptions {
         NodeOptions { rpc_addr: addr.to_owned(), certs_dir: self.certs_dir.clone() }
     }
 
-    /// Sends an admin call to the node.
+    /// Calls the API of the node.
+    pub async fn call<T>(&self, call: impl AsyncFnOnce(Client) -> Result<T, Error>) -> Result<T> {
+        let client = Client::new(self.env()?, self.rpc_addr.clone());
+        call(client).await.map_err(|error| self.explain(error))
+    }
+
+    /// The nodes of the cluster.
+    pub async fn nodes(&self) -> Result<Vec<Node>> {
+        self.call(async |node| node.nodes().await).await
+    }
+
+    /// Sends a question for which the API has no call.
     pub async fn ask(&self, question: Question, within: Duration) -> Result<Answer> {
-        let mut env = base::env::os::env();
-        if let Some(dir) = &self.certs_dir {
-            let net = Mutual::of_operator(env.net().clone(), &security::files::read_operator(dir)?)?;
-            env = env.with_net(Arc::new(net));
-        }
-        match admin::ask(&env, &self.rpc_addr, question, within).await {
-            Ok(Answer::Refused(why)) => bail!("{}: {why}", self.rpc_addr),
-            Err(error @ AdminError::Silent(_)) if self.certs_dir.is_none() => {
-                bail!("{error} (a secure cluster needs --certs-dir)")
-            }
-            answer => Ok(answer?),
+        match admin::ask(&self.env()?, &self.rpc_addr, question, within).await {
+            Ok(Answer::Refused(why)) => Err(self.explain(Error::Refused(why))),
+            answer => answer.map_err(|error| self.explain(error.into())),
         }
     }
-}
 
-fn unexpected(answer: &Answer) -> anyhow::Error {
-    anyhow!("the node gave an unexpected answer: {answer:?}")
+    async fn status(&self) -> Result<GetStatusResponse> {
+        self.call(async |node| node.status().await).await
+    }
+
+    /// An environment whose connections present the operator's certificate, if there is one.
+    fn env(&self) -> Result<Env> {
+        let env = base::env::os::env();
+        let Some(dir) = &self.certs_dir else { return Ok(env) };
+        let net = Mutual::of_operator(env.net().clone(), &security::files::read_operator(dir)?)?;
+        Ok(env.with_net(Arc::new(net)))
+    }
+
+    fn explain(&self, error: Error) -> anyhow::Error {
+        match error {
+            Error::Unanswered(AdminError::Silent(error)) if self.certs_dir.is_none() => {
+                anyhow!("{error} (a secure cluster needs --certs-dir)")
+            }
+            Error::Unanswered(error) => error.into(),
+            error => anyhow!("{}: {error}", self.rpc_addr),
+        }
+    }
 }

@@ -245,6 +245,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let known =
         dir.identity().map(|Identity { cluster, node }| server::Identity { cluster, node, founders: 1 });
     listening.set_identity(known);
+    listening.set_admin_api(admin_api::serve);
     dir.empty_temporary()?;
     let dir = Arc::new(Mutex::new(dir));
     let identify = {

@@ -1,4 +1,4 @@
-//! Admin calls: gRPC with one method, and one connection per call.
+//! Admin calls: gRPC on the rpc port. This module has the method `Ask`, and passes all others to [`Admin::call`].
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -17,20 +17,29 @@ use proto::BoxFuture;
 use proto::wire::rpc::{AskRequest, AskResponse};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tonic::body::Body;
-use tonic::transport::Endpoint;
 use tonic::transport::server::Connected;
+use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Response, Status};
-
-use crate::codec::Protobuf;
+use tonic_prost::ProstCodec;
 
 const ASK: &str = "/holdfast.rpc.Node/Ask";
 /// Some answers grow with the number of ranges, so the 4 MiB that gRPC allows by default are too few.
-const ANSWER_BYTES_MAX: usize = 1 << 30;
+pub const ANSWER_BYTES_MAX: usize = 1 << 30;
+
+/// A gRPC request that has not been decoded yet.
+pub type GrpcRequest = http::Request<Body>;
+/// The encoded response to a [`GrpcRequest`].
+pub type GrpcResponse = http::Response<Body>;
 
 /// Answers operators, and nodes that want to join the cluster.
 pub trait Admin: Send + Sync + 'static {
-    /// Answers one call.
+    /// Answers one call of `Ask`.
     fn ask(&self, question: Bytes) -> BoxFuture<'static, Vec<u8>>;
+
+    /// Answers a call of any other gRPC method. Returns `None` if its service is unknown.
+    fn call(&self, _request: GrpcRequest) -> Option<BoxFuture<'static, GrpcResponse>> {
+        None
+    }
 }
 
 /// The node did not answer in time, or not at all.
@@ -49,16 +58,9 @@ pub struct AskError {
 /// If there is no answer within `within`.
 pub async fn ask(env: &Env, addr: &str, question: Vec<u8>, within: Duration) -> Result<Bytes, AskError> {
     let error = |why: String| AskError { addr: addr.to_owned(), why };
-    let (net, to) = (env.net().clone(), addr.to_owned());
-    let connect = move || {
-        let (net, to) = (net.clone(), to.clone());
-        async move { net.connect(&to).await }
-    };
     let asking = async {
-        // gRPC requires a host name in each request. The connector ignores it and connects to `addr`.
-        let endpoint = Endpoint::from_static("http://node");
-        let channel = endpoint.connect_with_connector(Connect(connect)).await.map_err(|e| error(full(&e)))?;
-        let codec: Protobuf<AskRequest, AskResponse> = Protobuf::default();
+        let channel = connect(env, addr).await?;
+        let codec: ProstCodec<AskRequest, AskResponse> = ProstCodec::default();
         let mut grpc = tonic::client::Grpc::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
         grpc.ready().await.map_err(|e| error(full(&e)))?;
         let request = Request::new(AskRequest { question: question.into() });
@@ -67,6 +69,23 @@ pub async fn ask(env: &Env, addr: &str, question: Vec<u8>, within: Duration) -> 
     };
     let answer = tokio::time::timeout(within, asking).await;
     answer.unwrap_or_else(|_| Err(error(format!("no answer within {within:?}"))))
+}
+
+/// Opens a gRPC connection to the node at this address, over the network of `env`. It has no time limit.
+pub fn connect<'a>(env: &Env, addr: &'a str) -> BoxFuture<'a, Result<Channel, AskError>> {
+    let net = env.net().clone();
+    let to = addr.to_owned();
+    let connector = Connect(move || {
+        let net = net.clone();
+        let to = to.clone();
+        async move { net.connect(&to).await }
+    });
+    Box::pin(async move {
+        // gRPC requires a host name in each request. The connector ignores it and connects to `addr`.
+        let endpoint = Endpoint::from_static("http://node");
+        let channel = endpoint.connect_with_connector(connector).await;
+        channel.map_err(|error| AskError { addr: addr.to_owned(), why: full(&error) })
+    })
 }
 
 /// The text of an error and of all its causes. tonic's errors do not print their causes.
@@ -122,10 +141,13 @@ impl tower_service::Service<http::Request<Body>> for AdminService {
         let service = self.clone();
         Box::pin(async move {
             if request.uri().path() == ASK {
-                let codec: Protobuf<AskResponse, AskRequest> = Protobuf::default();
+                let codec: ProstCodec<AskResponse, AskRequest> = ProstCodec::default();
                 return Ok(tonic::server::Grpc::new(codec).unary(service, request).await);
             }
-            Ok(Status::unimplemented("unknown method").into_http())
+            match Admin::call(&*service.0, request) {
+                Some(responding) => Ok(responding.await),
+                None => Ok(Status::unimplemented("unknown method").into_http()),
+            }
         })
     }
 }

@@ -11,7 +11,6 @@
 
 mod admin;
 mod clock_offset;
-mod codec;
 mod greeting;
 mod last_clocks;
 mod link;
@@ -29,7 +28,7 @@ mod server_conn;
 mod traffic;
 mod versions;
 
-pub use admin::{Admin, AskError, ask};
+pub use admin::{ANSWER_BYTES_MAX, Admin, AskError, GrpcRequest, GrpcResponse, ask, connect};
 pub use last_clocks::LastClock;
 pub use listener::serve;
 pub use network::{CallError, DiskHistory, Network, Parts, Service, Timing};

@@ -120,7 +120,8 @@ impl Tls {
         let root_expires = issuers.map(|authority| authority.expires).max().unwrap_or(last.expires);
         Ok(Tls {
             sql: acceptor(Arc::new(SqlClientVerifier { inner: optional, authorities }), &[POSTGRESQL])?,
-            rpc: acceptor(required, &[])?,
+            // gRPC clients require HTTP/2 in ALPN. Nodes name no protocol, which is accepted too.
+            rpc: acceptor(required, &[b"h2".as_slice()])?,
             http: acceptor(WebPkiClientVerifier::no_client_auth(), &[])?,
             connector: connector(pem)?,
             end_point: first.end_point.clone(),

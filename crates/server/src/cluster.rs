@@ -14,6 +14,7 @@
 //!   `wait_peers`, `deadlocks`.
 
 pub mod admin;
+pub mod admin_calls;
 mod advisory_peers;
 pub mod batches;
 pub mod bootstrap;

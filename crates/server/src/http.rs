@@ -74,12 +74,14 @@ impl Health {
         self.running.get().ok_or_else(|| format!("starting: {}", self.stage.lock()))
     }
 
-    fn alive(&self) -> Result<(), String> {
+    /// The check of `/healthz`.
+    pub fn alive(&self) -> Result<(), String> {
         let has_failed = self.running.get().is_some_and(|running| !(running.alive)());
         if has_failed { Err(STORAGE_FAILED.to_owned()) } else { Ok(()) }
     }
 
-    fn ready(&self) -> Result<(), String> {
+    /// The check of `/readyz`.
+    pub fn ready(&self) -> Result<(), String> {
         let running = self.started()?;
         self.alive()?;
         if self.draining.is_cancelled() { Err("the node is draining".to_owned()) } else { (running.ready)() }

@@ -204,7 +204,8 @@ impl Node {
     /// # Errors
     /// If the rest of the cluster cannot hold the replicas, or the record of nodes that leave cannot be changed.
     pub async fn set_leaving(&self, leaving: bool) -> Result<(), String> {
-        self.join_service.set_leaving(&self.network, &[self.identity.node], leaving).await
+        let changed = self.join_service.set_leaving(&self.network, &[self.identity.node], leaving).await;
+        changed.map_err(|error| error.to_string())
     }
 
     /// Resolves with the reason when the node has failed and its process must stop.

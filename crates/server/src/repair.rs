@@ -116,6 +116,11 @@ impl Repair {
         found.ok().and_then(|found| found.clone()).unwrap_or_default()
     }
 
+    /// The status of all ranges, in key order. It is available before the node serves SQL.
+    pub(crate) async fn range_statuses(&self) -> Result<Vec<proto::RangeStatus>, proto::KvError> {
+        self.ranges.all_with_unflushed(&base::Span::all()).await
+    }
+
     /// Logs a difference. The evidence must not contain values of rows.
     fn found(&self, evidence: String) {
         tracing::error!("{evidence}");

@@ -2,19 +2,18 @@
 
 use std::time::Duration;
 
+use admin_api::pb::{RangeCheck, TableCheck, Verdict};
 use anyhow::{Result, bail};
 use base::Key;
 use clap::{Args, ValueEnum};
 use server::cluster::admin::AdminError;
-use server::cluster::join_service::Question;
-use server::repair::{RangeReport, RepairAnswer, RepairQuestion, TableReport, Verdict};
+use server::repair::{RepairAnswer, RepairQuestion};
 
 use super::{ask_repair, say, unexpected};
 use crate::options::NodeOptions;
 
-const MEET_WITHIN: Duration = Duration::from_secs(5);
-/// A table is checked by one question. Its snapshot is gone after `--gc-ttl` anyway.
-const CHECK_WITHIN: Duration = Duration::from_secs(24 * 3600);
+/// Listing the legacy objects reads the whole catalog, which may take long.
+const LIST_WITHIN: Duration = Duration::from_secs(24 * 3600);
 
 /// A check has found a difference: exit status 3.
 #[derive(Debug, thiserror::Error)]
@@ -42,7 +41,7 @@ enum Part {
 pub async fn run(options: &Options) -> Result<()> {
     let node = &options.through;
     // A wrong address must not wait as long as a check may take.
-    node.ask(Question::Nodes, MEET_WITHIN).await?;
+    node.nodes().await?;
     let (mut ranges, mut tables) = (Vec::new(), Vec::new());
     let checking = async {
         if options.only != Some(Part::Indexes) {
@@ -62,54 +61,50 @@ pub async fn run(options: &Options) -> Result<()> {
         return Err(checked.err().map_or_else(|| Inconsistent.into(), |error| error.context(Inconsistent)));
     }
     checked?;
-    if any(Verdict::Incomplete) {
+    // A verdict that only a newer binary knows reads as unspecified.
+    if any(Verdict::Incomplete) || any(Verdict::Unspecified) {
         bail!("not everything could be checked");
     }
     Ok(())
 }
 
-async fn check_ranges(node: &NodeOptions, verdicts: &mut Vec<Verdict>) -> Result<()> {
-    let mut from = Key::MIN;
-    while from < Key::MAX {
-        let answer = ask_repair(node, RepairQuestion::CheckRanges(from), CHECK_WITHIN).await?;
-        let RepairAnswer::Ranges(reports) = answer else { return Err(unexpected(&node.rpc_addr)) };
-        from = reports.last().ok_or_else(|| unexpected(&node.rpc_addr))?.span.end.clone();
-        reports.iter().for_each(show_range);
-        verdicts.extend(reports.iter().map(RangeReport::verdict));
-    }
-    Ok(())
+async fn check_ranges(options: &NodeOptions, verdicts: &mut Vec<Verdict>) -> Result<()> {
+    let mut each = |check: RangeCheck| {
+        show_range(&check);
+        verdicts.push(check.verdict());
+    };
+    options.call(async |node| node.check_replicas(&mut each).await).await
 }
 
-fn show_range(report: &RangeReport) {
-    let range = report.range.0;
-    match (&report.index, report.verdict()) {
+fn show_range(check: &RangeCheck) {
+    let RangeCheck { range_id, log_index, .. } = check;
+    match (&check.error, check.verdict()) {
         (_, Verdict::Consistent) => return,
-        (Err(why), _) => say(format_args!("range {range} from {} was not checked: {why}", report.span.start)),
-        (Ok(index), Verdict::Incomplete) => {
-            say(format_args!("range {range} was checked in part at log index {index}"))
+        (Some(why), _) => {
+            let start = Key::from(check.start_key.as_slice());
+            say(format_args!("range {range_id} from {start} was not checked: {why}"));
         }
-        (Ok(index), Verdict::Inconsistent) => {
-            say(format_args!("range {range} is not consistent at log index {index}"))
+        (None, Verdict::Incomplete | Verdict::Unspecified) => {
+            say(format_args!("range {range_id} was checked in part at log index {log_index}"))
+        }
+        (None, Verdict::Inconsistent) => {
+            say(format_args!("range {range_id} is not consistent at log index {log_index}"))
         }
     }
-    report.lines(true).iter().for_each(|line| say(format_args!("  {line}")));
+    check.replicas.iter().for_each(|replica| say(format_args!("  {}", replica.description)));
 }
 
-async fn check_tables(node: &NodeOptions, verdicts: &mut Vec<Verdict>) -> Result<()> {
-    let answer = ask_repair(node, RepairQuestion::Tables, CHECK_WITHIN).await?;
-    let RepairAnswer::Tables(tables) = answer else { return Err(unexpected(&node.rpc_addr)) };
-    for (id, name) in tables {
-        let answer = ask_repair(node, RepairQuestion::CheckTable(id, name.clone()), CHECK_WITHIN).await?;
-        let RepairAnswer::Table(report) = answer else { return Err(unexpected(&node.rpc_addr)) };
-        show_table(&name, &report);
-        verdicts.push(report.verdict());
-    }
-    Ok(())
+async fn check_tables(options: &NodeOptions, verdicts: &mut Vec<Verdict>) -> Result<()> {
+    let mut each = |check: TableCheck| {
+        show_table(&check);
+        verdicts.push(check.verdict());
+    };
+    options.call(async |node| node.check_indexes(&mut each).await).await
 }
 
 /// Lists the objects that keep the meaning of version 0.2.0. They are consistent, so the exit status does not change.
 async fn list_legacy_objects(node: &NodeOptions) -> Result<()> {
-    let objects = match ask_repair(node, RepairQuestion::LegacyObjects, CHECK_WITHIN).await {
+    let objects = match ask_repair(node, RepairQuestion::LegacyObjects, LIST_WITHIN).await {
         Ok(RepairAnswer::LegacyObjects(objects)) => objects,
         Ok(_) => return Err(unexpected(&node.rpc_addr)),
         // That node knows only one meaning.
@@ -129,17 +124,18 @@ async fn list_legacy_objects(node: &NodeOptions) -> Result<()> {
     Ok(())
 }
 
-fn show_table(name: &str, report: &TableReport) {
+fn show_table(report: &TableCheck) {
+    let name = &report.table;
     if let Some(why) = &report.error {
         say(format_args!("table {name} was not checked: {why}"));
     }
-    if report.count > 0 {
-        say(format_args!("table {name} with {} rows is not consistent", report.rows));
+    if report.problem_count > 0 {
+        say(format_args!("table {name} with {} rows is not consistent", report.row_count));
     }
     for problem in &report.problems {
         say(format_args!("  index {}: {} {}", problem.index, problem.kind, problem.values));
     }
-    if let more @ 1.. = report.count.saturating_sub(report.problems.len() as u64) {
+    if let more @ 1.. = report.problem_count.saturating_sub(report.problems.len() as u64) {
         say(format_args!("  and {more} more"));
     }
 }

@@ -31,6 +31,9 @@ use super::identity::Identity;
 use super::join_service::{Answer, Question};
 use super::upgrade::VersionReport;
 
+/// Why a founder refuses the calls of operators.
+pub(super) const NO_CLUSTER: &str = "the node belongs to no cluster yet";
+
 /// Interval between two rounds of questions.
 const ROUND: Duration = Duration::from_millis(100);
 /// Timeout of a question.
@@ -115,7 +118,7 @@ impl Bootstrap {
                 let here = Versions { wanted: self.version, ..Versions::at(Version::OLDEST) };
                 Answer::Versions(VersionReport { here, nodes: Vec::new() })
             }
-            _ => Answer::Refused("the node belongs to no cluster yet".to_owned()),
+            _ => Answer::Refused(NO_CLUSTER.to_owned()),
         }
     }
 

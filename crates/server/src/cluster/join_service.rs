@@ -5,25 +5,24 @@ use std::sync::Arc;
 
 use base::NodeId;
 use base::version::{Inactive, Version};
-use bytes::Bytes;
 use parking_lot::Mutex;
-use proto::BoxFuture;
 use rpc::{Network, NodeEntry};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use txn::{Coordinator, TxnOptions};
 
-use super::admin;
-use super::bootstrap::{Bootstrap, Founder};
+use super::bootstrap::{Bootstrap, Founder, NO_CLUSTER};
 use super::identity::Identity;
 use super::upgrade::{self, VersionReport};
 use crate::clock::{self, ClockReading, SteadyClock};
-use crate::placement::departures::{self, Member};
+use crate::placement::departures::{self, DepartureError, Member};
 use crate::placement::overview::{Overview, Summary};
 use crate::repair::{Repair, RepairAnswer, RepairQuestion};
 use crate::telemetry::{LogChange, LogFilter};
 
-/// An admin call. New variants go to the end, here and in [`Answer`], and released ones never change ([`admin`]).
+const NOT_RUNNING: &str = "the node is starting or stopping";
+
+/// An admin call. New variants go to the end, here and in [`Answer`], and released ones never change ([`super::admin`]).
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Question {
     /// Asks whether the node belongs to a cluster.
@@ -232,7 +231,21 @@ impl JoinService {
         self.drain.subscribe()
     }
 
-    async fn answer(self: Arc<Self>, question: Question) -> Answer {
+    /// The connections to the cluster, or why the node has none.
+    pub(super) fn network(&self) -> Result<Network, String> {
+        match &*self.role.lock() {
+            Role::Starting => Err(NOT_RUNNING.to_owned()),
+            Role::Bootstrap(_) => Err(NO_CLUSTER.to_owned()),
+            Role::Member(_, network) => Ok(network.clone()),
+        }
+    }
+
+    /// The checks and repairs of the node, once its replicas are open.
+    pub(super) fn repair(&self) -> Result<Repair, String> {
+        self.repair.lock().clone().ok_or_else(|| "the node is starting".to_owned())
+    }
+
+    pub(super) async fn answer(self: Arc<Self>, question: Question) -> Answer {
         // Also while the node waits for its cluster: then its log is needed most.
         if let Question::LogFilter(change) = question {
             return self.change_log_filter(change);
@@ -247,7 +260,7 @@ impl JoinService {
             Role::Member(identity, network) => Some((*identity, network.clone())),
         };
         let Some((identity, network)) = member else {
-            return Answer::Refused("the node is starting or stopping".to_owned());
+            return Answer::Refused(NOT_RUNNING.to_owned());
         };
         match question {
             Question::Meet => Answer::Member(identity),
@@ -280,12 +293,11 @@ impl JoinService {
             Question::SetLeaving(nodes, leaving) => self
                 .set_leaving(&network, &nodes, leaving)
                 .await
-                .map_or_else(Answer::Refused, |()| Answer::Changed),
-            Question::Repair(question) => {
-                let repair = self.repair.lock().clone();
-                let Some(repair) = repair else { return Answer::Refused("the node is starting".to_owned()) };
-                repair.answer(question).await.map_or_else(Answer::Refused, Answer::Repair)
-            }
+                .map_or_else(|error| Answer::Refused(error.to_string()), |()| Answer::Changed),
+            Question::Repair(question) => match self.repair() {
+                Ok(repair) => repair.answer(question).await.map_or_else(Answer::Refused, Answer::Repair),
+                Err(why) => Answer::Refused(why),
+            },
         }
     }
 
@@ -330,15 +342,17 @@ impl JoinService {
         network: &Network,
         nodes: &[NodeId],
         leaving: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), DepartureError> {
         if leaving {
             let active = network.version().require(Version::PLACEMENT, "decommissioning");
-            active.map_err(|inactive| format!("{inactive}. {}", Inactive::HINT))?;
+            active
+                .map_err(|inactive| DepartureError::Impossible(format!("{inactive}. {}", Inactive::HINT)))?;
         }
         let (coordinator, overview) = (self.coordinator.lock().clone(), self.overview.lock().clone());
         let known = overview.and_then(|overview| Some((overview.summary(), overview.zones()?)));
-        let (coordinator, (summary, zones)) =
-            coordinator.zip(known).ok_or("the cluster does not serve yet")?;
+        let (coordinator, (summary, zones)) = coordinator
+            .zip(known)
+            .ok_or_else(|| DepartureError::Unavailable("the cluster does not serve yet".to_owned()))?;
         let member = |NodeEntry { node, .. }| Member {
             node,
             live: network.is_live(node),
@@ -347,7 +361,7 @@ impl JoinService {
         let (members, nodes): (Vec<Member>, _) =
             (network.nodes().into_iter().map(member).collect(), nodes.to_vec());
         let change = move |all: &mut _| departures::set_leaving(all, &nodes, leaving, &members, &zones);
-        departures::update(&coordinator, change).await.map(drop)
+        departures::try_update(&coordinator, change).await.map(drop)
     }
 }
 
@@ -367,14 +381,4 @@ async fn next_id(coordinator: &Arc<Coordinator>, above: u64) -> Result<NodeId, t
         })
     });
     taken.await
-}
-
-/// [`JoinService`] as the handler of admin calls on the rpc port.
-pub struct AdminCalls(pub Arc<JoinService>);
-
-impl rpc::Admin for AdminCalls {
-    fn ask(&self, question: Bytes) -> BoxFuture<'static, Vec<u8>> {
-        let join_service = self.0.clone();
-        Box::pin(async move { admin::serve(&question, |question| join_service.answer(question)).await })
-    }
 }

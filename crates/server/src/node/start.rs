@@ -37,10 +37,11 @@ use super::health;
 use super::quorum_wait::QuorumWait;
 use super::readiness::Readiness;
 use super::{END_TIMEOUT, Identify, Node, StartError, StopOnDrop, failure, poisoned};
+use crate::cluster::admin_calls::{AdminApi, AdminCalls};
 use crate::cluster::call_service::Handlers;
 use crate::cluster::disk_history::DiskHistory;
 use crate::cluster::gateways::OtherGateways;
-use crate::cluster::join_service::{AdminCalls, JoinService};
+use crate::cluster::join_service::JoinService;
 use crate::cluster::peers::Peers;
 use crate::cluster::range_status::RangeStatuses;
 use crate::cluster::range_transport::{RaftTransport, RangeTransport};
@@ -89,6 +90,7 @@ pub struct Listening {
     sql_port: Port,
     rpc_port: Port,
     rpc_pending: Pending,
+    admin_api: AdminApi,
     http_addr: String,
     http: JoinHandle<()>,
     running: StopOnDrop,
@@ -127,6 +129,7 @@ impl Listening {
             sql_port,
             rpc_port,
             rpc_pending,
+            admin_api: |calls| -> Arc<dyn rpc::Admin> { Arc::new(calls) },
             http_addr: http_port.addr,
             http,
             running,
@@ -136,6 +139,11 @@ impl Listening {
     /// Sets [`Config::identity`], which is known only when the engines are open.
     pub fn set_identity(&mut self, identity: Option<Identity>) {
         self.config.identity = identity;
+    }
+
+    /// Adds gRPC services to the rpc port. Without them, it answers only `Ask`.
+    pub fn set_admin_api(&mut self, api: AdminApi) {
+        self.admin_api = api;
     }
 
     /// See [`Node::start`].
@@ -166,6 +174,7 @@ impl Listening {
                 sql_port,
                 rpc_port,
                 rpc_pending,
+                admin_api,
                 http_addr,
                 http,
                 running,
@@ -194,7 +203,7 @@ impl Listening {
                     reload::run(env.clone(), security, metrics.clone(), reload.clone(), start.stop());
                 start.spawn("certificates", reloading);
             }
-            let member = start.join_cluster(rpc_port, rpc_pending, identify).await?;
+            let member = start.join_cluster(rpc_port, rpc_pending, admin_api, identify).await?;
             let opening = async {
                 let ranges = start.open_ranges(&member).await?;
                 let sql = start.start_sql(&member, &ranges, &sql_addr).await?;
@@ -286,11 +295,16 @@ impl Start {
         &mut self,
         rpc_port: Port,
         pending: Pending,
+        admin_api: AdminApi,
         identify: Identify,
     ) -> Result<Member, StartError> {
         let (env, log) = (self.env.clone(), self.engines.log.clone());
         let open = watch::Sender::new(None);
-        let admin = Arc::new(AdminCalls(self.join_service.clone()));
+        let admin = admin_api(AdminCalls {
+            join_service: self.join_service.clone(),
+            health: Arc::downgrade(&self.health),
+            stop: self.stop(),
+        });
         self.spawn(
             "rpc",
             rpc::serve(env.clone(), rpc_port.listener, pending, admin, open.subscribe(), self.stop()),

@@ -28,6 +28,20 @@ pub enum Departure {
 /// The nodes that leave or have left.
 pub type Departures = BTreeMap<NodeId, Departure>;
 
+/// Why nodes cannot be decommissioned, or taken back.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DepartureError {
+    /// The node with this id is not a member.
+    #[error("the cluster has no node {0}")]
+    UnknownNode(u64),
+    /// The state of the cluster forbids the change.
+    #[error("{0}")]
+    Impossible(String),
+    /// The record cannot be reached now. The change may have been made all the same.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
 fn encode(departures: &Departures) -> Result<Vec<u8>, txn::Error> {
     let stored: Vec<(u64, bool)> =
         departures.iter().map(|(node, departure)| (node.0, *departure == Departure::Left)).collect();
@@ -53,6 +67,15 @@ pub async fn update(
     coordinator: &Arc<Coordinator>,
     change: impl Fn(&mut Departures) -> Result<(), String> + Send + Sync + 'static,
 ) -> Result<Departures, String> {
+    let change = move |all: &mut Departures| change(all).map_err(DepartureError::Impossible);
+    try_update(coordinator, change).await.map_err(|error| error.to_string())
+}
+
+/// As [`update`], for a caller that needs the kind of the error.
+pub(crate) async fn try_update(
+    coordinator: &Arc<Coordinator>,
+    change: impl Fn(&mut Departures) -> Result<(), DepartureError> + Send + Sync + 'static,
+) -> Result<Departures, DepartureError> {
     let change = Arc::new(change);
     let changed = coordinator.run(TxnOptions::default(), move |txn| {
         let change = change.clone();
@@ -68,7 +91,9 @@ pub async fn update(
             Ok(done.map(|()| after))
         })
     });
-    changed.await.map_err(|error| format!("the list of nodes that leave is unavailable: {error}"))?
+    changed.await.map_err(|error| {
+        DepartureError::Unavailable(format!("the list of nodes that leave is unavailable: {error}"))
+    })?
 }
 
 /// A node of the cluster, for [`set_leaving`].
@@ -92,15 +117,17 @@ pub fn set_leaving(
     leaving: bool,
     members: &[Member],
     zones: &ZoneMap,
-) -> Result<(), String> {
+) -> Result<(), DepartureError> {
     let before: Vec<&Member> =
         members.iter().filter(|member| !departures.contains_key(&member.node)).collect();
     for node in nodes {
         match (departures.get(node), leaving) {
             (Some(Departure::Left), true) => {}
-            (Some(Departure::Left), false) => return Err(format!("node {} has left the cluster", node.0)),
+            (Some(Departure::Left), false) => {
+                return Err(DepartureError::Impossible(format!("node {} has left the cluster", node.0)));
+            }
             _ if !members.iter().any(|member| member.node == *node) => {
-                return Err(format!("the cluster has no node {}", node.0));
+                return Err(DepartureError::UnknownNode(node.0));
             }
             (_, true) => drop(departures.insert(*node, Departure::Leaving)),
             (_, false) => drop(departures.remove(node)),
@@ -108,7 +135,11 @@ pub fn set_leaving(
     }
     let stays = |member: &&Member| member.live && !departures.contains_key(&member.node);
     let after: Vec<&Member> = members.iter().filter(stays).collect();
-    if leaving { zones.zones().try_for_each(|zone| check(zone, &before, &after)) } else { Ok(()) }
+    if leaving {
+        zones.zones().try_for_each(|zone| check(zone, &before, &after)).map_err(DepartureError::Impossible)
+    } else {
+        Ok(())
+    }
 }
 
 /// Whether the nodes `after` can hold as many replicas of a zone as the nodes `before`.
@@ -158,7 +189,7 @@ mod tests {
         let mut departures = Departures::new();
         commands.iter().try_for_each(|nodes| {
             let nodes: Vec<NodeId> = nodes.iter().copied().map(NodeId).collect();
-            set_leaving(&mut departures, &nodes, true, &members, &zones)
+            set_leaving(&mut departures, &nodes, true, &members, &zones).map_err(|error| error.to_string())
         })
     }
 

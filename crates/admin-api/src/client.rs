@@ -1,0 +1,173 @@
+//! [`Client`]: calls the API of one node, for the command line.
+
+use std::time::Duration;
+
+use base::env::Env;
+use futures::TryStreamExt as _;
+use server::telemetry::LogChange;
+use tonic::transport::Channel;
+use tonic::{Code, Response, Status, Streaming};
+
+use crate::pb::admin_client::AdminClient;
+use crate::questions::{Respondent, Results};
+use crate::{Error, pb};
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// The limit for each result of a check. The snapshot of a table is gone after `--gc-ttl` anyway.
+const CHECK_WITHIN: Duration = Duration::from_secs(24 * 3600);
+
+/// Calls one node, over a new connection for each call. `proto/admin.proto` describes the calls.
+///
+/// A node of release 0.3.0 or older answers UNIMPLEMENTED and does nothing. The client then repeats the call by `Ask`.
+pub struct Client {
+    env: Env,
+    addr: String,
+}
+
+impl Client {
+    /// Creates a client for the rpc port at `addr`. For a secure node, the network of `env` must add TLS.
+    pub fn new(env: Env, addr: String) -> Client {
+        Client { env, addr }
+    }
+
+    /// Calls `ListNodes`.
+    pub async fn nodes(&self) -> Result<Vec<pb::Node>, Error> {
+        match self.call(async |mut api| api.list_nodes(pb::ListNodesRequest {}).await).await? {
+            Some(response) => Ok(response.nodes),
+            None => self.older(ANSWER_WITHIN).nodes().await,
+        }
+    }
+
+    /// Calls `GetStatus`.
+    pub async fn status(&self) -> Result<pb::GetStatusResponse, Error> {
+        match self.call(async |mut api| api.get_status(pb::GetStatusRequest {}).await).await? {
+            Some(response) => Ok(response),
+            None => self.older(ANSWER_WITHIN).status().await,
+        }
+    }
+
+    /// Calls `Drain`.
+    pub async fn drain(&self) -> Result<(), Error> {
+        match self.call(async |mut api| api.drain(pb::DrainRequest {}).await).await? {
+            Some(_) => Ok(()),
+            None => self.older(ANSWER_WITHIN).drain().await,
+        }
+    }
+
+    /// Calls `Decommission`.
+    pub async fn decommission(&self, node_ids: &[u64]) -> Result<(), Error> {
+        let request = pb::DecommissionRequest { node_ids: node_ids.to_vec() };
+        match self.call(async |mut api| api.decommission(request).await).await? {
+            Some(_) => Ok(()),
+            None => self.older(ANSWER_WITHIN).set_leaving(node_ids, true).await,
+        }
+    }
+
+    /// Calls `Recommission`.
+    pub async fn recommission(&self, node_ids: &[u64]) -> Result<(), Error> {
+        let request = pb::RecommissionRequest { node_ids: node_ids.to_vec() };
+        match self.call(async |mut api| api.recommission(request).await).await? {
+            Some(_) => Ok(()),
+            None => self.older(ANSWER_WITHIN).set_leaving(node_ids, false).await,
+        }
+    }
+
+    /// Calls `GetLogFilter`, `SetLogFilter` or `ResetLogFilter`. Returns the filter that applies then.
+    pub async fn log_filter(&self, change: &LogChange) -> Result<String, Error> {
+        let calling = self.call(async |mut api| match change.clone() {
+            LogChange::Keep => api.get_log_filter(pb::GetLogFilterRequest {}).await,
+            LogChange::Set(filter) => api.set_log_filter(pb::SetLogFilterRequest { filter }).await,
+            LogChange::Reset => api.reset_log_filter(pb::ResetLogFilterRequest {}).await,
+        });
+        match calling.await? {
+            Some(response) => Ok(response.filter),
+            None => Ok(self.older(ANSWER_WITHIN).log_filter(change.clone()).await?.filter),
+        }
+    }
+
+    /// Calls `CheckReplicas`, and passes each result to `each` when it arrives.
+    pub async fn check_replicas(&self, each: &mut dyn FnMut(pb::RangeCheck)) -> Result<(), Error> {
+        match self.call(async |mut api| api.check_replicas(pb::CheckReplicasRequest {}).await).await? {
+            Some(checks) => self.receive(checks, each).await,
+            None => for_each(self.older(CHECK_WITHIN).check_replicas(), each).await,
+        }
+    }
+
+    /// Calls `CheckIndexes`, and passes each result to `each` when it arrives.
+    pub async fn check_indexes(&self, each: &mut dyn FnMut(pb::TableCheck)) -> Result<(), Error> {
+        // The node reads the catalog before it responds.
+        let calling = self
+            .call_within(CHECK_WITHIN, async |mut api| api.check_indexes(pb::CheckIndexesRequest {}).await);
+        match calling.await? {
+            Some(checks) => self.receive(checks, each).await,
+            None => for_each(self.older(CHECK_WITHIN).check_indexes().await?, each).await,
+        }
+    }
+
+    async fn call<T>(
+        &self,
+        method: impl AsyncFnOnce(AdminClient<Channel>) -> Result<Response<T>, Status>,
+    ) -> Result<Option<T>, Error> {
+        self.call_within(ANSWER_WITHIN, method).await
+    }
+
+    /// Connects and calls a method. Returns `None` if the node is older than the API.
+    async fn call_within<T>(
+        &self,
+        within: Duration,
+        method: impl AsyncFnOnce(AdminClient<Channel>) -> Result<Response<T>, Status>,
+    ) -> Result<Option<T>, Error> {
+        let calling = async {
+            let channel =
+                rpc::connect(&self.env, &self.addr).await.map_err(|error| self.silent(error.why))?;
+            match method(AdminClient::new(channel).max_decoding_message_size(rpc::ANSWER_BYTES_MAX)).await {
+                Ok(response) => Ok(Some(response.into_inner())),
+                Err(status) if status.code() == Code::Unimplemented => Ok(None),
+                Err(status) => Err(self.failure(&status)),
+            }
+        };
+        self.limit(within, calling).await?
+    }
+
+    async fn receive<T>(&self, mut results: Streaming<T>, each: &mut dyn FnMut(T)) -> Result<(), Error> {
+        loop {
+            match self.limit(CHECK_WITHIN, results.message()).await? {
+                Ok(Some(result)) => each(result),
+                Ok(None) => return Ok(()),
+                Err(status) => return Err(self.failure(&status)),
+            }
+        }
+    }
+
+    async fn limit<T>(&self, within: Duration, work: impl Future<Output = T>) -> Result<T, Error> {
+        tokio::time::timeout(within, work)
+            .await
+            .map_err(|_| self.silent(format!("no answer within {within:?}")))
+    }
+
+    fn older(&self, within: Duration) -> Respondent {
+        Respondent::Remote { env: self.env.clone(), addr: self.addr.clone(), within }
+    }
+
+    /// Tells a refusal of the node from a failure of the connection, which tonic reports as a status too.
+    fn failure(&self, status: &Status) -> Error {
+        let refusals = [Code::InvalidArgument, Code::NotFound, Code::FailedPrecondition, Code::Unavailable];
+        let why = status.message().to_owned();
+        if refusals.contains(&status.code()) && std::error::Error::source(status).is_none() {
+            Error::Refused(why)
+        } else {
+            self.silent(why)
+        }
+    }
+
+    fn silent(&self, why: String) -> Error {
+        Error::Unanswered(rpc::AskError { addr: self.addr.clone(), why }.into())
+    }
+}
+
+async fn for_each<T>(mut results: Results<T>, each: &mut dyn FnMut(T)) -> Result<(), Error> {
+    while let Some(result) = results.try_next().await? {
+        each(result);
+    }
+    Ok(())
+}
