@@ -1,13 +1,23 @@
 //! `holdfast demo`: a cluster of child processes on loopback, for trying Holdfast out.
 
+mod log_file;
+
 use std::io::{BufRead as _, BufReader};
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
+use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use tokio::sync::mpsc;
 
+use self::log_file::LogFile;
 use crate::options::{DemoOptions, WrongOption};
+
+/// The directory of the logs, beside the data of the nodes.
+const LOGS: &str = "logs";
+/// After this time without progress, the demo says where to find out what the nodes wait for.
+const SLOW_START: Duration = Duration::from_secs(20);
 
 /// Starts the nodes, prints how to connect, waits for Ctrl-C or SIGTERM, and stops the nodes.
 pub fn run(options: &DemoOptions) -> Result<()> {
@@ -54,8 +64,7 @@ async fn demo(options: &DemoOptions) -> Result<()> {
                     starting = starting.saturating_sub(1);
                 }
                 Event::Ended => {
-                    let status = nodes[at].child.wait()?;
-                    nodes[at].ended = true;
+                    let status = nodes[at].reap()?;
                     // The other nodes would wait for it forever.
                     ensure!(starting == 0, "a node did not start ({status}); the reason is above");
                     ensure!(nodes.len() > 1, "the node has stopped ({status})");
@@ -63,12 +72,18 @@ async fn demo(options: &DemoOptions) -> Result<()> {
                     println!("\nnode {id} has stopped ({status}). Press Enter to restart it.");
                 }
             },
-            Some(()) = lines.recv() => {
-                for at in 0..nodes.len() {
-                    if nodes[at].ended {
-                        nodes[at] = Node::start(&specs[at], &specs, &sender)?;
+            Some(line) = lines.recv() => match line.trim().strip_prefix("kill") {
+                Some(name) => kill(&mut nodes, name.trim())?,
+                None => {
+                    for at in 0..nodes.len() {
+                        if nodes[at].ended {
+                            nodes[at] = Node::start(&specs[at], &specs, &sender)?;
+                        }
                     }
                 }
+            },
+            () = tokio::time::sleep(SLOW_START), if starting > 0 => {
+                eprintln!("The nodes are still starting. Their logs are in {}.", dir.join(LOGS).display());
             }
         }
     }
@@ -88,7 +103,12 @@ fn print_cluster(nodes: &[Node], dir: &Path, temporary: bool) {
     let mut by_id: Vec<&Node> = nodes.iter().collect();
     by_id.sort_by_key(|node| &node.id);
     by_id.into_iter().for_each(Node::print);
+    println!("  console   http://{}/", nodes[0].http_addr);
     println!("  metrics   http://{}/metrics", nodes[0].http_addr);
+    println!("  logs      {}", dir.join(LOGS).display());
+    if nodes.len() > 1 {
+        println!("  kill      type `kill N` here, where N is the number or the SQL port of a node");
+    }
     println!("  stop      Ctrl-C");
     if temporary {
         println!("The data will be deleted at the end. Use --data-dir DIR to keep them.");
@@ -97,12 +117,23 @@ fn print_cluster(nodes: &[Node], dir: &Path, temporary: bool) {
     }
 }
 
-/// Receives a message for each line that is typed on the terminal.
-fn terminal_lines() -> mpsc::UnboundedReceiver<()> {
+/// Sends SIGKILL to the node with this id or SQL port.
+fn kill(nodes: &mut [Node], name: &str) -> Result<()> {
+    let port = format!(":{name}");
+    let mut serving = nodes.iter_mut().filter(|node| !node.ended && !node.id.is_empty());
+    match serving.find(|node| node.id == name || node.sql_addr.ends_with(&port)) {
+        Some(node) => node.child.kill().context("cannot kill the node")?,
+        None => println!("`kill` needs the number or the SQL port of a running node, as in `kill 2`."),
+    }
+    Ok(())
+}
+
+/// Receives each line that is typed on the terminal.
+fn terminal_lines() -> mpsc::UnboundedReceiver<String> {
     let (typed, lines) = mpsc::unbounded_channel();
     tokio::task::spawn_blocking(move || {
         for line in std::io::stdin().lines() {
-            if line.is_err() || typed.send(()).is_err() {
+            if !line.is_ok_and(|line| typed.send(line).is_ok()) {
                 return;
             }
         }
@@ -115,6 +146,7 @@ struct NodeSpec {
     number: usize,
     dir: PathBuf,
     external_io_dir: PathBuf,
+    log: PathBuf,
     sql_addr: String,
     rpc_addr: String,
     http_addr: String,
@@ -134,12 +166,15 @@ fn specs(options: &DemoOptions, dir: &Path) -> Result<Vec<NodeSpec>> {
                 format!("--sql-port {}: the other ports would be out of range", options.sql_port)
             })
         };
+        let sql_port = port(5433)?;
         Ok(NodeSpec {
             number: usize::from(number),
             dir: dir.join(format!("node{}", number + 1)),
             // One for all, because the nodes get their ids in any order.
             external_io_dir: options.external_io_dir.clone().unwrap_or_else(|| dir.join("external")),
-            sql_addr: addr(port(5433)?),
+            // Named after the port, because the id is not known yet.
+            log: dir.join(LOGS).join(format!("{sql_port}.log")),
+            sql_addr: addr(sql_port),
             rpc_addr: addr(port(7433)?),
             http_addr: addr(port(8433)?),
         })
@@ -162,6 +197,7 @@ struct Node {
     /// Its node id in the cluster; empty until it serves.
     id: String,
     child: Child,
+    log: LogFile,
     sql_addr: String,
     http_addr: String,
     ended: bool,
@@ -188,6 +224,8 @@ impl Node {
             let join: Vec<&str> = all.iter().map(|spec| spec.rpc_addr.as_str()).collect();
             command.args(["--join", &join.join(",")]);
         }
+        let log = LogFile::open(&spec.log)?;
+        command.stderr(log.writer()?);
         let mut child =
             command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().context("cannot start a node")?;
         let stdout = child.stdout.take().context("a node without standard output")?;
@@ -201,7 +239,7 @@ impl Node {
             let _over = events.send((number, Event::Ended));
         });
         let (id, sql_addr, http_addr) = Default::default();
-        Ok(Node { id, child, sql_addr, http_addr, ended: false })
+        Ok(Node { id, child, log, sql_addr, http_addr, ended: false })
     }
 
     fn print(&self) {
@@ -217,12 +255,21 @@ impl Node {
         }
     }
 
+    /// Waits until the process has ended. If it has failed, and was not killed, shows the reason from its log.
+    fn reap(&mut self) -> Result<ExitStatus> {
+        let status = self.child.wait()?;
+        self.ended = true;
+        if !status.success() && status.signal() != Some(libc::SIGKILL) {
+            self.log.show_end()?;
+        }
+        Ok(status)
+    }
+
     fn wait_for_end(&mut self) -> Result<()> {
         if self.ended {
             return Ok(());
         }
-        let status = self.child.wait()?;
-        self.ended = true;
+        let status = self.reap()?;
         if status.success() { Ok(()) } else { Err(anyhow!("node {} ended with {status}", self.id)) }
     }
 }

@@ -19,6 +19,7 @@ impl Demo {
             .args(arguments)
             // Set for another cluster, it must not reach the nodes.
             .env("HOLDFAST_CERTS_DIR", "elsewhere")
+            .env_remove("HOLDFAST_LOG")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -70,6 +71,12 @@ async fn count(url: &str) -> i64 {
 async fn a_node_can_be_killed_and_restarted() {
     let mut demo = Demo::start(&["--sql-port", "0"]);
     let nodes: Vec<String> = (1..=3).map(|node| demo.line_with(&format!("node {node} "))).collect();
+    demo.line_with("console   http://127.0.0.1:");
+    let logs = demo.line_with("  logs ");
+    let logs =
+        std::fs::read_dir(logs.trim_start_matches("  logs ").trim()).expect("the directory of the logs");
+    let logs = logs.map(|log| std::fs::read_to_string(log.expect("a file").path()).expect("text"));
+    assert_eq!(logs.filter(|log| log.contains("serving")).count(), 3);
     assert_eq!(count(url_and_kill(&nodes[0]).0).await, 1);
     let killed = Command::new("sh").args(["-c", url_and_kill(&nodes[1]).1]).status().expect("it runs");
     assert!(killed.success());
@@ -78,9 +85,15 @@ async fn a_node_can_be_killed_and_restarted() {
     demo.child.stdin.as_mut().expect("piped").write_all(b"\n").expect("typed");
     let again = demo.line_with("node 2 ");
     assert_eq!(count(url_and_kill(&again).0).await, 3);
+    demo.child.stdin.as_mut().expect("piped").write_all(b"kill 9\nkill 3\n").expect("typed");
+    demo.line_with("`kill` needs the number");
+    demo.line_with("node 3 has stopped");
     demo.terminate();
     demo.line_with("stopping");
     assert!(demo.child.wait().expect("it ends").success());
+    let mut errors = String::new();
+    demo.child.stderr.take().expect("piped").read_to_string(&mut errors).expect("text");
+    assert!(!errors.contains("INFO"), "{errors}");
 }
 
 #[test]
