@@ -16,6 +16,7 @@
 pub mod checker;
 mod paced;
 mod permits;
+mod rate_limit;
 #[cfg(test)]
 mod tests;
 mod write_rate;
@@ -28,6 +29,7 @@ use base::metrics::Registry;
 pub use paced::{wait_for_slice, yield_point};
 pub use permits::Permit;
 use permits::{Permits, Queue};
+pub use rate_limit::RateLimit;
 use write_rate::WriteRate;
 
 /// The keys of one slice of bulk work: a few milliseconds, even if each one needs a seek.

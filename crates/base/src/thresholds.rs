@@ -22,7 +22,7 @@ use std::time::Duration;
 
 pub use draw::{Draw, DrawError, PINS_VARIABLE, SEED_VARIABLE};
 
-/// Declares a static [`Threshold`] of type `usize`, `u64`, `u32` or `Duration`, and adds it to the registry.
+/// Declares a static [`Threshold`] of type `usize`, `u64`, `u32`, `bool` or `Duration`, and adds it to the registry.
 ///
 /// ```
 /// base::threshold! {
@@ -61,6 +61,11 @@ pub fn all() -> Vec<&'static Entry> {
     entries
 }
 
+/// The thresholds that are cluster settings, sorted by name.
+pub fn settable() -> Vec<&'static Entry> {
+    all().into_iter().filter(|entry| entry.settable.is_some()).collect()
+}
+
 /// The threshold with this name.
 pub fn find(name: &str) -> Option<&'static Entry> {
     all().into_iter().find(|entry| entry.name == name)
@@ -90,7 +95,11 @@ pub struct Entry {
     /// The default, or the value that a test has drawn.
     initial: AtomicU64,
     current: AtomicU64,
+    /// The operator's value, or [`NOT_SET`].
+    setting: AtomicU64,
 }
+
+const NOT_SET: u64 = u64::MAX;
 
 /// What the numbers of an [`Entry`] count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,6 +110,8 @@ pub enum Unit {
     Bytes,
     /// Milliseconds. The code reads a `Duration`.
     Time,
+    /// 0 for off, and 1 for on. The code reads a `bool`.
+    Switch,
 }
 
 /// What [`threshold!`](crate::threshold) hands to the linker.
@@ -132,6 +143,12 @@ macro_rules! threshold_type {
             pub fn changed(&self) -> Option<$type> {
                 let $number = self.entry.value();
                 if $number == self.entry.default { None } else { Some($from_number) }
+            }
+
+            /// The value that an operator has set for the cluster, or else that of the node's flag.
+            pub fn setting_or(&self, flag: $type) -> $type {
+                let Some($number) = self.entry.setting() else { return flag };
+                $from_number
             }
 
             #[doc(hidden)]
@@ -172,6 +189,7 @@ macro_rules! threshold_type {
 }
 
 threshold_type!(u64, |value| value, |number| number);
+threshold_type!(bool, |value| value as u64, |number| number != 0);
 threshold_type!(u32, |value| value as u64, |number| number as u32);
 threshold_type!(usize, |value| value as u64, |number| number as usize);
 threshold_type!(Duration, |value| value.as_millis() as u64, |number| Duration::from_millis(number));
@@ -188,12 +206,18 @@ impl Entry {
         self.initial.load(Relaxed)
     }
 
+    /// The value that an operator has set, if any.
+    pub fn setting(&self) -> Option<u64> {
+        Some(self.setting.load(Relaxed)).filter(|value| *value != NOT_SET)
+    }
+
     /// Applies an operator's setting. Returns false, and changes nothing, if the value is not a settable one.
     #[must_use]
     pub fn set(&self, value: u64) -> bool {
         let allowed = self.settable.as_ref().is_some_and(|range| range.contains(&value));
         if allowed {
             self.current.store(value, Relaxed);
+            self.setting.store(value, Relaxed);
         }
         allowed
     }
@@ -201,6 +225,7 @@ impl Entry {
     /// Removes an operator's setting.
     pub fn reset(&self) {
         self.current.store(self.initial(), Relaxed);
+        self.setting.store(NOT_SET, Relaxed);
     }
 
     /// What the threshold decides: the first paragraph of its comment.
@@ -212,7 +237,17 @@ impl Entry {
     const fn new(name: &'static str, unit: Unit, default: u64, comment: &'static [&'static str]) -> Entry {
         let initial = AtomicU64::new(default);
         let current = AtomicU64::new(default);
-        Entry { name, unit, default, drawn: None, settable: None, comment, initial, current }
+        Entry {
+            name,
+            unit,
+            default,
+            drawn: None,
+            settable: None,
+            comment,
+            initial,
+            current,
+            setting: AtomicU64::new(NOT_SET),
+        }
     }
 }
 
@@ -220,6 +255,7 @@ impl Unit {
     /// Shows a number as PostgreSQL shows a setting, in the largest unit that divides it: `64kB`, `90s`.
     pub fn show(self, number: u64) -> String {
         let units: &[(u64, &str)] = match self {
+            Unit::Switch => return (number != 0).to_string(),
             Unit::Count => &[],
             Unit::Bytes => &[(1 << 40, "TB"), (1 << 30, "GB"), (1 << 20, "MB"), (1 << 10, "kB"), (1, "B")],
             Unit::Time => &[(86_400_000, "d"), (3_600_000, "h"), (60_000, "min"), (1000, "s"), (1, "ms")],
@@ -256,7 +292,9 @@ mod tests {
         assert_eq!(WAIT.changed(), None);
         assert!(wait.set(10));
         assert_eq!(WAIT.changed(), Some(Duration::from_millis(10)));
+        assert_eq!(WAIT.setting_or(Duration::ZERO), Duration::from_millis(10));
         wait.reset();
+        assert_eq!(WAIT.setting_or(Duration::ZERO), Duration::ZERO);
         assert_eq!(WAIT.get(), Duration::from_secs(2));
         assert!(!ROWS.entry().set(8));
         assert_eq!(ROWS.get(), 1024);

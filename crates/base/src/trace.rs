@@ -28,6 +28,12 @@ pub use kind::{Kind, Part};
 pub use parent::TraceParent;
 pub use recording::{Context, Recorded, Recording, SpanGuard, SpanRecord};
 
+crate::threshold! {
+    /// How many of a million transactions without a traceparent are traced, on nodes that export traces.
+    /// Replaces `--trace-sample-ratio`.
+    pub SAMPLES_PER_MILLION: u64 = 10_000, Count "sql.trace.samples_per_million", settable 0..=1_000_000;
+}
+
 thread_local! {
     static CURRENT: RefCell<Option<Context>> = const { RefCell::new(None) };
 }

@@ -4,6 +4,7 @@
 //!   02 a c <node>                  the challenge of a node that has advisory locks and does not answer
 //!   02 a b                         only deleted: the fence for commits that are dated back (`txn::backdating`)
 //!   02 a d                         the nodes that leave or have left the cluster
+//!   02 a g                         the cluster settings
 //!   02 a h                         the secret that seals the handles of unknown commits
 //!   02 a i                         the next free id
 //!   02 a j …                       jobs and schedules (`jobs::keys`)
@@ -144,6 +145,11 @@ pub fn name_lock(name: &ObjectName, object: &Descriptor) -> Option<Key> {
         routine.inputs().for_each(|param| put_u32(&mut key, param.ty.oid()));
     }
     Some(Key::from(key))
+}
+
+/// The values of all cluster settings.
+pub fn cluster_settings() -> Key {
+    Key::from(apart(b'g'))
 }
 
 /// The secret that seals the handles of unknown commits.

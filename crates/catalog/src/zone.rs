@@ -19,6 +19,13 @@ pub use map::ZoneMap;
 
 use crate::DescriptorId;
 
+base::threshold! {
+    /// The size at which a range is split, unless its zone sets `range_max_bytes`. Replaces `--range-max-bytes`.
+    pub RANGE_MAX_BYTES: u64 = 256 << 20, Bytes "kv.range_split.max_bytes", settable RANGE_BYTES_MIN..=1 << 40;
+    /// Whether old row versions and the rows of dropped tables are removed. The disks fill while it is off.
+    pub COLLECTS_GARBAGE: bool = true, Switch "kv.gc.enabled", settable false..=true;
+}
+
 /// The object of the zone `RANGE default`. No descriptor has this id.
 pub const DEFAULT: DescriptorId = DescriptorId(0);
 /// The object of the zone `RANGE system`. No descriptor has this id.
@@ -69,7 +76,7 @@ impl Default for Zone {
     fn default() -> Zone {
         Zone {
             range_min_bytes: None,
-            range_max_bytes: 256 << 20,
+            range_max_bytes: RANGE_MAX_BYTES.entry().default,
             gc_ttl: Duration::from_secs(4 * 3600),
             num_replicas: 3,
             spare_replicas: 0,

@@ -22,6 +22,11 @@ use crate::error::{corrupt, from_txn, out_of_memory};
 use crate::node::Node;
 use crate::sample::Sample;
 
+base::threshold! {
+    /// Whether tables are analyzed in the background after many of their rows have changed.
+    IS_ENABLED: bool = true, Switch "sql.stats.automatic_collection.enabled", settable false..=true;
+}
+
 /// The pause between two rounds.
 const ROUND: Duration = Duration::from_secs(60);
 /// A table is analyzed when this many rows and this part of its rows have changed.
@@ -87,6 +92,9 @@ impl Node {
                 return Ok(());
             }
             self.read_statistics().await?;
+            if !IS_ENABLED.get() {
+                return Ok(());
+            }
             for id in self.changes.take_due(&self.catalog.latest()) {
                 if let Err(error) = self.analyze_table(id).await {
                     tracing::info!(

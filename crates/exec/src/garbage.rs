@@ -8,7 +8,7 @@ use proto::BoxFuture;
 use crate::node::Node;
 use crate::{dropped_data, temporary};
 
-/// The pause after a failure.
+/// The pause after a failure, and while garbage collection is switched off.
 const TRY_AGAIN: Duration = Duration::from_secs(60);
 
 impl Node {
@@ -20,7 +20,11 @@ impl Node {
                 // Temporary schemas first, because removing them drops tables.
                 let schemas = temporary::collect(&self).await;
                 let mut wait: Option<Duration> = None;
-                for result in [schemas, dropped_data::collect(&self).await] {
+                let rows = match catalog::zone::COLLECTS_GARBAGE.get() {
+                    true => dropped_data::collect(&self).await,
+                    false => Ok(Some(TRY_AGAIN)),
+                };
+                for result in [schemas, rows] {
                     let next = match result {
                         Ok(next) => next,
                         Err(error) => {

@@ -97,6 +97,15 @@ const EVENT: Columns = &[
     ("moment", Numeric),
 ];
 const CONNECTION: Columns = &[("connection_name", Text), ("connection_uri", Text), ("connection_type", Text)];
+const CLUSTER_SETTING: Columns = &[
+    ("variable", Text),
+    ("value", Text),
+    ("setting_type", Text),
+    ("description", Text),
+    ("default_value", Text),
+    ("origin", Text),
+    ("allowed_values", Text),
+];
 
 /// The columns of a statement, unless it returns no rows.
 pub(crate) fn fields(command: &JobCommand) -> Option<Vec<Field>> {
@@ -118,7 +127,12 @@ pub(crate) fn fields(command: &JobCommand) -> Option<Vec<Field>> {
         C::ShowBackup => OBJECT,
         C::ShowHistory { .. } => EVENT,
         C::ShowConnections => CONNECTION,
-        C::ControlJob(_)
+        C::ShowClusterSettings => CLUSTER_SETTING,
+        C::ShowClusterSetting(name) => {
+            return Some(vec![Field::computed(name, crate::cluster_settings::column_type(name).into())]);
+        }
+        C::SetClusterSetting(_)
+        | C::ControlJob(_)
         | C::ControlSchedule { .. }
         | C::CreateConnection(_)
         | C::AlterConnection

@@ -50,6 +50,7 @@ mod builds;
 mod builtins;
 pub mod cancel;
 pub mod changefeeds;
+mod cluster_settings;
 mod commit_handle;
 mod conflict;
 pub mod connections;

@@ -56,6 +56,8 @@ pub struct NodeConfig {
     pub commit_max: Duration,
     /// The settings of ranges where no zone configuration says otherwise.
     pub zone: Zone,
+    /// The values of the flags that cluster settings replace, by the name of the setting. They are only shown.
+    pub flag_values: Vec<(&'static str, u64)>,
     /// Clients authenticate, and privileges are always checked.
     pub secure: bool,
     /// See [`Node::check_destination`].
@@ -81,6 +83,7 @@ impl Default for NodeConfig {
             garbage_ttl: Duration::from_secs(600),
             commit_max: Duration::ZERO,
             zone: Zone::default(),
+            flag_values: Vec::new(),
             secure: false,
             allowed_destinations: None,
             audit_file: None,
@@ -138,6 +141,7 @@ pub struct Node {
     pub(crate) runs_builds: AtomicBool,
     pub(crate) barriers: Arc<StoredBarriers>,
     pub(crate) catalog: Arc<StoredCatalog>,
+    pub(crate) cluster_settings: crate::cluster_settings::ClusterSettings,
     pub(crate) layouts: LayoutCache,
     pub(crate) sequences: Sequences,
     pub(crate) channels: Channels,
@@ -281,6 +285,7 @@ impl Node {
             statement_metrics,
             rmw_prediction: RmwPrediction::default(),
             digest_key,
+            cluster_settings: Default::default(),
             handle_secret: OnceLock::new(),
             idempotency: Default::default(),
             garbage: tokio::sync::Notify::new(),
@@ -309,6 +314,7 @@ impl Node {
                     _ => {}
                 }
             }
+            self.load_cluster_settings().await?;
             self.table_locks.learn_gates().await;
             self.advisory.sweep().await
         })

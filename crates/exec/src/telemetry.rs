@@ -26,6 +26,14 @@ pub struct TraceExport {
     pub sample_ratio: f64,
 }
 
+impl TraceExport {
+    /// The share that the cluster setting gives, or else `sample_ratio`.
+    pub fn current_ratio(&self) -> f64 {
+        let per_million = base::trace::SAMPLES_PER_MILLION.entry().setting();
+        per_million.map_or(self.sample_ratio, |samples| samples as f64 / 1e6)
+    }
+}
+
 /// The place of a statement's span in a trace.
 #[derive(Clone, Copy, Debug)]
 pub struct SpanIds {

@@ -1,6 +1,6 @@
 //! Reads the zone configurations: for SHOW ZONE CONFIGURATION, and for the node, which places the ranges.
 
-use catalog::zone::{self, Filter, ZoneConfig, ZoneMap};
+use catalog::zone::{self, Filter, Zone, ZoneConfig, ZoneMap};
 use catalog::{DescriptorId, Snapshot};
 use datum::deparse::quote_name;
 use datum::error::sqlstate;
@@ -11,12 +11,21 @@ use sql::statement::ZoneOf;
 use crate::node::Node;
 
 impl Node {
-    /// The zone of each key now, in a cluster of so many nodes.
+    /// The zone of each key now, in a cluster of so many nodes. The same read brings the cluster settings up to date.
     ///
     /// # Errors
     /// If the catalog cannot be read.
     pub fn zones(&self, nodes: usize) -> BoxFuture<'_, Result<ZoneMap>> {
-        Box::pin(async move { Ok(ZoneMap::new(&*self.newest_catalog().await?, &self.config.zone, nodes)) })
+        Box::pin(async move {
+            let catalog = self.follow_settings_and_catalog().await?;
+            Ok(ZoneMap::new(&catalog, &self.default_zone(), nodes))
+        })
+    }
+
+    /// The settings of ranges where no zone configuration says otherwise.
+    pub fn default_zone(&self) -> Zone {
+        let flags = &self.config.zone;
+        Zone { range_max_bytes: zone::RANGE_MAX_BYTES.setting_or(flags.range_max_bytes), ..flags.clone() }
     }
 
     /// A condition that no node meets is most likely misspelled.
@@ -41,7 +50,7 @@ impl Node {
     /// The rows of SHOW ZONE CONFIGURATION: one object with all its settings, or all objects with their own ones.
     pub(crate) async fn show_zones(&self, catalog: &Snapshot, of: Option<&ZoneOf>) -> Result<Batch> {
         let nodes = self.ranges.localities().await.len();
-        let whole = |of| (of, catalog.zone(of, &self.config.zone, nodes).config());
+        let whole = |of| (of, catalog.zone(of, &self.default_zone(), nodes).config());
         let shown: Vec<(DescriptorId, ZoneConfig)> = match of {
             Some(of) => vec![whole(object(catalog, of)?)],
             None => {

@@ -22,6 +22,15 @@ use crate::run::Run;
 use crate::worker::{Planner, Worker};
 use crate::{Jobs, State, keys};
 
+base::threshold! {
+    /// How many pieces of one backup, restore or schema change a node runs at once.
+    PIECES_AT_ONCE: usize = 2, Count "jobs.max_pieces_per_job", settable 1..=8;
+    /// How many pieces of all jobs a node runs at once. It still takes one piece of each job, so that none starves.
+    ALL_PIECES_AT_ONCE: usize = 4, Count "jobs.max_pieces_per_node", settable 1..=16;
+    /// Whether schedules start their backups and row TTL jobs when they are due.
+    FIRES_SCHEDULES: bool = true, Switch "jobs.scheduler.enabled", settable false..=true;
+}
+
 /// The time between two heartbeats, and between two looks while there are jobs.
 const TICK: Duration = Duration::from_secs(1);
 /// The time between two looks while there are none. A node that creates one sends a message, but may die before that.
@@ -30,10 +39,8 @@ const IDLE_TICK: Duration = Duration::from_secs(30);
 const SILENT_MAX: Duration = Duration::from_secs(5);
 /// How long a piece is left to the node that should run it, while that node has room for it.
 const NEAR_WAIT: Duration = Duration::from_secs(2);
-/// The pieces of one job that a node runs at once.
-const PIECES_AT_ONCE: usize = 2;
-/// The pieces of all jobs that a node runs at once. It still takes one piece of each job, so that none starves.
-const ALL_PIECES_AT_ONCE: usize = 4;
+/// The time between two looks while a schedule is due and schedules are switched off.
+const SUSPENDED_TICK: Duration = Duration::from_secs(5);
 
 /// The kinds of jobs and schedules that a node can run, by name.
 #[derive(Clone, Default)]
@@ -164,6 +171,10 @@ impl Runner {
         for schedule in live.schedules.iter().filter(|schedule| !schedule.is_paused) {
             let Some(planner) = self.kinds.planner(&schedule.kind) else { continue };
             if schedule.next_run <= now {
+                if !FIRES_SCHEDULES.get() {
+                    pauses.push(SUSPENDED_TICK);
+                    continue;
+                }
                 self.jobs.fire(schedule.id, planner).await?;
             }
             pauses.push(until(schedule.next_run));
@@ -229,7 +240,8 @@ impl Runner {
         let is_busy = |node| {
             let held =
                 pieces.iter().filter(|piece| piece.claim.holder.is_some_and(|holder| holder.node == node));
-            held.count() >= PIECES_AT_ONCE || !self.jobs.peers.get().is_some_and(|peers| peers.is_live(node))
+            held.count() >= PIECES_AT_ONCE.get()
+                || !self.jobs.peers.get().is_some_and(|peers| peers.is_live(node))
         };
         let mut open: Vec<_> = pieces.iter().filter(|piece| piece.state == PieceState::Open).collect();
         open.sort_by_key(|piece| piece.near != Some(me));
@@ -258,7 +270,7 @@ impl Runner {
         let tasks = self.tasks.lock();
         let pieces = tasks.keys().filter(|id| id.piece.is_some());
         let of_job = pieces.clone().filter(|id| id.job == job.id).count();
-        of_job == 0 || of_job < PIECES_AT_ONCE && pieces.count() < ALL_PIECES_AT_ONCE
+        of_job == 0 || of_job < PIECES_AT_ONCE.get() && pieces.count() < ALL_PIECES_AT_ONCE.get()
     }
 
     fn new_holder(&self) -> Holder {

@@ -24,7 +24,13 @@ use crate::plan::{Plan, Source};
 use crate::planted::{self, Bug};
 use crate::{Service, number};
 
-const BATCH_ROWS: u64 = 100;
+base::threshold! {
+    /// The rows per second that row TTL deletes from a table without `ttl_delete_rate_limit`; 0 means no limit.
+    DEFAULT_RATE: u64 = 0, Count "sql.ttl.default_delete_rate_limit", settable 0..=1_000_000_000;
+    /// The rows that row TTL deletes in one transaction from a table without `ttl_delete_batch_size`.
+    BATCH_ROWS: u64 = 100, Count "sql.ttl.default_delete_batch_size", settable 1..=BATCH_ROWS_MAX;
+}
+
 /// The optimiser does not look up longer lists of keys.
 const BATCH_ROWS_MAX: u64 = 500;
 
@@ -77,16 +83,22 @@ impl<'a> Deleter<'a> {
         Ok(Deleter { service, plan, source, saver, until, progress, session, left: Leftovers::default() })
     }
 
-    /// Returns the rows that stay. `None` if it has stopped because the plan no longer holds.
+    /// Returns the rows that stay. `None` if it has stopped because the plan no longer holds, or row TTL is off.
     pub async fn delete(mut self, keys: &[RowKey]) -> jobs::Result<Option<Leftovers>> {
         let plan = self.plan;
         let limit = |option: &str| number(&plan.table.ttl, option).filter(|value| *value > 0);
-        let rate = limit(TTL_DELETE_RATE_LIMIT).into_iter().chain(limit(TTL_SELECT_RATE_LIMIT)).min();
-        // A batch has the rows of one second at most.
-        let size = limit(TTL_DELETE_BATCH_SIZE).unwrap_or(BATCH_ROWS).min(rate.unwrap_or(u64::MAX));
-        for batch in keys.chunks(size.min(BATCH_ROWS_MAX) as usize) {
+        let mut rest = keys;
+        while !rest.is_empty() {
+            // An operator may change the defaults between two batches.
+            let deletions = number(&plan.table.ttl, TTL_DELETE_RATE_LIMIT).unwrap_or(DEFAULT_RATE.get());
+            let rate =
+                limit(TTL_SELECT_RATE_LIMIT).into_iter().chain([deletions]).filter(|rate| *rate > 0).min();
+            // A batch has the rows of one second at most.
+            let size = limit(TTL_DELETE_BATCH_SIZE).unwrap_or(BATCH_ROWS.get()).min(rate.unwrap_or(u64::MAX));
+            let (batch, later) = rest.split_at(rest.len().min(size.min(BATCH_ROWS_MAX) as usize));
+            rest = later;
             let began = Instant::now();
-            if !self.delete_batch(batch).await? {
+            if !crate::IS_ENABLED.get() || !self.delete_batch(batch).await? {
                 return Ok(None);
             }
             if let Some(rate) = rate {

@@ -101,6 +101,9 @@ async fn run(service: &Service, job: &Run) -> jobs::Result<Outcome> {
     }
     let (mut last_plan, mut saved) = (None, Instant::now());
     let has_searched_all = loop {
+        if !crate::IS_ENABLED.get() {
+            break false;
+        }
         last_plan = Plan::current(service, DescriptorId(table), last_plan).await?;
         let Some(plan) = last_plan.as_ref().filter(|plan| !plan.table.ttl.is_paused()) else { break false };
         let Some(page) = plan.read(service, &progress.position, until).await? else { break true };

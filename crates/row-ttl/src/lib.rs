@@ -26,6 +26,11 @@ use jobs::Kinds;
 
 use crate::metrics::Metrics;
 
+base::threshold! {
+    /// Whether row TTL deletes expired rows. When it is switched off, the job of a table ends after its current batch.
+    IS_ENABLED: bool = true, Switch "sql.ttl.job.enabled", settable false..=true;
+}
+
 /// Row TTL at one node.
 pub struct Service {
     node: Arc<exec::Node>,

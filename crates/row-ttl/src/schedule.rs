@@ -76,7 +76,7 @@ impl Planner for TtlPlanner {
     fn advance(&self, schedule: &mut Schedule, event: Event<'_>, now: Timestamp) -> Result<Vec<NewJob>> {
         let Event::Ended { job, details } = event else {
             schedule.due_since = None;
-            let table = schedule.id().owner().filter(|_| !schedule.is_running());
+            let table = schedule.id().owner().filter(|_| crate::IS_ENABLED.get() && !schedule.is_running());
             let job = table.map(|table| NewJob {
                 kind: KIND,
                 description: format!("delete expired rows: {}", schedule.name()),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use base::map::HashMap;
 use base::metrics::{Counter, Registry};
 use base::{RangeId, Timestamp};
-use catalog::zone::ZoneMap;
+use catalog::zone::{COLLECTS_GARBAGE, ZoneMap};
 use hybrid_clock::Clock;
 use proto::{GcRequest, KvError, Request, Response};
 use replica::Store;
@@ -116,6 +116,9 @@ async fn pass(
     seen.retain(|range, _| ids.contains(range));
     turns.retain(|range, _| ids.contains(range));
     for descriptor in led {
+        if !COLLECTS_GARBAGE.get() {
+            break;
+        }
         let (range, before) = (descriptor.id, store.applied(descriptor.id));
         // With a later threshold than the range accepts, it would count as clean while it still has garbage.
         let ttl = zones.gc_ttl(&descriptor.span).max(pace.retention);

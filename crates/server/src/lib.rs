@@ -27,6 +27,7 @@ mod reclaim;
 mod recovery;
 mod reload;
 pub mod repair;
+mod settings;
 pub mod telemetry;
 
 pub use backup::Limits as BackupLimits;

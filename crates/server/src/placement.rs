@@ -31,6 +31,8 @@ use std::time::Duration;
 pub use catalog::zone::RANGE_BYTES_MIN;
 pub use locality::Locality;
 
+use crate::settings::{MERGE_AFTER, RANGE_REQUESTS_MAX};
+
 /// When ranges are split and merged.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
@@ -49,8 +51,8 @@ impl Default for Limits {
         let bytes = catalog::zone::Zone::default().range_max_bytes;
         Limits {
             bytes,
-            requests: 2_500,
-            merge_after: Duration::from_secs(300),
+            requests: RANGE_REQUESTS_MAX.entry().default,
+            merge_after: Duration::from_millis(MERGE_AFTER.entry().default),
             size_check_interval: replica::Config::default().size_check_interval,
         }
     }

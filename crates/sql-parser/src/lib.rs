@@ -15,6 +15,7 @@ pub mod ast;
 mod backup;
 mod changefeed;
 pub mod clause;
+mod cluster_settings;
 mod copy;
 mod cursor;
 mod ddl;

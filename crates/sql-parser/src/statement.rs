@@ -17,6 +17,11 @@ impl Parser<'_> {
         {
             return Ok(statement);
         }
+        if matches!(t.kw, K::SET | K::RESET | K::SHOW)
+            && let Some(statement) = self.cluster_setting_statement()?
+        {
+            return Ok(statement);
+        }
         match t.kw {
             K::SELECT | K::VALUES | K::TABLE => Ok(Statement::Query(Box::new(self.query()?))),
             _ if t.tok == Tok::Punct(b'(') => Ok(Statement::Query(Box::new(self.query()?))),

@@ -47,6 +47,7 @@ const MODULES: &Table = &[
             "builtins",
             "cancel",
             "changefeeds",
+            "cluster_settings",
             "commit_handle",
             "conflict",
             "counters",

@@ -15,10 +15,18 @@ use crate::error::OrJobError as _;
 use crate::{Service, spans};
 
 base::threshold! {
+    /// The bytes of rows per second that each node copies into backups, before compression; 0 means no limit.
+    RATE: u64 = 0, Bytes "backup.max_rate", settable 0..=1 << 40;
+}
+
+base::threshold! {
     /// The most exports of an incremental backup of databases or tables. They may cover other tables, whose changes
     /// are left out.
     EXPORTS_MAX: usize = 32, Count "backup.exports", drawn 1..=4;
 }
+
+/// A piece asks the rate limit whenever it has copied this many bytes.
+const PACED_BYTES: u64 = 64 << 10;
 
 /// What a piece has written. As a checkpoint, its span ends where the next attempt goes on.
 #[derive(Serialize, Deserialize)]
@@ -72,6 +80,7 @@ impl Service {
             sum.into_iter().for_each(|(part, sum)| sums.add(&selection.parts[part].span, sum));
         };
         let mut last: Option<Key> = None;
+        let mut unpaid_bytes = 0;
         loop {
             if changes.page.is_empty() || state.page.is_empty() {
                 changes.fill(self, details).await?;
@@ -99,6 +108,10 @@ impl Service {
                     output.piece.span.end = entry.key.clone();
                     run.save(encode(&output)).await?;
                 }
+            }
+            unpaid_bytes += entry.bytes() as u64;
+            if unpaid_bytes >= PACED_BYTES {
+                self.backup_rate.pay(std::mem::take(&mut unpaid_bytes), || RATE.get()).await;
             }
             output.totals.bytes += entry.bytes() as u64;
             match selection.parts[part].kind {

@@ -17,6 +17,11 @@ use crate::Service;
 use crate::error::OrJobError as _;
 
 base::threshold! {
+    /// The bytes of rows per second that each node writes for restores; 0 means no limit.
+    RATE: u64 = 0, Bytes "restore.max_rate", settable 0..=1 << 40;
+}
+
+base::threshold! {
     /// The size of one commit of a restore. A batch in one range commits with one log entry, and leaves no intents.
     BATCH_BYTES: usize = 1 << 20, Bytes "backup.restore_batch_bytes", drawn 512..=(16 << 10);
     /// The batches that a piece of a restore commits at the same time.
@@ -177,6 +182,7 @@ impl<'a> Batches<'a> {
             batch.last = key;
         }
         if let Some(batch) = &batch {
+            self.service.restore_rate.pay(batch.bytes as u64, || RATE.get()).await;
             self.split_before(batch).await;
         }
         Ok(batch)
@@ -186,7 +192,7 @@ impl<'a> Batches<'a> {
     async fn split_before(&mut self, batch: &Batch) {
         let node = self.service.node();
         if let Some((first, _)) =
-            batch.rows.first().filter(|_| self.bytes_in_range >= node.config.zone.range_max_bytes / 2)
+            batch.rows.first().filter(|_| self.bytes_in_range >= node.default_zone().range_max_bytes / 2)
         {
             self.bytes_in_range = 0;
             let split = node.ranges.split_at(first.clone()).await;

@@ -37,7 +37,7 @@ impl Ddl<'_> {
             }
         }
         // Other objects may inherit what has changed.
-        let (catalog, flags) = (self.catalog(), &self.node.config.zone);
+        let (catalog, flags) = (self.catalog(), &self.node.default_zone());
         catalog.zone_configs().try_for_each(|(of, _)| catalog.zone(of, flags, 0).check())
     }
 }

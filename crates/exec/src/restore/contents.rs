@@ -98,7 +98,7 @@ pub(super) async fn unmet_zones(node: &Node, draft: &Draft) -> Vec<Error> {
     let mut warnings = Vec::new();
     for (_, descriptor) in &draft.restored {
         let Descriptor::Zone(of, config) = descriptor else { continue };
-        let is_consistent = draft.catalog.zone(*of, &node.config.zone, 0).check();
+        let is_consistent = draft.catalog.zone(*of, &node.default_zone(), 0).check();
         if let Err(error) = node.check_localities(config).await.and(is_consistent) {
             let what = describe(&draft.catalog, *of);
             let message =

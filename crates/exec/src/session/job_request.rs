@@ -193,6 +193,14 @@ impl JobRequest {
                 self.skip_missing(dropped, *if_exists)?;
                 done
             }
+            C::SetClusterSetting(name) => {
+                let value = self.text(Argument::SettingValue);
+                node.set_cluster_setting(name, value.as_deref(), &self.session.shared.login.session.name)
+                    .await?;
+                done
+            }
+            C::ShowClusterSetting(name) => Reply::Rows(vec![vec![node.show_cluster_setting(name).await?]]),
+            C::ShowClusterSettings => Reply::Rows(node.show_cluster_settings().await?),
             C::ShowJobs => rows(&self.visible_jobs().await?, job_rows::job),
             C::ShowJob { when_complete: false } => rows(&[self.job().await?], job_rows::job),
             C::ShowJob { when_complete: true } => Reply::StatusWhenComplete(self.job().await?.id),

@@ -110,7 +110,7 @@ impl Session {
             None if error.code() != sqlstate::STATEMENT_COMPLETION_UNKNOWN => error,
             None | Some(Outstanding::Request) => error
                 .detail("The statement may have taken effect.")
-                .hint("See SHOW JOBS, SHOW SCHEDULES or SHOW EXTERNAL CONNECTIONS."),
+                .hint("See SHOW JOBS, SHOW SCHEDULES, SHOW EXTERNAL CONNECTIONS or SHOW CLUSTER SETTINGS."),
             Some(Outstanding::Job(JobId(id))) => {
                 error.fields_mut().message.push_str(&format!("; job {id} continues"));
                 error.hint(format!("CANCEL JOB {id} stops it, and SHOW JOB WHEN COMPLETE {id} waits for it."))
@@ -142,6 +142,14 @@ impl Session {
     }
 
     fn check_job_command(&mut self, command: &JobCommand) -> Result<()> {
+        if matches!(command, JobCommand::ShowClusterSetting(_) | JobCommand::ShowClusterSettings) {
+            return match self.statement_session().rights.user.has_role(catalog::system::READ_ALL_SETTINGS) {
+                true => Ok(()),
+                false => Err(denied(
+                    "must be superuser or have privileges of pg_read_all_settings to show cluster settings",
+                )),
+            };
+        }
         let shows_jobs = matches!(
             command,
             JobCommand::ShowJobs | JobCommand::ShowJob { .. } | JobCommand::ShowChangefeeds
@@ -156,7 +164,9 @@ impl Session {
         if !is_public && !self.statement_session().rights.user.unrestricted {
             return Err(denied(format!("must be superuser to run {}", command.tag())));
         }
-        if !shows_jobs {
+        if let JobCommand::SetClusterSetting(_) = command {
+            self.node.require_version(Version::RELEASE_0_4, command.tag())?;
+        } else if !shows_jobs {
             self.node.require_version(Version::RELEASE_0_3, command.tag())?;
         }
         if self.shared.is_read_only()

@@ -17,6 +17,13 @@ use crate::api::Completion;
 use crate::settings::Fast;
 use crate::telemetry::{Report, SpanIds, shorten};
 
+base::threshold! {
+    /// Statements that take at least this long are logged in all sessions, whatever their
+    /// `log_min_duration_statement` is; 0 leaves the choice to that setting.
+    SLOW_AFTER: Duration = Duration::ZERO, Time "sql.log.slow_query.latency_threshold",
+        settable Duration::ZERO..=Duration::from_secs(86_400);
+}
+
 /// What a session needs to observe its statements.
 #[derive(Default)]
 pub(super) struct Observer {
@@ -61,6 +68,12 @@ impl Observer {
         (self.slow_after, self.setting) = (settings.slow_after, settings.trace_parent);
     }
 
+    /// The lower one of the limits that the session and the cluster have for slow statements.
+    fn slow_limit(&self) -> Option<Duration> {
+        let of_cluster = Some(SLOW_AFTER.get()).filter(|limit| !limit.is_zero());
+        self.slow_after.into_iter().chain(of_cluster).min()
+    }
+
     /// The context of the statement under way.
     pub fn context(&self) -> Option<Context> {
         self.running.as_ref().map(|running| running.recording.context())
@@ -81,7 +94,7 @@ impl Observer {
 
 impl Session {
     fn is_observed(&self) -> bool {
-        self.observer.slow_after.is_some() || self.node.config.traces.is_some()
+        self.observer.slow_limit().is_some() || self.node.config.traces.is_some()
     }
 
     /// The monotonic clock, if statements may be recorded.
@@ -185,12 +198,13 @@ impl Session {
     }
 
     fn begin_recording(&mut self, earlier: &[(Kind, Duration)]) {
-        let Observer { slow_after, setting, comment, transaction, .. } = self.observer;
+        let slow_after = self.observer.slow_limit();
+        let Observer { setting, comment, transaction, .. } = self.observer;
         let parent = comment.or(setting).or(transaction.flatten());
         let sampled = self.node.config.traces.as_ref().is_some_and(|export| match parent {
             Some(parent) => parent.sampled,
-            None if transaction.is_some() || export.sample_ratio <= 0.0 => false,
-            None => self.node.env.rng().next_f64() < export.sample_ratio,
+            None if transaction.is_some() || export.current_ratio() <= 0.0 => false,
+            None => self.node.env.rng().next_f64() < export.current_ratio(),
         });
         let ids = sampled.then(|| self.new_span(parent));
         let own = ids.map(|ids| TraceParent { trace_id: ids.trace, span_id: ids.span, sampled });

@@ -1,19 +1,20 @@
 //! [`SnapshotRate`]: how fast this node sends snapshots, so that they leave room for requests.
 
-use std::time::Duration;
-
-use admission::Admission;
+use admission::{Admission, RateLimit};
 use base::metrics::Counter;
-use parking_lot::Mutex;
-use tokio::time::Instant;
 
 use super::snapshot_progress::SnapshotsSent;
+
+base::threshold! {
+    /// The bytes per second that each node sends to new replicas, for rebalancing and for repairs.
+    /// Replaces `--rebalance-rate`.
+    pub SNAPSHOT_RATE: u64 = 32 << 20, Bytes "kv.snapshot_rebalance.max_rate", settable 1 << 20..=1 << 40;
+}
 
 /// A limit for all snapshots of a node together.
 pub(crate) struct SnapshotRate {
     bytes_per_second: u64,
-    /// When everything that was sent so far has used up its time.
-    paid: Mutex<Instant>,
+    limit: RateLimit,
     sent_bytes: Counter,
     admission: Admission,
     /// The snapshots that share the limit now.
@@ -21,10 +22,16 @@ pub(crate) struct SnapshotRate {
 }
 
 impl SnapshotRate {
-    /// 0 means no limit.
+    /// The rate applies unless [`SNAPSHOT_RATE`] is set. 0 means no limit.
     pub(crate) fn new(bytes_per_second: u64, sent_bytes: Counter) -> SnapshotRate {
-        let (paid, sending) = (Mutex::new(Instant::now()), SnapshotsSent::default());
-        SnapshotRate { bytes_per_second, paid, sent_bytes, admission: Admission::default(), sending }
+        let sending = SnapshotsSent::default();
+        SnapshotRate {
+            bytes_per_second,
+            limit: RateLimit::default(),
+            sent_bytes,
+            admission: Admission::default(),
+            sending,
+        }
     }
 
     /// Snapshots also take turns with the other bulk work of the node, and share its rate of writes.
@@ -38,22 +45,14 @@ impl SnapshotRate {
         self.admission.write(bytes as u64).await;
         // Pieces are read on another thread, so the permit only delays the next one.
         drop(self.admission.turn().await);
-        if self.bytes_per_second == 0 {
-            return;
-        }
-        let takes = Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64);
-        let begin = {
-            let paid = &mut *self.paid.lock();
-            let begin = (*paid).max(Instant::now());
-            *paid = begin + takes;
-            begin
-        };
-        tokio::time::sleep_until(begin).await;
+        self.limit.pay(bytes as u64, || SNAPSHOT_RATE.setting_or(self.bytes_per_second)).await;
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::time::Instant;
+
     use super::*;
 
     #[tokio::test(start_paused = true)]

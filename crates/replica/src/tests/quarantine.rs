@@ -9,7 +9,7 @@ use storage::{Engine as _, Space};
 
 use super::removal::{NEW, four, quiescent, set_voters, until};
 use super::split::{Cluster, NODES, split};
-use crate::planted::Bugs;
+use crate::planted::{Bug, Bugs};
 use crate::raft::{Message, Reply};
 use crate::testing::{Disks, R1, commit, get};
 use crate::{Config, Store};
@@ -299,8 +299,8 @@ async fn one_follower_that_misses_a_quiescent_leader_gets_the_vote_of_the_other(
 #[tokio::test(start_paused = true)]
 async fn t6_a_replica_that_leaves_out_an_entry_is_quarantined_and_its_node_goes_on() {
     base::invariant::enforce();
-    let bugs = crate::planted::Bugs::planted(crate::planted::Bug::SkipEntry);
-    let cluster = super::split::Cluster::start_with(bugs, (1 << 20, 1 << 24)).await;
+    let bugs = Bugs::planted(Bug::SkipEntry);
+    let cluster = Cluster::start_with(bugs, (1 << 20, 1 << 24)).await;
     let (leader, _) = cluster.send(R1, commit(&["a"])).await;
     cluster.send(R1, commit(&["b"])).await;
     tokio::time::sleep(Duration::from_secs(5)).await;

@@ -170,7 +170,8 @@ impl Upgrade {
 
     /// Whether the upgrade needs this other node. A founder that has never started stays listed forever, but has no data.
     fn is_awaited(&self, entry: &NodeEntry) -> bool {
-        let is_silent = || self.network.silent_for(entry.node).is_some_and(|silent| silent > self.dead_after);
+        let dead_after = crate::settings::DEAD_AFTER.setting_or(self.dead_after);
+        let is_silent = || self.network.silent_for(entry.node).is_some_and(|silent| silent > dead_after);
         entry.node != self.identity.node && !(entry.process == ProcessId(0) && is_silent())
     }
 }

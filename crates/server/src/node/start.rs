@@ -593,6 +593,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                     ("superuser_reserved_connections", config.sessions_reserved().to_string()),
                 ],
                 traces: config.telemetry.traces.clone(),
+                flag_values: crate::settings::flag_values(config),
                 zone: Zone {
                     range_max_bytes: config.range_limits.bytes,
                     gc_ttl: config.gc_ttl,

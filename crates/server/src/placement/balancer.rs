@@ -92,7 +92,8 @@ impl Balancer {
     /// Waits for the next plan. Meanwhile moves are carried out.
     async fn wait(&self, memory: &mut Memory) {
         let interval = PLAN_EVERY + std::mem::take(&mut memory.delay);
-        let mut next = Instant::now() + interval.min(self.limits.merge_after.max(PLAN_AFTER_MOVE));
+        let mut next =
+            Instant::now() + interval.min(self.limits.with_settings().merge_after.max(PLAN_AFTER_MOVE));
         loop {
             tokio::select! {
                 biased;
@@ -150,8 +151,9 @@ impl Balancer {
             _ => departures::update(&self.coordinator, |_| Ok(())).await?,
         };
         let survey = Survey::take(store, peers, overview, &known).await.map_err(|error| error.to_string())?;
+        let limits = self.limits.with_settings();
         let mut view =
-            survey.view(nodes.into_iter(), &known, &departures, &zones, &self.limits, &mut memory.history);
+            survey.view(nodes.into_iter(), &known, &departures, &zones, &limits, &mut memory.history);
         view.moving.clone_from(&memory.moving);
         if view.complete {
             let departures = self.remove_empty(&view, &known, departures).await?;

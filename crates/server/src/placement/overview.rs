@@ -153,7 +153,7 @@ impl Overview {
 
     /// After this time, the replicas of a silent node are replaced.
     pub fn dead_after(&self) -> Duration {
-        self.0.dead_after
+        crate::settings::DEAD_AFTER.setting_or(self.0.dead_after)
     }
 
     /// The zones as they were read last; `None` until the catalog was available.

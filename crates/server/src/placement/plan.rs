@@ -1,5 +1,5 @@
 //! [`plan`]: which replicas and leaderships should move, and which ranges should be merged. It does no I/O, and depends
-//! only on the [`View`].
+//! only on the [`View`] and on cluster settings.
 //!
 //! The goals, in this order:
 //! 1. Nodes that are leaving have no replicas.
@@ -30,6 +30,7 @@ use proto::RangeLoad;
 use serde::{Deserialize, Serialize};
 
 use super::locality::Locality;
+use crate::settings::{MERGES, REBALANCES};
 use draft::Draft;
 
 /// The load of a range with fewer requests per second does not matter.
@@ -45,10 +46,15 @@ pub fn plan(view: &View) -> Vec<Move> {
     draft.empty_leaving_nodes();
     draft.fit_zones();
     draft.lead_where_preferred();
-    if view.complete {
+    let rebalances = view.complete && REBALANCES.get();
+    if rebalances {
         draft.gather_groups();
         draft.even_out_load();
+    }
+    if view.complete && MERGES.get() {
         draft.merge_small_ranges();
+    }
+    if rebalances {
         draft.even_out_sizes();
         draft.even_out_leaders();
         draft.even_out_parties();

@@ -17,6 +17,7 @@ use super::overview::Overview;
 use super::range_log::Action;
 use crate::cluster::peers::Peers;
 use crate::ranges::Ranges;
+use crate::settings::SPLITS_BY_LOAD;
 
 /// Interval between two passes over the ranges with requests.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -120,8 +121,8 @@ impl Splitter {
     }
 
     fn is_busy(&self, load: &RangeLoad) -> bool {
-        let limit = self.limits.requests;
-        limit > 0 && load.requests > limit as f64 && !self.peers.live().is_empty()
+        let limit = self.limits.with_settings().requests;
+        SPLITS_BY_LOAD.get() && limit > 0 && load.requests > limit as f64 && !self.peers.live().is_empty()
     }
 
     async fn split_by_size(&mut self, range: RangeId, rows: Span, bytes_max: u64) -> Result<(), KvError> {

@@ -1,4 +1,4 @@
-//! Keeps the zones of this node's [`Overview`] up to date.
+//! Keeps the zones of this node's [`Overview`] up to date. The same reads bring the cluster settings to this node.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -10,10 +10,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Pace, Repair};
 use crate::ranges::FIRST_RANGE;
+use crate::settings::CHECK_INTERVAL;
 
 /// The pause between two looks for what is due: a tenth of the interval, within these limits.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// A pause is divided into steps of this length, after each of which a new interval takes effect.
+const PAUSE_STEP: Duration = Duration::from_secs(5);
 
 /// The time between two looks, in nanoseconds of the wall clock.
 struct Window {
@@ -34,18 +37,18 @@ impl Window {
 }
 
 impl Repair {
-    /// Runs until `stop`. An interval of zero turns the checks off.
+    /// Runs until `stop`. The cluster setting replaces `interval`. An interval of zero turns the checks off.
     pub(crate) async fn run(self, interval: Duration, stop: CancellationToken) {
-        if interval.is_zero() {
-            return;
-        }
+        let is_on = || !CHECK_INTERVAL.setting_or(interval).is_zero();
         let store = &self.ranges.store;
         let ranges = async {
             let mut window = self.first_window(interval);
             loop {
-                self.advance(&mut window).await;
+                self.advance(&mut window, interval).await;
                 for range in store.led_ids().into_iter().filter(|range| window.is_due(range.0)) {
-                    if let Err(error) = self.check_range(range, Pace::Background).await {
+                    if is_on()
+                        && let Err(error) = self.check_range(range, Pace::Background).await
+                    {
                         tracing::debug!(%range, %error, "cannot check the replicas of a range now");
                     }
                 }
@@ -54,7 +57,7 @@ impl Repair {
         let tables = async {
             let mut window = self.first_window(interval);
             loop {
-                self.advance(&mut window).await;
+                self.advance(&mut window, interval).await;
                 if !store.is_leading(FIRST_RANGE) {
                     continue;
                 }
@@ -63,7 +66,7 @@ impl Repair {
                     .await
                     .inspect_err(|error| tracing::debug!(%error, "cannot check indexes now"));
                 for (id, name) in tables.unwrap_or_default() {
-                    if window.is_due(id.into()) && store.is_leading(FIRST_RANGE) {
+                    if is_on() && window.is_due(id.into()) && store.is_leading(FIRST_RANGE) {
                         self.check_table(id, &name, Pace::Background).await;
                     }
                 }
@@ -77,8 +80,25 @@ impl Repair {
         Window { interval: u64::try_from(interval.as_nanos()).unwrap_or(u64::MAX), from: now, to: now }
     }
 
-    async fn advance(&self, window: &mut Window) {
-        tokio::time::sleep(Duration::from_nanos(window.interval / 10).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+    /// Waits for the next look, and for as long as the checks are off.
+    async fn advance(&self, window: &mut Window, flag: Duration) {
+        let mut waited = Duration::ZERO;
+        loop {
+            let interval = CHECK_INTERVAL.setting_or(flag);
+            if interval.is_zero() {
+                tokio::time::sleep(PAUSE_STEP).await;
+                // The checks that were left out are not made up for all at once.
+                window.to = self.ranges.store.wall_time();
+                continue;
+            }
+            let step = (interval / 10).clamp(PAUSE_MIN, PAUSE_MAX).saturating_sub(waited).min(PAUSE_STEP);
+            if step.is_zero() {
+                window.interval = u64::try_from(interval.as_nanos()).unwrap_or(u64::MAX);
+                break;
+            }
+            tokio::time::sleep(step).await;
+            waited += step;
+        }
         (window.from, window.to) = (window.to, self.ranges.store.wall_time());
     }
 }

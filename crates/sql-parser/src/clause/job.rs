@@ -1,5 +1,5 @@
-//! Statements about backups, jobs, schedules and external connections. Their strings, ids and times are not here: these
-//! are expressions, which a statement lists by their [`Argument`].
+//! Statements about backups, jobs, schedules, external connections and cluster settings. Their strings, ids and times
+//! are not here: these are expressions, which a statement lists by their [`Argument`].
 
 /// What such a statement does.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,6 +56,10 @@ pub enum JobCommand {
         table: Option<Vec<String>>,
     },
     ShowConnections,
+    /// Without [`Argument::SettingValue`] it resets the setting with this name.
+    SetClusterSetting(String),
+    ShowClusterSetting(String),
+    ShowClusterSettings,
 }
 
 /// The objects of a backup or a restore, as written.
@@ -133,6 +137,8 @@ pub enum Argument {
     Cursor,
     /// The option `end_time`.
     EndTime,
+    /// The new value of a cluster setting.
+    SettingValue,
     /// Another option of a changefeed.
     FeedOption {
         /// Its place among the options.
@@ -169,6 +175,9 @@ impl JobCommand {
             JobCommand::ShowBackup => "SHOW BACKUP",
             JobCommand::ShowHistory { .. } => "SHOW BACKUP HISTORY",
             JobCommand::ShowConnections => "SHOW EXTERNAL CONNECTIONS",
+            JobCommand::SetClusterSetting(_) => "SET CLUSTER SETTING",
+            JobCommand::ShowClusterSetting(_) => "SHOW CLUSTER SETTING",
+            JobCommand::ShowClusterSettings => "SHOW CLUSTER SETTINGS",
         }
     }
 
@@ -197,6 +206,7 @@ impl Argument {
             Argument::IntoDatabase => "into_db",
             Argument::Cursor => "cursor",
             Argument::EndTime => "end_time",
+            Argument::SettingValue => "the value of a cluster setting",
             Argument::FeedOption { .. } => "an option of the changefeed",
         }
     }

@@ -14,6 +14,10 @@ use crate::statement::{Argument, JobCommand, JobStatement, Operand, Statement};
 
 impl Binder<'_> {
     pub(super) fn job_statement(&mut self, statement: &ast::JobStatement) -> Result<Statement> {
+        if let JobCommand::SetClusterSetting(name) | JobCommand::ShowClusterSetting(name) = &statement.command
+        {
+            super::cluster_settings::check_name(name)?;
+        }
         let mut operands = Vec::with_capacity(statement.operands.len());
         for ast::Operand { argument, value, place } in &statement.operands {
             let value = self.job_operand(*argument, value).map_err(|error| argument.error(error))?;
@@ -50,7 +54,9 @@ impl Binder<'_> {
                 }
             };
         }
-        let value = self.in_clause(Clause::JobOperand, |binder| binder.expr(written))?;
+        let clause =
+            if argument == Argument::SettingValue { Clause::ClusterSetting } else { Clause::JobOperand };
+        let value = self.in_clause(clause, |binder| binder.expr(written))?;
         let from = value.ty();
         let is_text = matches!(from, Type::Unknown | Type::Text | Type::Varchar);
         let to = match argument {

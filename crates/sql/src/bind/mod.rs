@@ -12,6 +12,7 @@ mod assign;
 mod bound;
 mod by_row;
 mod call;
+mod cluster_settings;
 mod coerce;
 pub(crate) mod collation;
 mod composite;

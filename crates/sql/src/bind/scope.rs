@@ -115,6 +115,7 @@ pub(crate) enum Clause {
     SplitAt,
     SystemTime,
     JobOperand,
+    ClusterSetting,
     MergeWhen,
     TriggerWhen,
     Policy,
@@ -154,6 +155,7 @@ impl Clause {
             Clause::ConflictWhere => "ON CONFLICT",
             Clause::SplitAt => "SPLIT AT",
             Clause::SystemTime => "AS OF SYSTEM TIME",
+            Clause::ClusterSetting => "SET CLUSTER SETTING",
             Clause::JobOperand => "statements about backups and jobs",
             Clause::MergeWhen => "MERGE WHEN conditions",
             Clause::TriggerWhen => "trigger WHEN conditions",
@@ -196,6 +198,7 @@ impl Clause {
             Clause::TriggerWhen => Some("trigger WHEN condition"),
             Clause::RowFilter => Some("publication WHERE expression"),
             Clause::SystemTime => Some("AS OF SYSTEM TIME"),
+            Clause::ClusterSetting => Some("SET CLUSTER SETTING"),
             Clause::JobOperand => Some("statements about backups and jobs"),
             _ => None,
         }
@@ -687,7 +690,7 @@ fn system_column(name: &str) -> Option<Error> {
 }
 
 /// Levenshtein distance, over characters.
-fn edit_distance(a: &str, b: &str) -> usize {
+pub(super) fn edit_distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();
     let mut row: Vec<usize> = (0..=b.len()).collect();
     for (i, ca) in a.chars().enumerate() {

@@ -6,14 +6,11 @@ use base::{NodeId, RangeId};
 
 use super::{Capacity, Change, Move, NodeView, RangeView, Reason, View};
 use crate::placement::fit::Misfit;
+use crate::settings::{ARRIVING_MAX, TRANSFERS_MAX};
 
 /// What a replica costs besides its data. With it, nodes also get equal numbers of small replicas.
 pub(super) const REPLICA_COST: u64 = 16 << 20;
-/// How many replicas move to one node at the same time.
-const ARRIVING_MAX: usize = 2;
-/// How many leaderships move at the same time.
-const TRANSFERS_MAX: usize = 16;
-/// Of ranges with few requests, one in so many may move its leadership, if that is more. Each plan reads all ranges.
+/// Of ranges with few requests, one in so many may move its leadership, beyond the setting. Each plan reads all ranges.
 const RANGES_PER_TRANSFER: usize = 64;
 
 /// The placement as it will be after the moves that were begun or planned.
@@ -125,7 +122,7 @@ impl<'v> Draft<'v> {
 
     /// Whether a node can get another replica now.
     pub fn has_room(&self, node: NodeId) -> bool {
-        self.arriving.get(&node).copied().unwrap_or(0) < ARRIVING_MAX
+        self.arriving.get(&node).copied().unwrap_or(0) < ARRIVING_MAX.get()
     }
 
     /// Whether any replica moves.
@@ -135,12 +132,12 @@ impl<'v> Draft<'v> {
 
     /// Whether another leadership can move now.
     pub fn can_transfer(&self) -> bool {
-        self.transfers < TRANSFERS_MAX
+        self.transfers < TRANSFERS_MAX.get()
     }
 
     /// The same for a range with few requests.
     pub fn can_transfer_quiet(&self) -> bool {
-        self.transfers < TRANSFERS_MAX.max(self.ranges.len() / RANGES_PER_TRANSFER)
+        self.transfers < TRANSFERS_MAX.get().max(self.ranges.len() / RANGES_PER_TRANSFER)
     }
 
     pub fn stored(&self, node: NodeId) -> u64 {
