@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use base::Timestamp;
 use datum::Result;
+pub use outbound::{Host, Tls};
 use proto::BoxFuture;
 
 /// Takes the messages of one job, one call at a time.
@@ -93,26 +94,6 @@ pub enum Protocol {
     },
 }
 
-/// A server.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Host {
-    /// A name, or an address without brackets.
-    pub name: String,
-    /// Its port.
-    pub port: u16,
-}
-
-/// How connections are encrypted. Certificates and keys are in PEM format.
-#[derive(Clone)]
-pub struct Tls {
-    /// `None` means those of the system.
-    pub authorities: Option<Vec<u8>>,
-    /// The client's certificate, and its key.
-    pub identity: Option<(Vec<u8>, Vec<u8>)>,
-    /// If not, any certificate of the server is accepted.
-    pub verifies: bool,
-}
-
 /// A login at Kafka.
 pub struct Sasl {
     /// Its mechanism.
@@ -157,21 +138,17 @@ impl Message {
 }
 
 impl Remote {
-    /// Call it before each connection, also to a host that a server has named (F6).
+    /// The dialer for all connections of the sink, also to a host that a server has named (F6).
+    pub fn dialer(&self) -> outbound::Dialer {
+        self.node.dialer()
+    }
+
+    /// Checks a host as the dialer does, and gives the error for SQL.
     ///
     /// # Errors
     /// 42501 if the operator does not allow it.
     pub fn check_destination(&self, host: &Host) -> Result<()> {
         self.node.check_destination(&host.name, host.port)
-    }
-}
-
-impl fmt::Display for Host {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.name.contains(':') {
-            true => write!(f, "[{}]:{}", self.name, self.port),
-            false => write!(f, "{}:{}", self.name, self.port),
-        }
     }
 }
 

@@ -127,7 +127,6 @@ pub use catalog::keys::{
     first_row as first_row_key, next_id as next_id_key, next_node as next_node_key,
     next_range as next_range_key,
 };
-pub use destinations::Destinations;
 pub use dml::replica::{ReplicaChanges, RowAddress, RowKey, has_replica_triggers};
 pub use gateways::{Gateways, Gathered, may_be_at, process_id};
 pub use login::{Credentials, LoginCatalog};

@@ -19,7 +19,6 @@ use txn::Coordinator;
 use crate::advisory::Manager;
 use crate::advisory_host::AdvisoryHost;
 use crate::cancel::Reason;
-use crate::destinations::Destinations;
 use crate::gateways::Gateways;
 use crate::hot_rows::HotRows;
 use crate::jobs::Jobs;
@@ -61,7 +60,9 @@ pub struct NodeConfig {
     /// Clients authenticate, and privileges are always checked.
     pub secure: bool,
     /// See [`Node::check_destination`].
-    pub allowed_destinations: Option<Destinations>,
+    pub allowed_destinations: Option<outbound::Destinations>,
+    /// The proxy for the connections of subscriptions and changefeeds.
+    pub outbound_proxy: Option<outbound::Proxy>,
     /// Takes the records of the audit log. Without it they go to the log of the node.
     pub audit_file: Option<tokio::sync::mpsc::Sender<String>>,
     /// The default of `log_min_duration_statement`.
@@ -86,6 +87,7 @@ impl Default for NodeConfig {
             flag_values: Vec::new(),
             secure: false,
             allowed_destinations: None,
+            outbound_proxy: None,
             audit_file: None,
             slow_after: None,
             shown_settings: Vec::new(),

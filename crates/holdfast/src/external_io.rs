@@ -1,4 +1,4 @@
-//! The directory of `--external-io-dir`, and stores for commands that run without a cluster.
+//! The options for files and servers outside of the cluster, and stores for commands that run without a cluster.
 
 use std::io;
 use std::path::{Component, Path, PathBuf};
@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result};
 use base::NodeId;
 use base::env::Env;
 use external_storage::{Folder, Location, Store, Stores as _};
+use outbound::{Destinations, Proxy};
 use s3_client::S3Stores;
 
 use crate::options::WrongOption;
@@ -28,8 +29,25 @@ pub fn open_store(env: &Env, url: &str, external_io_dir: Option<&Path>) -> Resul
             let missing = || WrongOption("nodelocal:// needs --external-io-dir DIR".to_owned());
             Ok(Arc::new(existing(external_io_dir.ok_or_else(missing)?)?.within(&path)?))
         }
-        location @ Location::S3(_) => Ok(S3Stores::new(env.clone()).open(&location)?),
+        location @ Location::S3(_) => Ok(S3Stores::new(env.clone(), None).open(&location)?),
     }
+}
+
+/// Reads an option that lists hosts.
+pub fn destinations(option: &str, entries: Option<&[String]>) -> Result<Option<Destinations>> {
+    entries.map(Destinations::parse).transpose().map_err(|entry| {
+        WrongOption(format!("--{option}: `{entry}` is not such as db.example.com:5432 or 10.0.0.0/8")).into()
+    })
+}
+
+/// Reads `--outbound-proxy` and `--outbound-proxy-bypass`. An empty URL means no proxy.
+pub fn proxy(url: Option<&str>, bypass: Option<&[String]>) -> Result<Option<Proxy>> {
+    let bypass = destinations("outbound-proxy-bypass", bypass)?.unwrap_or_default();
+    let Some(url) = url.filter(|url| !url.is_empty()) else { return Ok(None) };
+    // The message does not repeat the URL, which may contain a password.
+    let wrong =
+        || WrongOption("--outbound-proxy must have the form http://[USER:PASSWORD@]HOST:PORT".to_owned());
+    Ok(Some(Proxy::parse(url, bypass).ok_or_else(wrong)?))
 }
 
 /// Checks `--external-io-dir`, and returns it without links. No URL may reach the files of the node.

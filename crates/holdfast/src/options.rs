@@ -179,6 +179,17 @@ pub struct StartOptions {
         value_delimiter = ','
     )]
     pub allowed_destinations: Option<Vec<String>>,
+    /// HTTP proxy for S3, changefeeds and subscriptions, such as http://proxy.example.com:3128 [default: none].
+    #[arg(long, env = "HOLDFAST_OUTBOUND_PROXY", value_name = "URL", hide_env_values = true)]
+    pub outbound_proxy: Option<String>,
+    /// Hosts that are reached without the proxy, written as for --allowed-destinations [default: none].
+    #[arg(
+        long,
+        env = "HOLDFAST_OUTBOUND_PROXY_BYPASS",
+        value_name = "HOST[:PORT],...",
+        value_delimiter = ','
+    )]
+    pub outbound_proxy_bypass: Option<Vec<String>>,
     /// Greatest number of client connections [default: 10000].
     #[arg(long, env = "HOLDFAST_MAX_CONNECTIONS", value_name = "N")]
     pub max_connections: Option<usize>,
@@ -302,6 +313,8 @@ impl StartOptions {
             data_key_lifetime: self.data_key_lifetime.or(file.data_key_lifetime),
             external_io_dir: self.external_io_dir.or(file.external_io_dir),
             allowed_destinations: self.allowed_destinations.or(file.allowed_destinations),
+            outbound_proxy: self.outbound_proxy.or(file.outbound_proxy),
+            outbound_proxy_bypass: self.outbound_proxy_bypass.or(file.outbound_proxy_bypass),
             max_connections: self.max_connections.or(file.max_connections),
             superuser_reserved_connections: self
                 .superuser_reserved_connections

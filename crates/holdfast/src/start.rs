@@ -10,11 +10,12 @@ use anyhow::{Context, Result, anyhow};
 use base::env::Env;
 use base::version::Version;
 use futures::FutureExt as _;
+use outbound::{Destinations, Proxy};
 use s3_client::S3Stores;
 use security::Security;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
 use server::telemetry::Telemetry;
-use server::{ClockConfig, Config, Destinations, Listening, Node, descriptors};
+use server::{ClockConfig, Config, Listening, Node, descriptors};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cert::HOW_TO;
@@ -73,6 +74,7 @@ struct NodeSettings {
     audit_file: Option<PathBuf>,
     external_io_dir: Option<PathBuf>,
     allowed_destinations: Option<Destinations>,
+    outbound_proxy: Option<Proxy>,
     encryption: Encryption,
     bootstrap_expect: Option<u32>,
     join: Vec<String>,
@@ -117,12 +119,10 @@ impl NodeSettings {
         let external_io_dir = options.external_io_dir.as_deref();
         let external_io_dir =
             external_io_dir.map(|dir| external_io::check_dir(dir, &data_dir)).transpose()?;
-        let allowed_destinations = options.allowed_destinations.as_deref().map(Destinations::parse);
-        let allowed_destinations = allowed_destinations.transpose().map_err(|entry| {
-            wrong(&format!(
-                "--allowed-destinations: `{entry}` is not such as db.example.com:5432 or 10.0.0.0/8"
-            ))
-        })?;
+        let allowed_destinations =
+            external_io::destinations("allowed-destinations", options.allowed_destinations.as_deref())?;
+        let outbound_proxy =
+            external_io::proxy(options.outbound_proxy.as_deref(), options.outbound_proxy_bypass.as_deref())?;
         let locality = Locality::parse(options.locality.as_deref().unwrap_or_default())
             .map_err(|_| wrong("--locality must be KEY=VALUE,... such as region=eu,zone=a"))?;
         let range_max_bytes = options.range_max_bytes.unwrap_or(Limits::default().bytes);
@@ -168,6 +168,7 @@ impl NodeSettings {
             encryption: Encryption::of(options)?,
             external_io_dir,
             allowed_destinations,
+            outbound_proxy,
             bootstrap_expect: options.bootstrap_expect,
             join: options.join.clone(),
             max_offset: max_offset.unwrap_or(Duration::from_millis(250)),
@@ -376,7 +377,8 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         audit_file: settings.audit_file.clone(),
         external_io_dir: settings.external_io_dir.clone(),
         allowed_destinations: settings.allowed_destinations.clone(),
-        object_stores: Some(Arc::new(S3Stores::new(env.clone()))),
+        outbound_proxy: settings.outbound_proxy.clone(),
+        object_stores: Some(Arc::new(S3Stores::new(env.clone(), settings.outbound_proxy.clone()))),
         sinks: Some(Arc::new(sink_clients::SinkClients::new(env.clone()))),
         telemetry,
         join: settings.join.clone(),

@@ -1,15 +1,14 @@
 //! The stores of `s3://` URLs.
 //!
 //! ```text
-//!   S3Stores ──► Bucket ──► object_store ──► Transport ──► connection ──► the server
-//!                retries,   signatures,      HTTP, kept     TCP, TLS,
-//!                errors     credentials      connections    progress
+//!   S3Stores ──► Bucket ──► object_store ──► Transport ──► outbound::HttpClient ──► the server
+//!                retries,   signatures,      timeouts      pool, proxy, TLS
+//!                errors     credentials
 //! ```
 //!
 //! It reads the real clock and opens real sockets, so only the binary links it.
 
 mod bucket;
-mod connection;
 mod failure;
 mod transport;
 
@@ -18,6 +17,7 @@ use std::sync::Arc;
 
 use base::env::Env;
 use external_storage::{Error, Location, S3Location, Store, Stores};
+use outbound::{Dialer, Proxy};
 use parking_lot::Mutex;
 
 use crate::bucket::Bucket;
@@ -34,9 +34,11 @@ pub struct S3Stores {
 }
 
 impl S3Stores {
-    /// It has no connection yet.
-    pub fn new(env: Env) -> S3Stores {
-        S3Stores { transport: Transport::new(env.clone()), env, kept: Mutex::default() }
+    /// Creates the stores. The first request opens a connection.
+    pub fn new(env: Env, proxy: Option<Proxy>) -> S3Stores {
+        // The allowed destinations do not apply to backups. A changefeed checks its endpoint before it opens a store.
+        let dialer = Dialer { env: env.clone(), allowed: None, proxy };
+        S3Stores { transport: Transport::new(dialer), env, kept: Mutex::default() }
     }
 }
 

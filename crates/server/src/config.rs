@@ -30,7 +30,9 @@ pub struct Config {
     /// The directory of `nodelocal://` URLs. Without it this node has none.
     pub external_io_dir: Option<PathBuf>,
     /// Where subscriptions and changefeeds may connect. Without a list: nowhere, unless the node is insecure.
-    pub allowed_destinations: Option<exec::Destinations>,
+    pub allowed_destinations: Option<outbound::Destinations>,
+    /// The proxy for the connections of subscriptions and changefeeds.
+    pub outbound_proxy: Option<outbound::Proxy>,
     /// Opens `s3://` URLs.
     pub object_stores: Option<Arc<dyn Stores>>,
     /// Opens the webhooks and the clusters of Kafka that changefeeds name.

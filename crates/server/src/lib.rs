@@ -34,5 +34,4 @@ pub use backup::Limits as BackupLimits;
 pub use clock::{ClockConfig, ClockReading, stored_bound};
 pub use cluster::Identity;
 pub use config::Config;
-pub use exec::Destinations;
 pub use node::{Identify, Listening, Node, StartError};

@@ -474,6 +474,7 @@ fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &Webhoo
         audit_file: None,
         external_io_dir: None,
         allowed_destinations: None,
+        outbound_proxy: None,
         object_stores: Some(Arc::new(bucket.clone())),
         sinks: Some(Arc::new(webhook.clone())),
         telemetry: Default::default(),

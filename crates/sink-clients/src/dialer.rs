@@ -1,15 +1,12 @@
-//! [`Dialer`]: makes all connections of a sink, so that none gets around the operator's list.
+//! [`Dialer`]: the outbound connections of one sink, with its TLS settings and with errors for SQL.
 
-use std::io;
 use std::time::Duration;
 
 use base::env::{Env, Stream};
-use changefeeds::{Host, Remote, Tls};
+use changefeeds::{Host, Remote};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use security::client::{self, Verify};
-use tokio::net::TcpStream;
-use tokio_rustls::rustls::ClientConfig;
+use outbound::{HttpClient, TlsConfig};
 
 const CONNECT_MAX: Duration = Duration::from_secs(10);
 
@@ -17,7 +14,7 @@ const CONNECT_MAX: Duration = Duration::from_secs(10);
 pub(crate) struct Dialer {
     pub env: Env,
     pub remote: Remote,
-    tls: Option<ClientConfig>,
+    tls: Option<TlsConfig>,
 }
 
 /// An error of the network, or of the other side.
@@ -38,37 +35,26 @@ pub(crate) async fn within<T>(
 
 impl Dialer {
     pub async fn new(env: Env, remote: Remote) -> Result<Dialer> {
-        let settings = remote.endpoint.tls.clone();
-        let tls = env.run_blocking(move || settings.as_ref().map(tls_config).transpose()).await?;
+        let tls = match remote.endpoint.tls.clone() {
+            Some(tls) => tls.load(&env).await.map(Some),
+            None => Ok(None),
+        };
+        let tls = tls.map_err(|error| Error::new(sqlstate::INVALID_PARAMETER_VALUE, error.to_string()))?;
         Ok(Dialer { env, remote, tls })
     }
 
     pub async fn connect(&self, host: &Host) -> Result<Stream> {
         self.remote.check_destination(host)?;
+        let dialer = self.remote.dialer();
         let connecting = async {
-            self.open(host).await.map_err(|error| failure(format!("cannot connect to {host}: {error}")))
+            dialer.connect(host, self.tls.as_ref()).await.map_err(|error| failure(error.to_string()))
         };
         within(CONNECT_MAX, host, connecting).await
     }
 
-    async fn open(&self, host: &Host) -> io::Result<Stream> {
-        let socket = TcpStream::connect((host.name.as_str(), host.port)).await?;
-        socket.set_nodelay(true)?;
-        let stream: Stream = Box::new(socket);
-        match self.tls.clone() {
-            None => Ok(stream),
-            Some(config) => client::connect(stream, &host.name, config).await.map(|(stream, _)| stream),
-        }
+    /// An HTTP client for requests to this host.
+    pub fn http_client(&self, host: &Host) -> Result<HttpClient> {
+        self.remote.check_destination(host)?;
+        Ok(HttpClient::new(self.remote.dialer(), self.tls.clone()))
     }
-}
-
-/// It may read the authorities of the system, which blocks.
-fn tls_config(tls: &Tls) -> Result<ClientConfig> {
-    let identity = tls.identity.as_ref().map(|(certificate, key)| (certificate.as_slice(), key.as_slice()));
-    let config = match (tls.verifies, &tls.authorities) {
-        (false, _) => client::config(Verify::Nothing, &[], identity),
-        (true, Some(authorities)) => client::config(Verify::Host, authorities, identity),
-        (true, None) => client::system_config(Verify::Host, identity),
-    };
-    config.map_err(|error| Error::new(sqlstate::INVALID_PARAMETER_VALUE, error.to_string()))
 }

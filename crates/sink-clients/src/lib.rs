@@ -1,7 +1,7 @@
 //! The sinks of changefeeds that are servers: webhooks and Kafka.
 //!
 //! ```text
-//!   SinkClients ─┬─► Webhook: HTTP/1.1 ───────────────────┬─► Dialer: the operator's list, TCP, TLS
+//!   SinkClients ─┬─► Webhook: HTTP/1.1 ───────────────────┬─► outbound: allowed destinations, proxy, TLS
 //!                └─► Producer: metadata, batches, SASL ───┘
 //! ```
 //! No client repeats a call: after an error the job opens another sink. They open real sockets, so only the binary links
@@ -41,7 +41,7 @@ impl Sinks for SinkClients {
             };
             let dialer = Dialer::new(self.env.clone(), remote).await?;
             let sink: Box<dyn Sink> = match target {
-                Some(target) => Box::new(Webhook::new(dialer, &target)?),
+                Some(target) => Box::new(Webhook::new(&dialer, &target)?),
                 None => Box::new(Producer::open(dialer).await?),
             };
             Ok(sink)

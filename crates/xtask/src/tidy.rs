@@ -36,7 +36,8 @@ const LAYERS: &[(&str, u32)] = &[
     ("security", 2),
     ("datum", 2),
     ("external-storage", 2),
-    ("s3-client", 3),
+    ("outbound", 3),
+    ("s3-client", 4),
     ("import", 3),
     ("catalog", 3),
     ("proto", 3),
@@ -121,6 +122,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("librocksdb-sys", &["storage-rocks"]),
     ("sqlparser", &["import"]),
     ("rustls", &["security"]),
+    ("hyper", &["outbound"]),
     ("object_store", &["s3-client"]),
     ("icu_collator", &["collation"]),
 ];

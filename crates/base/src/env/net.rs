@@ -37,6 +37,12 @@ pub trait Net: Send + Sync + 'static {
 
     /// Connects to this address. The caller sets the deadline.
     fn connect<'a>(&'a self, to: &'a str) -> BoxFuture<'a, io::Result<Stream>>;
+
+    /// Connects to a server outside of the cluster. The kernel buffers little of what is written to this connection, so
+    /// the progress of writes shows the progress of an upload.
+    fn connect_outbound<'a>(&'a self, to: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
+        self.connect(to)
+    }
 }
 
 /// No network.

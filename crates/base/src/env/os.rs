@@ -82,7 +82,28 @@ impl Net for Tcp {
     fn connect<'a>(&'a self, to: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
         Box::pin(async move { ready(TcpStream::connect(to).await?) })
     }
+
+    fn connect_outbound<'a>(&'a self, to: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
+        Box::pin(async move {
+            let stream = TcpStream::connect(to).await?;
+            limit_unsent_bytes(&stream);
+            ready(stream)
+        })
+    }
 }
+
+/// Without a limit the kernel takes megabytes at once, and a slow upload then looks like a silent server.
+#[cfg(target_os = "linux")]
+fn limit_unsent_bytes(socket: &TcpStream) {
+    use std::os::fd::AsRawFd as _;
+    let bytes: libc::c_int = 128 << 10;
+    let (value, size) = ((&raw const bytes).cast(), size_of_val(&bytes) as libc::socklen_t);
+    // SAFETY: the call only reads `bytes`, which outlives it. If it fails, there is no limit.
+    unsafe { libc::setsockopt(socket.as_raw_fd(), libc::IPPROTO_TCP, libc::TCP_NOTSENT_LOWAT, value, size) };
+}
+
+#[cfg(not(target_os = "linux"))]
+fn limit_unsent_bytes(_socket: &TcpStream) {}
 
 fn ready(stream: TcpStream) -> io::Result<Stream> {
     // Each message is written in one piece, so Nagle's algorithm would only delay it.

@@ -1,20 +1,15 @@
 //! [`Api`]: reads objects from the API server.
 
-use std::future::poll_fn;
 use std::path::PathBuf;
-use std::pin::Pin;
-use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Context as _, Result, anyhow};
 use base::env::Env;
-use hyper::body::Body as _;
-use hyper::header::{ACCEPT, AUTHORIZATION, HOST};
-use hyper::{Request, StatusCode};
-use hyper_util::rt::TokioIo;
-use security::client::Verify;
+use bytes::Bytes;
+use http::header::{ACCEPT, AUTHORIZATION};
+use http::{Request, StatusCode};
+use outbound::{Dialer, Host, HttpClient, Server, Tls};
 use serde_json::Value;
-use tokio_rustls::TlsConnector;
 
 /// Where Kubernetes mounts the files of the service account.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -84,8 +79,9 @@ impl Api {
     pub(super) async fn get(&self, path: &str) -> Result<Option<Value>> {
         let (host, port) =
             self.server.as_ref().context("this is not a pod: KUBERNETES_SERVICE_HOST is not set")?;
-        let addr = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
-        let (status, body) = tokio::time::timeout(ANSWER_WITHIN, self.request(host, &addr, path))
+        let port = port.parse::<u16>().context("KUBERNETES_SERVICE_PORT is not a port")?;
+        let addr = Host { name: host.clone(), port };
+        let (status, body) = tokio::time::timeout(ANSWER_WITHIN, self.request(&addr, path))
             .await
             .unwrap_or_else(|_| Err(anyhow!("no answer within {ANSWER_WITHIN:?}")))
             .map_err(|error| Failure::Transient(format!("API server {addr}: {error:#}")))?;
@@ -107,30 +103,20 @@ impl Api {
         }
     }
 
-    async fn request(&self, host: &str, addr: &str, path: &str) -> Result<(StatusCode, Vec<u8>)> {
+    async fn request(&self, host: &Host, path: &str) -> Result<(StatusCode, Bytes)> {
         let request = Request::get(path)
-            .header(HOST, addr)
             .header(ACCEPT, "application/json")
             .header(AUTHORIZATION, format!("Bearer {}", self.read("token")?))
-            .body(String::new())?;
-        let tls = security::client::config(Verify::Host, self.read("ca.crt")?.as_bytes(), None)?;
-        let stream = self.env.net().connect(addr).await?;
-        let stream = TlsConnector::from(Arc::new(tls)).connect(host.to_owned().try_into()?, stream).await?;
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-        // It owns `sender`, and the connection ends when that is dropped.
-        let exchange = async move {
-            let (head, mut body) = sender.send_request(request).await?.into_parts();
-            let mut bytes = Vec::new();
-            while let Some(frame) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {
-                bytes.extend_from_slice(&frame?.into_data().unwrap_or_default());
-                if bytes.len() > ANSWER_BYTES_MAX {
-                    bail!("the answer has more than {ANSWER_BYTES_MAX} bytes");
-                }
-            }
-            Ok((head.status, bytes))
-        };
-        // The exchange reports each error of the connection that matters.
-        tokio::join!(exchange, connection).0
+            .body(Bytes::new())?;
+        let tls =
+            Tls { authorities: Some(self.read("ca.crt")?.into_bytes()), identity: None, verifies: true };
+        let tls = tls.load(&self.env).await?;
+        // The API server is in the pod's own network, so no proxy applies.
+        let client = HttpClient::new(Dialer::direct(self.env.clone()), Some(tls));
+        let server = Server { host: host.clone(), is_secure: true };
+        let answer = client.send(&server, request, None).await?;
+        let (head, body) = answer.read(ANSWER_BYTES_MAX).await?;
+        Ok((head.status, body))
     }
 
     fn read(&self, file: &str) -> Result<String> {

@@ -584,6 +584,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 commit_max: config.commit_deadline_max,
                 secure: config.security.is_some(),
                 allowed_destinations: config.allowed_destinations.clone(),
+                outbound_proxy: config.outbound_proxy.clone(),
                 audit_file,
                 slow_after: config.telemetry.slow_after,
                 shown_settings: vec![

@@ -69,6 +69,7 @@ pub async fn start(
         audit_file: None,
         external_io_dir: None,
         allowed_destinations: None,
+        outbound_proxy: None,
         object_stores: None,
         sinks: None,
         telemetry: Default::default(),

@@ -139,9 +139,12 @@ impl<'a> Login<'a> {
     }
 
     async fn dial(&self, Endpoint { address, port, .. }: &Endpoint) -> Result<Stream> {
-        let to =
-            if address.contains(':') { format!("[{address}]:{port}") } else { format!("{address}:{port}") };
-        self.node.env.net().connect(&to).await.map_err(failure)
+        let host = outbound::Host { name: address.to_string(), port: *port };
+        // PostgreSQL's protocol negotiates TLS by itself, and the caller's message already names the server.
+        self.node.dialer().connect(&host, None).await.map_err(|error| match error {
+            outbound::Error::Connect(_, cause) => failure(cause),
+            other => failure(other),
+        })
     }
 
     async fn log_in(&self, stream: Stream, endpoint: &Endpoint, has_tls: bool) -> Attempt<Connection> {
