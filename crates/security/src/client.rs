@@ -137,14 +137,19 @@ pub(crate) fn certified_key(certificate: &[u8], key: &[u8], name: &str) -> Resul
     if let Some(flaw) = facts.first().and_then(Facts::flaw) {
         return Err(Error(format!("{name} {flaw}")));
     }
-    let key = PrivateKeyDer::from_pem_slice(key)
-        .map_err(|_| Error(format!("the key of {name} is not an unencrypted private key in PEM format")))?;
+    let key = private_key(key, name)?;
     CertifiedKey::from_der(chain, key, &provider()).map_err(|error| match error {
         rustls::Error::InconsistentKeys(_) => {
             Error(format!("the key of {name} belongs to another certificate"))
         }
         other => Error(format!("{name} or its key is unusable: {other}")),
     })
+}
+
+/// Reads the key of the certificate that errors call `name`.
+pub(crate) fn private_key(pem: &[u8], name: &str) -> Result<PrivateKeyDer<'static>> {
+    PrivateKeyDer::from_pem_slice(pem)
+        .map_err(|_| Error(format!("the key of {name} is not an unencrypted private key in PEM format")))
 }
 
 #[derive(Debug)]

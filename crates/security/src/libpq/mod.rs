@@ -13,8 +13,7 @@ use std::sync::Arc;
 use ring::signature::{self, UnparsedPublicKey};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::verify_tls13_signature_with_raw_key;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
@@ -79,8 +78,7 @@ fn certificates(pem: &[u8], name: &str) -> Result<Vec<CertificateDer<'static>>> 
 fn certified_key(certificate: &[u8], key: &[u8]) -> Result<CertifiedKey> {
     let wrong = |what: &str| Error(format!("the key of the client's certificate {what}"));
     let chain = certificates(certificate, "the client's certificate")?;
-    let key = PrivateKeyDer::from_pem_slice(key)
-        .map_err(|_| wrong("is not an unencrypted private key in PEM format"))?;
+    let key = client::private_key(key, "the client's certificate")?;
     let key = provider().key_provider.load_private_key(key);
     let key = key.map_err(|_| wrong("is not supported: use a key of P-256, P-384, Ed25519 or RSA"))?;
     let certified = chain.first().and_then(|der| parse(der).ok()).map(|own| own.public_key().raw.to_vec());
@@ -104,28 +102,30 @@ struct Verifier {
 }
 
 impl Verifier {
-    /// The verdict on a signature of the handshake by a key that rustls cannot use; `None` for other keys.
-    fn verify_with_unusual_key(
+    /// Checks a signature of the handshake. `with_usual_key` decides for the keys that rustls can use.
+    fn verify_signature(
         &self,
         message: &[u8],
-        own: &X509Certificate<'_>,
+        certificate: &[u8],
         signed: &DigitallySignedStruct,
-    ) -> Option<TlsResult<HandshakeSignatureValid>> {
+        with_usual_key: impl FnOnce(&X509Certificate<'_>) -> TlsResult<HandshakeSignatureValid>,
+    ) -> TlsResult<HandshakeSignatureValid> {
+        let own = parse(certificate)?;
         if u16::from(signed.scheme) == RSA_PSS_PSS_SHA256 {
             let key: &[u8] = &own.public_key().subject_public_key.data;
             let key = UnparsedPublicKey::new(&signature::RSA_PSS_2048_8192_SHA256, key);
-            return Some(verdict(key.verify(message, signed.signature()).is_ok()));
+            return verdict(key.verify(message, signed.signature()).is_ok());
         }
-        let kind = unsupported_key(own)?;
+        let Some(kind) = unsupported_key(&own) else { return with_usual_key(&own) };
         // The signature proves that the server has the key of its certificate. Where any certificate is accepted, that
         // proves nothing: an impostor would sign with a key of its own.
-        Some(if self.authenticates {
+        if self.authenticates {
             Err(rustls::Error::General(format!(
                 "the server's certificate has {kind}, which cannot be verified"
             )))
         } else {
             Ok(HandshakeSignatureValid::assertion())
-        })
+        }
     }
 }
 
@@ -172,18 +172,17 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> TlsResult<HandshakeSignatureValid> {
-        let own = parse(certificate)?;
-        if let Some(verified) = self.verify_with_unusual_key(message, &own, signed) {
-            return verified;
-        }
-        // A scheme of TLS 1.2 does not name the curve, so it may have several algorithms.
-        let key: &[u8] = &own.public_key().subject_public_key.data;
-        let schemes = provider().signature_verification_algorithms.mapping;
-        let mut algorithms =
-            schemes.iter().filter(|(scheme, _)| *scheme == signed.scheme).flat_map(|(_, all)| all.iter());
-        verdict(
-            algorithms.any(|algorithm| algorithm.verify_signature(key, message, signed.signature()).is_ok()),
-        )
+        self.verify_signature(message, certificate, signed, |own| {
+            // A scheme of TLS 1.2 does not name the curve, so it may have several algorithms.
+            let key: &[u8] = &own.public_key().subject_public_key.data;
+            let schemes = provider().signature_verification_algorithms.mapping;
+            let mut algorithms =
+                schemes.iter().filter(|(scheme, _)| *scheme == signed.scheme).flat_map(|(_, all)| all.iter());
+            verdict(
+                algorithms
+                    .any(|algorithm| algorithm.verify_signature(key, message, signed.signature()).is_ok()),
+            )
+        })
     }
 
     fn verify_tls13_signature(
@@ -192,17 +191,15 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> TlsResult<HandshakeSignatureValid> {
-        let own = parse(certificate)?;
-        if let Some(verified) = self.verify_with_unusual_key(message, &own, signed) {
-            return verified;
-        }
-        let key = SubjectPublicKeyInfoDer::from(own.public_key().raw);
-        verify_tls13_signature_with_raw_key(
-            message,
-            &key,
-            signed,
-            &provider().signature_verification_algorithms,
-        )
+        self.verify_signature(message, certificate, signed, |own| {
+            let key = SubjectPublicKeyInfoDer::from(own.public_key().raw);
+            verify_tls13_signature_with_raw_key(
+                message,
+                &key,
+                signed,
+                &provider().signature_verification_algorithms,
+            )
+        })
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
