@@ -11,7 +11,7 @@ use range::{LocalKv, ManualClock};
 use txn::planted::{Bug, plant};
 use txn::{Coordinator, Error, ScanOptions, Settings, Transaction, TxnOptions};
 
-use crate::support::coordinator;
+use crate::support::{coordinator, key};
 
 /// Ranges at another node. It counts gets, scans and batches.
 struct Far(LocalKv, AtomicUsize);
@@ -72,10 +72,6 @@ impl World {
     fn reads(&self) -> usize {
         self.far.1.swap(0, Ordering::Relaxed)
     }
-}
-
-fn key(name: &str) -> Key {
-    Key::from(name.as_bytes())
 }
 
 async fn get(txn: &mut Transaction, name: &str) -> String {

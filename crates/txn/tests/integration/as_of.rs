@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::{Key, Span, Timestamp};
+use base::{Span, Timestamp};
 use bytes::Bytes;
 use proto::{
     BoxFuture, FOLLOWER_READ_LAG, KvError, KvSender, LockOptions, LockStrength, LockWait, ReadOptions,
@@ -14,7 +14,7 @@ use range::{LocalKv, ManualClock};
 use tokio::sync::{Mutex, watch};
 use txn::{Coordinator, Error, ScanOptions, Settings, TxnOptions};
 
-use crate::support;
+use crate::support::{self, key};
 
 /// Holds back the second prepare of commits over both ranges, and records what was sent.
 struct Gate {
@@ -63,10 +63,6 @@ struct World {
     clock: ManualClock,
     gate: Arc<Gate>,
     coordinator: Arc<Coordinator>,
-}
-
-fn key(name: &str) -> Key {
-    Key::from(name.as_bytes())
 }
 
 impl World {

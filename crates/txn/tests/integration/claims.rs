@@ -11,7 +11,7 @@ use proto::*;
 use range::{LocalKv, ManualClock};
 use txn::{CheckKind, Coordinator, Error, Settings, Transaction, TxnOptions};
 
-use crate::support::coordinator;
+use crate::support::{coordinator, key};
 
 struct Counting {
     kv: LocalKv,
@@ -34,10 +34,6 @@ fn cluster(settings: Settings) -> (Arc<Counting>, Arc<Coordinator>) {
     let kv = LocalKv::new(clock.clone(), &[], range::Settings::default());
     let sender = Arc::new(Counting { kv: kv.clone(), requests: AtomicUsize::new(0) });
     (sender.clone(), coordinator(1, sender, Arc::new(kv), clock, settings, None))
-}
-
-fn key(name: &str) -> Key {
-    Key::from(name.as_bytes())
 }
 
 /// Claims keys, and inserts those that are absent.

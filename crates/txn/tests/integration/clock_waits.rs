@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use base::{Key, NodeId, ProcessId, Timestamp};
+use base::{NodeId, ProcessId, Timestamp};
 use bytes::Bytes;
 use futures::future::join_all;
 use hybrid_clock::Clock;
@@ -12,9 +12,9 @@ use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, KvSender, Request, Response, TxnRef};
 use range::LocalKv;
 use tokio::time::{Instant, sleep};
-use txn::{Coordinator, Error, KnownRuns, Liveness, Peers, Settings, Transaction, TxnOptions};
+use txn::{Coordinator, Error, KnownRuns, Liveness, Peers, Settings, Transaction};
 
-use crate::support::coordinator;
+use crate::support::{begin, coordinator, key};
 
 const MAX_OFFSET: Duration = Duration::from_millis(250);
 /// How far the clock of the fast node is ahead.
@@ -131,18 +131,8 @@ fn runs(all: &[(u64, u64)]) -> KnownRuns {
     all.iter().map(|(node, run)| (NodeId(*node), ProcessId(*run))).collect()
 }
 
-fn key(name: &str) -> Key {
-    Key::from(name.as_bytes())
-}
-
 fn now(node: &Coordinator) -> Timestamp {
     node.clock().now().expect("a clock")
-}
-
-fn begin(node: &Arc<Coordinator>) -> Transaction {
-    let mut txn = node.begin(TxnOptions::default()).expect("a clock");
-    txn.begin_statement().expect("a snapshot");
-    txn
 }
 
 async fn get(txn: &mut Transaction, name: &str) -> Result<Option<Bytes>, Error> {

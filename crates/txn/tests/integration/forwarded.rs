@@ -8,10 +8,10 @@ use base::{Key, NodeId};
 use bytes::Bytes;
 use proto::{BoxFuture, ForwardOutcome, KvError, KvSender, Request, Response};
 use range::{LocalKv, ManualClock};
+use txn::Settings;
 use txn::planted::{Bug, plant};
-use txn::{Coordinator, Settings, Transaction, TxnOptions};
 
-use crate::support::coordinator;
+use crate::support::{begin, coordinator, get, key};
 
 /// Another node leads all ranges. The answer to the first forwarded commit is lost.
 struct Losing {
@@ -40,20 +40,6 @@ impl KvSender for Losing {
             ForwardOutcome::Lost
         })
     }
-}
-
-fn key(name: &str) -> Key {
-    Key::from(name.as_bytes())
-}
-
-fn begin(gateway: &Arc<Coordinator>) -> Transaction {
-    let mut txn = gateway.begin(TxnOptions::default()).expect("a clock");
-    txn.begin_statement().expect("a snapshot");
-    txn
-}
-
-async fn get(txn: &mut Transaction, name: &str) -> Bytes {
-    txn.get(&[key(name)], None).await.expect("a read").remove(0).unwrap_or_default()
 }
 
 /// A client reads `a`, appends a letter to each of these keys, and begins again if its commit fails. Each key has its

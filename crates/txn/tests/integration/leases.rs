@@ -17,13 +17,9 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use txn::{Committed, Coordinator, Error, LeasedKey, Settings, TxnOptions};
 
-use crate::support;
+use crate::support::{self, key};
 
 const LEASE: Duration = Duration::from_millis(500);
-
-fn key(name: &str) -> Key {
-    Key::from(name.as_bytes())
-}
 
 /// Counts requests. Holds commits back while its gate is closed.
 struct Gate {

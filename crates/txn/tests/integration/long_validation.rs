@@ -3,12 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::Key;
 use proto::{BoxFuture, KvError, KvSender, Request, Response};
 use range::{LocalKv, ManualClock};
 use txn::{Error, Settings, TxnOptions};
 
-use crate::support::coordinator;
+use crate::support::{coordinator, key};
 
 struct Slow {
     kv: Arc<LocalKv>,
@@ -22,10 +21,6 @@ impl KvSender for Slow {
         }
         self.kv.send(request)
     }
-}
-
-fn key(name: &str) -> Key {
-    Key::from(name.as_bytes())
 }
 
 #[tokio::test(start_paused = true)]

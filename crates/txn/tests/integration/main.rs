@@ -20,5 +20,6 @@ mod lost_answers;
 mod open_commits;
 mod patience;
 mod pushdown;
+mod retries;
 mod settle;
 mod small_scope;

@@ -14,9 +14,9 @@ use range::LocalKv;
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
-use txn::{Committed, Coordinator, Error, Liveness, Peers, ScanOptions, Settings, Transaction, TxnOptions};
+use txn::{Committed, Coordinator, Error, Liveness, Peers, ScanOptions, Settings, Transaction};
 
-use crate::support;
+use crate::support::{self, begin};
 
 const SLICE: usize = 8;
 const ROWS: usize = 200;
@@ -78,12 +78,6 @@ struct World {
     large: Arc<Coordinator>,
     other: Arc<Coordinator>,
     scanned: Counter,
-}
-
-fn begin(coordinator: &Arc<Coordinator>) -> Transaction {
-    let mut txn = coordinator.begin(TxnOptions::default()).unwrap();
-    txn.begin_statement().unwrap();
-    txn
 }
 
 async fn get(txn: &mut Transaction, row: usize) -> Bytes {

@@ -3,20 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::Key;
 use proto::{LockOptions, LockStrength, LockWait};
 use range::{LocalKv, ManualClock};
 use txn::{Coordinator, Settings, Transaction, TxnOptions};
 
-use crate::support::coordinator;
+use crate::support::{coordinator, key};
 
 struct World {
     kv: LocalKv,
     coordinator: Arc<Coordinator>,
-}
-
-fn key(name: &str) -> Key {
-    Key::from(name.as_bytes())
 }
 
 /// Two ranges in which patient effects wait without a time limit.

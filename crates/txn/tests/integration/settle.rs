@@ -4,16 +4,16 @@ use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::{Key, RangeId};
+use base::RangeId;
 use hybrid_clock::Clock;
 use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, KvSender, Request, Response, TxnRecord};
 use range::LocalKv;
 use tokio::time::{Instant, sleep};
 use txn::CommitStatus::{Committed, NotCommitted};
-use txn::{CommitStatus, Coordinator, Error, SentCommit, Settings, Transaction, TxnOptions};
+use txn::{CommitStatus, Coordinator, Error, SentCommit, Settings};
 
-use crate::support;
+use crate::support::{self, begin, key};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Fate {
@@ -64,16 +64,6 @@ struct World {
     wire: Arc<Wire>,
     other: Arc<Coordinator>,
     sent: SentCommit,
-}
-
-fn key(name: &str) -> Key {
-    Key::from(name.as_bytes())
-}
-
-fn begin(coordinator: &Arc<Coordinator>) -> Transaction {
-    let mut txn = coordinator.begin(TxnOptions::default()).expect("a clock");
-    txn.begin_statement().expect("a snapshot");
-    txn
 }
 
 impl World {

@@ -1,4 +1,4 @@
-//! Coordinators for the tests of this crate.
+//! Coordinators and transactions for the tests of this crate.
 #![allow(dead_code)] // Each test binary uses a part.
 
 use std::sync::Arc;
@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use base::env::{Blocking, Env, PhysicalClock};
 use base::memory::Account;
-use base::{NodeId, ProcessId};
+use base::{Key, NodeId, ProcessId};
+use bytes::Bytes;
 use hybrid_clock::Clock;
 use proto::{KvSender, Partition};
-use txn::{Coordinator, Parts, Peers, Settings};
+use txn::{Coordinator, Parts, Peers, Settings, Transaction, TxnOptions};
 
 struct NoClock;
 impl PhysicalClock for NoClock {
@@ -46,4 +47,20 @@ pub fn coordinator(
         peers,
     })
     .expect("no directory is asked for")
+}
+
+pub fn key(name: &str) -> Key {
+    Key::from(name.as_bytes())
+}
+
+/// Begins a transaction and its first statement.
+pub fn begin(gateway: &Arc<Coordinator>) -> Transaction {
+    let mut txn = gateway.begin(TxnOptions::default()).expect("a clock");
+    txn.begin_statement().expect("a snapshot");
+    txn
+}
+
+/// Reads a key. A missing one reads as empty.
+pub async fn get(txn: &mut Transaction, name: &str) -> Bytes {
+    txn.get(&[key(name)], None).await.expect("a read").remove(0).unwrap_or_default()
 }
