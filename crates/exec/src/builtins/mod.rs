@@ -75,7 +75,7 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
         Some(Builtin::Session(_)) if session.is_dry_run && !WITHOUT_EFFECT.contains(&name) => {
             Err(unsupported(name))
         }
-        Some(Builtin::Session(function)) if matches!(name, "currval" | "lastval" | "pg_notify") => {
+        Some(Builtin::Session(function)) if function.is_once_in_row => {
             session.recorded.once_in_row(name, || (function.body)(&Call { session, name, args }))
         }
         Some(Builtin::Session(function)) => (function.body)(&Call { session, name, args }),
@@ -92,12 +92,22 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
 struct SessionFunction {
     name: &'static str,
     body: Body,
+    /// See [`SessionFunction::once_in_row`].
+    is_once_in_row: bool,
 }
 
 type Body = fn(&Call<'_>) -> Result<Datum>;
 
 const fn function(name: &'static str, body: Body) -> SessionFunction {
-    SessionFunction { name, body }
+    SessionFunction { name, body, is_once_in_row: false }
+}
+
+impl SessionFunction {
+    /// Marks a function that reads or changes the session. If a row is evaluated again, the call is not repeated, and
+    /// gives its first result.
+    const fn once_in_row(self) -> SessionFunction {
+        SessionFunction { is_once_in_row: true, ..self }
+    }
 }
 
 /// One call of a [`SessionFunction`].

@@ -8,8 +8,8 @@ use super::{Call, SessionFunction, function};
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[
-    function("currval", currval),
-    function("lastval", lastval),
+    function("currval", currval).once_in_row(),
+    function("lastval", lastval).once_in_row(),
     function("nextval", nextval),
     function("pg_get_sequence_data", pg_get_sequence_data),
     function("pg_sequence_last_value", pg_sequence_last_value),

@@ -14,7 +14,7 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_conf_load_time", start_time),
     function("pg_isolation_test_session_is_blocked", is_blocked_by_any),
     function("pg_notification_queue_usage", pg_notification_queue_usage),
-    function("pg_notify", pg_notify),
+    function("pg_notify", pg_notify).once_in_row(),
     function("pg_postmaster_start_time", start_time),
     function("pg_settings_get_flags", pg_settings_get_flags),
     function("pg_terminate_backend", |call| signal(call, SessionSignal::Terminate)),

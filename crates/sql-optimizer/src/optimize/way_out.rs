@@ -87,7 +87,7 @@ fn reads_whole_table(scan: &Scan) -> bool {
     layout::is_primary_index(&scan.table, scan.index)
         && scan.search.is_none()
         && scan.early_end.is_none()
-        && scan.bounds.iter().any(|bounds| bounds.depth() == 0)
+        && scan.bounds.iter().any(KeyBounds::is_whole)
 }
 
 /// The limits of the tries. The early plan may cost `times` as much as expected. None if its worst case is bearable.
