@@ -165,7 +165,7 @@ pub(crate) struct HotRows {
 }
 
 /// The locks to take before a read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GuardPlan {
     pub rows: bool,
     pub gate: bool,

@@ -88,6 +88,7 @@ pub mod planted;
 mod plpgsql;
 pub mod publisher;
 mod pushdown;
+mod remedies;
 mod replay_metrics;
 pub mod restore;
 pub mod restored_keys;

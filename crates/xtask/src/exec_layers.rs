@@ -76,6 +76,7 @@ const MODULES: &Table = &[
             "planted",
             "publisher",
             "pushdown",
+            "remedies",
             "replay_metrics",
             "restore",
             "rmw_prediction",

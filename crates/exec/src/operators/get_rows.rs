@@ -12,6 +12,7 @@ use proto::{LockOptions, LockStrength, LockWait};
 use super::{Cx, dry_run};
 use crate::hot_rows::{AccessPath, Guard, GuardPlan, KEYS_MAX};
 use crate::planted::{self, Bug};
+use crate::remedies::{self, ReadRemedy};
 
 /// How long to wait for a lock that no statement requested.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -32,30 +33,28 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
     let node = cx.node;
     let is_one_of_many = cx.state.reads_in_batches || cx.txn.has_guessed_keys;
     let may_queue = keys.len() == 1 && !is_one_of_many && !planted::on(Bug::TakeNoTurns);
+    let writes_back = || may_queue && node.rmw_prediction.writes_back(path);
+    let guard = cx.session().guard;
     if cx.state.dry_run.is_some() {
         // The real run would ask for its place in the queue, whatever is in memory.
-        let queues = may_queue && cx.session().guard == Guard::Hot && node.rmw_prediction.writes_back(path);
+        let queues = remedies::for_read(guard, GuardPlan::default, writes_back) == ReadRemedy::Queue;
         return if queues { Err(dry_run::stopped()) } else { cx.txn.get_plain(keys).await };
     }
-    let plan = match cx.session().guard {
+    match guard {
         Guard::Nothing => return cx.txn.get_plain(keys).await,
-        Guard::All => GuardPlan { rows: true, gate: false },
-        Guard::Hot => {
-            cx.txn.seen.note(path, keys);
-            let plan = match node.hot_rows.is_cold() || keys.len() > KEYS_MAX {
-                true => GuardPlan { rows: false, gate: false },
-                false => node.hot_rows.guard_plan(path, keys, node.env.clock().monotonic()),
-            };
-            if may_queue && !plan.rows && node.rmw_prediction.writes_back(path) {
-                return Ok(vec![cx.txn.get_in_turn(&keys[0]).await?]);
-            }
-            plan
-        }
-    };
-    if !plan.rows {
-        return cx.txn.get(keys, None).await;
+        Guard::Hot => cx.txn.seen.note(path, keys),
+        Guard::All => {}
     }
-    if plan.gate && !cx.txn.seen.has_guarded_table(path) {
+    let hot = || match node.hot_rows.is_cold() || keys.len() > KEYS_MAX {
+        true => GuardPlan::default(),
+        false => node.hot_rows.guard_plan(path, keys, node.env.clock().monotonic()),
+    };
+    let needs_gate = match remedies::for_read(guard, hot, writes_back) {
+        ReadRemedy::None => return cx.txn.get(keys, None).await,
+        ReadRemedy::Queue => return Ok(vec![cx.txn.get_in_turn(&keys[0]).await?]),
+        ReadRemedy::Lock { gate } => gate,
+    };
+    if needs_gate && !cx.txn.seen.has_guarded_table(path) {
         match cx.txn.lock_guarded(path.gate(), options(LockStrength::Update), &node.env).await {
             Err(error) if is_lock_failure(&error) => drop(cx.txn.take_conflict()),
             Err(error) => return Err(error),

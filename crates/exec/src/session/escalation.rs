@@ -27,8 +27,6 @@ use crate::table_usage::RowCounts;
 
 /// A scan of fewer rows than this never leads to a table lock: it is the search for one row.
 const SHORT_READ: u64 = 10;
-/// After so many runs a short scan locks its table too, because the transaction would fail otherwise.
-const SHORT_AFTER_RUNS: u32 = 8;
 /// How long a transaction that holds nothing else waits for the open writers of a table.
 const DRAIN: Duration = Duration::from_secs(1);
 /// An end for runs under table locks, in case a node does not keep its writers out.
@@ -111,7 +109,7 @@ impl Session {
         };
         let (tables, lost_in) = (&self.log.escalation.tables, storage_of(key));
         let Some(lost) = tables.iter().find(|counts| Some(counts.storage) == lost_in) else { return false };
-        if !(is_large(lost) || self.log.runs >= SHORT_AFTER_RUNS) || !self.has_table_locks() {
+        if !self.situation().escalates(is_large(lost)) || !self.has_table_locks() {
             return false;
         }
         let wanted: Vec<RowCounts> = tables
@@ -177,11 +175,6 @@ impl Session {
             return self.parts()?.0.txn.catch_up().await;
         }
         self.locker()?.lock(&eager, Wait::Drain(SHORT_DRAIN), Fence::Never).await.map(drop)
-    }
-
-    /// Whether a conflict would go to the client.
-    pub(super) fn has_one_attempt(&self) -> bool {
-        !self.is_nested && (self.log.barred.is_some() || !self.log.wanted && !self.autocommit)
     }
 
     /// In a transaction that has only one attempt: locks the tables of which a writing statement will scan many rows.

@@ -14,10 +14,8 @@ use super::portal::{Portal, Progress};
 use crate::counters::SavedChanges;
 use crate::error::{is_retryable, out_of_memory};
 use crate::operators::{Cx, Running, batch_bytes};
+use crate::remedies;
 use crate::state::deferred::DeferredMark;
-
-/// Each restart follows a commit of another transaction. This only ends a statement that never gets its turn.
-const RESTARTS_MAX: u32 = 1000;
 
 /// Where to stop collecting rows.
 #[derive(Clone, Copy)]
@@ -42,13 +40,14 @@ pub(super) fn is_possible(cx: &Cx<'_>) -> bool {
 /// Begins a query, and collects its rows up to the limit. After a conflict it begins again, if that is possible.
 pub(super) async fn first_rows(running: &mut Running, limit: RowLimit, cx: &mut Cx<'_>) -> Result<FirstRows> {
     let start = Start::note(running, cx);
+    let has_own_snapshot = is_possible(cx);
     let mut restarts = 0;
     cx.state.may_restart = true;
     let rows = loop {
         match collect(running, limit, cx).await {
             Err(error)
                 if is_retryable(&error)
-                    && restarts < RESTARTS_MAX
+                    && remedies::restarts_statement(has_own_snapshot, restarts)
                     && start.can_return(cx)
                     && cx.txn.drop_conflict() =>
             {

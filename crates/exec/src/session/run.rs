@@ -372,7 +372,7 @@ impl Session {
         bound.check_privileges()?;
         self.lock_weakly_to_run(&bound).await?;
         self.expect_writes(kind);
-        if self.has_one_attempt() {
+        if self.situation().locks_before_scan() {
             erased(self.lock_before_scan(&bound)).await?;
         }
         let Some(query) = bound.query.clone() else {
@@ -391,7 +391,7 @@ impl Session {
         }
         let is_alone = run.commit && run.max_rows == 0 && self.autocommit;
         if is_alone
-            && self.guard() == Guard::Nothing
+            && self.situation().guard() == Guard::Nothing
             && let Some(read) = self.point_read(&bound)
         {
             return self.run_point_read(read, &bound, portal, output).await.map(Some);
@@ -530,10 +530,11 @@ impl Session {
             if self.tx.is_none() {
                 Box::pin(self.begin_tx(first, moment)).await?;
             }
+            let may_defer = self.situation().defers_counters();
             if let Some(tx) = &mut self.tx {
                 self.shared.set_txn(tx.txn.id());
                 tx.txn.follow(self.last.take());
-                tx.txn.may_defer = self.log.may_defer();
+                tx.txn.may_defer = may_defer;
                 tx.txn.set_read_committed(self.shared.is_read_committed());
             }
         }
@@ -621,7 +622,7 @@ impl Session {
             format,
             began,
             begun,
-            self.guard(),
+            self.situation().guard(),
             self.recorded.clone(),
         );
         session.semantics = self.nesting.semantics;

@@ -66,11 +66,11 @@ fn one_row(plan: &Plan, table: &TableDescriptor) -> Option<(Vec<Expr>, Option<Ex
 impl Session {
     /// Whether the state of the session lets a statement that commits be pushed down.
     pub(super) fn may_push_down(&self, portal: &Portal, kind: StatementKind) -> bool {
+        let is_whole_transaction =
+            self.block == Block::Implicit && self.tx.as_ref().is_none_or(Tx::is_untouched);
         matches!(kind, StatementKind::Insert | StatementKind::Update | StatementKind::Delete)
             && matches!(portal.progress, Progress::New)
-            && self.block == Block::Implicit
-            && self.tx.as_ref().is_none_or(Tx::is_untouched)
-            && !self.shared.is_read_only()
+            && self.situation().sends_single_row(is_whole_transaction)
             && self.read_at.is_none()
     }
 

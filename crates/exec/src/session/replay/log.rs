@@ -191,11 +191,6 @@ impl Default for Log {
 }
 
 impl Log {
-    /// Whether the next attempt may leave its increments to the commit. After a failed commit it locks their rows (G4).
-    pub fn may_defer(&self) -> bool {
-        !self.has_sent_counters && self.runs < super::PESSIMISTIC_AFTER
-    }
-
     /// The transaction did something that cannot be replayed.
     pub fn bar(&mut self, why: &'static str) {
         self.barred.get_or_insert(why);

@@ -45,13 +45,11 @@ use super::{Block, Session};
 use crate::api::Completion;
 use crate::conflict::{explain, serialization_failure};
 use crate::error::is_retryable;
-use crate::hot_rows::{Guard, ReadKeys};
+use crate::hot_rows::ReadKeys;
 use crate::planted::{self, Bug};
+use crate::remedies::Situation;
 use crate::replay_metrics::Outcome;
 use crate::state::RecordedValues;
-
-/// After this number of retries a transaction locks all rows that it reads.
-const PESSIMISTIC_AFTER: u32 = 4;
 
 /// An SQL error, and the conflict that caused it, if any.
 pub(super) type Failure = (Error, Option<txn::Error>);
@@ -72,21 +70,19 @@ fn is_outside(error: &Error) -> bool {
 }
 
 impl Session {
-    /// Which rows a statement locks before it returns them.
-    pub(super) fn guard(&self) -> Guard {
-        // Under READ COMMITTED, a row that was only shown causes no conflict.
-        if self.shared.is_read_only()
-            || !self.log.wanted
-            || self.log.stay_at.is_some()
-            || self.shared.is_read_committed()
-        {
-            Guard::Nothing
-        } else if self.log.runs >= PESSIMISTIC_AFTER {
-            Guard::All
-        } else if self.autocommit {
-            Guard::Nothing
-        } else {
-            Guard::Hot
+    /// The facts from which the remedies for conflicts are chosen.
+    pub(super) fn situation(&self) -> Situation {
+        Situation {
+            is_read_only: self.shared.is_read_only(),
+            is_read_committed: self.shared.is_read_committed(),
+            is_autocommit: self.autocommit,
+            is_nested: self.is_nested,
+            wants_replay: self.log.wanted,
+            is_replay_barred: self.log.barred.is_some(),
+            keeps_old_snapshot: self.log.stay_at.is_some(),
+            has_sent_counters: self.log.has_sent_counters,
+            replays: self.log.runs,
+            escalated_replays: self.log.escalation.uncounted_runs,
         }
     }
 
@@ -308,9 +304,9 @@ impl Session {
     fn is_over_limit(&mut self) -> bool {
         let since = *self.log.since.get_or_insert_with(Instant::now);
         let config = &self.node.config;
-        self.log.runs.saturating_sub(self.log.escalation.uncounted_runs) >= config.attempts_max
-            // A build takes as long as it takes, and a replay does not repeat it.
-            || since.elapsed() > config.replay_time_max && !self.shared.builds.is_used()
+        // A build takes as long as it takes, and a replay does not repeat it.
+        let is_overdue = since.elapsed() > config.replay_time_max && !self.shared.builds.is_used();
+        !self.situation().replays_again(config.attempts_max, is_overdue)
     }
 
     /// Ends the current attempt.
