@@ -1,6 +1,6 @@
 //! Compiles the encrypting file system, which extends classes of RocksDB.
 //!
-//! `librocksdb-sys` has the headers, also when it links the library of `cargo xtask setup`. Both builds of the library
+//! `librocksdb-sys` has the headers, also when it links the library of `cargo xtask setup`. All builds of the library
 //! have C++20, RTTI and no assertions, and so has this file.
 
 use std::env;
@@ -9,6 +9,7 @@ use std::path::PathBuf;
 const SOURCE: &str = "src/encryption/file_system.cc";
 
 fn main() {
+    refuse_unoptimised_release();
     println!("cargo::rerun-if-changed={SOURCE}");
     let package = env::var_os("DEP_ROCKSDB_CARGO_MANIFEST_DIR").expect("librocksdb-sys says where it is");
     // `librocksdb-sys` reads the same variable, for a library of the system.
@@ -25,4 +26,15 @@ fn main() {
         .debug(false)
         .file(SOURCE)
         .compile("holdfast_file_system");
+}
+
+/// A plain `cargo build --release` must not silently link the library that was compiled for the tests.
+fn refuse_unoptimised_release() {
+    println!("cargo::rerun-if-env-changed=ROCKSDB_LIB_DIR");
+    let is_unoptimised = env::var("ROCKSDB_LIB_DIR").is_ok_and(|dir| dir.ends_with("-unoptimised"));
+    if is_unoptimised && env::var("PROFILE").is_ok_and(|profile| profile == "release") {
+        println!(
+            "cargo::error=RocksDB was compiled for tests only; `cargo xtask build` compiles it for releases"
+        );
+    }
 }

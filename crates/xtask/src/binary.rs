@@ -45,6 +45,7 @@ impl Binary {
             Binary::Given(path) => return Ok(std::path::absolute(path)?),
         };
         setup::build_tools()?;
+        rocksdb::provide(rocksdb::Variant::Optimised)?;
         run(rocksdb::cargo_with_rocksdb()?.args(["build", "--profile", profile, "--package", "holdfast"]))?;
         Ok(target_dir()?.join(profile).join("holdfast"))
     }

@@ -28,7 +28,8 @@ use std::process::ExitCode;
 const HELP: &str = "\
 cargo xtask COMMAND
 
-  demo [ARGS]   build quickly and run `holdfast demo ARGS`: a cluster to play with, and how to connect
+  demo [--release] [ARGS]
+                run `holdfast demo ARGS`, a cluster to play with; it is fully optimised only with --release
   test          the check before a commit lands: lints, unit and golden tests, a few seeds, a failover, the drivers
   test --long   all tests, also of clusters, applications, a release binary and its packages
   test CRATE [FILTER]
