@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Result;
 
-use crate::shell::{cargo, output};
+use crate::shell::{cargo, output, root};
 
 /// Each test program is compiled and linked on its own, so a crate has at most these.
 const TEST_PROGRAMS: [&str; 2] = ["integration", "golden"];
@@ -52,6 +52,15 @@ pub fn test_programs(package: &serde_json::Value) -> Vec<String> {
         .filter(|name| !TEST_PROGRAMS.contains(name))
         .map(|name| format!("the test program `{name}` of `{owner}` belongs into tests/integration"))
         .collect()
+}
+
+/// A crate without unit tests saves their program with `test = false`. Reports a source whose tests would then not run.
+pub fn disabled_tests(path: &Path, text: &str) -> Option<String> {
+    let package = path.ancestors().find(|folder| folder.ends_with("src"))?.parent()?;
+    let manifest = std::fs::read_to_string(root().join(package).join("Cargo.toml")).ok()?;
+    let is_disabled = package.starts_with("crates") && manifest.lines().any(|line| line == "test = false");
+    (is_disabled && text.contains("#[cfg(test)]"))
+        .then(|| format!("{}: its tests do not run; remove `test = false` from Cargo.toml", path.display()))
 }
 
 /// The public `async fn`s of the entry points in a source. Rust would compile them again in each crate that polls them.

@@ -225,6 +225,7 @@ fn sources(broken: &mut Vec<String>) -> Result<()> {
             broken.push(format!("{shown}: golden files run in the crate's `tests/golden.rs`"));
         }
         broken.extend(compile_time::unboxed_futures(path.strip_prefix(root()).unwrap_or(&path), &text));
+        broken.extend(compile_time::disabled_tests(path.strip_prefix(root()).unwrap_or(&path), &text));
         if is_test(&path) && sleeps_in_real_time(&text) {
             broken.push(format!(
                 "{shown}: a test sleeps in real time: wait for an event, or pause tokio's clock"
