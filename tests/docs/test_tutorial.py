@@ -26,7 +26,7 @@ from manual import Block, blocks
 
 PAGE = "start/tutorial.md"
 ADDRESS = r"127\.0\.0\.1:\d+"
-ADDRESS_OR_PID = rf"{ADDRESS}|kill -9 \d+"
+ADDRESS_OR_PID = rf"{ADDRESS}|kill -9 \d+|/\S+/logs"
 
 
 class Reader:
@@ -88,6 +88,9 @@ class Reader:
                 self.expect_from_demo(expected)
             case "comment", ["press", "Ctrl-C"]:
                 self.psql.communicate()
+                # The demo deletes its directory at the end. These links keep the logs of its nodes.
+                for log in self.directory.glob("holdfast-demo-*/logs/*.log"):
+                    (self.directory / log.name).hardlink_to(log)
                 # A terminal sends it to the whole process group.
                 os.killpg(self.demo.pid, signal.SIGINT)
                 self.expect_from_demo(expected)
@@ -161,7 +164,10 @@ def test_each_command_has_the_output_that_the_page_shows(tmp_path):
     with contextlib.closing(Reader(tmp_path)) as reader:
         reader.follow(blocks(PAGE))
         assert reader.demo.returncode == 0, "the page ends by stopping the demo"
-    assert "panicked at" not in (tmp_path / "demo.log").read_text()
+    logs = list(tmp_path.glob("*.log"))
+    assert len(logs) == 4, "one for the demo, and one for each node"
+    for log in logs:
+        assert "panicked at" not in log.read_text()
 
 
 @pytest.mark.parametrize("language, text", [("sh", "ls"), ("python", "pass"), ("text", "no command"), ("comment", "skip")])
