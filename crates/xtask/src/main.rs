@@ -20,6 +20,7 @@ mod shell;
 mod sim;
 mod stages;
 mod test;
+mod thresholds;
 mod tidy;
 mod upgrade;
 
@@ -50,6 +51,8 @@ cargo xtask COMMAND
                 one of them in detail
   sim --optimised …
                 any of these with a simulator that takes longer to build, and runs faster
+  thresholds [--release | --binary PATH] [--seeds N] [--from M] [--blame]
+                run tests on three nodes with tiny thresholds, once for each seed; --help lists the suites
   chaos [--release | --binary PATH] [--minutes N] [--faults kill,pause,…] [--seed N]
                 three real nodes under load, and a fault every ten seconds; --help lists them
   bench [--release | --binary PATH] [--workloads A,B] [--clients N,M] [--nodes 3] [--tls]
@@ -78,6 +81,7 @@ fn main() -> ExitCode {
         "fuzz" => fuzz::run(&rest),
         "sim" => sim::run(&rest),
         "bench" => bench::run(&rest),
+        "thresholds" => thresholds::run(&rest),
         "chaos" => chaos::run(&rest),
         "upgrade-test" => upgrade::run(&rest),
         "package" => package::run(&rest),

@@ -14,6 +14,8 @@ use super::Entry;
 pub const SEED_VARIABLE: &str = "HOLDFAST_TEST_THRESHOLD_SEED";
 /// The environment variable for [`Draw::pins`].
 pub const PINS_VARIABLE: &str = "HOLDFAST_TEST_THRESHOLDS";
+/// A build without debug assertions draws only if this variable is `1` too.
+const DISPOSABLE_VARIABLE: &str = "HOLDFAST_TEST_DISPOSABLE_NODE";
 
 /// A choice of values for all thresholds. `Draw::default()` chooses the defaults.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,7 +30,12 @@ pub struct Draw {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DrawError {
     /// The build is one for production.
-    #[error("{} and {} are for tests, and need a debug build", SEED_VARIABLE, PINS_VARIABLE)]
+    #[error(
+        "{} and {} are for tests, and need a debug build or {}=1",
+        SEED_VARIABLE,
+        PINS_VARIABLE,
+        DISPOSABLE_VARIABLE
+    )]
     NotDebugBuild,
     /// The seed cannot be read.
     #[error("the seed of the thresholds must be a number, not \"{0}\"")]
@@ -52,8 +59,8 @@ pub enum DrawError {
 }
 
 impl Draw {
-    /// Reads the two variables. A build without debug assertions refuses them, so that a variable that is left over
-    /// from a test cannot slow a production node down.
+    /// Reads the two variables. A build without debug assertions wants a confirmation, so that a seed that is left
+    /// over from a test cannot slow a production node down.
     pub fn from_environment() -> Result<Draw, DrawError> {
         let variable = |name: &str| std::env::var(name).ok().filter(|text| !text.is_empty());
         let seed = match variable(SEED_VARIABLE) {
@@ -61,7 +68,8 @@ impl Draw {
             None => None,
         };
         let draw = Draw { seed, pins: variable(PINS_VARIABLE).unwrap_or_default() };
-        if !cfg!(debug_assertions) && draw != Draw::default() {
+        let is_confirmed = variable(DISPOSABLE_VARIABLE).is_some_and(|value| value == "1");
+        if !cfg!(debug_assertions) && !is_confirmed && draw != Draw::default() {
             return Err(DrawError::NotDebugBuild);
         }
         Ok(draw)
