@@ -12,19 +12,18 @@ import pathlib
 import random
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 import threading
 import time
 import urllib.error
-import urllib.request
 from collections.abc import Callable
 from typing import Any
 
 import psycopg
 
-from chaos.cluster import own_host
+import harness
+from harness import Cluster, Node, eventually
 
 ACCOUNTS = 100
 # The cluster version of the new binary, and a statement that needs it.
@@ -37,35 +36,25 @@ PLAN_EVERY = 5
 
 
 def wait(what: str, condition: Callable[[], object], seconds: float = 120) -> None:
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end, f"waited {seconds} s for: {what}"
-        time.sleep(0.2)
+    eventually(condition, seconds, what, interval=0.2)
 
 
-class Node:
-    """A data directory and its ports. Its process changes."""
+class Member:
+    """A node whose binary changes. Its clients need to know when it restarts."""
 
-    def __init__(self, folder: pathlib.Path, number: int) -> None:
-        self.data, self.log = folder / f"data{number}", folder / f"node{number}.log"
-        self.sql, self.rpc, self.http = (f"{own_host()}:{port + number}" for port in (5440, 7440, 8440))
-        self.join = ",".join(f"{own_host()}:{7440 + other}" for other in range(3))
-        self.process: Any = None
+    def __init__(self, node: Node) -> None:
+        self.node = node
+        self.log = node.log
         self.starts = 0
         self.stopping = False
 
-    def start(self, binary: str, *options: str) -> None:
-        addresses = ["--sql-addr", self.sql, "--rpc-addr", self.rpc, "--http-addr", self.http, "--join", self.join]
-        command = [binary, "start", "--insecure", "--data-dir", str(self.data), "--bootstrap-expect", "3", *addresses]
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen([*command, *options], stdout=subprocess.PIPE, stderr=log, text=True)
+    def start(self, binary: str, *flags: str) -> None:
+        self.node.binary = binary
+        self.node.flags = list(flags)
+        self.node.launch()
 
     def wait_until_ready(self) -> None:
-        deadline = threading.Timer(120, self.process.kill)
-        deadline.start()
-        ready = any(line == "ready\n" for line in self.process.stdout)
-        deadline.cancel()
-        assert ready, f"the node does not start: see {self.log}"
+        self.node.await_ready()
         wait("the node has caught up", self.is_ready)
         self.starts += 1
         self.stopping = False
@@ -74,31 +63,25 @@ class Node:
         """Drains the node with the command of this binary."""
         self.stopping = True
         self.command(binary, "drain")
-        assert self.process.wait(60) == 0, f"the node did not stop cleanly: see {self.log}"
+        assert self.node.await_exit() == 0, f"the node did not stop cleanly: see {self.log}"
 
     def command(self, binary: str, *words: str, status: int = 0) -> str:
-        done = subprocess.run([binary, "node", *words, "--rpc-addr", self.rpc], capture_output=True, text=True, timeout=60)
-        assert done.returncode == status, f"{binary} node {words}: {done.stdout}{done.stderr}"
-        return done.stdout + done.stderr
+        ended, said = self.node.admin(*words, binary=binary, timeout=60)
+        assert ended == status, f"{binary} node {words}: {said}"
+        return said
 
     def connect(self) -> psycopg.Connection[Any]:
-        return psycopg.connect(f"postgres://root@{self.sql}/holdfast", autocommit=True, connect_timeout=30)
+        return self.node.connect(connect_timeout=30)
 
     def query(self, statement: str) -> list[Any]:
-        with self.connect() as connection:
-            cursor = connection.cursor(row_factory=psycopg.rows.dict_row).execute(statement)
-            return cursor.fetchall() if cursor.description else []
-
-    def get(self, path: str) -> str:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{self.http}{path}") as answer:
-            return str(answer.read().decode())
+        return self.node.records(statement, connect_timeout=30)
 
     def metrics(self) -> str:
-        return self.get("/metrics")
+        return self.node.get("/metrics")
 
     def is_ready(self) -> bool:
         try:
-            return self.get("/readyz") == "ready\n"
+            return self.node.get("/readyz") == "ready\n"
         except urllib.error.HTTPError:
             return False
 
@@ -106,7 +89,7 @@ class Node:
 class Client(threading.Thread):
     """Transfers money through one node, and checks the sum."""
 
-    def __init__(self, node: Node, number: int) -> None:
+    def __init__(self, node: Member, number: int) -> None:
         super().__init__(daemon=True)
         self.node, self.chance, self.next_id = node, random.Random(number), number * 10**9
         self.acknowledged: list[int] = []
@@ -146,14 +129,16 @@ class Client(threading.Thread):
 class Run:
     """The cluster, its clients, and the steps of the test."""
 
-    def __init__(self, old: str, new: str, folder: pathlib.Path) -> None:
+    def __init__(self, old: str, new: str, nodes: Cluster) -> None:
         self.old, self.new = old, new
         # The first release has no metric for it.
         self.old_version = 4
         # A data directory from before the upgrade.
-        self.backup = folder / "backup"
-        self.nodes = [Node(folder, number) for number in range(4)]
-        *self.members, self.spare = self.nodes
+        self.backup = nodes.folder / "backup"
+        self.members = [Member(node) for node in nodes]
+        self.spare = Member(nodes.add(start=False))
+        # It has the command line of the others.
+        self.spare.node.founders = len(self.members)
         self.clients = [Client(node, number) for number, node in enumerate(self.members)]
 
     def create(self) -> None:
@@ -187,7 +172,7 @@ class Run:
         for client in self.clients:
             client.longest = 0
 
-    def wait_until_whole(self, node: Node) -> None:
+    def wait_until_whole(self, node: Member) -> None:
         wait("all nodes are live", lambda: all("silent" not in node.command(binary, "ls") for binary in (self.old, self.new)))
         wait("all ranges are whole", lambda: all("target" in row.values() for row in node.query("SHOW RANGES")))
 
@@ -198,7 +183,7 @@ class Run:
         node.wait_until_ready()
         self.serves(" ".join([f"node {number} runs the {'new' if binary == self.new else 'old'} binary", *options]), seconds)
 
-    def is_held(self, node: Node, why: str) -> None:
+    def is_held(self, node: Member, why: str) -> None:
         status = node.command(self.new, "status")
         assert f"cluster version {self.old_version}\n" in status and why in status, status
         assert f"holdfast_cluster_version {self.old_version}\n" in node.metrics()
@@ -253,7 +238,7 @@ class Run:
         self.change_schema_through_both()
         self.is_held(second, f"its binary has version {self.old_version}")
         third.stop(self.old)
-        shutil.copytree(third.data, self.backup)
+        shutil.copytree(third.node.directory, self.backup)
         third.start(self.new)
         third.wait_until_ready()
         wait("the new version", self.has_new_version)
@@ -261,28 +246,27 @@ class Run:
         self.serves("the cluster has the new version")
 
     def old_binary_is_kept_out(self) -> None:
-        node = self.members[2]
-        node.stop(self.old)
+        member = self.members[2]
+        node = member.node
+        member.stop(self.old)
         # The engine keeps it out too, not only the file IDENTITY.
         for _ in range(2):
-            node.start(self.old)
-            assert node.process.wait(60) == 1
+            member.start(self.old)
+            assert node.await_exit() == 1
             print("  the old binary on its directory:", node.log.read_text().splitlines()[-1])
-            identity = node.data / "IDENTITY"
+            identity = node.directory / "IDENTITY"
             identity.write_text(re.sub(", cluster version .*", "", identity.read_text()))
         self.spare.start(self.old)
         wait("a refusal to join", lambda: "too old" in self.spare.log.read_text())
-        self.spare.process.kill()
-        self.spare.process.wait()
-        data, node.data = node.data, self.backup
-        node.start(self.old)
+        self.spare.node.kill()
+        directory, node.directory = node.directory, self.backup
+        member.start(self.old)
         wait("a refused connection", lambda: all("too old" in other.log.read_text() for other in self.members[:2]))
         assert "silent" in self.members[0].command(self.new, "ls")
-        node.process.kill()
-        node.process.wait()
-        node.data = data
-        node.start(self.new)
-        node.wait_until_ready()
+        node.kill()
+        node.directory = directory
+        member.start(self.new)
+        member.wait_until_ready()
         self.serves("the old binary was kept out")
 
     def check(self) -> None:
@@ -309,8 +293,8 @@ def main() -> None:
         sys.exit("usage: upgrade.py OLD_BINARY NEW_BINARY")
     folder = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-upgrade-"))
     print(f"logs and data are in {folder}, and stay there after a failure")
-    run = Run(sys.argv[1], sys.argv[2], folder)
-    try:
+    with harness.cluster(3, binary=sys.argv[1], folder=folder, fixed_ports=True, startup_seconds=120, start=False) as nodes:
+        run = Run(sys.argv[1], sys.argv[2], nodes)
         run.create()
         if run.has_new_version():
             run.replace_within_version()
@@ -318,11 +302,6 @@ def main() -> None:
             run.upgrade()
             run.old_binary_is_kept_out()
         run.check()
-    finally:
-        for node in run.nodes:
-            if node.process:
-                node.process.kill()
-                node.process.wait()
     shutil.rmtree(folder)
 
 

@@ -11,8 +11,8 @@ import urllib.parse
 import uuid
 
 from applications.catalog import APPLICATIONS, run_application
-from applications.install import Unavailable
 from applications.run import Failed
+from harness import Missing
 
 
 def psql(url: str, statement: str, check: bool = True) -> None:
@@ -30,7 +30,7 @@ def attempt(name: str, url: str, keep: bool, read_committed: bool) -> bool:
     start, problem = time.monotonic(), None
     try:
         run_application(name, directory, urllib.parse.urlsplit(url)._replace(path=f"/{database}").geturl())
-    except Unavailable as error:
+    except Missing as error:
         problem = f"NOT RUN: {error}"
     except (Failed, OSError, LookupError, subprocess.CalledProcessError) as error:
         problem, keep = f"FAILED: {type(error).__name__}: {error}", True

@@ -2,17 +2,12 @@
 
 import dataclasses
 import fcntl
-import os
 import pathlib
 import shutil
 import subprocess
 import sys
 
-CACHE = pathlib.Path(os.environ.get("HOLDFAST_CACHE", pathlib.Path.home() / ".cache/holdfast")) / "applications"
-
-
-class Unavailable(Exception):
-    """The machine lacks something that the application needs. The text says what to install."""
+from harness import Missing, cache_dir
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,7 +49,7 @@ class Npm:
     def check(self) -> None:
         version = subprocess.check_output(["node", "--version"], text=True).strip()
         if int(version.lstrip("v").split(".")[0]) < self.node:
-            raise Unavailable(f"needs Node.js {self.node} or later on the PATH, not {version}")
+            raise Missing(f"needs Node.js {self.node} or later on the PATH, not {version}")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -70,7 +65,7 @@ class Debian:
         command = ["dpkg-query", "--show", "--showformat=${db:Status-Status} ", *self.packages]
         states = subprocess.run(command, capture_output=True, text=True).stdout.split() if shutil.which(command[0]) else []
         if states != ["installed"] * len(self.packages):
-            raise Unavailable(f"needs Debian's packages: apt-get install {' '.join(self.packages)}")
+            raise Missing(f"needs Debian's packages: apt-get install {' '.join(self.packages)}")
 
 
 Source = PyPI | Npm | Debian
@@ -79,10 +74,9 @@ Source = PyPI | Npm | Debian
 def install(name: str, source: Source) -> pathlib.Path:
     """Returns the directory that has the packages."""
     source.check()
-    directory = CACHE / name
-    CACHE.mkdir(parents=True, exist_ok=True)
+    directory = cache_dir("applications") / name
     wanted, installed = "\n".join(source.packages), directory / "installed.txt"
-    with open(CACHE / f"{name}.lock", "w") as lock:
+    with open(cache_dir("applications") / f"{name}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not installed.exists() or installed.read_text() != wanted:
             shutil.rmtree(directory, ignore_errors=True)

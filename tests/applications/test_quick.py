@@ -6,6 +6,7 @@ from applications.catalog import run_application
 from applications.run import Failed
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["sequelize", "typeorm"])
 def test_application(name, database, tmp_path):
     try:

@@ -1,8 +1,6 @@
 """Nodes that have a folder for backups."""
 
 import pytest
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder
 
 
 @pytest.fixture
@@ -18,15 +16,6 @@ def single(start, folder):
 
 
 @pytest.fixture
-def three(start, folder):
+def three(cluster, folder):
     """Starts a cluster of three nodes."""
-
-    def three():
-        addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-        options = ["--join", ",".join(addrs), "--bootstrap-expect", "3"]
-        nodes = [start("--rpc-addr", addr, *options, kind=Founder, flags=["--external-io-dir", str(folder)]) for addr in addrs]
-        for node in nodes:
-            node.await_ready()
-        return nodes
-
-    return three
+    return lambda: cluster(3, flags=["--external-io-dir", str(folder)]).nodes

@@ -8,9 +8,9 @@ import sys
 import tarfile
 import tempfile
 
-from conftest import Node, eventually, psql
-
+import harness
 from backup.client import dump, now, one, run
+from harness import Node, eventually, psql
 
 HERE = pathlib.Path(__file__).parent
 SCHEDULE = """CREATE OR REPLACE SCHEDULE s FOR BACKUP INTO 'nodelocal://1/backups'
@@ -45,11 +45,8 @@ def record(node: Node, folder: pathlib.Path) -> None:
 def main(version: str) -> None:
     with tempfile.TemporaryDirectory() as directory:
         folder = pathlib.Path(directory) / "external"
-        node = Node(pathlib.Path(directory) / "node", flags=["--external-io-dir", str(folder)])
-        try:
+        with harness.cluster(flags=["--external-io-dir", str(folder)]) as [node]:
             record(node, folder)
-        finally:
-            node.kill()
         with tarfile.open(HERE / "released" / f"{version}.tar.gz", "w:gz") as archive:
             for path in sorted(folder.iterdir()):
                 archive.add(path, path.name, filter=anonymous)

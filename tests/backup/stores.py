@@ -3,11 +3,11 @@
 import itertools
 import shutil
 
-import conda_forge
 import pytest
 
 from backup.mock_s3 import MockS3
 from backup.seaweed import PACKAGE, Bucket, Seaweed
+from harness import conda_forge
 
 NUMBERS = itertools.count()
 
@@ -15,10 +15,7 @@ NUMBERS = itertools.count()
 @pytest.fixture(scope="session")
 def seaweed(tmp_path_factory):
     """A SeaweedFS shared by the tests of one worker."""
-    try:
-        weed = shutil.which("weed") or conda_forge.install("seaweedfs", [PACKAGE], "weed of SeaweedFS") / "weed"
-    except conda_forge.Missing as missing:
-        pytest.skip(str(missing))
+    weed = shutil.which("weed") or conda_forge.install("seaweedfs", [PACKAGE], "weed of SeaweedFS") / "weed"
     server = Seaweed(str(weed), tmp_path_factory.mktemp("seaweed"))
     yield server
     server.close()

@@ -1,14 +1,15 @@
 """Backups that are taken during an online schema change."""
 
 import pytest
-from schema.client import TABLE, Session, check_indexes
 
 from backup.client import now, rows, run
+from schema.client import TABLE, Session, check_indexes
 
 URL = "nodelocal://1/backups"
 INCREMENT = f"BACKUP INTO LATEST IN '{URL}' WITH revision_history"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("full", ["before", "during"])
 @pytest.mark.parametrize("rewrites", [False, True], ids=["index", "rewrite"])
 def test_each_moment_of_a_build_can_be_restored(single, full, rewrites):

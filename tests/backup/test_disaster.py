@@ -7,9 +7,9 @@ import threading
 
 import psycopg
 import pytest
-from conftest import eventually, holdfast, psql
 
 from backup.client import now, one, rows, run
+from harness import eventually, holdfast, psql
 
 ACCOUNTS = 200
 SCHEMA = f"""
@@ -53,6 +53,7 @@ def load(nodes):
     assert errors == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("store", ["folder", "seaweedfs"])
 def test_a_dropped_table_and_a_lost_cluster_come_back(three, single, folder, store, request):
     url = "nodelocal://2/backups" if store == "folder" else request.getfixturevalue("bucket").url()

@@ -1,9 +1,9 @@
 """Jobs while nodes die and stores fail."""
 
 import pytest
-from conftest import eventually, holdfast, psql
 
 from backup.client import job, one, refused, rows, run
+from harness import eventually, holdfast, psql
 
 TABLE = """CREATE TABLE t (id int PRIMARY KEY, v text UNIQUE);
     INSERT INTO t SELECT i, md5(i::text) FROM generate_series(1, 6000) i"""
@@ -29,6 +29,7 @@ def ended(node, job_id):
     return one(node, f"SHOW JOB WHEN COMPLETE {job_id}")
 
 
+@pytest.mark.long
 def test_a_job_goes_on_after_the_kill_of_any_node(three, mock_s3):
     nodes, url = three(), mock_s3.url()
     psql(nodes[0].url(), "-c", TABLE, "-c", SPLITS)
@@ -54,6 +55,7 @@ def test_a_job_goes_on_after_the_kill_of_any_node(three, mock_s3):
     assert holdfast("debug", "check", "--rpc-addr", nodes[0].rpc_addr)[0] == 0
 
 
+@pytest.mark.long
 def test_all_nodes_write_files_and_a_job_waits_for_the_node_with_its_folder(three):
     nodes = three()
     psql(nodes[0].url(), "-c", TABLE, "-c", SPLITS)
@@ -68,6 +70,7 @@ def test_all_nodes_write_files_and_a_job_waits_for_the_node_with_its_folder(thre
     assert ended(nodes[1], job_id).status == "succeeded"
 
 
+@pytest.mark.long
 def test_pause_resume_and_cancel(single, mock_s3):
     node, url = single(), mock_s3.url()
     psql(node.url(), "-c", TABLE, "-c", SPLITS)
@@ -90,6 +93,7 @@ def test_pause_resume_and_cancel(single, mock_s3):
     assert rows(node, "u") == rows(node, "t")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("fault", "code"), [("full", "53100"), ("deny", "42501"), ("fail", "58030")])
 def test_a_store_that_takes_no_files_fails_the_backup(single, mock_s3, fault, code):
     node, url = single(), mock_s3.url()

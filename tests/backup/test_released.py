@@ -4,9 +4,9 @@ import pathlib
 import tarfile
 
 import pytest
-from conftest import holdfast
 
 from backup.client import dump, rows, run
+from harness import holdfast
 
 RELEASED = pathlib.Path(__file__).with_name("released")
 

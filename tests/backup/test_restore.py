@@ -3,9 +3,9 @@
 import pathlib
 
 import psycopg
-from conftest import eventually, holdfast, psql
 
 from backup.client import dump, now, one, refused, rows, run
+from harness import eventually, holdfast, psql
 
 URL = "nodelocal://1/backups"
 EVERYTHING = pathlib.Path(__file__).with_name("everything.sql")

@@ -2,9 +2,10 @@
 
 import shutil
 
-from conftest import eventually, holdfast, psql
+import pytest
 
 from backup.client import now, one, rows, run
+from harness import eventually, holdfast, psql
 
 URL = "nodelocal://1/backups"
 
@@ -19,6 +20,7 @@ def caught_up(node):
     eventually(lambda: (schedule(node).moment or 0) >= moment)
 
 
+@pytest.mark.long
 def test_retention_deletes_old_backups_after_they_were_checked(single, folder):
     node = single()
     run(node, "CREATE TABLE t (id serial PRIMARY KEY)")
@@ -45,6 +47,7 @@ def test_retention_deletes_old_backups_after_they_were_checked(single, folder):
     assert node.metrics()["holdfast_backup_age_seconds"] > 1
 
 
+@pytest.mark.long
 def test_a_schedule_mends_a_damaged_or_lost_chain(single, folder):
     node = single()
     run(node, "CREATE TABLE t AS SELECT generate_series(1, 100) AS id")
@@ -68,6 +71,7 @@ def test_a_schedule_mends_a_damaged_or_lost_chain(single, folder):
     assert one(node, f"RESTORE TABLE t AS u FROM LATEST IN '{URL}'").rows == 100
 
 
+@pytest.mark.long
 def test_an_increment_examines_the_changes_and_not_the_table(single):
     node = single()
     psql(node.url(), "-c", "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT i, 0 FROM generate_series(1, 20000) i")

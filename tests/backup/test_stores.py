@@ -5,11 +5,10 @@ import ssl
 import time
 
 import pytest
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, holdfast, psql
 
 from backup.mock_s3 import MockS3
 from backup.seaweed import KEY_ID, SECRET, s3_url
+from harness import holdfast, psql
 
 # About 2 MiB after compression, so that a file has several pieces between two nodes.
 TABLE = """CREATE TABLE t (id int PRIMARY KEY, v text);
@@ -28,24 +27,20 @@ def refusal(node, url):
     return said
 
 
-def test_each_node_reaches_the_folder_of_another(start, tmp_path):
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    folders = [["--external-io-dir", str(tmp_path / "owner")], ["--external-io-dir", str(tmp_path / "other")], []]
-    owner, other, bare = nodes = [
-        start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3", kind=Founder, flags=flags)
-        for addr, flags in zip(addrs, folders)]
-    for node in nodes:
-        node.await_ready()
-    listed = holdfast("node", "ls", "--rpc-addr", addrs[0])[1].splitlines()
-    ids = {words[-1]: words[0] for words in map(str.split, listed) if words}
-    there = f"nodelocal://{ids[addrs[0]]}"
+@pytest.mark.long
+def test_each_node_reaches_the_folder_of_another(cluster, tmp_path):
+    owner, other, bare = nodes = cluster(3, start=False)
+    owner.flags = ["--external-io-dir", str(tmp_path / "owner")]
+    other.flags = ["--external-io-dir", str(tmp_path / "other")]
+    nodes.start()
+    there = f"nodelocal://{owner.id}"
     psql(other.url(), "-c", TABLE)
     round_trip(other, bare, f"{there}/a/b")
     assert list((tmp_path / "other").iterdir()) == [] and list(tmp_path.glob("owner/**/*.partial")) == []
     assert holdfast("backup", "verify", tmp_path / "owner/a/b")[0] == 0
 
     for node in (other, bare):
-        assert "--external-io-dir" in refusal(node, f"nodelocal://{ids[addrs[2]]}/a")
+        assert "--external-io-dir" in refusal(node, f"nodelocal://{bare.id}/a")
     assert "no node 9" in refusal(other, "nodelocal://9/a")
     (tmp_path / "owner/link").symlink_to(tmp_path / "other")
     for node in (owner, other):
@@ -55,6 +50,7 @@ def test_each_node_reaches_the_folder_of_another(start, tmp_path):
     assert "cannot be reached" in refusal(other, f"{there}/a/b")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("folder", [".", "data", "data/engine/x", "data/tmp", "data/x/../engine", "link", "file"])
 def test_the_folder_must_not_reach_the_files_of_the_node(tmp_path, folder):
     (tmp_path / "data").mkdir()
@@ -65,11 +61,15 @@ def test_the_folder_must_not_reach_the_files_of_the_node(tmp_path, folder):
     assert list((tmp_path / "data").iterdir()) == []
 
 
-def test_the_folder_may_be_in_a_new_data_directory(start, tmp_path):
-    (tmp_path / "node0/external/old").mkdir(parents=True)
-    start(flags=["--external-io-dir", str(tmp_path / "node0/external")])
+@pytest.mark.long
+def test_the_folder_may_be_in_a_new_data_directory(start):
+    node = start(start=False)
+    (node.directory / "external/old").mkdir(parents=True)
+    node.flags = ["--external-io-dir", str(node.directory / "external")]
+    node.start()
 
 
+@pytest.mark.long
 def test_seaweedfs(start, bucket, monkeypatch):
     # With these, AUTH=implicit looks no further.
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", KEY_ID)
@@ -85,6 +85,7 @@ def test_seaweedfs(start, bucket, monkeypatch):
     assert "AUTH=implicit" in refusal(node, f"s3://{bucket.name}/a?AWS_ENDPOINT={endpoint}")
 
 
+@pytest.mark.long
 def test_https_needs_a_trusted_certificate_and_options_become_headers(start, certs, tmp_path, monkeypatch):
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "certs/node.crt", tmp_path / "certs/node.key")
@@ -104,6 +105,7 @@ def test_https_needs_a_trusted_certificate_and_options_become_headers(start, cer
         mock.close()
 
 
+@pytest.mark.long
 def test_a_server_that_fails_is_given_up_in_time(node, mock_s3):
     for fault, text in [("fail", "InternalError"), ("deny", "AccessDenied"), ("lose", "broke"), ("hang", "silent"), (None, "cannot connect")]:
         mock_s3.fault = fault
@@ -114,6 +116,7 @@ def test_a_server_that_fails_is_given_up_in_time(node, mock_s3):
         assert time.monotonic() - begun < 30
 
 
+@pytest.mark.long
 def test_a_slow_server_is_waited_for(start, mock_s3):
     node = start()
     psql(node.url(), "-c", "CREATE TABLE t (v bytea)", "-f", "-", stdin=f"INSERT INTO t VALUES ('\\x{os.urandom(2_200_000).hex()}')")

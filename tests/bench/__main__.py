@@ -10,9 +10,12 @@ from collections.abc import Callable, Collection
 
 import psycopg
 
+from harness import Broken
+from harness.postgres import postgres_programs
+
 from . import backups, comparison, counters, headline, keys, queries, scaling, schema_changes, streams
 from .report import Report
-from .servers import Failed, postgres_programs
+from .servers import Failed
 from .workloads import WORKLOADS
 
 
@@ -153,7 +156,7 @@ def main() -> int:
             keys.run(options, report)
         elif not options.scaling:
             comparison.run(options, report)
-    except (Failed, psycopg.Error) as error:
+    except (Broken, Failed, psycopg.Error) as error:
         print(*report.notes, f"FAILED: {error}", sep="\n", file=sys.stderr)
         return 1
     except KeyboardInterrupt:

@@ -17,7 +17,7 @@ from functools import partial
 
 import psycopg
 
-from chaos.cluster import Node
+from harness import Node
 
 from . import tables
 from .backups import megabytes, ratio, timed, with_peak
@@ -96,7 +96,7 @@ class Clients:
                 if session is None or session.closed or node is not at:
                     if session:
                         session.close()
-                    session, at = node.connect(autocommit=True), node
+                    session, at = node.connect(connect_timeout=3), node
                     begun = time.monotonic()
                 self._transact(session, chance)
             except psycopg.Error as error:
@@ -151,7 +151,6 @@ def kill_during(running: Future[float], victim: Node, witness: Node) -> Kill | N
     victim.kill()
     time.sleep(DOWN_SECONDS)
     victim.start()
-    victim.wait(600)
     return kill
 
 
@@ -211,8 +210,8 @@ def check(server: Holdfast, workload: Tpcb, before: list[int], done: list[Transa
     workload.check(server, before, committed)
     print(f"\nThe sums of the balances agree with the history of {committed} transactions.", flush=True)
     server.wait_until_whole()
-    command, begun = server.nodes[0].command, time.monotonic()
-    checked = subprocess.run([server.binary, "debug", "check", "--rpc-addr", command[command.index("--rpc-addr") + 1]],
+    begun = time.monotonic()
+    checked = subprocess.run([server.binary, "debug", "check", "--rpc-addr", server.nodes[0].rpc_addr],
                              capture_output=True, text=True)
     if checked.returncode:
         raise Failed(f"holdfast debug check: {checked.stdout[-2000:]}{checked.stderr[-2000:]}")

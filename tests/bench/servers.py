@@ -16,8 +16,8 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 from psycopg.rows import dict_row
 
-from harness import Certs
-from chaos.cluster import RPC_PORTS, Node, own_host
+import harness
+from harness import Certs, Node, free_port, own_host
 
 APP = {"user": "app", "password": "pencil"}
 CREATE_APP = "CREATE ROLE app LOGIN PASSWORD 'pencil'"
@@ -81,31 +81,19 @@ class Holdfast(Server):
     def __init__(self, stack: contextlib.ExitStack, binary: str, count: int, certs: Certs | None, follower: bool, *more: str,
                  one_leader: bool = True) -> None:
         self.binary, self.certs, self.follower, self.has_app = binary, certs, follower, certs is not None
-        folder = temporary(stack)
         # The first release neither splits ranges nor moves leases by itself, and has no settings for that.
         places = one_leader and "--range-max-requests" in subprocess.run([binary, "start", "--help"], capture_output=True, text=True).stdout
-        addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(count)]
-        flags = [*(certs.flags if certs else ["--insecure"]), "--sql-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
-                 "--join", ",".join(addrs), "--bootstrap-expect", str(count), *(["--range-max-requests", "0"] if places else []), *more]
-        self.nodes = [Node(number, folder, binary, None, [*flags, "--rpc-addr", addr, "--locality", f"zone=z{number}"])
-                      for number, addr in enumerate(addrs)]
-        for node in self.nodes:
-            node.start()
-            stack.callback(node.kill)
+        flags = [*(["--range-max-requests", "0"] if places else []), *more]
+        zones = [f"zone=z{number}" for number in range(count)]
+        self.nodes = stack.enter_context(harness.cluster(count, binary=binary, folder=temporary(stack), certs=certs, flags=flags,
+                                                         localities=zones, startup_seconds=600)).nodes
         self.pids = [node.process.pid for node in self.nodes]
-        wait_until(self._serves, "all nodes serve")
         self.wait_until_whole()
         self.preferred = self._leader() if places and count > 1 else None
         if self.preferred:
-            self.sql(f"ALTER RANGE default CONFIGURE ZONE USING lease_preferences = '[[+zone=z{self.preferred.number}]]'")
+            self.sql(f"ALTER RANGE default CONFIGURE ZONE USING lease_preferences = '[[+{self.preferred.locality}]]'")
         if certs:
             self.sql(CREATE_APP)
-
-    def _serves(self) -> bool:
-        for node in self.nodes:
-            if not node.runs():
-                raise Failed(f"{self.binary} has stopped: {node.log.read_text(errors='replace')[-2000:]}")
-        return all(node.ready.is_set() for node in self.nodes)
 
     def _at(self, node: Node, as_app: bool = False) -> str:
         tls = self.certs.settings(None if as_app else "root") if self.certs else {"sslmode": "disable"}
@@ -159,15 +147,6 @@ class Holdfast(Server):
         return f"`{self.binary}`; nodes: {len(self.nodes)}, ranges: {len(self._ranges())}"
 
 
-def postgres_programs() -> pathlib.Path | None:
-    """The directory of initdb: Debian's for version 15, or for its newest version, or the one on the PATH."""
-    found = {path.parts[-3]: path.parent for path in pathlib.Path("/usr/lib/postgresql").glob("[0-9]*/bin/initdb")}
-    if found:
-        return found.get("15") or found[max(found, key=float)]
-    on_path = shutil.which("initdb")
-    return pathlib.Path(on_path).resolve().parent if on_path else None
-
-
 class Postgres(Server):
     """A primary and `count - 1` standbys. A commit waits for the disk of one of them."""
 
@@ -212,7 +191,7 @@ class Postgres(Server):
 
     def _start(self, name: str, **more: str) -> int:
         """Returns the port."""
-        port, log = next(RPC_PORTS), self.folder / f"{name}.log"
+        port, log = free_port(), self.folder / f"{name}.log"
         settings = {**self.settings, **more, "port": port, "cluster_name": name}
         with open(log, "wb") as file:
             process = subprocess.Popen([self.programs / "postgres", "-D", name, *(f"--{key}={value}" for key, value in settings.items())],

@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 
-from chaos.cluster import pipe
+from harness import pipe
 
 from . import cpu, measure, pgbench
 from .report import figure, print_row, ratio

@@ -22,17 +22,20 @@ def bench(arguments):
     return [line[2:-2].split(" | ") for line in done.stdout.splitlines() if line.startswith("| ")][1:]
 
 
+@pytest.mark.long
 def test_a_comparison_with_postgres():
     assert [row[:4] for row in bench("--workloads tpcb,copy --clients 2")] == [
         ["tpcb", "2", "Holdfast", "PostgreSQL"], ["copy", "1", "Holdfast", "PostgreSQL"]]
 
 
+@pytest.mark.long
 def test_the_table_of_the_readme():
     *_, head, select, fresh, after = bench("--headline --nodes 3 --workloads select,tpcb --clients 4")
     assert head == ["workload", "nodes", "4 clients"]
     assert [row[:2] for row in (select, fresh, after)] == [["select by primary key", "3"], ["TPC-B", "3"], ["TPC-B after the selects", "3"]]
 
 
+@pytest.mark.long
 def test_clients_are_spread_evenly(monkeypatch):
     runs = []
     monkeypatch.setattr(pgbench, "run", lambda node, _, clients, limit, *more: runs.append((node, clients, limit)) or pgbench.Result(50, 10))
@@ -42,36 +45,43 @@ def test_clients_are_spread_evenly(monkeypatch):
     assert runs[3:] == [(node, 1, "--time=2") for node in "abc"]
 
 
+@pytest.mark.long
 def test_the_first_second_of_new_sessions_is_not_in_the_rate():
     progress = "progress: 1.0 s, 100.0 tps, lat 9 ms\nprogress: 2.0 s, 1000.0 tps, lat 1 ms\n"
     assert pgbench.after_first_second(pgbench.Result(5100, 850), progress) == pgbench.Result(5100, 1000)
 
 
+@pytest.mark.long
 def test_the_queries_of_applications_give_the_answers_of_postgres():
     assert [row[0] for row in bench("--queries")] == [query.name for query in shop.QUERIES]
 
 
+@pytest.mark.long
 def test_a_comparison_of_two_sizes():
     assert [row[:4] for row in bench("--scaling ranges --ranges 2,4 --workloads transfer --clients 2")] == [
         ["transfer", "2", "4 ranges", "2 ranges"]]
 
 
+@pytest.mark.long
 def test_counters():
     assert [row[:4] for row in bench("--counters --clients 4")] == [
         [name, "4", "Holdfast", "PostgreSQL"] for name in ("counter", "counter-two-ranges", "counter-reads-elsewhere")]
 
 
+@pytest.mark.long
 def test_schema_changes():
     idle, index, _, small, large = bench("--schema-changes index,postgres --rows 10000")
     assert (idle[0], index[0], small[0], large[0]) == ("none", "`CREATE INDEX ON accounts (balance)`", "100", "1,000")
 
 
+@pytest.mark.long
 def test_streams():
     light, pairs, loaded, _, idle = bench("--streams --clients 2 --idle-ranges 4")
     assert light[2].startswith("median") and loaded[2].startswith("median") and float(pairs[1].split()[0]) > 0
     assert idle[0] == "an idle stream on 4 ranges"
 
 
+@pytest.mark.long
 def test_keys():
     assert [row[:4] for row in bench("--keys --clients 4")] == [
         ["payment", "4", "with a key", other] for other in ("without", "SELECT 1 instead")]
@@ -91,6 +101,7 @@ class Database(Server):
     client = admin
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["upsert", "tpcb", "transfer", "hot", "hot-block", "hot-locks", "hot-parent", "aggregate"])
 def test_a_check_counts_the_transactions_and_finds_a_wrong_sum(database, name):
     server, workload = Database(database), WORKLOADS[name](100, None)
@@ -103,6 +114,7 @@ def test_a_check_counts_the_transactions_and_finds_a_wrong_sum(database, name):
         workload.check(server, before, 6)
 
 
+@pytest.mark.long
 def test_a_lost_write_fails_the_measurement(database):
     server, workload = Database(database), WORKLOADS["hot"](1, None)
     workload.table.load(server)
@@ -132,22 +144,26 @@ def run_with_cpu_time(monkeypatch, cpu_time):
     return measure.Scripted(Side("fake", Database(""), WORKLOADS["hot"](1, None), 1), Counter()).run(1)
 
 
+@pytest.mark.long
 def test_background_work_is_not_subtracted_as_the_cost_of_connections(monkeypatch):
     run = run_with_cpu_time(monkeypatch, lambda now, _: now)
     assert run.cpu >= measure.AFTER_RUN and run.with_connecting
 
 
+@pytest.mark.long
 def test_a_negative_cpu_time_is_no_result(monkeypatch):
     # The second run of pgbench only connects.
     with pytest.raises(Failed, match="less CPU time than opening its connections"):
         run_with_cpu_time(monkeypatch, lambda _, runs: [0, 1, 6, 7][runs])
 
 
+@pytest.mark.long
 def test_a_failed_transaction_is_no_result():
     with pytest.raises(Failed, match="2 transactions failed"):
         pgbench.parse("number of transactions actually processed: 90\nnumber of failed transactions: 2 (2.174%)\ntps = 30.0\n")
 
 
+@pytest.mark.long
 def test_a_ratio_is_the_median_of_the_pairs():
     ours, theirs = [Run(100, 2e-5), Run(4000, 2e-5), Run(900, 3e-5)], [Run(200, 1e-5), Run(2000, 4e-5), Run(1000, 1e-5)]
     assert report.figures(ours, theirs, bulk=False) == [

@@ -7,7 +7,9 @@ import signal
 import time
 from collections.abc import Callable
 
-from .cluster import HOLD, Broken, Cluster, Node
+from harness import Broken, Cluster, Node
+
+from .nodes import wait_until_whole
 
 
 class Fault:
@@ -57,7 +59,6 @@ class Kill(Fault):
         node.kill()
         time.sleep(3)
         node.start()
-        node.wait()
 
 
 class KillLeader(Fault):
@@ -70,7 +71,6 @@ class KillLeader(Fault):
         node.kill()
         time.sleep(3)
         node.start()
-        node.wait()
 
 
 class KillAll(Fault):
@@ -87,14 +87,14 @@ class KillAll(Fault):
             node.kill()
         self.meanwhile()
         for node in nodes:
-            node.start()
+            node.launch()
         while sum(node.ready.is_set() for node in nodes) <= len(nodes) // 2:
             if time.monotonic() - self.begin > 60:
                 raise Broken("no majority serves within 60 s after all were killed")
             time.sleep(0.01)
         self.since = time.monotonic()
         for node in nodes:
-            node.wait()
+            node.await_ready()
 
     def meanwhile(self) -> None:
         pass
@@ -104,7 +104,7 @@ class Power(KillAll):
     """all nodes lose power at once, and what they had not synced; counted from when a majority serves"""
 
     def meanwhile(self) -> None:
-        lost = [node.lose_power(self.random) for node in self.cluster.nodes]
+        lost = [node.disk.lose_power(self.random) for node in self.cluster.nodes]
         self.what += f", {sum(lost)} bytes lost"
 
 
@@ -116,10 +116,9 @@ class PowerOfLeader(Fault):
     def strike(self) -> None:
         node = self.first()
         node.kill()
-        self.what += f", {node.lose_power(self.random)} bytes lost"
+        self.what += f", {node.disk.lose_power(self.random)} bytes lost"
         time.sleep(3)
         node.start()
-        node.wait()
 
 
 class Pause(Fault):
@@ -148,7 +147,7 @@ class OneWay(Fault):
     def strike(self) -> None:
         source, target = self.random.sample(self.cluster.nodes, 2)
         self.strikes(source, target)
-        self.cluster.network.rule(source.number, target.number, HOLD)
+        self.cluster.network.cut(source, target)
         time.sleep(6)
         self.cluster.network.heal()
 
@@ -158,7 +157,7 @@ class Isolate(Fault):
 
     def strike(self) -> None:
         node = self.first()
-        self.cluster.network.isolate(node.number)
+        self.cluster.network.isolate(node)
         time.sleep(6)
         self.cluster.network.heal()
 
@@ -170,8 +169,8 @@ class Slow(Fault):
         node, late = self.one(), self.random.choice([20, 50, 120])
         self.what += f", {late} ms"
         for other in self.cluster.nodes:
-            self.cluster.network.rule(node.number, other.number, late)
-            self.cluster.network.rule(other.number, node.number, late)
+            self.cluster.network.delay(node, other, late)
+            self.cluster.network.delay(other, node, late)
         time.sleep(6)
         self.cluster.network.heal()
 
@@ -181,9 +180,9 @@ class Stall(Fault):
 
     def strike(self) -> None:
         node = self.first()
-        node.trouble("stall")
+        node.disk.trouble("stall")
         time.sleep(5)
-        node.trouble("stall", False)
+        node.disk.heal()
 
 
 class SlowDisk(Fault):
@@ -191,9 +190,9 @@ class SlowDisk(Fault):
 
     def strike(self) -> None:
         node = self.first()
-        node.slow_disk(2000)
+        node.disk.slow(2000)
         time.sleep(12)
-        node.slow_disk(0)
+        node.disk.heal()
 
 
 class SetBack(Fault):
@@ -204,19 +203,17 @@ class SetBack(Fault):
         node = self.strikes(self.random.choice([node for node in self.cluster.nodes if node is not leader]))
         self.begin = self.since = time.monotonic()
         node.kill()
-        copy = node.data.with_suffix(".copy")
-        shutil.copytree(node.data, copy)
+        copy = node.directory.with_suffix(".copy")
+        shutil.copytree(node.directory, copy)
         node.start()
-        node.wait()
         time.sleep(3)
         node.kill()
-        shutil.rmtree(node.data)
-        copy.rename(node.data)
-        node.settle()
+        shutil.rmtree(node.directory)
+        copy.rename(node.directory)
+        node.disk.settle()
         node.start()
-        node.wait()
         # Until then no other node may be missed.
-        took, missing = self.cluster.wait_until_whole()
+        took, missing = wait_until_whole(self.cluster)
         if missing:
             raise Broken(f"a follower that was set back is not whole after {took:.0f} s: {missing[0]}")
         self.what += f", whole after {took:.1f} s"
@@ -229,13 +226,11 @@ class LostIdentity(Fault):
 
     def strike(self) -> None:
         node = self.one()
-        node.signal(signal.SIGTERM)
-        node.end(40)
-        found = node.data / "lost+found"
+        node.stop(40)
+        found = node.directory / "lost+found"
         found.mkdir(exist_ok=True)
-        (node.data / "IDENTITY").rename(found / "#12")
+        (node.directory / "IDENTITY").rename(found / "#12")
         node.start()
-        node.wait()
 
 
 class DiskFails(Fault):
@@ -243,14 +238,13 @@ class DiskFails(Fault):
 
     def strike(self) -> None:
         node = self.one()
-        node.trouble("fail")
+        node.disk.trouble("fail")
         try:
-            status = node.end(15)
+            status = node.await_exit(15)
         finally:
-            node.trouble("fail", False)
+            node.disk.heal()
         self.what += f", exit status {status}"
         node.start()
-        node.wait()
 
 
 class Rolling(Fault):
@@ -261,12 +255,10 @@ class Rolling(Fault):
     def strike(self) -> None:
         self.strikes(*self.cluster.nodes)
         for node in self.random.sample(self.cluster.nodes, len(self.cluster.nodes)):
-            node.signal(signal.SIGTERM)
-            status = node.end(40)
+            status = node.stop(40)
             if status != 0:
                 raise Broken(f"node {node.number} ends with status {status} after SIGTERM")
             node.start()
-            node.wait()
 
 
 class Forget(Fault):
@@ -291,7 +283,7 @@ class Forget(Fault):
         for node in self.cluster.nodes:
             node.kill()
         for node in self.cluster.nodes:
-            meanwhile(node.data, node.data.with_suffix(".copy"))
+            meanwhile(node.directory, node.directory.with_suffix(".copy"))
         self.cluster.start()
 
 

@@ -7,9 +7,11 @@ import time
 
 import psycopg
 
-from .cluster import Node
+from harness import Node
+
 from .elle import Append, Event, Get, Steps
 from .load import Load, Session, code_of
+from .nodes import connect
 
 # So many keys are in use at a time, two in each range. A key is replaced after so many appends, so that reads stay short.
 SLOTS, APPENDS_OF_KEY = 8, 32
@@ -41,7 +43,7 @@ class Lists:
         load.clients += self.clients
 
     def create(self) -> None:
-        with self.load.cluster.nodes[0].connect(autocommit=True) as c:
+        with connect(self.load.cluster.nodes[0], autocommit=True) as c:
             c.execute(TABLE)
             c.execute(SPLIT)
 

@@ -10,7 +10,9 @@ from typing import Any
 
 import psycopg
 
-from .cluster import MARKER, Cluster, Node
+from harness import MARKER, Cluster, Node
+
+from .nodes import connect
 
 ACCOUNTS, TELLERS, BRANCHES = 1000, 64, 32
 # A statement that takes longer than that hangs.
@@ -100,7 +102,7 @@ class Load:
         self.clients.append(Splitter(self, random.Random(f"{seed}/splits")))
 
     def begin(self) -> None:
-        with self.cluster.nodes[0].connect(autocommit=True) as c:
+        with connect(self.cluster.nodes[0], autocommit=True) as c:
             for statement in TABLES.split(";"):
                 c.execute(statement)
         for client in self.clients:
@@ -148,7 +150,7 @@ class Session(threading.Thread):
         begun = time.monotonic()
         self.busy = (begun, "connecting")
         try:
-            self.connection = self.node.connect(autocommit=not isinstance(self, Client), options=self.options)
+            self.connection = connect(self.node, autocommit=not isinstance(self, Client), options=self.options)
             return True
         except (psycopg.Error, TypeError) as e:
             with self.load.lock:

@@ -12,8 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 
-from .cluster import Node
+from harness import Node
+
 from .load import Load, Session, code_of
+from .nodes import connect
 from .verdict import some
 
 COMMITTED, NOT_COMMITTED = "committed", "not committed"
@@ -81,7 +83,7 @@ class Payments:
 
     def create(self) -> None:
         """Does nothing if the binary has no idempotency keys."""
-        with self.load.cluster.nodes[0].connect(autocommit=True) as c:
+        with connect(self.load.cluster.nodes[0], autocommit=True) as c:
             self.is_active = bool(c.execute("SELECT 1 FROM pg_proc WHERE proname = 'holdfast_once'").fetchall())
             if self.is_active:
                 for statement in TABLES.split(";"):
@@ -99,7 +101,7 @@ class Payments:
         with ThreadPoolExecutor(16) as pool:
             list(pool.map(lambda node, question: ask(node, *question), itertools.cycle(nodes), questions))
         try:
-            with nodes[0].connect() as c:
+            with connect(nodes[0]) as c:
                 payments = c.execute("SELECT attempt, key FROM payments").fetchall()
                 rows = {*c.execute("SELECT client, n FROM history"), *((attempt,) for attempt, _ in payments)}
                 [(balance,)] = c.execute("SELECT sum(balance) FROM purses").fetchall()
@@ -122,7 +124,7 @@ class Payments:
 def ask(node: Node, query: str, argument: str, answers: set[str]) -> None:
     """The cluster is whole, so an error counts as the answer."""
     try:
-        with node.connect(autocommit=True) as c:
+        with connect(node, autocommit=True) as c:
             answers.add(c.execute(query, (argument,)).fetchall()[0][0])
     except psycopg.Error as e:
         answers.add(f"error {code_of(e)}")

@@ -12,11 +12,13 @@ from typing import Any
 
 import psycopg
 
+from harness import Broken, Cluster
+
 from . import anomalies, elle, verdict
-from .cluster import Broken, Cluster
 from .faults import FAULTS, Fault
 from .lists import Lists
 from .load import Load
+from .nodes import connect, mend, usage_of, wait_until_whole
 from .payments import Payments
 
 # Seconds of processor time per second that an idle cluster's node may take.
@@ -29,12 +31,12 @@ class Usage(threading.Thread):
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(daemon=True)
         self.cluster, self.stop = cluster, threading.Event()
-        # When, which node, and what `Node.usage` says.
+        # When, which node, and what `usage_of` says.
         self.samples: list[tuple[float, int, float, int, int, int]] = []
 
     def run(self) -> None:
         while not self.stop.wait(1):
-            self.samples += [(time.monotonic(), node.number, *usage) for node in self.cluster.nodes if (usage := node.usage())]
+            self.samples += [(time.monotonic(), node.number, *usage) for node in self.cluster.nodes if (usage := usage_of(node))]
 
 
 def run(
@@ -54,7 +56,7 @@ def run(
         say(line)
 
     tell(f"seed {seed}, faults {','.join(names)}, in {folder}")
-    cluster = Cluster(folder, binary, nodes, secure)
+    cluster = Cluster(nodes, folder=folder, binary=binary, secure=secure, partitions=True, disks=True, startup_seconds=60)
     load, usage = Load(cluster, seed, clients), Usage(cluster)
     lists = Lists(load, seed, began, all_wait) if with_lists else None
     payments = Payments(load, seed)
@@ -78,8 +80,8 @@ def run(
                 load.watch()
                 time.sleep(0.05)
         done = time.monotonic()
-        cluster.mend()
-        took, missing = cluster.wait_until_whole()
+        mend(cluster)
+        took, missing = wait_until_whole(cluster)
         findings += [f"not whole {took:.0f} s after the last fault: {what}" for what in missing]
         load.end()
         findings += payments.finish()
@@ -93,13 +95,13 @@ def run(
     finally:
         load.stop.set()
         usage.stop.set()
-        cluster.stop()
+        cluster.kill()
+        findings += cluster.take_bugs()
+        cluster.close()
     findings += load.hangs + load.broken
     if lists:
         elle.write(folder / "history.edn", lists.history)
         findings += anomalies.find(lists.history)
-    findings += [f"node {node.number}: {line}" for node in cluster.nodes
-                 for line in node.log.read_text(errors="replace").splitlines() if "panicked at" in line]
     gaps, rows = table(load, struck, began, done, patience)
     findings += gaps + verdict.of_durations(load.attempts, patience)
     good = sum(a.outcome == "acknowledged" for a in load.attempts)
@@ -136,7 +138,7 @@ def look(cluster: Cluster, load: Load) -> list[str]:
     seen = []
     for node in cluster.nodes:
         try:
-            with node.connect() as c:
+            with connect(node) as c:
                 tables = [c.execute(f"SELECT id, balance FROM {table}").fetchall() for table in ("accounts", "tellers", "branches")]
                 history = c.execute("SELECT client, n, account, teller, branch, delta, turn, balance FROM history").fetchall()
         except psycopg.Error as e:
@@ -149,11 +151,11 @@ def look(cluster: Cluster, load: Load) -> list[str]:
 
 def idle(cluster: Cluster) -> list[str]:
     """Whoever has nothing to do does next to nothing."""
-    before = [node.usage() for node in cluster.nodes]
+    before = [usage_of(node) for node in cluster.nodes]
     time.sleep(2)
     found = []
     for node, was in zip(cluster.nodes, before):
-        now = node.usage()
+        now = usage_of(node)
         if was and now and (now[0] - was[0]) / 2 > IDLE:
             found.append(f"node {node.number} is idle and takes {(now[0] - was[0]) / 2:.1f} processors")
     return found

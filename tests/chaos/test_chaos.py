@@ -2,9 +2,12 @@
 
 import os
 
+import pytest
+
 from .run import run
 
 
+@pytest.mark.long
 def test_nothing_is_lost(tmp_path):
     """A fault of each kind of world: a crash, a cut cable, a dead disk. With TLS; the other test is without."""
     assert run(tmp_path, os.environ["HOLDFAST_BIN"], 1, 13, ["kill-leader", "isolate", "disk-fails"], patience=5, every=4,
@@ -12,6 +15,7 @@ def test_nothing_is_lost(tmp_path):
     assert "payments committed" in (tmp_path / "report.txt").read_text()
 
 
+@pytest.mark.long
 def test_a_loss_is_seen(tmp_path):
     assert run(tmp_path, os.environ["HOLDFAST_BIN"], 1, 1, ["forget"], patience=5, every=4, with_lists=True) == "fail"
     report = (tmp_path / "report.txt").read_text()

@@ -1,20 +1,17 @@
 """Real nodes with wrong clocks, and each remedy of docs/operate/runbooks/wrong-clock.md."""
 
 import itertools
-import os
 import re
 import shutil
 import signal
-import struct
-import subprocess
 import time
-import uuid
 
 import psycopg
 import pytest
-from conftest import eventually
 
-from .cluster import HERE, Cluster
+from harness import Cluster, eventually
+
+from .nodes import connect
 
 HOUR = 3600
 DAY = 24 * HOUR
@@ -22,25 +19,11 @@ KEYS = itertools.count()
 
 
 class Machines(Cluster):
-    """A cluster whose nodes run with `clock.c`."""
+    """A cluster whose clocks can be set, and the rows that it has acknowledged."""
 
-    def __init__(self, folder, count, options):
-        self.options = options
+    def __init__(self, folder, count, flags):
+        super().__init__(count, folder=folder, flags=flags, clocks=True, partitions=True, startup_seconds=60)
         self.acknowledged = set()
-        self.library = folder / "clock.so"
-        subprocess.run(["gcc", "-O2", "-shared", "-fPIC", "-o", self.library, HERE / "clock.c"], check=True)
-        super().__init__(folder, os.environ["HOLDFAST_BIN"], count)
-
-    def start(self):
-        for node in self.nodes:
-            if "CHAOS_CLOCK" not in node.environment:
-                clock = node.disk.with_suffix(".clock")
-                clock.write_bytes(bytes(8))
-                node.environment |= {"CHAOS_CLOCK": str(clock), "CHAOS_BOOT_ID": str(node.disk.with_suffix(".boot"))}
-                node.environment["LD_PRELOAD"] += f" {self.library}"
-                node.command += self.options
-                reboot(node)
-        super().start()
 
     def check(self, nodes, ahead=0):
         """Each of these nodes commits a row, sees all acknowledged ones, and is so many seconds ahead of true time."""
@@ -50,7 +33,7 @@ class Machines(Cluster):
     def serves(self, node, ahead):
         key = next(KEYS)
         try:
-            with node.connect(autocommit=True, options="-c statement_timeout=15s") as c:
+            with connect(node, autocommit=True, options="-c statement_timeout=15s") as c:
                 c.execute("CREATE TABLE IF NOT EXISTS t (k int PRIMARY KEY)")
                 c.execute("INSERT INTO t VALUES (%s)", [key])
                 self.acknowledged.add(key)
@@ -71,19 +54,17 @@ def machines(tmp_path):
 
     yield start
     for cluster in started:
-        cluster.stop()
+        cluster.close()
 
 
 def set_clocks(nodes, seconds):
     for node in nodes:
-        with open(node.environment["CHAOS_CLOCK"], "r+b") as file:
-            file.write(struct.pack("=q", int(seconds * 1000)))
+        node.clock.set(seconds)
 
 
 def reboot(node):
-    if node.runs():
-        node.kill()
-    node.disk.with_suffix(".boot").write_text(f"{uuid.uuid4()}\n")
+    node.kill()
+    node.clock.reboot()
 
 
 def logged(node, pattern):
@@ -91,15 +72,15 @@ def logged(node, pattern):
     return re.search(pattern, node.log.read_text())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("round_trip_ms", "ahead"), [(80, -0.6), (300, -0.6), (300, 0.6)])
 def test_a_far_leader_with_a_wrong_clock_stops_and_the_others_serve(machines, round_trip_ms, ahead):
     cluster = machines(3)
-    for source, target in itertools.permutations([1, 2, 3], 2):
-        cluster.network.rule(source, target, round_trip_ms // 2)
+    cluster.network.delay_all(round_trip_ms // 2)
     cluster.check(cluster.nodes)
     wrong = cluster.leader()
     set_clocks([wrong], ahead)
-    assert wrong.end() == 1
+    assert wrong.await_exit() == 1
     logged(wrong, "the clock of this machine differs by")
     others = [node for node in cluster.nodes if node is not wrong]
     cluster.check(others)
@@ -115,11 +96,12 @@ def test_a_single_node_keeps_its_time_across_a_step_and_restarts(machines, step)
         assert cluster.serves(node, 0)
         logged(node, r"the clock of this machine is 86400\.0 s")
         node.signal(how)
-        node.end()
+        node.await_exit()
         cluster.start()
         cluster.check([node])
 
 
+@pytest.mark.long
 def test_a_step_of_any_number_of_machines_stops_no_node(machines):
     cluster = machines(3)
     for count, step in itertools.product([1, 2, 3], [HOUR, -HOUR]):
@@ -128,6 +110,7 @@ def test_a_step_of_any_number_of_machines_stops_no_node(machines):
             cluster.check(cluster.nodes)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("count", "step"), [(1, HOUR), (3, HOUR), (3, -8)])
 def test_a_lasting_step_of_all_machines_is_followed(machines, count, step):
     cluster = machines(count, "--clock-step-wait", "2s")
@@ -137,53 +120,57 @@ def test_a_lasting_step_of_all_machines_is_followed(machines, count, step):
     cluster.check(cluster.nodes, step)
 
 
+@pytest.mark.long
 def test_a_machine_that_boots_with_a_wrong_clock_stores_nothing(machines):
     cluster = machines(3)
     node = cluster.nodes[2]
     reboot(node)
     for ahead in (DAY, -DAY):
         set_clocks([node], ahead)
-        node.start()
-        assert node.end() == 1
+        node.launch()
+        assert node.await_exit() == 1
     logged(node, "the clock of this machine differs by")
     set_clocks([node], 0)
     cluster.start()
     cluster.check(cluster.nodes)
 
 
+@pytest.mark.long
 def test_a_node_that_waits_for_its_bound_notices_the_repair_of_its_clock(machines):
     cluster = machines(1)
     [node] = cluster.nodes
     reboot(node)
     set_clocks([node], -DAY)
-    node.start()
+    node.launch()
     logged(node, "until the clock has passed its stored bound")
     set_clocks([node], 0)
-    node.wait()
+    node.await_ready()
     cluster.check([node])
 
 
+@pytest.mark.long
 def test_one_node_with_a_bound_in_the_future_is_replaced(machines):
     cluster = machines(3)
     *others, node = cluster.nodes
     # No other node can tell it that its clock is wrong.
-    cluster.network.isolate(node.number)
+    cluster.network.isolate(node)
     reboot(node)
     set_clocks([node], DAY)
-    node.start()
+    node.launch()
     logged(node, "WARN server::node::start.* cannot be reached")
     node.kill()
     set_clocks([node], 0)
     cluster.network.heal()
-    node.start()
+    node.launch()
     logged(node, "replace this node")
     cluster.check(others)
     node.kill()
-    shutil.rmtree(node.data)
+    shutil.rmtree(node.directory)
     cluster.start()
     cluster.check(cluster.nodes)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", [1, 3])
 def test_a_cluster_with_rows_of_the_future_starts_with_a_lead(machines, count):
     cluster = machines(count, "--clock-step-wait", "1s")
@@ -195,16 +182,16 @@ def test_a_cluster_with_rows_of_the_future_starts_with_a_lead(machines, count):
     for node in cluster.nodes:
         reboot(node)
     for node in cluster.nodes:
-        node.start()
+        node.launch()
     lead = max(int(logged(node, r"--clock-lead (\d+)s")[1]) for node in cluster.nodes)
     for node in cluster.nodes:
         node.kill()
-        node.environment["HOLDFAST_CLOCK_LEAD"] = f"{lead}s"
+        node.env["HOLDFAST_CLOCK_LEAD"] = f"{lead}s"
     cluster.start()
     cluster.check(cluster.nodes, lead)
 
     for node in cluster.nodes:
-        del node.environment["HOLDFAST_CLOCK_LEAD"]
+        del node.env["HOLDFAST_CLOCK_LEAD"]
     for node in cluster.nodes[2:]:
         # It takes the lead from the others.
         reboot(node)

@@ -39,6 +39,7 @@ def later_alone(**changes):
     return around([dataclasses.replace(event, **changes) for event in commits], Get(X), Get(Y, (2,)))
 
 
+@pytest.mark.long
 def test_each_event_is_a_line_of_edn(tmp_path):
     steps = (Append(3, 7), Get(3), Get(4))
     elle.write(tmp_path / "history.edn", [
@@ -62,6 +63,7 @@ RIGHT = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", RIGHT)
 def test_a_right_history_has_no_finding(name):
     assert anomalies.find(RIGHT[name]) == []
@@ -91,12 +93,14 @@ WRONG = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", WRONG)
 def test_an_anomaly_is_found(name):
     text, history = WRONG[name]
     assert text in "\n".join(anomalies.find(history))
 
 
+@pytest.mark.long
 def test_the_history_of_a_run_pairs_its_events(tmp_path):
     """A slow machine may acknowledge too few transfers for `pass`."""
     assert run(tmp_path, os.environ["HOLDFAST_BIN"], 1, 1, ["kill-leader"], patience=5, every=4, clients=3, with_lists=True) != "fail"

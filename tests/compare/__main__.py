@@ -1,29 +1,14 @@
 """`python -m compare`, in `tests`: see `--help`, and the README beside this folder."""
 
 import argparse
-import contextlib
 import os
-import pathlib
 import random
 import sys
-import tempfile
-from collections.abc import Iterator
 
-from conftest import Node
+import harness
 
 from .database import new_database
 from .run import Servers, run
-
-
-@contextlib.contextmanager
-def new_node() -> Iterator[Node]:
-    """A node of Holdfast, for as long as it is needed."""
-    with tempfile.TemporaryDirectory(prefix="holdfast-compare-") as directory:
-        node = Node(pathlib.Path(directory) / "node")
-        try:
-            yield node
-        finally:
-            node.kill()
 
 
 def main() -> int:
@@ -37,12 +22,12 @@ def main() -> int:
     options = parser.parse_args()
     if not os.environ.get("HOLDFAST_BIN"):
         parser.error("HOLDFAST_BIN names no binary")
-    with new_database(options.postgres, f"holdfast_compare_{options.seed}") as postgres, new_node() as node:
+    with new_database(options.postgres, f"holdfast_compare_{options.seed}") as postgres, harness.cluster() as [node]:
         found = run(Servers(node.url(), postgres, options.seed), options.seed, options.minutes * 60, calls=options.calls)
-        panics = node.panics()
-        for line in panics:
+        bugs = node.take_bugs()
+        for line in bugs:
             print(line)
-    return 1 if found or panics else 0
+    return 1 if found or bugs else 0
 
 
 sys.exit(main())

@@ -4,10 +4,7 @@ import os
 import shutil
 
 import pytest
-from conftest import Founder
 from playwright.sync_api import expect, sync_playwright
-
-from chaos.cluster import RPC_PORTS, own_host
 
 DESKTOP = {"viewport": {"width": 1280, "height": 800}}
 PHONE = {"viewport": {"width": 375, "height": 740}, "is_mobile": True, "has_touch": True, "color_scheme": "dark"}
@@ -46,14 +43,9 @@ def visit(browser):
     assert problems == []
 
 
-def three_nodes(start, **more):
+def three_nodes(cluster, **more):
     """A new cluster."""
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    options = ["--join", ",".join(addrs), "--bootstrap-expect", "3"]
-    nodes = [start("--rpc-addr", addr, *options, "--locality", f"zone={zone}", kind=Founder, **more) for addr, zone in zip(addrs, "abc")]
-    for node in nodes:
-        node.await_ready()
-    return nodes
+    return cluster(3, localities=["zone=a", "zone=b", "zone=c"], **more).nodes
 
 
 def go(page, title):

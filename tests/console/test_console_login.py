@@ -6,8 +6,9 @@ import time
 import psycopg
 import pytest
 from browsing import PAGES, PHONE, browser, cell, go, log_in, row, three_nodes, visit  # noqa: F401
-from conftest import eventually, psql
 from playwright.sync_api import expect
+
+from harness import eventually, psql
 
 # ruff: noqa: F811
 
@@ -20,6 +21,7 @@ def attempt(page, user, password, **more):
     return answer.status, answer.text().replace("&#34;", '"')
 
 
+@pytest.mark.long
 def test_a_role_sees_what_it_sees_in_sql(start, certs, visit):
     # A node of its own, because the statistics of a shared one have the statements of other tests.
     secure_node = start(certs=certs)
@@ -59,6 +61,7 @@ def test_a_role_sees_what_it_sees_in_sql(start, certs, visit):
     assert ops.request.get("/sessions", max_redirects=0).status == 303
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("change", ["DROP ROLE {}", "ALTER ROLE {} PASSWORD 'new'", "ALTER ROLE {} NOLOGIN", "ALTER ROLE {} VALID UNTIL '2001-01-01'"])
 def test_a_login_ends_with_the_right_to_log_in(secure_node, visit, change):
     role = f"console_{sum(change.encode())}"
@@ -70,6 +73,7 @@ def test_a_login_ends_with_the_right_to_log_in(secure_node, visit, change):
     expect(page.get_by_label("Password")).to_be_visible()
 
 
+@pytest.mark.long
 def test_refusals_are_those_of_sql(start, certs, tmp_path, visit):
     rules, audit = tmp_path / "pg_hba.conf", tmp_path / "audit.json"
     rules.write_text("hostssl all root,certified all cert\nhost all far 127.0.0.0/8 reject\nhost all trusted all trust\n"
@@ -106,8 +110,9 @@ def test_refusals_are_those_of_sql(start, certs, tmp_path, visit):
     eventually(lambda: page.request.get("/sessions", max_redirects=0).status == 303)
 
 
-def test_an_operator_can_log_in_without_a_quorum(start, certs, visit):
-    nodes = three_nodes(start, certs=certs)
+@pytest.mark.long
+def test_an_operator_can_log_in_without_a_quorum(cluster, certs, visit):
+    nodes = three_nodes(cluster, certs=certs)
     psql(nodes[0].url(), "-c", "CREATE ROLE ops LOGIN PASSWORD 'a' IN ROLE pg_monitor")
     eventually(lambda: "|target|" in psql(nodes[0].url(), "-c", "SHOW RANGES"))
     for node in nodes[1:]:

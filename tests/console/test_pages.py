@@ -5,9 +5,11 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
+import pytest
 from browsing import PAGES, PHONE, browser, cell, go, row, three_nodes, visit  # noqa: F401
-from conftest import eventually, holdfast, psql
 from playwright.sync_api import expect
+
+from harness import eventually, holdfast, psql
 
 # ruff: noqa: F811
 
@@ -22,8 +24,9 @@ def all_replicas_serve(node):
     eventually(lambda: {line.split("|")[5] for line in psql(node.url(), "-c", "SHOW RANGES").splitlines()} == {"target"})
 
 
-def test_a_cluster_with_lock_waits_across_nodes(start, visit):
-    nodes = three_nodes(start)
+@pytest.mark.long
+def test_a_cluster_with_lock_waits_across_nodes(cluster, visit):
+    nodes = three_nodes(cluster)
     holder, waiter, advisory = (connect(node, application_name=HOSTILE) for node in nodes)
     holder.execute(f'CREATE TABLE "{HOSTILE}" (k text PRIMARY KEY, "<b>" int)')
     holder.execute(f'''INSERT INTO "{HOSTILE}" VALUES ('<script>', 0)''')
@@ -82,8 +85,9 @@ def test_a_cluster_with_lock_waits_across_nodes(start, visit):
     expect(row(desktop, "the node leads more ranges than others").first).to_contain_text("move the leadership")
 
 
-def test_the_pages_say_what_is_missing_without_a_node_and_without_a_quorum(start, visit):
-    nodes = three_nodes(start)
+@pytest.mark.long
+def test_the_pages_say_what_is_missing_without_a_node_and_without_a_quorum(cluster, visit):
+    nodes = three_nodes(cluster)
     all_replicas_serve(nodes[0])
     page, lost = visit(nodes[0]), visit(nodes[1])
     silent = cell(row(page, nodes[1].rpc_addr), "Node").inner_text()
@@ -108,6 +112,7 @@ def test_the_pages_say_what_is_missing_without_a_node_and_without_a_quorum(start
     expect(cell(row(page, "dropped data"), "State")).to_have_text("unknown")
 
 
+@pytest.mark.long
 def test_many_ranges_are_shown_in_pages(fresh_node, visit):
     splits = ", ".join(f"({n})" for n in range(110))
     psql(fresh_node.url(), "-c", "CREATE TABLE a (k int PRIMARY KEY)", "-c", "CREATE DATABASE other")
@@ -123,7 +128,8 @@ def test_many_ranges_are_shown_in_pages(fresh_node, visit):
     expect(cell(page.locator("tbody tr"), "Range")).to_have_text(["1"])
 
 
-def test_upgrades_snapshots_and_decommissioning_are_jobs(start):
+@pytest.mark.long
+def test_upgrades_snapshots_and_decommissioning_are_jobs(cluster, start):
     def jobs(node):
         return psql(node.url(), "-c", "SELECT kind, state, description, progress FROM holdfast_jobs", check=False)
 
@@ -131,9 +137,9 @@ def test_upgrades_snapshots_and_decommissioning_are_jobs(start):
     assert jobs(held) == "upgrade|waiting|raise the cluster version from 4 to 7|waits for node 1\n"
 
     # At this rate, a snapshot takes minutes.
-    first = start(flags=["--rebalance-rate", "10000"])
+    [first] = nodes = cluster(flags=["--rebalance-rate", "10000"])
     psql(first.url(), "-c", "CREATE TABLE t AS SELECT g, repeat(md5(g::text), 100) FROM generate_series(1, 1000) g")
-    others = [start("--rpc-addr", "127.0.0.1:0", "--join", first.rpc_addr) for _ in range(3)]
+    others = [nodes.add(flags=[]) for _ in range(3)]
     eventually(lambda: "snapshot|running|copy range 1 to node" in jobs(others[0]))
     with ThreadPoolExecutor(1) as threads:
         threads.submit(holdfast, "node", "decommission", 1, "--rpc-addr", first.rpc_addr)

@@ -7,8 +7,9 @@ import itertools
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
-from conftest import psql
+
 from docs.manual import blocks
+from harness import psql
 
 CLIENTS = 4
 # What `isolation_levels` is set to, and the level at which a transaction then runs.

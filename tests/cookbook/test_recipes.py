@@ -5,8 +5,9 @@ import json
 import threading
 
 import pytest
-from conftest import eventually
 from recipe import CLIENTS, LEVELS, Recipe, choose_level, rows, together
+
+from harness import eventually
 
 
 @pytest.fixture(params=LEVELS)

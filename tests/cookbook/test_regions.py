@@ -6,24 +6,20 @@ import threading
 
 import psycopg
 import pytest
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually, holdfast, psql
-from docs.manual import DOCS
 from recipe import LEVELS, Recipe, choose_level, together
 
+from docs.manual import DOCS
+from harness import eventually, psql
 
+
+@pytest.mark.long
 @pytest.mark.parametrize("level", LEVELS)
-def test_reads_are_near_and_contain_the_writes_of_their_user(start, monkeypatch, level):
+def test_reads_are_near_and_contain_the_writes_of_their_user(cluster, monkeypatch, level):
     regions = re.findall(r"`--locality (\S+)`", (DOCS / "cookbook/regions.md").read_text())
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in regions]
-    nodes = [start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3", "--locality", region, kind=Founder)
-             for addr, region in zip(addrs, regions)]
-    for node in nodes:
-        node.await_ready()
+    nodes = cluster(3, localities=regions)
     url = nodes[2].url()
     eventually(lambda: all(region in psql(url, "-c", "SHOW RANGES") for region in regions))
-    listed = holdfast("node", "ls", "--rpc-addr", addrs[0])[1].splitlines()
-    ids = [next(int(words[0]) for words in map(str.split, listed) if addr in words) for addr in addrs]
+    ids = [node.id for node in nodes]
     choose_level(url, level)
     monkeypatch.setenv("DATABASE_URL", url)
     page, client = Recipe("regions", url), threading.local()

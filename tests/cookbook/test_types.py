@@ -3,10 +3,13 @@
 import subprocess
 import sys
 
-from docs.manual import DOCS
+import pytest
 from recipe import code
 
+from docs.manual import DOCS
 
+
+@pytest.mark.long
 def test_mypy_accepts_each_page(tmp_path):
     pages = [path.stem for path in (DOCS / "cookbook").glob("*.md") if path.stem != "README"]
     for page in pages:

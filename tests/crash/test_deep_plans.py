@@ -1,8 +1,10 @@
 """Plans as deep as the parser allows do not overflow the stack of a node."""
 
 import psycopg
+import pytest
 
 
+@pytest.mark.long
 def test_nested_subqueries_run_and_are_logged_or_are_refused(start):
     node = start(flags=["--log-min-duration-statement", "0ms"])
     with psycopg.connect(node.url(), autocommit=True) as c:

@@ -40,12 +40,13 @@ class Client(threading.Thread):
             self.error = e
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("options", [(), ("--gc-ttl", "1s")], ids=["plain", "collecting"])
 def test_kill_under_load(fresh_node, options):
     node = fresh_node
     if options:
         node.kill()
-        node.options = options
+        node.flags = list(options)
         node.start()
     with psycopg.connect(node.url(), autocommit=True) as c:
         for half in ("left_half", "right_half"):

@@ -3,8 +3,9 @@
 After `<!-- repeat until a row -->`, the next block is repeated until it prints something.
 """
 
-from conftest import eventually, holdfast, psql
 from manual import blocks
+
+from harness import eventually, holdfast, psql
 
 END = "END"
 

@@ -6,8 +6,9 @@ import sys
 
 import psycopg
 import pytest
-from conftest import node_js, psql
 from manual import blocks
+
+from harness import node_js, psql
 
 BALANCES = "SELECT balance FROM wallets ORDER BY id"
 

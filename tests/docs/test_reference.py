@@ -13,7 +13,7 @@ from typing import Any
 import psycopg
 from psycopg.rows import dict_row
 
-from conftest import ROOT, holdfast
+from harness import ROOT, holdfast
 
 UPDATE = "UPDATE_GOLDENFILES=1 cargo xtask pytest docs/test_reference.py"
 

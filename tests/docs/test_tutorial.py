@@ -21,8 +21,9 @@ import subprocess
 import urllib.request
 
 import pytest
-from conftest import eventually
 from manual import Block, blocks
+
+from harness import eventually
 
 PAGE = "start/tutorial.md"
 ADDRESS = r"127\.0\.0\.1:\d+"

@@ -1,6 +1,6 @@
 """node-postgres, run by node."""
 
-from conftest import node_js
+from harness import node_js
 
 
 def test_node_postgres(database):

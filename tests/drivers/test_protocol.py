@@ -4,8 +4,9 @@ import select
 
 import psycopg
 import pytest
-from conftest import eventually
 from psycopg import pq
+
+from harness import eventually
 
 SCHEMA = """
     CREATE DOMAIN code AS varchar(5);

@@ -5,7 +5,8 @@ from typing import NamedTuple
 
 import psycopg
 import pytest
-from conftest import eventually
+
+from harness import eventually
 
 
 class Case(NamedTuple):
@@ -95,6 +96,7 @@ def answer(connection, statement, prepare=False):
         return error.sqlstate
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", CASES)
 def test_a_change_holds_for_the_next_statement(urls, name):
     case = CASES[name]
@@ -147,6 +149,7 @@ def race(url, first, second, statement):
         return waited, running.exception(), refusal
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", RACES)
 def test_an_open_transaction_does_not_commit_past_a_change(urls, name):
     setup, write, change, violations = RACES[name]
@@ -163,6 +166,7 @@ def test_an_open_transaction_does_not_commit_past_a_change(urls, name):
             assert answer(changer, violations) == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", [name for name in RACES if "trigger" not in name and name != "function"])
 def test_an_open_change_does_not_commit_past_a_write(urls, name):
     setup, write, change, violations = RACES[name]

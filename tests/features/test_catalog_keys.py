@@ -4,7 +4,8 @@ import re
 
 import psycopg
 import pytest
-from conftest import ROOT, psql
+
+from harness import ROOT, psql
 
 OBJECTS = """
     CREATE SCHEMA shop;
@@ -111,6 +112,7 @@ def both_answers(session, table, skipped):
     return session.execute(whole + " UNION ALL ".join(parts), skipped).fetchall()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("state", ["committed", "own_changes", "other_role"])
 def test_each_key_finds_the_rows_of_a_whole_scan(database, session, state):
     tables = {table: skipped_values(session, table, keys) for table, keys in documented_keys().items()}
@@ -193,6 +195,7 @@ JOINS = [
 ]
 
 
+@pytest.mark.long
 def test_conditions_and_joins_have_the_results_of_whole_scans(session):
     session.execute(OBJECTS)
     whole = ", ".join(f"{name} AS MATERIALIZED (TABLE pg_catalog.{name})" for name in ("pg_class", "pg_constraint"))
@@ -268,6 +271,7 @@ def test_more_tables_do_not_make_a_question_compute_more_rows(database, session)
     assert grown == {}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["plain", '"Two Words"', '"a""b"', '"größe"', '"+"', pytest.param("n" * 63, id="longest")])
 def test_drop_finds_the_users_of_any_name(session, name):
     session.execute(f"""

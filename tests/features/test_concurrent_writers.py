@@ -5,8 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from conftest import eventually, holdfast, psql
 from psycopg import errors
+
+from harness import eventually, holdfast, psql
 
 SESSIONS, ROUNDS = 6, 10
 
@@ -42,6 +43,7 @@ def assert_indexes_equal_tables(trio):
     assert status == 0, said
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("timing", ["", "DEFERRABLE INITIALLY DEFERRED"], ids=["immediate", "deferred"])
 def test_bookings_never_overlap(trio, urls, timing):
     psql(urls[0], stdin=f"""
@@ -63,6 +65,7 @@ def test_bookings_never_overlap(trio, urls, timing):
     assert_indexes_equal_tables(trio)
 
 
+@pytest.mark.long
 def test_deferrable_keys_stay_unique(trio, urls):
     psql(urls[0], stdin="""
         CREATE TABLE seat (id int PRIMARY KEY, place int UNIQUE DEFERRABLE INITIALLY DEFERRED, a int, b int, UNIQUE NULLS NOT DISTINCT (a, b));
@@ -86,6 +89,7 @@ def test_deferrable_keys_stay_unique(trio, urls):
     assert_indexes_equal_tables(trio)
 
 
+@pytest.mark.long
 def test_gin_indexes_equal_their_table_while_they_are_built(trio, urls):
     psql(urls[0], stdin="""
         CREATE TABLE doc (id int PRIMARY KEY, tags int[], body jsonb GENERATED ALWAYS AS (jsonb_set('{}', '{n}', (tags[1]::text)::jsonb)) STORED);
@@ -115,6 +119,7 @@ def test_gin_indexes_equal_their_table_while_they_are_built(trio, urls):
     assert_indexes_equal_tables(trio)
 
 
+@pytest.mark.long
 def test_rows_that_move_between_partitions_lose_no_update(trio, urls):
     psql(urls[0], stdin="""
         CREATE TABLE job (id int, state int, moves int, PRIMARY KEY (id, state)) PARTITION BY LIST (state);
@@ -137,6 +142,7 @@ def test_rows_that_move_between_partitions_lose_no_update(trio, urls):
     assert_indexes_equal_tables(trio)
 
 
+@pytest.mark.long
 def test_a_materialized_view_always_shows_one_snapshot(trio, urls):
     psql(urls[0], stdin="""
         CREATE TABLE account (id int PRIMARY KEY, balance int);
@@ -159,6 +165,7 @@ def test_a_materialized_view_always_shows_one_snapshot(trio, urls):
     assert_indexes_equal_tables(trio)
 
 
+@pytest.mark.long
 def test_a_search_of_an_index_conflicts_with_a_new_entry(urls):
     psql(urls[0], "-c", "CREATE TABLE t (id int PRIMARY KEY, tags int[]); CREATE INDEX ON t USING gin (tags)")
     insert = "INSERT INTO t SELECT {0}, ARRAY[7] WHERE NOT EXISTS (SELECT FROM t WHERE tags @> ARRAY[7])"
@@ -170,6 +177,7 @@ def test_a_search_of_an_index_conflicts_with_a_new_entry(urls):
     assert row(urls[0], "SELECT array_agg(id) FROM t") == ([1],)
 
 
+@pytest.mark.long
 def test_an_exclusion_constraint_waits_for_a_new_entry_of_another_node(urls):
     psql(urls[0], "-c", "CREATE TABLE t (id int PRIMARY KEY, r int4range, EXCLUDE USING gist (r WITH &&))")
     insert = "INSERT INTO t VALUES ({0}, int4range({0}, 9)) ON CONFLICT DO NOTHING"
@@ -221,6 +229,7 @@ def notices_of(connection):
     return notices
 
 
+@pytest.mark.long
 def test_competing_routines_have_each_effect_once(urls):
     psql(urls[0], stdin=LEDGER)
 
@@ -238,6 +247,7 @@ def test_competing_routines_have_each_effect_once(urls):
     assert row(urls[1], TOTALS) == ([posted] * 5, posted)
 
 
+@pytest.mark.long
 def test_a_replayed_transaction_has_each_effect_once(trio, urls):
     psql(urls[0], stdin=LEDGER)
     with psycopg.connect(urls[1]) as c, psycopg.connect(urls[2], autocommit=True) as other:
@@ -269,6 +279,7 @@ COUNTER = """
 """
 
 
+@pytest.mark.long
 def test_the_notice_of_a_deferred_trigger_does_not_prevent_a_replay(urls):
     """The notice from the failed commit was counted as a result of the first replayed statement: 40001."""
     psql(urls[0], stdin=COUNTER + "CREATE CONSTRAINT TRIGGER tell AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION tell()")
@@ -280,6 +291,7 @@ def test_the_notice_of_a_deferred_trigger_does_not_prevent_a_replay(urls):
     assert notices == ["row 1"]
 
 
+@pytest.mark.long
 def test_the_notices_of_a_copy_do_not_prevent_a_replay(urls):
     """The same for the rows that COPY had written before the conflict."""
     psql(urls[0], stdin=COUNTER + """
@@ -296,6 +308,7 @@ def test_the_notices_of_a_copy_do_not_prevent_a_replay(urls):
     assert row(urls[0], "SELECT array_agg(n ORDER BY n), (SELECT n FROM counter) FROM t") == ([1, 7, 8], 3)
 
 
+@pytest.mark.long
 def test_no_handler_catches_a_conflict(urls):
     psql(urls[0], stdin=COUNTER)
     with psycopg.connect(urls[1]) as c:

@@ -7,7 +7,7 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from conftest import eventually
+from harness import eventually
 
 FOLLOWER_READS = "SET default_transaction_use_follower_reads = on"
 SET_TOKEN = "SELECT set_config('read_after', %s, true)"

@@ -1,13 +1,14 @@
 """What takes seconds: reads that a follower can answer, and commit_wait while a node is down."""
 
 import psycopg
+import pytest
 
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually
+from harness import eventually
 
 WAITS = 'holdfast_txn_commit_wait_total{ended_by="%s"}'
 
 
+@pytest.mark.long
 def test_the_evidence_names_the_follower_once_the_token_is_closed(urls):
     with psycopg.connect(urls[0], autocommit=True) as writer, psycopg.connect(urls[2], autocommit=True) as reader:
         writer.execute("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 7), (2, 0)")
@@ -24,11 +25,9 @@ def test_the_evidence_names_the_follower_once_the_token_is_closed(urls):
         eventually(is_answered_by_follower)
 
 
-def test_commit_wait_uses_the_timer_while_a_node_is_down(start):
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    nodes = [start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3", kind=Founder) for addr in addrs]
-    for node in nodes:
-        node.await_ready()
+@pytest.mark.long
+def test_commit_wait_uses_the_timer_while_a_node_is_down(cluster):
+    nodes = cluster(3)
     with psycopg.connect(nodes[0].url(), autocommit=True, options="-c commit_wait=on") as c:
         c.execute("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
 
@@ -44,5 +43,4 @@ def test_commit_wait_uses_the_timer_while_a_node_is_down(start):
         assert c.execute(past).fetchone()[0] > 0.249
         eventually(lambda: ends_by("timer"))
         nodes[2].start()
-        nodes[2].await_ready()
         eventually(lambda: ends_by("round"))

@@ -3,7 +3,9 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
-from conftest import psql
+import pytest
+
+from harness import psql
 
 TABLES = """
     CREATE TABLE items (id int PRIMARY KEY, stock int NOT NULL CHECK (stock >= 0), owner text);
@@ -13,6 +15,7 @@ TABLES = """
 TAKE = "UPDATE items SET stock = stock - 1 WHERE id = %s AND stock >= 1"
 
 
+@pytest.mark.long
 def test_stock_is_sold_exactly_once_through_all_nodes(trio, urls):
     psql(urls[0], "-c", TABLES, "-c", "ALTER TABLE orders SPLIT AT VALUES (3000)")
 
@@ -38,6 +41,7 @@ def test_stock_is_sold_exactly_once_through_all_nodes(trio, urls):
     assert sum(node.metrics()["holdfast_txn_deferred_update_total"] for node in trio) - sum(before) >= 40
 
 
+@pytest.mark.long
 def test_a_policy_makes_the_update_lock(urls):
     psql(urls[0], "-c", TABLES, "-c", """
         CREATE ROLE seller; GRANT ALL ON items TO seller; ALTER TABLE items ENABLE ROW LEVEL SECURITY;

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
-from conftest import eventually
+from harness import eventually
 
 COMMITTED, CLOSED, TOO_OLD = "23H01", "55H01", "55H02"
 ONCE, PAY = "SELECT holdfast_once('k')", "UPDATE t SET n = n + 1 WHERE id = 1"

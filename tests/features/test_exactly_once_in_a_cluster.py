@@ -9,8 +9,7 @@ import psycopg
 import pytest
 from test_exactly_once import COMMITTED, ONCE, PAY, READ_COMMITTED, TABLE, TOO_OLD, code, outcome, pay, uuid7, value, waits_and_then
 
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually, psql
+from harness import eventually, psql
 
 STATUS = "SELECT holdfast_commit_status(%s)"
 
@@ -28,6 +27,7 @@ def sessions(urls):
         yield sessions
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("setting", ["RESET ALL", READ_COMMITTED], ids=["serializable", "read committed"])
 def test_the_same_key_at_two_nodes(sessions, setting):
     for session in sessions:
@@ -39,6 +39,7 @@ def test_the_same_key_at_two_nodes(sessions, setting):
     assert value(sessions[0], "SELECT n FROM t") == 31
 
 
+@pytest.mark.long
 def test_a_key_costs_one_round_trip(sessions):
     def trips(first):
         before = value(sessions[1], "SELECT holdfast_round_trips()")
@@ -50,6 +51,7 @@ def test_a_key_costs_one_round_trip(sessions):
     assert with_key - without <= 1
 
 
+@pytest.mark.long
 def test_keys_belong_to_a_role(sessions):
     root, other = sessions[:2]
     root.execute(f"""CREATE ROLE ann; GRANT ALL ON t TO PUBLIC;
@@ -66,6 +68,7 @@ def test_keys_belong_to_a_role(sessions):
     assert [pay(other, "new"), pay(other, uuid7(0)), code(other, "SELECT holdfast_outcome('k')")] == ["42501"] * 3
 
 
+@pytest.mark.long
 def test_keys_expire_and_belong_to_their_database(start):
     node = start()
 
@@ -88,6 +91,7 @@ def test_keys_expire_and_belong_to_their_database(start):
     psql(node.url("shop"), "-c", "SELECT holdfast_once('kept')")
 
 
+@pytest.mark.long
 def test_the_functions_need_cluster_version_6(start):
     node = start(flags=["--hold-version", "5"])
     with connect(node.url()) as session:
@@ -95,12 +99,10 @@ def test_the_functions_need_cluster_version_6(start):
         assert code(session, "ALTER ROLE ALL SET idempotency_key_ttl = '1h'") == "55000"
 
 
-def test_each_unknown_commit_is_settled_at_another_node(start):
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    nodes = [start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3", kind=Founder) for addr in addrs]
-    for node in nodes:
-        node.await_ready()
-    eventually(lambda: "|target|" in psql(nodes[0].url(), "-c", "SHOW RANGES"))
+@pytest.mark.long
+def test_each_unknown_commit_is_settled_at_another_node(cluster, start):
+    nodes = cluster(3)
+    nodes.await_replicas()
     psql(nodes[0].url(), "-c", TABLE, "-c", "ALTER TABLE t SPLIT AT VALUES (100)")
     # What runs before two nodes stand still, what runs then, and a query that tells whether it has committed.
     forms = [

@@ -5,13 +5,14 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
-from conftest import eventually
+from harness import eventually
 
 PROGRESS = """
     SELECT pid, datname, relid::regclass::text, command, phase, tuples_total, tuples_done * 1.0 / blocks_total < 1
     FROM pg_stat_progress_create_index"""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("command", ["CREATE INDEX", "REINDEX"])
 def test_a_build_is_shown_at_each_node_until_it_ends(urls, command):
     with (

@@ -3,14 +3,14 @@
 `JOIN_SEEDS=50` runs more random queries.
 """
 
-import contextlib
 import os
 import random
 
 import psycopg
 import pytest
-from bench.servers import Postgres, postgres_programs
-from conftest import psql
+
+from harness import psql
+from harness.postgres import temporary_postgres
 
 SHOP = """
 CREATE TABLE regions (id int PRIMARY KEY, name text);
@@ -55,8 +55,8 @@ def shop(shop_url):
 
 @pytest.fixture(scope="module")
 def postgres():
-    with contextlib.ExitStack() as stack:
-        yield Postgres(stack, postgres_programs(), 1, None, 1)
+    with temporary_postgres() as server:
+        yield server
 
 
 def plan(c, sql, options="COSTS OFF"):
@@ -71,6 +71,7 @@ def nodes(top):
     return [top, *(node for child in top.get("Plans", []) for node in nodes(child))]
 
 
+@pytest.mark.long
 def test_estimates_are_near_the_real_rows(shop):
     wrong = []
     for sql in [
@@ -95,6 +96,7 @@ def test_estimates_are_near_the_real_rows(shop):
     assert not wrong
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("sql", [
     f"SELECT sum(price * amount) FROM {OFFERED}, sellers e, parts p WHERE e.id = s.seller AND p.id = s.part AND p.name LIKE '%green'",
     "SELECT sum(amount) FROM sales s JOIN sellers e ON e.id = s.seller JOIN parts p ON p.id = s.part "
@@ -109,12 +111,14 @@ def test_the_selective_table_is_joined_first(shop, sql):
     assert joins and max(node["Actual Rows"] * node["Actual Loops"] for node in joins) < 3000, plan(shop, sql)
 
 
+@pytest.mark.long
 def test_an_implied_equality_joins_two_small_tables_first(shop):
     sql = "SELECT 1 FROM sellers e, sales s, regions r WHERE e.id = s.seller AND s.seller = r.id AND e.region = 3"
     scanned = [{node.get("Relation Name") for node in nodes(join)} - {None} for join in nodes(root(shop, sql))]
     assert {"sellers", "regions"} in scanned, plan(shop, sql)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("work_mem", ["4MB", "64kB"])
 def test_the_small_side_of_any_join_is_kept_in_memory(shop, work_mem):
     for title, sql in [
@@ -132,17 +136,20 @@ def test_the_small_side_of_any_join_is_kept_in_memory(shop, work_mem):
         assert found and found == sorted(shop.execute(locking))
 
 
+@pytest.mark.long
 def test_a_join_with_an_empty_side_does_not_read_the_other(shop):
     top = root(shop, "SELECT 1 FROM sales s JOIN sellers e ON e.id = s.seller WHERE e.region % 20 = 15", "ANALYZE, ")
     assert [node["Actual Loops"] for node in nodes(top) if node.get("Relation Name") == "sales"] == [0]
 
 
+@pytest.mark.long
 def test_a_correlated_aggregate_is_joined_or_looked_up(shop):
     sql = "SELECT id, (SELECT sum(amount) FROM sales WHERE part = p.id AND amount > 3) FROM parts p"
     assert "SubPlan" not in plan(shop, sql) and "Seq Scan on sales" in plan(shop, sql)
     assert "Seq Scan" not in plan(shop, f"{sql} WHERE id = 7")
 
 
+@pytest.mark.long
 def test_a_long_chain_of_joins_is_looked_up_from_its_one_row(shop):
     tables = ", ".join(f"days d{n}" for n in reversed(range(20)))
     sql = f"SELECT d19.id FROM {tables} WHERE d0.id = 2999 AND " + " AND ".join(f"d{n + 1}.id = d{n}.month + 1" for n in range(19))
@@ -154,6 +161,7 @@ BY_KEY = "SELECT s.id, p.name FROM sales s JOIN parts p ON p.id = s.part WHERE s
 WHOLE = "SELECT e.id, r.name FROM sellers e JOIN regions r ON r.id = e.region"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("setting", "sql", "gone"), [
     ("enable_nestloop", BY_KEY, "Lookup Join"),
     ("enable_nestloop", f"{BY_KEY} ORDER BY s.id LIMIT 2", "Lookup Join"),
@@ -172,6 +180,7 @@ def test_a_setting_steers_a_prepared_statement(shop, setting, sql, gone):
     assert gone in plan(shop, "EXECUTE q")
 
 
+@pytest.mark.long
 def test_pruning_can_be_turned_off(shop):
     sql = "SELECT seller FROM visits WHERE id = 5"
     assert "visits_2" not in plan(shop, sql)
@@ -179,6 +188,7 @@ def test_pruning_can_be_turned_off(shop):
     assert "visits_2" in plan(shop, sql) and shop.execute(sql).fetchall() == [(6,)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("setting", "first"), [
     ("join_collapse_limit", "sales s JOIN sellers e ON e.id = s.seller"),
     ("from_collapse_limit", "(SELECT day FROM sales JOIN sellers e ON e.id = seller) s"),
@@ -194,6 +204,7 @@ def test_a_collapse_limit_of_one_keeps_the_order_of_the_text(shop, setting, firs
     assert most_rows() == 12000
 
 
+@pytest.mark.long
 def test_a_pattern_is_not_tried_on_hidden_values_and_a_failure_does_not_fail_the_plan(database):
     with psycopg.connect(database, autocommit=True) as c:
         c.execute("CREATE TABLE notes AS SELECT n AS id, CASE WHEN n > 10 THEN 'hidden' ELSE n::text END AS body FROM generate_series(1, 200) n")
@@ -207,6 +218,7 @@ def test_a_pattern_is_not_tried_on_hidden_values_and_a_failure_does_not_fail_the
         assert c.execute("SELECT id FROM notes WHERE id < 5 AND body::int = 3").fetchall() == [(3,)]
 
 
+@pytest.mark.long
 def test_guards_stay_before_what_they_guard(database):
     with psycopg.connect(database, autocommit=True) as c:
         c.execute("CREATE TABLE t (id int PRIMARY KEY, kind int, v text); CREATE TABLE good (id int PRIMARY KEY)")
@@ -269,6 +281,7 @@ def random_join(chance):
     ])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(int(os.environ.get("JOIN_SEEDS", "2"))))
 def test_random_joins_give_the_answers_of_postgres(database, postgres, seed):
     chance = random.Random(seed)
@@ -276,7 +289,7 @@ def test_random_joins_give_the_answers_of_postgres(database, postgres, seed):
     def value(limit):
         return "NULL" if chance.random() < 0.1 else chance.randint(1, limit)
 
-    with psycopg.connect(database, autocommit=True) as ours, psycopg.connect(postgres.admin(), autocommit=True) as theirs:
+    with psycopg.connect(database, autocommit=True) as ours, psycopg.connect(postgres.url(), autocommit=True) as theirs:
         theirs.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public; SET jit = off")
         for table, size in SIZES.items():
             rows = ", ".join(f"({key}, {value(min(size, 40))}, {value(6)})" for key in range(1, size + 1))

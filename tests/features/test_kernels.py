@@ -24,6 +24,7 @@ QUERIES = [
 ]
 
 
+@pytest.mark.long
 def test_long_scans_give_the_results_of_rows(database):
     with psycopg.connect(database, autocommit=True) as c:
         c.execute(TABLE)

@@ -1,11 +1,11 @@
 """Ordinary lookups read few rows, give PostgreSQL's answers, and show nothing that a policy hides."""
 
-import contextlib
 
 import psycopg
 import pytest
-from bench.servers import Postgres, postgres_programs
-from conftest import psql
+
+from harness import psql
+from harness.postgres import temporary_postgres
 
 ROWS = 6000
 SHOP = f"""
@@ -138,8 +138,8 @@ LATE = "SELECT id, note FROM orders WHERE placed > 5850 ORDER BY id LIMIT 3"
 @pytest.fixture(scope="module")
 def urls(node):
     psql(node.url(), "-c", "CREATE DATABASE lookups_shop")
-    with contextlib.ExitStack() as stack:
-        both = node.url("lookups_shop"), Postgres(stack, postgres_programs(), 1, None, 1).admin()
+    with temporary_postgres() as server:
+        both = node.url("lookups_shop"), server.url()
         for url in both:
             with psycopg.connect(url, autocommit=True) as c:
                 for statement in SHOP.split(";"):
@@ -176,6 +176,7 @@ def rows_read(c, sql):
     return rows(c, f"EXPLAIN (ANALYZE, FORMAT JSON) {sql}")[0][0][0]["Total Rows Read"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", LOOKUPS)
 def test_a_lookup_reads_few_rows(shop, reference, kind):
     costly = []
@@ -186,11 +187,13 @@ def test_a_lookup_reads_few_rows(shop, reference, kind):
     assert not costly, "\n".join(costly)
 
 
+@pytest.mark.long
 def test_an_index_loses_no_row(shop, reference):
     for sql in lines(TRAPS):
         assert rows(shop, sql) == rows(reference, sql), sql
 
 
+@pytest.mark.long
 def test_lookups_see_the_writes_of_their_transaction(shop, reference):
     with shop.transaction(force_rollback=True), reference.transaction(force_rollback=True):
         for c in (shop, reference):
@@ -203,6 +206,7 @@ def test_lookups_see_the_writes_of_their_transaction(shop, reference):
             assert rows(shop, sql) == rows(reference, sql), sql
 
 
+@pytest.mark.long
 def test_a_batch_that_is_named_by_ctid_is_deleted_by_key(shop):
     with shop.transaction(force_rollback=True):
         batch = "SELECT ctid FROM orders WHERE placed < 900 ORDER BY placed LIMIT 10"
@@ -211,12 +215,14 @@ def test_a_batch_that_is_named_by_ctid_is_deleted_by_key(shop):
         assert rows(shop, "SELECT min(placed) FROM orders") == [(21,)]
 
 
+@pytest.mark.long
 def test_two_indexes_are_intersected_if_each_finds_many_rows(shop):
     assert "people_city_idx" in (shown := plan(shop, "SELECT mail FROM people WHERE team = 5 AND city = 7"))
     assert "people_team_idx" in shown
     assert "people_team_idx" not in plan(shop, "SELECT mail FROM people WHERE team = 5 AND joined = -5")
 
 
+@pytest.mark.long
 def test_a_row_that_a_search_has_not_found_still_conflicts(urls):
     with psycopg.connect(urls[0]) as first, psycopg.connect(urls[0]) as second:
         for key, c in ((-10, first), (-11, second)):
@@ -231,6 +237,7 @@ def test_a_row_that_a_search_has_not_found_still_conflicts(urls):
             first.execute("DELETE FROM orders WHERE id <= -10")
 
 
+@pytest.mark.long
 def test_a_plan_takes_its_way_out_only_if_the_rows_do_not_come(shop, reference):
     for sql, is_taken in ((LATE, True), (LATE.replace("> 5850", "< 150"), False), (f"{LATE} OFFSET 1", True)):
         shown = plan(shop, sql, "ANALYZE")
@@ -239,6 +246,7 @@ def test_a_plan_takes_its_way_out_only_if_the_rows_do_not_come(shop, reference):
         assert rows(shop, sql) == rows(reference, sql)
 
 
+@pytest.mark.long
 def test_a_filtered_scan_wins_against_many_lookups_for_the_first_row(shop):
     shop.execute("CREATE TABLE sales (id int PRIMARY KEY, person int, total int)")
     try:
@@ -252,10 +260,12 @@ def test_a_filtered_scan_wins_against_many_lookups_for_the_first_row(shop):
         shop.execute("DROP TABLE sales")
 
 
+@pytest.mark.long
 def test_a_way_out_keeps_the_order_of_ties(shop):
     assert rows(shop, "SELECT id FROM stock WHERE price > 2900 ORDER BY shelf LIMIT 3") == [(2901,), (2902,), (2903,)]
 
 
+@pytest.mark.long
 def test_a_cursor_gets_each_row_of_a_way_out_once(shop):
     with shop.transaction():
         shop.execute("DECLARE c SCROLL CURSOR FOR " + LATE.replace("placed > 5850", "(placed > 5850 OR placed = 2)"))
@@ -263,12 +273,14 @@ def test_a_cursor_gets_each_row_of_a_way_out_once(shop):
         assert [[row[0] for row in rows(shop, f"FETCH {move} c")] for move in moves] == [[2], [5851], [2], [5851, 5852]]
 
 
+@pytest.mark.long
 def test_locks_and_volatile_functions_get_no_way_out(shop):
     for sql in (f"{LATE} FOR UPDATE", LATE.replace("ORDER", "AND random() < 2 ORDER")):
         assert "Way Out" not in plan(shop, sql)
         assert [row[0] for row in rows(shop, sql)] == [5851, 5852, 5853]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("setting", "sql", "gone"), [
     ("enable_seqscan", "SELECT note FROM orders WHERE placed < 5990", "Seq Scan"),
     ("enable_indexscan", "SELECT note FROM orders WHERE id = 5", "Index Scan"),
@@ -286,6 +298,7 @@ def test_a_setting_turns_a_kind_of_scan_off(shop, setting, sql, gone):
     assert sorted(rows(shop, sql), key=str) == found
 
 
+@pytest.mark.long
 def test_a_function_behaves_as_if_it_were_called(database):
     with psycopg.connect(database, autocommit=True) as c:
         c.execute("""
@@ -315,6 +328,7 @@ def test_a_function_behaves_as_if_it_were_called(database):
         assert rows(c, "EXECUTE q") == [(20, 2, 1)]
 
 
+@pytest.mark.long
 def test_nothing_shows_a_hidden_row(database):
     with psycopg.connect(database, autocommit=True) as c:
         c.execute("CREATE ROLE lookups_reader")

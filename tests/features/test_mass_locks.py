@@ -6,6 +6,7 @@ import pytest
 ROWS = 250_000
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("levels", ["serializable", "postgresql"])
 def test_a_mass_change_by_key_locks_only_its_rows(database, levels):
     options = {"autocommit": True, "options": f"-c isolation_levels={levels} -c lock_timeout=10s"}

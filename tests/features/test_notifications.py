@@ -3,8 +3,8 @@
 import psycopg
 import pytest
 
-from conftest import eventually
 from features.notifying import SMALL_QUEUES, fill, heard, listener, notify
+from harness import eventually
 
 
 def test_all_notifications_of_a_large_transaction_reach_each_node(urls):

@@ -19,6 +19,7 @@ def past(database):
         yield c, at
 
 
+@pytest.mark.long
 def test_deleted_rows_come_back(past):
     c, at = past
     # With a parameter for the time, the statement is described with the present catalog.
@@ -29,6 +30,7 @@ def test_deleted_rows_come_back(past):
     assert c.execute("SELECT count(*) FROM fruit").fetchone() == (3,)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "statement",
     [
@@ -47,6 +49,7 @@ def test_a_dropped_table_is_copied(past, statement):
     ]
 
 
+@pytest.mark.long
 def test_the_source_is_not_validated(past, database):
     c, at = past
     c.execute(
@@ -64,6 +67,7 @@ def test_the_source_is_not_validated(past, database):
     )
 
 
+@pytest.mark.long
 def test_prepare(past):
     c, at = past
     c.execute("CREATE TABLE log (name text)")
@@ -74,6 +78,7 @@ def test_prepare(past):
     assert c.execute("SELECT name FROM log").fetchall() == [("sweet",)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("statement", "code"),
     [
@@ -108,6 +113,7 @@ def test_refusals(past, statement, code):
     assert error.value.sqlstate == code
 
 
+@pytest.mark.long
 def test_the_source_needs_its_privilege(secure_node):
     with psycopg.connect(secure_node.url(), autocommit=True) as c:
         c.execute("CREATE TABLE past_secret (n int)")

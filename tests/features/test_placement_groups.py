@@ -3,31 +3,21 @@
 import itertools
 import time
 
-import psycopg
 import pytest
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually
 from psycopg.rows import dict_row
+
+from harness import eventually
 
 TABLES = ("orders", "items", "prices")
 
 
 @pytest.fixture
-def sessions(tmp_path):
+def sessions(cluster):
     """One at each of three nodes that place their ranges freely."""
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    nodes = [Founder(tmp_path / f"node{i}", "--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3")
-             for i, addr in enumerate(addrs)]
-    try:
-        for node in nodes:
-            node.await_ready()
-        yield [psycopg.connect(node.url(), autocommit=True, row_factory=dict_row) for node in nodes]
-    finally:
-        for node in nodes:
-            node.kill()
-    assert [line for node in nodes for line in node.panics()] == []
+    return [node.connect(row_factory=dict_row) for node in cluster(3)]
 
 
+@pytest.mark.long
 def test_one_node_comes_to_lead_what_transactions_read_and_write(sessions):
     admin = sessions[0]
     for table in TABLES:

@@ -4,13 +4,13 @@ They have bounds of other types, ORs, orders, limits, joins, views and groups, w
 `PLAN_SEEDS=100` runs more of them.
 """
 
-import contextlib
 import os
 import random
 
 import psycopg
 import pytest
-from bench.servers import Postgres, postgres_programs
+
+from harness.postgres import temporary_postgres
 
 ROWS = 150
 # New York's clocks went forward at 02:00 on 10 March, and back on 3 November.
@@ -175,16 +175,17 @@ def answer(session, sql, params=()):
 
 @pytest.fixture(scope="module")
 def postgres():
-    with contextlib.ExitStack() as stack:
-        yield Postgres(stack, postgres_programs(), 1, None, 1)
+    with temporary_postgres() as server:
+        yield server
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(int(os.environ.get("PLAN_SEEDS", "2"))))
 def test_random_queries_give_the_answers_of_postgres(database, postgres, seed):
     chance = random.Random(seed)
     columns = ", ".join(f"{name} {type_}" for name, (type_, _) in COLUMNS.items())
     rows = {table: ", ".join(row(chance, key) for key in range(ROWS)) for table in "abhp"}
-    with psycopg.connect(database, autocommit=True) as ours, psycopg.connect(postgres.admin(), autocommit=True) as theirs:
+    with psycopg.connect(database, autocommit=True) as ours, psycopg.connect(postgres.url(), autocommit=True) as theirs:
         theirs.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
         theirs.execute("SET enable_indexscan = off; SET enable_bitmapscan = off; SET enable_mergejoin = off; SET jit = off")
         for session, sharded in ((ours, "USING HASH"), (theirs, "")):

@@ -5,7 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from conftest import psql
+
+from harness import psql
 
 SCHEMA = """
     CREATE TABLE author (id int PRIMARY KEY, email text UNIQUE, name text UNIQUE, born int);

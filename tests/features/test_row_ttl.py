@@ -4,8 +4,8 @@ import subprocess
 
 import psycopg
 import pytest
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually, psql
+
+from harness import eventually, psql
 
 OFTEN = "ttl_job_cron = '@every 1s'"
 BY_COLUMN = f"ttl_expiration_expression = 'expires', {OFTEN}"
@@ -42,6 +42,7 @@ def refused(session, code, text, statement):
     assert caught.value.sqlstate == code and text in str(caught.value), f"{statement}: {caught.value.sqlstate} {caught.value}"
 
 
+@pytest.mark.long
 def test_only_expired_rows_go_with_each_kind_of_key_and_index(db):
     tables = {
         "hidden": ("", "expires", None),
@@ -70,6 +71,7 @@ def test_only_expired_rows_go_with_each_kind_of_key_and_index(db):
         assert one(db, f"SELECT count(*) FROM {table}") == 40, table
 
 
+@pytest.mark.long
 def test_expire_after_has_a_hidden_column_that_each_write_renews(db):
     db.execute("CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t SELECT generate_series(1, 6), 'a'")
     storage = one(db, "SELECT relfilenode FROM pg_class WHERE relname = 't'")
@@ -101,6 +103,7 @@ def test_expire_after_has_a_hidden_column_that_each_write_renews(db):
         refused(db, "42703", "does not exist", f"SELECT crdb_internal_expiration FROM {table}")
 
 
+@pytest.mark.long
 def test_foreign_keys_and_triggers_work_and_no_row_stops_the_others(db, database):
     db.execute(f"""
         CREATE TABLE t (id int PRIMARY KEY, expires timestamptz);
@@ -124,6 +127,7 @@ def test_foreign_keys_and_triggers_work_and_no_row_stops_the_others(db, database
     eventually(lambda: "holds_id_fkey" in (schedules(db, oid, "state")[0] or ""))
 
 
+@pytest.mark.long
 def test_a_row_that_is_prolonged_after_the_search_survives(db):
     db.execute(f"CREATE TABLE t AS SELECT generate_series(1, 6) AS id, {PAST} AS expires; ALTER TABLE t ADD PRIMARY KEY (id)")
     db.execute(f"ALTER TABLE t SET ({BY_COLUMN}, ttl_delete_rate_limit = 2)")
@@ -133,6 +137,7 @@ def test_a_row_that_is_prolonged_after_the_search_survives(db):
     assert column(db, "SELECT id FROM t") == prolonged
 
 
+@pytest.mark.long
 def test_partitions_expire_by_the_ttl_of_their_table(db):
     db.execute(f"""
         CREATE TABLE t (id int, expires timestamptz) PARTITION BY RANGE (id) WITH ({BY_COLUMN});
@@ -148,6 +153,7 @@ def test_partitions_expire_by_the_ttl_of_their_table(db):
     refused(db, "0A000", "partitions or inheritance", "ALTER TABLE t SET (ttl_expire_after = '1 day')")
 
 
+@pytest.mark.long
 def test_the_schedule_exists_exactly_while_the_table_has_a_ttl(db):
     db.execute("CREATE SCHEMA s; CREATE TABLE s.t (expires timestamptz)")
     oid = one(db, "SELECT 's.t'::regclass::oid")
@@ -168,6 +174,7 @@ def test_the_schedule_exists_exactly_while_the_table_has_a_ttl(db):
     assert schedules(db, oid) == []
 
 
+@pytest.mark.long
 def test_the_expression_follows_its_columns(db):
     db.execute("""CREATE TABLE t (created timestamptz, days int)
                   WITH (ttl_expiration_expression = $$created + days * interval '1 day'$$)""")
@@ -179,6 +186,7 @@ def test_the_expression_follows_its_columns(db):
     assert options(db, "t") is None
 
 
+@pytest.mark.long
 def test_bad_options_are_refused(db):
     db.execute("""CREATE TABLE t (expires timestamptz, plain timestamp); CREATE VIEW v AS SELECT * FROM t;
                   CREATE FUNCTION own(timestamptz) RETURNS timestamptz IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1; END'""")
@@ -209,6 +217,7 @@ def test_bad_options_are_refused(db):
     refused(db, "22023", "RESET (ttl)", "ALTER TABLE u RESET (ttl_expire_after)")
 
 
+@pytest.mark.long
 def test_a_dump_has_the_options_and_the_times(db, database):
     db.execute("""
         CREATE TABLE a (id int) WITH (ttl_expire_after = '1 day', ttl_job_cron = '0 3 * * *');
@@ -223,6 +232,7 @@ def test_a_dump_has_the_options_and_the_times(db, database):
     assert db.execute("SELECT *, crdb_internal_expiration = '2999-01-01 00:00+00' FROM a").fetchall() == [(1, "x", True)]
 
 
+@pytest.mark.long
 def test_the_age_of_the_oldest_row_and_a_restored_table(start, tmp_path):
     node = start(flags=["--external-io-dir", str(tmp_path / "external")])
     with psycopg.connect(node.url(), autocommit=True) as db:
@@ -241,17 +251,19 @@ def test_the_age_of_the_oldest_row_and_a_restored_table(start, tmp_path):
         assert one(db, "SELECT count(*) FROM t") == node.metrics()['holdfast_row_ttl_rows_total{result="deleted"}'] == 1
 
 
+@pytest.mark.long
 def test_options_from_before_the_upgrade_have_no_effect(start):
     node = start(flags=["--hold-version", "5"])
     create = f"CREATE TABLE t (expires timestamptz) WITH ({BY_COLUMN}, ttl_unknown = 1)"
     assert "options of row TTL are ignored" in psql(node.url(), "-c", create, check=False)
     node.kill()
-    node.flags = ["--insecure"]
+    node.flags = []
     node.start()
     eventually(lambda: node.metrics()["holdfast_cluster_version"] >= 6)
     assert psql(node.url(), "-c", "SELECT reloptions FROM pg_class WHERE relname = 't'", "-c", "SHOW SCHEDULES") == "\n"
 
 
+@pytest.mark.long
 def test_the_job_runs_as_the_owner_and_sees_rows_that_a_policy_hides(urls):
     psql(urls[1], "-c", f"""
         CREATE ROLE keeper NOLOGIN;
@@ -266,12 +278,10 @@ def test_the_job_runs_as_the_owner_and_sees_rows_that_a_policy_hides(urls):
     eventually(lambda: psql(urls[2], "-c", "SELECT who, (SELECT count(*) FROM t) FROM gone") == "keeper|1\n")
 
 
-def test_another_node_continues_the_job_of_a_lost_one(start):
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    nodes = [start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3", kind=Founder) for addr in addrs]
-    for node in nodes:
-        node.await_ready()
-    eventually(lambda: "|target|" in psql(nodes[0].url(), "-c", "SHOW RANGES"))
+@pytest.mark.long
+def test_another_node_continues_the_job_of_a_lost_one(cluster):
+    nodes = cluster(3)
+    nodes.await_replicas()
     psql(nodes[0].url(), "-c", f"""CREATE TABLE t WITH ({BY_COLUMN}, ttl_delete_rate_limit = 1)
                                    AS SELECT {PAST} AS expires FROM generate_series(1, 300)""")
 

@@ -1,9 +1,12 @@
 """xmin and the ids of transactions, through all nodes of a cluster."""
 
 import psycopg
-from conftest import psql
+import pytest
+
+from harness import psql
 
 
+@pytest.mark.long
 def test_only_a_writer_that_knows_the_version_changes_a_row(urls):
     psql(urls[0], "-c", "CREATE TABLE account (id int PRIMARY KEY, balance int)")
     versions = [
@@ -18,6 +21,7 @@ def test_only_a_writer_that_knows_the_version_changes_a_row(urls):
     assert psql(urls[1], "-c", "SELECT balance FROM account") == "3\n"
 
 
+@pytest.mark.long
 def test_ids_grow_across_nodes_and_stay_in_a_retry(urls):
     ids = [int(psql(url, "-c", "SELECT txid_current()")) for url in urls * 2]
     assert ids == sorted(set(ids))

@@ -4,7 +4,8 @@ from collections import Counter
 
 import psycopg
 import pytest
-from conftest import psql
+
+from harness import psql
 
 TABLES = """
 CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
@@ -124,12 +125,14 @@ def in_scan(nodes):
     return [node["Node Type"] for node in nodes if node.get("Evaluated In") == "scan"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("shape", SHAPES, ids=["inner", "left", "right", "semi", "anti", "right semi", "right anti"])
 def test_each_kind_of_join_and_key(c, shape):
     for condition in CONDITIONS:
         compare(c, shape.format(condition))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("setting", ["work_mem = '4MB'", "work_mem = '64kB'", "max_parallel_workers_per_gather = 0"])
 def test_trees_of_joins(c, setting):
     c.execute(f"SET {setting}")
@@ -147,6 +150,7 @@ def test_a_star_runs_in_the_scan_and_shows_true_rows(c):
     assert [node["Actual Rows"] for node in pushed[:2]] == [node["Actual Rows"] for node in plain[:2]]
 
 
+@pytest.mark.long
 def test_filters_reach_partitions_and_the_input_of_an_aggregate(c):
     nodes = analyzed(c, "SELECT d.id, p.id FROM parted p JOIN dims d USING (k)")
     assert all(scan_of(table, nodes)["Actual Rows"] < 200 for table in ("parted_1", "parted_2"))
@@ -154,17 +158,20 @@ def test_filters_reach_partitions_and_the_input_of_an_aggregate(c):
     assert scan_of("facts", nodes)["Actual Rows"] < 50
 
 
+@pytest.mark.long
 def test_the_keys_bound_a_scan_of_their_index(c):
     scan = scan_of("facts", analyzed(c, "SELECT f.v FROM facts f JOIN dims d ON f.id = d.small"))
     assert scan["Rows Read"] == 120 - 3 + 1
 
 
+@pytest.mark.long
 def test_a_filter_that_drops_little_turns_itself_off(c):
     scan = scan_of("facts", analyzed(c, "SELECT count(*) FROM facts JOIN generate_series(0, 495) n ON n = k"))
     # 60 rows have no match.
     assert 0 < scan["Rows Removed by Join Keys"] < 60
 
 
+@pytest.mark.long
 def test_own_writes_are_joined(c):
     with c.transaction(force_rollback=True):
         c.execute("UPDATE facts SET k = 21 WHERE id % 100 = 0")
@@ -175,12 +182,14 @@ def test_own_writes_are_joined(c):
             compare(c, sql)
 
 
+@pytest.mark.long
 def test_a_volatile_function_sees_all_rows(c):
     c.execute("CREATE TEMP SEQUENCE calls")
     c.execute("SELECT max(n) FROM (SELECT k, nextval('calls') n FROM facts) f JOIN dims USING (k)")
     assert c.execute("SELECT currval('calls')").fetchone() == (6000,)
 
 
+@pytest.mark.long
 def test_errors_are_those_of_the_gateway(c):
     with pytest.raises(psycopg.errors.DivisionByZero):
         c.execute("SELECT sum(1 / (f.v - d.w)) FROM facts f JOIN dims d USING (k)")
@@ -189,10 +198,12 @@ def test_errors_are_those_of_the_gateway(c):
         compare(c, "SELECT sum(100 / (f.v - 2 * d.w)) FROM odd f JOIN dims d ON d.k = f.k AND 100 / (f.v - 2 * d.w) > 0")
 
 
+@pytest.mark.long
 def test_a_limit_ends_the_scan_early(c):
     assert scan_of("facts", analyzed(c, "SELECT f.id FROM facts f JOIN kinds ON w = v LIMIT 3"))["Rows Read"] < 1000
 
 
+@pytest.mark.long
 def test_threads_keep_the_order_and_fill_several_pages(database):
     with connect(database) as c:
         c.execute("CREATE TABLE long AS SELECT n id, n % 1000 k FROM generate_series(1, 60000) n")
@@ -207,6 +218,7 @@ def test_threads_keep_the_order_and_fill_several_pages(database):
             assert pushed == plain and "Hash Join" in in_scan(analyzed(c, sql)), sql
 
 
+@pytest.mark.long
 def test_the_spans_of_a_pipeline_at_this_node_are_not_read_in_batches(fresh_node):
     with connect(fresh_node.url()) as c:
         c.execute("CREATE TABLE long (part int, id int, k int, PRIMARY KEY (part, id))")
@@ -219,6 +231,7 @@ def test_the_spans_of_a_pipeline_at_this_node_are_not_read_in_batches(fresh_node
         assert fresh_node.metrics()["holdfast_txn_read_batch_total"] == before
 
 
+@pytest.mark.long
 def test_several_ranges_through_a_node_that_leads_nothing(urls):
     fill(urls[1])
     psql(urls[0], "-c", "ALTER TABLE facts SPLIT AT VALUES (1500), (3000), (4500)")
@@ -231,6 +244,7 @@ def test_several_ranges_through_a_node_that_leads_nothing(urls):
         assert scan["Actual Rows"] + scan["Rows Removed by Join Keys"] == 6000 and scan["Actual Rows"] < 400
 
 
+@pytest.mark.long
 def test_a_join_that_repeats_texts_through_nodes_that_have_not_read_its_ranges(urls):
     fill(urls[0])
     psql(urls[0], "-c", "ALTER TABLE facts SPLIT AT VALUES (1500), (3000), (4500)")

@@ -8,26 +8,17 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually, psql
 from features.notifying import SMALL_QUEUES, fill, heard, listener, notify
-from harness import Relay
+from harness import eventually, psql
 
 
-def addresses():
-    return [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-
-
-def start_three(start, addrs, advertised=None, flags=()):
-    advertised = advertised or addrs
-    nodes = [start("--rpc-addr", addr, "--advertise-addr", front, "--join", ",".join(advertised), "--bootstrap-expect", "3",
-                   kind=Founder, flags=flags) for addr, front in zip(addrs, advertised, strict=True)]
-    for node in nodes:
-        node.await_ready()
-    eventually(lambda: "|target|" in psql(nodes[0].url(), "-c", "SHOW RANGES"))
+def start_three(cluster, **options):
+    nodes = cluster(3, **options)
+    nodes.await_replicas()
     return nodes
 
 
+@pytest.mark.long
 def test_the_widest_row_is_copied_streamed_and_restored(start, tmp_path):
     value = os.urandom(1 << 19).hex() * 99
     node = start(flags=["--external-io-dir", str(tmp_path / "external")])
@@ -44,15 +35,15 @@ def test_the_widest_row_is_copied_streamed_and_restored(start, tmp_path):
             assert hashlib.md5(b"".join(copy)).digest() == hashlib.md5(f"1\t{value}\n".encode()).digest()
 
 
-def test_a_row_of_64_mib_reaches_a_node_that_was_away(start):
+@pytest.mark.long
+def test_a_row_of_64_mib_reaches_a_node_that_was_away(cluster):
     value = os.urandom(64 << 20)
-    nodes = start_three(start, addresses())
+    nodes = start_three(cluster)
     psql(nodes[0].url(), "-c", "CREATE TABLE t (k int PRIMARY KEY, v bytea)")
     assert nodes[2].stop() == 0
     with psycopg.connect(nodes[1].url(), autocommit=True) as c:
         c.execute("INSERT INTO t VALUES (1, %b)", [value])
     nodes[2].start()
-    nodes[2].await_ready()
     assert nodes[0].stop() == 0
     # The write needs the node that was away.
     eventually(lambda: psql(nodes[2].url(), "-c", "INSERT INTO t VALUES (2, '') ON CONFLICT DO NOTHING", check=False) == "")
@@ -62,12 +53,12 @@ def test_a_row_of_64_mib_reaches_a_node_that_was_away(start):
             assert hashlib.md5(found).digest() == hashlib.md5(value).digest()
 
 
-def test_a_wide_row_on_a_slow_link_breaks_no_connection(start, request):
-    addrs = addresses()
-    relays = [Relay(addr, bytes_per_second=4_000_000) for addr in addrs]
+@pytest.mark.long
+def test_a_wide_row_on_a_slow_link_breaks_no_connection(cluster):
+    nodes = start_three(cluster, relays=True)
+    relays = [node.relay for node in nodes]
     for relay in relays:
-        request.addfinalizer(relay.close)
-    nodes = start_three(start, addrs, [relay.addr for relay in relays])
+        relay.bytes_per_second = 4_000_000
     psql(nodes[0].url(), "-c", "CREATE TABLE wide (v text); CREATE TABLE small (n int)")
     connections = [len(relay.streams) for relay in relays]
 
@@ -82,8 +73,9 @@ def test_a_wide_row_on_a_slow_link_breaks_no_connection(start, request):
     assert [len(relay.streams) for relay in relays] == connections
 
 
-def test_nt2_notifications_for_a_full_node_wait_at_their_sender(start):
-    nodes = start_three(start, addresses(), flags=SMALL_QUEUES)
+@pytest.mark.long
+def test_nt2_notifications_for_a_full_node_wait_at_their_sender(cluster):
+    nodes = start_three(cluster, flags=SMALL_QUEUES)
     with psycopg.connect(nodes[0].url(), autocommit=True) as sender, listener(nodes[1].url()) as slow:
         slow.execute("BEGIN")
         sent = fill(sender)
@@ -91,8 +83,9 @@ def test_nt2_notifications_for_a_full_node_wait_at_their_sender(start):
         assert heard(slow, sent) == list(range(sent))
 
 
-def test_nt3_a_silent_node_gets_its_notifications_later_or_ends_its_listeners(start):
-    nodes = start_three(start, addresses(), flags=SMALL_QUEUES)
+@pytest.mark.long
+def test_nt3_a_silent_node_gets_its_notifications_later_or_ends_its_listeners(cluster):
+    nodes = start_three(cluster, flags=SMALL_QUEUES)
 
     def freeze():
         nodes[0].logs("disconnected", lambda: nodes[2].process.send_signal(signal.SIGSTOP))

@@ -24,6 +24,7 @@ def test_wide_rows_are_read_by_key(database):
             assert sorted(c.execute(f"SELECT id, left(body, 32) FROM {source}")) == expected, source
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("level", ["SERIALIZABLE", "READ COMMITTED"])
 def test_wide_rows_are_locked_and_changed_through_a_far_node(urls, level):
     with psycopg.connect(urls[1], autocommit=True, options="-c isolation_levels=postgresql") as c:

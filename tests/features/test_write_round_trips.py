@@ -4,8 +4,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from conftest import eventually, psql
 from psycopg import errors
+
+from harness import eventually, psql
 
 TABLES = ["shop", "customer", "item", "orders", "line", "note", "audit", "stock"]
 SCHEMA = """

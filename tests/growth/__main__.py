@@ -8,11 +8,8 @@ import concurrent.futures
 import contextlib
 import os
 import pathlib
-import tempfile
 import time
 from collections.abc import Callable
-
-import psycopg
 
 from . import cpu
 from .cluster import Cluster, Load, replicas
@@ -49,7 +46,7 @@ def grow(cluster: Cluster, options: argparse.Namespace) -> None:
     load = Load(cluster, [0, 1, 2], {READ: 2, TRANSFER: 1, write: 1}, rate=50)
 
     def fill() -> None:
-        with psycopg.connect(cluster.url(), autocommit=True) as session:
+        with cluster[0].connect() as session:
             for first in range(1, rows + 1, 250):
                 with session.cursor().copy("COPY large (id, filler) FROM STDIN (FORMAT binary)") as copy:
                     copy.set_types(["int4", "bytea"])
@@ -181,12 +178,8 @@ def main() -> None:
     if options.cores:
         # The default is meant for a node with a whole core at least.
         flags = [*flags, "--range-max-requests", str(round(RANGE_MAX_REQUESTS * min(options.cores, 1)))]
-    with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(options.binary, options.keep or pathlib.Path(folder), localities, flags)
-        try:
-            scenario(cluster, options)
-        finally:
-            cluster.stop()
+    with Cluster(len(localities), binary=options.binary, folder=options.keep, localities=localities, flags=flags) as cluster:
+        scenario(cluster, options)
 
 
 main()

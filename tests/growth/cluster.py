@@ -1,55 +1,26 @@
-"""Real nodes that can be added and removed, and pgbench as their load."""
+"""Questions about the placement of a cluster, and pgbench as its load."""
 
-import pathlib
 import subprocess
 import time
 from collections.abc import Callable
 from typing import Any
 
-import psycopg
-from chaos.cluster import RPC_PORTS, Node, own_host
-from psycopg.rows import dict_row
+import harness
 
 from . import cpu
 
 
-class Cluster:
-    """One node for each locality; "" is none."""
-
-    def __init__(self, binary: str, folder: pathlib.Path, localities: list[str], flags: list[str]) -> None:
-        self.binary, self.folder, self.flags = binary, folder, flags
-        self.addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in localities]
-        self.nodes: list[Node] = []
-        for addr, locality in zip(self.addrs, localities):
-            self._start(addr, ["--bootstrap-expect", str(len(localities)), *(["--locality", locality] if locality else [])])
-        for node in self.nodes:
-            node.wait()
-
-    def _start(self, addr: str, flags: list[str]) -> Node:
-        ports = ["--rpc-addr", addr, "--sql-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0"]
-        command = ["--insecure", "--join", ",".join(self.addrs), *ports, *flags, *self.flags]
-        node = Node(len(self.nodes), self.folder, self.binary, None, command)
-        self.nodes.append(node)
-        node.start()
-        return node
-
-    def add(self) -> Node:
-        node = self._start(f"{own_host()}:{next(RPC_PORTS)}", [])
-        node.wait()
-        return node
+class Cluster(harness.Cluster):
+    """A cluster that is asked through its first node."""
 
     def command(self, *words: str) -> str:
         """The output of `holdfast node …`."""
-        command = [self.binary, "node", *words, "--rpc-addr", self.addrs[0]]
-        return subprocess.run(command, check=True, capture_output=True, text=True).stdout
-
-    def url(self, node: int = 0) -> str:
-        return f"postgres://root@127.0.0.1:{self.nodes[node].port}/holdfast"
+        status, said = self[0].admin(*words, timeout=None)
+        assert status == 0, said
+        return said
 
     def sql(self, statement: str) -> list[dict[str, Any]]:
-        with psycopg.connect(self.url(), autocommit=True, row_factory=dict_row) as session:
-            done = session.execute(statement.encode())
-            return done.fetchall() if done.description else []
+        return self[0].records(statement)
 
     def stored(self) -> dict[int, int]:
         """The bytes of each node."""
@@ -80,10 +51,6 @@ class Cluster:
         time.sleep(2)
         return all(cpu.seconds(pid) - earlier < 0.2 for pid, earlier in before.items())
 
-    def stop(self) -> None:
-        for node in self.nodes:
-            node.kill()
-
 
 def replicas(one: dict[str, Any]) -> list[int]:
     """The nodes in a row of SHOW RANGES."""
@@ -105,7 +72,7 @@ class Load:
         """The duration of each transaction in seconds. Raises an error if one fails."""
         command = [*self.command, "-T", str(seconds), "-l", f"--log-prefix={self.cluster.folder / 'latency'}"]
         running = [
-            subprocess.Popen([*command, self.cluster.url(node)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+            subprocess.Popen([*command, self.cluster[node].url()], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
             for node in self.nodes
         ]
         for process in running:

@@ -46,6 +46,8 @@ class Options(TypedDict, total=False):
     relays: bool
     # All addresses are known before a node starts, and stay when it restarts. Default certificates do not cover them.
     fixed_ports: bool
+    # How long a node may take from its launch until it serves.
+    startup_seconds: float
     # With False no node is launched, so that the caller can change single nodes and choose the order.
     start: bool
 
@@ -122,6 +124,13 @@ class Cluster(Sequence[Node]):
         holders = [row["leaseholder"] for row in self.ranges()]
         return max(self, key=lambda node: holders.count(node.id))
 
+    def pin_leases(self) -> Node:
+        """Makes all ranges prefer the node that leads now, and returns it. Each node needs a locality of its own."""
+        leader = self.leader()
+        for zone in ("default", "system"):
+            leader.sql(f"ALTER RANGE {zone} CONFIGURE ZONE USING lease_preferences = '[[+{leader.locality}]]'")
+        return leader
+
     def await_replicas(self, seconds: float = 60) -> None:
         """Waits until each range has all its replicas. Only then does a new cluster survive the loss of any node."""
         eventually(lambda: {row["mode"] for row in self.ranges()} == {"target"}, seconds, "full replication", interval=0.1)
@@ -191,6 +200,7 @@ class Cluster(Sequence[Node]):
         self.nodes.append(node)
         node.certs = self.certs
         node.locality = locality
+        node.startup_seconds = options.get("startup_seconds", node.startup_seconds)
         node.flags = list(options.get("flags", []))
         node.env = dict(options.get("env", {}))
         if options.get("fixed_ports"):

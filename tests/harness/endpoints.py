@@ -77,4 +77,5 @@ class Balancer(SqlEndpoint):
         self.sql_addr = f"127.0.0.1:{int(pipe(self.process.stdout).readline())}"
 
     def close(self) -> None:
-        self.process.communicate()
+        if self.process.returncode is None:
+            self.process.communicate()

@@ -78,8 +78,9 @@ class Node(SqlEndpoint, HttpEndpoint):
         env = {**os.environ, **self.env}
         if self.libraries:
             env["LD_PRELOAD"] = " ".join(map(str, sorted(self.libraries)))
+        command = [self.binary, *self.arguments(), *self.flags]
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(self._command(), env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True)
+            self.process = subprocess.Popen(command, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True)
         self._reader = threading.Thread(target=self._read_output, daemon=True)
         self._reader.start()
 
@@ -142,7 +143,8 @@ class Node(SqlEndpoint, HttpEndpoint):
         self._log_bytes_checked += len(new)
         return [f"{self.log}: {line}" for line in new.decode(errors="replace").splitlines() if BUG.search(line)]
 
-    def _command(self) -> list[str]:
+    def arguments(self) -> list[str]:
+        """The arguments of the binary, apart from `flags`."""
         values = {
             "--data-dir": self.directory,
             **{f"--{port}-addr": addr for port, addr in self._listen.items()},
@@ -152,7 +154,7 @@ class Node(SqlEndpoint, HttpEndpoint):
             "--locality": self.locality,
         }
         words = [word for flag, value in values.items() if value for word in (flag, str(value))]
-        return [self.binary, "start", *(self.certs.flags if self.certs else ["--insecure"]), *words, *self.flags]
+        return ["start", *(self.certs.flags if self.certs else ["--insecure"]), *words]
 
     def _read_output(self) -> None:
         """A node prints lines of the form `name=value`, and then `ready`."""

@@ -4,9 +4,9 @@ import time
 from collections.abc import Callable
 
 
-def eventually(condition: Callable[[], object], seconds: float = 60, what: str = "it", interval: float = 0.02) -> None:
+def eventually(condition: Callable[[], object], seconds: float = 60, what: str = "the condition", interval: float = 0.02) -> None:
     """Polls until the condition is true. `what` names the event in the error."""
     deadline = time.monotonic() + seconds
     while not condition():
-        assert time.monotonic() < deadline, f"{what} has not happened within {seconds} s"
+        assert time.monotonic() < deadline, f"waited {seconds} s for: {what}"
         time.sleep(interval)

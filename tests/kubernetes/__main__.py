@@ -19,8 +19,9 @@ import tempfile
 import time
 from collections.abc import Callable
 
-import conda_forge
 import psycopg
+
+from harness import Missing
 
 from . import scenarios, tools
 from .cluster import Cluster, run
@@ -51,7 +52,7 @@ def main() -> int:
     try:
         path = tools.search_path()
         run(*tool, "up", len(scenarios.ZONES))
-    except (conda_forge.Missing, AssertionError) as error:
+    except (Missing, AssertionError) as error:
         sys.exit(str(error))
     try:
         # The commands of the documentation run here, as in a checkout after a build.

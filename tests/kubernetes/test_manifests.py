@@ -5,11 +5,10 @@ import re
 import shutil
 import subprocess
 
-import conda_forge
 import pytest
 import yaml
 
-from conftest import eventually, holdfast, psql
+from harness import eventually, holdfast, psql
 from kubernetes import tools
 from kubernetes.tools import BASE, CHART, EARLIER_BASE, INSECURE, ROOT
 
@@ -17,10 +16,7 @@ from kubernetes.tools import BASE, CHART, EARLIER_BASE, INSECURE, ROOT
 @pytest.fixture(scope="module")
 def run():
     """Runs helm or kubectl, which know no cluster."""
-    try:
-        env = {**os.environ, "PATH": tools.search_path(), "KUBECONFIG": os.devnull}
-    except conda_forge.Missing as missing:
-        pytest.skip(str(missing))
+    env = {**os.environ, "PATH": tools.search_path(), "KUBECONFIG": os.devnull}
     return lambda *command: subprocess.run(command, env=env, capture_output=True, text=True, timeout=120)
 
 
@@ -52,6 +48,7 @@ def variables(rendered):
     return {entry["name"]: entry.get("value") for entry in pod(rendered)["containers"][0]["env"]}
 
 
+@pytest.mark.long
 def test_the_chart_passes_the_lint_and_has_the_version_of_the_binary(run):
     done = run("helm", "lint", "--strict", CHART)
     assert done.returncode == 0, done.stdout
@@ -60,6 +57,7 @@ def test_the_chart_passes_the_lint_and_has_the_version_of_the_binary(run):
     assert yaml.safe_load((CHART / "values.yaml").read_text())["image"].endswith(f":{version}")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("folder, values", [(BASE, []), (INSECURE, ["tls.enabled=false"])], ids=["secure", "insecure"])
 def test_chart_and_base_give_the_same_objects(run, chart, tmp_path, folder, values):
     assert objects(run("kubectl", "kustomize", folder)) == chart(*values)
@@ -71,6 +69,7 @@ def test_chart_and_base_give_the_same_objects(run, chart, tmp_path, folder, valu
     assert objects(run("kubectl", "kustomize", tmp_path / folder.name)) == chart("serviceMonitor.enabled=true", *values)
 
 
+@pytest.mark.long
 def test_a_cluster_of_the_earlier_base_can_follow(chart):
     """Kubernetes refuses a change of these fields."""
     earlier, present = by_name(EARLIER_BASE.read_text()), chart()
@@ -80,6 +79,7 @@ def test_a_cluster_of_the_earlier_base_can_follow(chart):
         assert present[service] == earlier[service]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("values, reason", [
     ("podManagementPolicy=OrderedReady", "podManagementPolicy must be Parallel"),
     ("replicas=2", "replicas must be 3 or more"),
@@ -98,6 +98,7 @@ def test_wrong_values_are_refused(run, values, reason):
     assert done.returncode != 0 and reason in done.stderr and not done.stdout
 
 
+@pytest.mark.long
 def test_the_default_is_secure_and_only_reads_from_kubernetes(chart):
     rendered = chart()
     assert "HOLDFAST_INSECURE" not in variables(rendered)
@@ -109,12 +110,14 @@ def test_the_default_is_secure_and_only_reads_from_kubernetes(chart):
     assert allowed == [(["nodes"], ["get"]), (["statefulsets", "statefulsets/scale"], ["get"])]
 
 
+@pytest.mark.long
 def test_the_binary_knows_the_flags_and_variables_of_the_pod(chart):
     rendered, known = chart(), re.findall(r"[-\w]+", holdfast("start", "--help")[1])
     flags = [argument.partition("=")[0] for argument in pod(rendered)["containers"][0]["args"]]
     assert set([*flags, *variables(rendered), *variables(chart("tls.enabled=false"))]) <= set(known)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("secure", [True, False])
 def test_a_node_answers_the_probes(chart, start, certs, secure):
     node = start(certs=certs if secure else None)
@@ -124,6 +127,7 @@ def test_a_node_answers_the_probes(chart, start, certs, secure):
         node.get(container[probe]["httpGet"]["path"])
 
 
+@pytest.mark.long
 def test_scaling_restarts_no_pod_and_deletes_no_volume(chart):
     for count in (0, 5):
         scaled = chart(f"replicas={count}")
@@ -131,6 +135,7 @@ def test_scaling_restarts_no_pod_and_deletes_no_volume(chart):
         assert "persistentVolumeClaimRetentionPolicy" not in scaled["StatefulSet/holdfast"]["spec"]
 
 
+@pytest.mark.long
 def test_clusters_in_two_namespaces_share_no_object(chart):
     def global_objects(*values, **where):
         return {name: item for name, item in chart(*values, **where).items() if name.startswith("Cluster")}
@@ -142,6 +147,7 @@ def test_clusters_in_two_namespaces_share_no_object(chart):
     assert "HOLDFAST_KUBERNETES_NODE" not in variables(chart("zoneAsLocality=false"))
 
 
+@pytest.mark.long
 def test_an_empty_list_of_peers_closes_its_port(run):
     rendered = objects(run("helm", "template", CHART, "--set-json", "networkPolicy.httpFrom=[]"))
     rules = rendered["NetworkPolicy/holdfast"]["spec"]["ingress"]
@@ -149,6 +155,7 @@ def test_an_empty_list_of_peers_closes_its_port(run):
     assert all(rule["from"] for rule in rules)
 
 
+@pytest.mark.long
 def test_cert_manager_makes_the_secrets_that_the_pod_mounts(chart):
     rendered = chart("tls.certManager.enabled=true", "tls.secretName=own", "tls.certManager.dnsNames={*.example.com}")
     made = {item["spec"]["secretName"]: item["spec"] for item in rendered.values() if item["kind"] == "Certificate"}
@@ -160,6 +167,7 @@ def test_cert_manager_makes_the_secrets_that_the_pod_mounts(chart):
     assert made[rendered[f"Issuer/{node['issuerRef']['name']}"]["spec"]["ca"]["secretName"]]["isCA"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("secure", [True, False])
 def test_a_node_changes_its_key_with_the_secrets_that_the_pod_mounts(chart, start, tmp_path, secure):
     secrets = {name: {"key": os.urandom(32).hex()} for name in ("first", "second")}
@@ -177,7 +185,7 @@ def test_a_node_changes_its_key_with_the_secrets_that_the_pod_mounts(chart, star
     node = start(flags=flags("encryption.secretName=first"))
     for values in ["encryption.secretName=second,encryption.oldSecretName=first", "encryption.secretName=second"]:
         node.kill()
-        node.flags = ["--insecure", *flags(values)]
+        node.flags = flags(values)
         node.start()
         assert node.metrics()["holdfast_encryption_data_keys"] > 0
 
@@ -185,6 +193,7 @@ def test_a_node_changes_its_key_with_the_secrets_that_the_pod_mounts(chart, star
 JOB = "Job/holdfast-backup-schedule"
 
 
+@pytest.mark.long
 def test_the_job_of_the_schedule_is_no_node_and_restarts_none(run, chart):
     rendered = objects(run("helm", "template", CHART, "--set", "backup.secretName=vault", "--set-json", "networkPolicy.sqlFrom=[]"))
     job = rendered[JOB]["spec"]["template"]
@@ -195,6 +204,7 @@ def test_the_job_of_the_schedule_is_no_node_and_restarts_none(run, chart):
     assert JOB not in chart("backup.secretName=vault", "replicas=0")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("values", ["tls.enabled=true", "tls.enabled=false,backup.encrypted=false,backup.retention=,backup.fullBackup=always"])
 def test_the_job_makes_the_schedule_and_shows_no_secret(chart, start, certs, mock_s3, values):
     container = chart("backup.secretName=vault", values)[JOB]["spec"]["template"]["spec"]["containers"][0]
@@ -214,6 +224,7 @@ def test_the_job_makes_the_schedule_and_shows_no_secret(chart, start, certs, moc
     assert "holdfast" in psql(node.url(), "-c", f"SHOW BACKUP LATEST IN 'external://helm'{options}")
 
 
+@pytest.mark.long
 def test_the_folder_for_backups_is_on_a_volume(chart):
     assert "--external-io-dir=/data/x" in pod(chart("externalIo.dir=/data/x"))["containers"][0]["args"]
     spec = pod(chart("externalIo.dir=/backups", "externalIo.claimName=nfs", "tls.enabled=false"))
@@ -221,6 +232,7 @@ def test_the_folder_for_backups_is_on_a_volume(chart):
     assert spec["volumes"] == [{"name": "external-io", "persistentVolumeClaim": {"claimName": "nfs"}}]
 
 
+@pytest.mark.long
 def test_values_reach_the_pod_as_they_are(chart):
     rendered = chart("extraArgs={--audit-file=/data/a: #b}", "imagePullSecrets={registry}", "nodeSelector.disk=ssd",
                      "tolerations[0].operator=Exists", "antiAffinity=required", "storage.className=fast")
@@ -232,6 +244,7 @@ def test_values_reach_the_pod_as_they_are(chart):
     assert rendered["StatefulSet/holdfast"]["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"] == "fast"
 
 
+@pytest.mark.long
 def test_each_value_is_documented():
     def names(values, prefix=""):
         for name, value in values.items():

@@ -4,7 +4,7 @@ import os
 import pathlib
 import shutil
 
-import conda_forge
+from harness import conda_forge
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CHART = ROOT / "deploy/helm/holdfast"

@@ -8,8 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually
+from harness import eventually
 
 SECONDS = 30
 SHARED, EXCLUSIVE = "pg_advisory_xact_lock_shared(1)", "pg_advisory_xact_lock(1)"
@@ -185,11 +184,8 @@ def test_a_try_fails_only_for_a_holder_or_a_waiter(sessions):
     assert not any(failed)
 
 
-def test_the_request_of_a_node_that_has_died_lapses(start):
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    nodes = [start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3", kind=Founder) for addr in addrs]
-    for node in nodes:
-        node.await_ready()
+def test_the_request_of_a_node_that_has_died_lapses(cluster):
+    nodes = cluster(3)
     with contextlib.closing(Sessions([node.url() for node in nodes])) as sessions:
         sessions.begin(0, SHARED)
         sessions.blocked(sessions.begin(1), EXCLUSIVE)

@@ -6,7 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from conftest import eventually
+
+from harness import eventually
 
 TABLES = """
     CREATE TABLE posts (id int PRIMARY KEY, slug text UNIQUE, likes int NOT NULL, stock int CHECK (stock >= 0), title text);

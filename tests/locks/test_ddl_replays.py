@@ -4,8 +4,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from conftest import eventually
 from psycopg import errors
+
+from harness import eventually
 
 PRICES = """
     CREATE TABLE price (id int PRIMARY KEY, n int);

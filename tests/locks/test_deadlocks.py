@@ -7,7 +7,7 @@ from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 import psycopg
 import pytest
 
-from conftest import eventually, psql
+from harness import eventually, psql
 
 SECONDS = 30
 

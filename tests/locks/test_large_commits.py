@@ -5,7 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from conftest import Node, eventually
+
+import harness
+from harness import eventually
 
 ROWS = 20_000
 OPEN = 'holdfast_txn_commit_total{path="open"}'
@@ -14,12 +16,11 @@ OPEN = 'holdfast_txn_commit_total{path="open"}'
 @pytest.fixture(scope="module")
 def own(tmp_path_factory):
     """A node whose metrics count only these tests."""
-    node = Node(tmp_path_factory.mktemp("large") / "node")
-    with psycopg.connect(node.url(), autocommit=True) as session:
-        session.execute("CREATE TABLE big (id int PRIMARY KEY, n int)")
-        session.execute(f"INSERT INTO big SELECT i, 0 FROM generate_series(1, {ROWS}) i")
-    yield node
-    assert node.stop() == 0 and not node.panics()
+    with harness.cluster(folder=tmp_path_factory.mktemp("large")) as [node]:
+        node.sql("CREATE TABLE big (id int PRIMARY KEY, n int)")
+        node.sql(f"INSERT INTO big SELECT i, 0 FROM generate_series(1, {ROWS}) i")
+        yield node
+        assert node.stop() == 0
 
 
 def test_readers_pass_a_large_update(own):

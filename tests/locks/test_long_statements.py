@@ -8,7 +8,7 @@ from contextlib import contextmanager
 import psycopg
 import pytest
 
-from conftest import eventually
+from harness import eventually
 
 ROWS = 3000
 STRONG_LOCKS = "SELECT mode FROM pg_locks WHERE relation = 'items'::regclass AND mode IN ('ShareLock', 'ExclusiveLock') AND locktype = 'relation'"

@@ -5,20 +5,16 @@ import signal
 import psycopg
 import pytest
 
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually, psql
+from harness import eventually, psql
 
 # More than one transaction removes.
 LOCKS = 1_100
 
 
 @pytest.fixture
-def nodes(start):
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    made = [start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3", kind=Founder) for addr in addrs]
-    for node in made:
-        node.await_ready()
-    eventually(lambda: "|target|" in psql(made[0].url(), "-c", "SHOW RANGES"))
+def nodes(cluster):
+    made = cluster(3)
+    made.await_replicas()
     psql(made[0].url(), "-c", "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0)")
     return made
 

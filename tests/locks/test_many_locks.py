@@ -5,7 +5,7 @@ import concurrent.futures
 import psycopg
 import pytest
 
-from conftest import eventually
+from harness import eventually
 
 FREE_ROWS = "SELECT count(*) FROM (SELECT id FROM t FOR {} SKIP LOCKED) free"
 

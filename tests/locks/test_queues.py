@@ -5,7 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
-from conftest import Node, eventually
+import harness
+from harness import eventually
 
 FINISHED = 4000
 KEYS_MAX = 200
@@ -33,10 +34,8 @@ SHAPES = {
 @pytest.fixture(scope="module")
 def alone(tmp_path_factory):
     """A node whose metrics count only these tests."""
-    node = Node(tmp_path_factory.mktemp("queues") / "node")
-    yield node
-    node.kill()
-    assert node.panics() == []
+    with harness.cluster(folder=tmp_path_factory.mktemp("queues")) as [node]:
+        yield node
 
 
 def create(c, table, index=None):

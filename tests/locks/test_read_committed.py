@@ -11,9 +11,9 @@ import random
 import psycopg
 import pytest
 from psycopg.rows import dict_row
-
-from conftest import Cluster, holdfast
 from schedule import play
+
+from harness import holdfast
 
 SCHEDULES = sorted((pathlib.Path(__file__).parent / "read_committed").glob("*.steps"))
 
@@ -151,14 +151,9 @@ def test_contention_causes_no_errors(levels):
 
 
 @pytest.fixture
-def mortal(tmp_path):
+def mortal(cluster):
     """Three nodes of the test's own."""
-    cluster = Cluster(tmp_path, 3)
-    yield cluster.nodes
-    cluster.close()
-    for node in cluster.nodes:
-        if node.process.poll() is None:
-            node.kill()
+    return cluster(3).nodes
 
 
 def test_a_lock_that_died_with_its_leaseholder_fails_the_commit(mortal):

@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 
-from conftest import eventually
+from harness import eventually
 
 # Enough for an online schema change.
 ROWS = 100_000

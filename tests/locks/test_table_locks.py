@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
-from conftest import Cluster, eventually
+from harness import eventually
 
 # For each mode, those that it keeps out.
 CONFLICTS = {
@@ -140,18 +140,11 @@ def test_a_view_locks_only_what_its_owner_may_lock(urls):
 
 
 @pytest.fixture
-def nodes(tmp_path):
+def nodes(cluster):
     """Three nodes of the test's own, with a table t."""
-    cluster = Cluster(tmp_path, 3)
-    try:
-        with connect(cluster.nodes[0].url()) as session:
-            session.execute("CREATE TABLE t (id int)")
-        yield cluster.nodes
-    finally:
-        cluster.close()
-        for node in cluster.nodes:
-            node.kill()
-    assert [line for node in cluster.nodes for line in node.panics()] == []
+    nodes = cluster(3)
+    nodes[0].sql("CREATE TABLE t (id int)")
+    return nodes
 
 
 def test_a_lock_outlasts_a_restart_of_another_node_but_not_the_silence_of_its_own(nodes):

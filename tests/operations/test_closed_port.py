@@ -3,9 +3,7 @@
 import psycopg
 import pytest
 
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually, holdfast, psql
-from harness import Relay
+from harness import eventually, psql
 
 
 def is_ready(node):
@@ -17,28 +15,19 @@ def serves(node):
     return psql(url, "-c", "UPDATE t SET n = n + 1 RETURNING 'done'", check=False) == "done\n"
 
 
-def test_the_others_take_over_from_a_leader_behind_a_closed_port(start, request):
+@pytest.mark.long
+def test_the_others_take_over_from_a_leader_behind_a_closed_port(cluster):
     """The leader renewed its leases over its own connections, so the others served nothing."""
-    relays = {addr: Relay(addr) for addr in [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]}
-    join = ",".join(relay.addr for relay in relays.values())
-    nodes = {}
-    for addr, relay in relays.items():
-        request.addfinalizer(relay.close)
-        nodes[relay] = start("--rpc-addr", addr, "--advertise-addr", relay.addr, "--join", join,
-                             "--bootstrap-expect", "3", kind=Founder)
-    for node in nodes.values():
-        node.await_ready()
-    psql(node.url(), "-c", "CREATE TABLE t AS SELECT 0 AS n")
-    eventually(lambda: "|target|" in psql(node.url(), "-c", "SHOW RANGES") and all(map(is_ready, nodes.values())))
-    leader_id = psql(node.url(), "-c", "SHOW RANGES").split("|")[4]
-    listed = map(str.split, holdfast("node", "ls", "--rpc-addr", node.rpc_addr)[1].splitlines())
-    port = next(relay for words in listed for relay in nodes if words[0] == leader_id and relay.addr in words)
-    leader = nodes.pop(port)
-    second, third = nodes.values()
+    nodes = cluster(3, relays=True)
+    nodes[2].sql("CREATE TABLE t AS SELECT 0 AS n")
+    nodes.await_replicas()
+    eventually(lambda: all(map(is_ready, nodes)))
+    leader = nodes.leader()
+    second, third = (node for node in nodes if node is not leader)
 
     with psycopg.connect(leader.url()) as holder:
         holder.execute("LOCK TABLE t; UPDATE t SET n = -1000")
-        port.is_blocked = True
+        leader.relay.is_blocked = True
         eventually(lambda: serves(second) and serves(third))
         eventually(lambda: is_ready(second) and is_ready(third) and not is_ready(leader))
         eventually(lambda: "this node cannot connect to the peer" in second.log.read_text())
@@ -49,7 +38,7 @@ def test_the_others_take_over_from_a_leader_behind_a_closed_port(start, request)
         third.await_ready()
         eventually(lambda: is_ready(third) and serves(third))
 
-        port.is_blocked = False
+        leader.relay.is_blocked = False
         eventually(lambda: is_ready(leader))
         with pytest.raises(psycopg.errors.SerializationFailure):
             holder.commit()

@@ -11,7 +11,8 @@ import termios
 
 import psycopg
 import pytest
-from conftest import eventually
+
+from harness import eventually
 
 SO_ATTACH_FILTER = 26
 KEEPALIVE_TIMER = 2
@@ -73,6 +74,7 @@ def test_keepalives_follow_the_settings(database):
         assert session.execute("SHOW tcp_keepalives_idle").fetchone() == ("600",)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("statement", [None, "SELECT pg_sleep(600)", "DO $$ BEGIN LOOP END LOOP; END $$"], ids=["idle", "waiting", "busy"])
 def test_a_client_that_vanishes_loses_its_locks(secure_node, statement):
     with losing_its_lock(secure_node.url(), "SET tcp_keepalives_idle = 1; SET tcp_keepalives_interval = 1; SET tcp_keepalives_count = 1") as holder:
@@ -84,12 +86,14 @@ def test_a_client_that_vanishes_loses_its_locks(secure_node, statement):
         go_deaf(holder)
 
 
+@pytest.mark.long
 def test_an_answer_that_is_never_acknowledged_ends_the_session(database):
     with losing_its_lock(database, "SET tcp_user_timeout = 500; LISTEN news") as holder, psycopg.connect(database) as sender:
         go_deaf(holder)
         sender.execute("NOTIFY news")
 
 
+@pytest.mark.long
 def test_a_lost_client_is_noticed_behind_unread_input(database):
     with losing_its_lock(database, "SET client_connection_check_interval = 100") as holder, socket_of(holder) as own:
         holder.pgconn.send_query(b"SELECT pg_sleep(600)")

@@ -8,8 +8,7 @@ import urllib.request
 import psycopg
 import pytest
 
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually, holdfast, psql
+from harness import eventually, holdfast, psql
 
 
 def probe(addr, path):
@@ -23,25 +22,14 @@ def probe(addr, path):
         return 0, ""
 
 
-def free_addr():
-    return f"{own_host()}:{next(RPC_PORTS)}"
-
-
-def founders(start, count, *flags):
-    """Yields each node of a new cluster when it has been started."""
-    addrs = [free_addr() for _ in range(count)]
-    for addr in addrs:
-        yield start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", str(count), kind=Founder,
-                    flags=flags, http_addr=free_addr())
-
-
 def is_ready(node):
     return probe(node.http_addr, "/readyz") == (200, "ready\n")
 
 
-def test_a_node_that_waits_for_others_is_alive_and_says_why_it_is_not_ready(start):
-    cluster = founders(start, 3)
-    first = next(cluster)
+@pytest.mark.long
+def test_a_node_that_waits_for_others_is_alive_and_says_why_it_is_not_ready(cluster):
+    first, *others = cluster(3, fixed_ports=True, start=False)
+    first.launch()
     why = "starting: waiting for a cluster to join, or for 3 new nodes that can reach each other\n"
     eventually(lambda: probe(first.http_addr, "/startupz") == (503, why))
     assert probe(first.http_addr, "/healthz") == (200, "ok\n")
@@ -49,17 +37,18 @@ def test_a_node_that_waits_for_others_is_alive_and_says_why_it_is_not_ready(star
     assert probe(first.http_addr, "/") == (503, why)
     assert "node_ready 0\n" in first.get("/metrics")
 
-    for node in [first, *cluster]:
+    for node in others:
+        node.launch()
+    for node in [first, *others]:
         node.await_ready()
         assert probe(node.http_addr, "/startupz") == (200, "started\n")
         eventually(lambda node=node: is_ready(node))
     assert "node_ready 1\n" in first.get("/metrics")
 
 
-def test_a_node_is_ready_only_with_a_quorum(start):
-    nodes = list(founders(start, 3))
-    for node in nodes:
-        node.await_ready()
+@pytest.mark.long
+def test_a_node_is_ready_only_with_a_quorum(cluster):
+    nodes = cluster(3)
     survivor, second, third = nodes
     eventually(lambda: all(map(is_ready, nodes)))
     third.kill()
@@ -78,6 +67,7 @@ def test_a_node_is_ready_only_with_a_quorum(start):
     eventually(lambda: is_ready(survivor) and is_ready(second))
 
 
+@pytest.mark.long
 def test_a_draining_node_is_not_ready_and_accepts_clients_until_the_wait_ends(start):
     node = start(flags=["--drain-wait", "1h"])
     with psycopg.connect(node.url(), autocommit=True) as idle:
@@ -94,10 +84,12 @@ def test_a_draining_node_is_not_ready_and_accepts_clients_until_the_wait_ends(st
             idle.execute("SELECT 1")
 
 
+@pytest.mark.long
 def test_the_drain_wait_ends_by_itself(start):
     assert start(flags=["--drain-wait", "200ms"]).stop() == 0
 
 
+@pytest.mark.long
 def test_a_transaction_that_ends_during_a_drain_is_followed_by_57p01(start):
     """libpq took the error for a notice if it came in one piece with the result of COMMIT."""
     node = start()
@@ -117,11 +109,10 @@ def test_a_transaction_that_ends_during_a_drain_is_followed_by_57p01(start):
             connection.execute("SELECT 1")
 
 
-def test_a_draining_node_gets_no_leaderships(start):
+@pytest.mark.long
+def test_a_draining_node_gets_no_leaderships(cluster):
     """The planner gave back what the node had handed over, and clients then waited for its leases to expire."""
-    nodes = list(founders(start, 3, "--drain-wait", "1h"))
-    for node in nodes:
-        node.await_ready()
+    nodes = cluster(3, flags=["--drain-wait", "1h"])
     leader, _, draining = sorted(nodes, key=lambda node: "leading range=r1" not in node.log.read_text())
     draining.logs("draining", lambda: draining.process.send_signal(signal.SIGTERM))
     psql(leader.url(), "-c", "CREATE TABLE t (a int PRIMARY KEY)",

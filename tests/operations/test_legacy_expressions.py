@@ -5,7 +5,7 @@ import tarfile
 
 import pytest
 
-from conftest import ROOT, eventually, holdfast, psql
+from harness import ROOT, eventually, holdfast, psql
 
 RELEASED = ROOT / "crates/holdfast/testdata/released/legacy_expressions"
 HELD = ["--hold-version", "5"]
@@ -23,12 +23,14 @@ LISTED = [
 
 
 @pytest.fixture(params=["written by 0.2.0", "created at version 5"])
-def held(request, start, tmp_path):
+def held(request, start):
     """A node at cluster version 5 with the objects of schema.sql."""
     if request.param == "written by 0.2.0":
+        node = start(flags=HELD, start=False)
         with tarfile.open(RELEASED / "30750f7.tar.gz") as archive:
-            archive.extractall(tmp_path / "node0")
-        return start(flags=HELD)
+            archive.extractall(node.directory)
+        node.start()
+        return node
     node = start(flags=HELD)
     psql(node.url(), "-f", RELEASED / "schema.sql")
     return node
@@ -77,6 +79,7 @@ def assert_old_meaning(node, name="name"):
     assert run(node, "DELETE FROM person WHERE id = 4") == ""
 
 
+@pytest.mark.long
 def test_objects_keep_their_meaning_until_they_are_rebuilt(held):
     node = held
     assert_old_meaning(node)
@@ -108,6 +111,7 @@ def test_objects_keep_their_meaning_until_they_are_rebuilt(held):
     assert "/*" not in run(node, "SELECT indexprs, indpred, pg_get_indexdef(indexrelid) FROM pg_index")
 
 
+@pytest.mark.long
 def test_nullif_keeps_its_type_in_a_function_that_stored_data_depend_on(start):
     node = start(flags=HELD)
     schema = """
@@ -122,6 +126,7 @@ def test_nullif_keeps_its_type_in_a_function_that_stored_data_depend_on(start):
     assert "index public.by_half" in legacy_objects(node)
 
 
+@pytest.mark.long
 def test_children_get_the_collation_of_an_old_parent(start):
     node = start(flags=HELD)
     column = '(a text COLLATE "en_US")'
@@ -137,6 +142,7 @@ def test_children_get_the_collation_of_an_old_parent(start):
         assert run(node, f"SELECT a FROM {name} WHERE a > 'A' ORDER BY a") == "B a", name
 
 
+@pytest.mark.long
 def test_old_views_with_conflicting_collations_still_answer(start):
     node = start(flags=HELD)
     schema = """
@@ -151,6 +157,7 @@ def test_old_views_with_conflicting_collations_still_answer(start):
     assert run(node, "SELECT y < 'B' FROM two") == "t"
 
 
+@pytest.mark.long
 def test_a_new_function_is_not_stored_below_version_6(start):
     node = start(flags=HELD)
     assert run(node, "CREATE TABLE t (a text); INSERT INTO t VALUES ('root')") == ""

@@ -1,22 +1,19 @@
 """What the log tells an operator about the other nodes."""
 
-from conftest import Founder, eventually
+import pytest
 
-from chaos.cluster import RPC_PORTS, own_host
+from harness import eventually
 
 
 def lines(node, level, text):
     return sum(f" {level} " in line and text in line for line in node.log.read_text().splitlines())
 
 
-def test_losses_and_another_max_offset_are_logged_once(start):
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    first, second, third = nodes = [
-        start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3", "--max-offset", offset, kind=Founder)
-        for addr, offset in zip(addrs, ["250ms", "250ms", "300ms"], strict=True)
-    ]
-    for node in nodes:
-        node.await_ready()
+@pytest.mark.long
+def test_losses_and_another_max_offset_are_logged_once(cluster):
+    first, second, third = nodes = cluster(3, flags=["--max-offset", "250ms"], start=False)
+    third.flags = ["--max-offset", "300ms"]
+    nodes.start()
     eventually(lambda: lines(first, "WARN", "has --max-offset 300ms, and this node has 250ms") == 1)
     eventually(lambda: lines(third, "WARN", "has --max-offset 250ms, and this node has 300ms") == 2)
     third.kill()

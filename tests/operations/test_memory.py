@@ -32,6 +32,7 @@ def peak_bytes(node):
     return int(status.split("VmHWM:")[1].split()[0]) << 10
 
 
+@pytest.mark.long
 def test_statements_that_need_more_than_the_container_has_are_refused(start):
     node = start(flags=["--process-bytes", str(LIMIT)])
     assert f"memory_limit_bytes {LIMIT // 5}\n" in node.get("/metrics")
@@ -43,6 +44,7 @@ def test_statements_that_need_more_than_the_container_has_are_refused(start):
         assert connection.execute("SELECT length(repeat('x', 1000000))").fetchone() == (1000000,)
 
 
+@pytest.mark.long
 def test_distinct_values_that_do_not_fit_into_the_container_go_to_disk(start):
     node = start(flags=["--process-bytes", str(LIMIT)])
     with psycopg.connect(node.url(), autocommit=True) as connection:
@@ -51,6 +53,7 @@ def test_distinct_values_that_do_not_fit_into_the_container_go_to_disk(start):
     assert peak_bytes(node) < LIMIT
 
 
+@pytest.mark.long
 def test_rows_that_share_a_large_value_are_sent_in_parts(start):
     node = start(flags=["--process-bytes", str(LIMIT)])
     value = "(SELECT repeat('x', 300000) x OFFSET 0) s"
@@ -60,6 +63,7 @@ def test_rows_that_share_a_large_value_are_sent_in_parts(start):
             assert peak_bytes(node) < LIMIT, statement
 
 
+@pytest.mark.long
 def test_clients_that_do_not_read_large_results_cannot_use_up_the_memory(start):
     node = start(flags=["--process-bytes", str(LIMIT)])
     connections = [psycopg.connect(node.url(), autocommit=True) for _ in range(30)]

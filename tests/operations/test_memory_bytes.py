@@ -50,6 +50,7 @@ def test_what_needs_more_is_refused(small, session):
     assert small.metrics()["holdfast_memory_reserved_bytes"] < MB
 
 
+@pytest.mark.long
 def test_a_value_counts_once_and_only_while_a_variable_has_it(session):
     assert session.execute("SELECT descend(repeat('x', 5000000), 40, false)").fetchone() == (5000000,)
     session.execute("""DO $$ DECLARE a text := repeat('x', 6000000); b text; c text := 'kept'; BEGIN
@@ -61,6 +62,7 @@ def test_a_value_counts_once_and_only_while_a_variable_has_it(session):
     END $$""")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("count", "length"), [(2000, 50_000), (100_500, 1)], ids=["long", "many"])
 def test_all_notices_arrive_and_need_little_memory(small, session, count, length):
     before = peak_bytes(small)
@@ -76,6 +78,7 @@ def test_all_notices_arrive_and_need_little_memory(small, session, count, length
     assert peak_bytes(small) - before < 50 * MB
 
 
+@pytest.mark.long
 def test_a_replay_does_not_repeat_notices_from_a_file(small, session):
     got = []
     session.add_notice_handler(lambda it: got.append(it.message_primary))

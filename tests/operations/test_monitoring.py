@@ -1,7 +1,6 @@
 """Holds dashboards, alerts and docs/reference/metrics.md against the metrics of a running node."""
 
 import json
-import os
 import pathlib
 import re
 import runpy
@@ -11,7 +10,9 @@ import time
 
 import pytest
 import yaml
-from conftest import ROOT, Founder, Node, eventually, make_certs, psql
+
+import harness
+from harness import ROOT, cache_dir, eventually, psql
 
 MONITORING = ROOT / "deploy" / "monitoring"
 RULES = [rule for group in yaml.safe_load((MONITORING / "alerts.yml").read_text())["groups"] for rule in group["rules"]]
@@ -27,14 +28,12 @@ def page(tmp_path_factory):
     """/metrics of a new node that has all features with metrics. Nothing has happened yet: a series that appears only with
     its first event would hide that event from `increase`."""
     directory = tmp_path_factory.mktemp("monitoring")
-    node = Node(directory / "node", certs=make_certs(directory / "certs"), flags=["--audit-file", str(directory / "audit"), "--process-bytes", str(GIB)])
-    try:
+    flags = ["--audit-file", str(directory / "audit"), "--process-bytes", str(GIB)]
+    with harness.cluster(secure=True, flags=flags, folder=directory) as [node]:
         psql(node.url(), "-c", "SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
         # Some background tasks register their metrics when they begin.
         eventually(lambda: all(name in node.get("/metrics") for name in ("gc_versions_total", "audit_file_failures_total", "replication_slot_state")))
         return node.get("/metrics")
-    finally:
-        node.kill()
 
 
 def series(page):
@@ -46,7 +45,7 @@ def series(page):
 
 
 def promtool(*arguments, stdin=None):
-    cache = pathlib.Path(os.environ.get("HOLDFAST_CACHE", pathlib.Path.home() / ".cache/holdfast"))
+    cache = cache_dir()
     done = subprocess.run([shutil.which("promtool") or cache / "promtool", *arguments], input=stdin, capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stdout + done.stderr
 
@@ -71,6 +70,7 @@ def mistakes(query, template, known):
     return wrong + sorted(label for kept in groupings for label in shown - kept)
 
 
+@pytest.mark.long
 def test_queries_name_metrics_and_labels_that_exist(page):
     known = series(page)
     assert mistakes('sum by (a) (rate(holdfast_ranges{mode=~"floor|b"}[5m])) > 0.5 or sql_sessions + holdfast_c', "{{mode}}", known) == [
@@ -83,22 +83,26 @@ def test_queries_name_metrics_and_labels_that_exist(page):
     assert {query: wrong for query, template in queries if (wrong := mistakes(query, template, known))} == {}
 
 
+@pytest.mark.long
 def test_the_queries_of_dashboards_are_promql(tmp_path):
     rules = [{"record": f"panel{at}", "expr": target["expr"].replace("$__rate_interval", "1m")} for at, target in enumerate(TARGETS)]
     (tmp_path / "panels.yml").write_text(yaml.safe_dump({"groups": [{"name": "panels", "rules": rules}]}))
     promtool("check", "rules", tmp_path / "panels.yml", MONITORING / "alerts.yml")
 
 
+@pytest.mark.long
 def test_names_follow_the_conventions_of_prometheus(page):
     promtool("check", "metrics", stdin="".join(re.findall(r"^(?:# \w+ )?(?:holdfast|process)_.*\n", page, re.M)))
 
 
+@pytest.mark.long
 def test_the_series_of_the_first_release_stay_and_get_no_company(page):
     lines = (line if line.startswith("#") else line.rpartition(" ")[0] for line in page.splitlines())
     old = {line for line in lines if not re.match(r"# HELP |(# TYPE )?(holdfast|process)_", line)}
     assert old == set((pathlib.Path(__file__).parent / "released_metrics.txt").read_text().splitlines())
 
 
+@pytest.mark.long
 def test_the_manual_lists_exactly_the_metrics_that_exist(page):
     known, kinds = series(page), dict(re.findall(r"^# TYPE ((?:holdfast|process)_\w+) (\w+)", page, re.M))
     existing = {name: (kind, set(known.get(name, known.get(f"{name}_count"))[0])) for name, kind in kinds.items()}
@@ -108,6 +112,7 @@ def test_the_manual_lists_exactly_the_metrics_that_exist(page):
     assert listed == existing
 
 
+@pytest.mark.long
 def test_each_alert_has_a_runbook(page):
     index, known = (ROOT / "docs/operate/runbooks/README.md").read_text(), series(page)
     for rule in RULES:
@@ -119,6 +124,7 @@ def test_each_alert_has_a_runbook(page):
         assert set(re.findall(r"holdfast_\w+\b(?!\()", text)) <= set(known), path
 
 
+@pytest.mark.long
 def test_generated_files_are_current():
     for path, text in runpy.run_path(str(MONITORING / "generate.py"))["files"]().items():
         assert (MONITORING / path).read_text() == text, "run deploy/monitoring/generate.py"
@@ -162,6 +168,7 @@ CASES = [
 ]
 
 
+@pytest.mark.long
 def test_each_alert_fires_when_it_should(tmp_path):
     assert {f"Holdfast{case[0]}" for case in CASES} == {rule["alert"] for rule in RULES}
 
@@ -180,8 +187,9 @@ def test_each_alert_fires_when_it_should(tmp_path):
     promtool("test", "rules", tmp_path / "test.yml")
 
 
-def test_values_follow_what_happens(start):
-    first = start()
+@pytest.mark.long
+def test_values_follow_what_happens(cluster):
+    [first] = nodes = cluster()
     psql(first.url(), "-c", "CREATE TABLE t AS SELECT generate_series(1, 100) AS a")
     before = first.metrics()
     psql(first.url(), "-c", "INSERT INTO t VALUES (0)", "-c", "SELECT count(*) FROM t")
@@ -193,9 +201,8 @@ def test_values_follow_what_happens(start):
     assert abs(after["process_start_time_seconds"] - time.time()) < 600 and after["process_cpu_seconds_total"] > 0
     assert after["holdfast_rpc_sent_bytes_total"] == 0
 
-    others = [start("--rpc-addr", "127.0.0.1:0", "--join", first.rpc_addr, kind=Founder) for _ in range(2)]
-    for other in others:
-        other.await_ready()
+    others = [nodes.add(start=False) for _ in range(2)]
+    nodes.start()
     eventually(lambda: first.metrics()['holdfast_placement_actions_total{action="replicate",result="done"}'] > 0)
     eventually(lambda: all(other.metrics()["holdfast_raft_snapshots_installed_total"] > 0 for other in others))
     received = sum(other.metrics()["holdfast_rpc_received_bytes_total"] for other in others)

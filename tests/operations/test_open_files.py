@@ -6,16 +6,17 @@ import socket
 
 import psycopg
 import pytest
-from conftest import holdfast, psql
+
+from harness import holdfast, psql
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_secure", [False, True])
-def test_idle_connections_leave_a_reserve(start, certs, tmp_path, monkeypatch, is_secure):
+def test_idle_connections_leave_a_reserve(start, certs, tmp_path, is_secure):
     limited = tmp_path / "limited"
     limited.write_text(f'#!/bin/sh\nulimit -n 256\nexec "{os.environ["HOLDFAST_BIN"]}" "$@"\n')
     limited.chmod(0o755)
-    monkeypatch.setenv("HOLDFAST_BIN", str(limited))
-    node = start(certs=certs if is_secure else None)
+    node = start(binary=str(limited), certs=certs if is_secure else None)
     assert "the limit of 256 open files allows only 56 of the 10000 connections" in node.log.read_text()
     with contextlib.ExitStack() as stack:
         sessions = [stack.enter_context(psycopg.connect(node.url(), autocommit=True)) for _ in range(56)]

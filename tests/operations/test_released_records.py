@@ -2,15 +2,16 @@
 
 import tarfile
 
-from conftest import ROOT, psql
+from harness import ROOT, psql
 
 RELEASED = ROOT / "crates/holdfast/testdata/released/background_work/f84280d.tar.gz"
 
 
 def test_records_of_cluster_version_6_are_read(start, tmp_path):
+    node = start(flags=["--external-io-dir", str(tmp_path / "external")], start=False)
     with tarfile.open(RELEASED) as archive:
-        archive.extractall(tmp_path / "node0")
-    node = start(flags=["--external-io-dir", str(tmp_path / "external")])
+        archive.extractall(node.directory)
+    node.start()
 
     def rows(sql):
         return psql(node.url(), "-c", "SET enable_seqscan = off", "-c", sql).splitlines()

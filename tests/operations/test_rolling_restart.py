@@ -4,16 +4,14 @@ import signal
 
 import pytest
 
-from conftest import eventually, psql
-from operations.test_health import founders, is_ready, probe
+from harness import eventually, psql
+from operations.test_health import is_ready, probe
 
 PATIENT = ("--drain-quorum-timeout", "1h")
 
 
-def whole(start, *flags, count=3):
-    nodes = list(founders(start, count, *flags))
-    for node in nodes:
-        node.await_ready()
+def whole(cluster, *flags, count=3):
+    nodes = list(cluster(count, flags=flags))
     psql(nodes[0].url(), "-c", "CREATE TABLE t (a int, b bytea)")
     eventually(lambda: all(map(is_ready, nodes)) and "|target|" in psql(nodes[0].url(), "-c", "SHOW RANGES"))
     return nodes
@@ -26,14 +24,14 @@ def terminate(*nodes):
 
 def restart(*nodes):
     for node in nodes:
-        node.process.stdout.close()
         node.launch()
     for node in nodes:
         node.await_ready()
 
 
-def test_a_node_serves_until_the_one_that_is_down_has_returned(start):
-    first, second, third = whole(start, *PATIENT)
+@pytest.mark.long
+def test_a_node_serves_until_the_one_that_is_down_has_returned(cluster):
+    first, second, third = whole(cluster, *PATIENT)
     third.kill()
     first.logs("waiting to stop: range 1 is left without a quorum if this node stops", lambda: terminate(first))
     assert "does not answer" in first.log.read_text()
@@ -45,8 +43,9 @@ def test_a_node_serves_until_the_one_that_is_down_has_returned(start):
     assert psql(third.url(), "-c", "INSERT INTO t VALUES (1)", "-c", "SELECT count(*) FROM t") == "3\n"
 
 
-def test_nodes_that_get_sigterm_together_stop_one_after_the_other(start):
-    waiting = whole(start, *PATIENT)
+@pytest.mark.long
+def test_nodes_that_get_sigterm_together_stop_one_after_the_other(cluster):
+    waiting = whole(cluster, *PATIENT)
     terminate(*waiting)
     while waiting:
         eventually(lambda: any(node.process.poll() is not None for node in waiting))
@@ -58,24 +57,25 @@ def test_nodes_that_get_sigterm_together_stop_one_after_the_other(start):
         restart(gone)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("flags, gives_up", [((), False), (("--drain-quorum-timeout", "3s"), True)])
-def test_the_wait_is_bounded_and_off_by_default(start, flags, gives_up):
-    first, _, third = whole(start, *flags)
+def test_the_wait_is_bounded_and_off_by_default(cluster, flags, gives_up):
+    first, _, third = whole(cluster, *flags)
     third.kill()
     assert first.stop() == 0
     assert ("stopping, although range 1 is left without a quorum" in first.log.read_text()) == gives_up
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", [1, 2])
-def test_a_cluster_that_cannot_spare_a_node_does_not_wait(start, count):
-    nodes = list(founders(start, count, *PATIENT))
-    for node in nodes:
-        node.await_ready()
+def test_a_cluster_that_cannot_spare_a_node_does_not_wait(cluster, count):
+    nodes = cluster(count, flags=PATIENT)
     assert [node.stop() for node in nodes] == [0] * count
 
 
-def test_a_node_that_is_behind_is_not_ready_and_counts_in_no_quorum(start):
-    first, second, third = whole(start)
+@pytest.mark.long
+def test_a_node_that_is_behind_is_not_ready_and_counts_in_no_quorum(cluster):
+    first, second, third = whole(cluster)
     third.kill()
     # 25 MB that cannot be compressed.
     noise = "SELECT decode(string_agg(md5(g::text), ''), 'hex') AS b FROM generate_series(1, 8000) g"
@@ -86,7 +86,7 @@ def test_a_node_that_is_behind_is_not_ready_and_counts_in_no_quorum(start):
         for node in (first, second):
             if node.process.poll() is None:
                 node.stop()
-            node.flags = ["--insecure", *flags]
+            node.flags = list(flags)
         restart(first, second)
         eventually(lambda: is_ready(first) and is_ready(second))
 

@@ -15,7 +15,8 @@ import subprocess
 import termios
 
 import pytest
-from conftest import eventually, psql
+
+from harness import eventually, psql
 
 # A terminal would change its title, clear its screen, and show the rest backwards.
 CONTROLS = r"E'a\x1b]0;x\x07\u009b2J\u202eb'"
@@ -85,6 +86,7 @@ def terminal():
         os.close(one.slave)
 
 
+@pytest.mark.long
 def test_a_table(database):
     done = sql("--url", database, "-e", "CREATE TABLE t (id int PRIMARY KEY, name text, note text)",
                "-e", r"INSERT INTO t VALUES (1, '東京', NULL), (200, 'Bonn am Rhein', E'a\nb'); SELECT * FROM t ORDER BY id",
@@ -100,6 +102,7 @@ DELETE 0
 """, "")
 
 
+@pytest.mark.long
 def test_csv_is_what_copy_writes(database):
     query = rf"""SELECT 1 AS "a,b", NULL AS n, '' AS e, 'x"y' AS q, E'l\r\nm' AS l, {CONTROLS} AS c"""
     status, out, _ = sql("--url", database, "--format", "csv", "-e", "SET TIME ZONE UTC", "-e", query)
@@ -107,17 +110,20 @@ def test_csv_is_what_copy_writes(database):
     assert list(csv.reader(io.StringIO(out, newline="")))[1] == ["1", "", "", 'x"y', "l\r\nm", "a\x1b]0;x\x07\x9b2J\u202eb"]
 
 
+@pytest.mark.long
 def test_the_default_is_the_local_node(node):
     done = sql("--format", "csv", "-e", "SELECT current_user AS u, current_database() AS d", HOLDFAST_SQL_ADDR=f"0.0.0.0:{node.port}")
     assert done == (0, "u,d\nroot,holdfast\n", "")
 
 
+@pytest.mark.long
 def test_a_script_from_windows(database, tmp_path):
     script = "\ufeffCREATE TABLE t (a text); /* ; */\r\nINSERT INTO t\r\nVALUES ('a;b'), ($x$;'$x$); -- '\r\nCOPY t FROM stdin;\r\nc;\r\n\\.\r\nSELECT a FROM t ORDER BY a"
     (tmp_path / "a.sql").write_bytes(script.encode())
     assert sql("--url", database, "--format", "csv", "-f", tmp_path / "a.sql") == (0, "a\n;'\na;b\nc;\n", "")
 
 
+@pytest.mark.long
 def test_a_script_stops_at_the_first_error(database):
     script = b"DROP TABLE IF EXISTS t;\nCREATE TABLE t (a int PRIMARY KEY);\n\nINSERT INTO t VALUES (1), (1);\nINSERT INTO t VALUES (2);"
     status, out, err = sql("--url", database, stdin=script)
@@ -132,6 +138,7 @@ DETAIL: Key (a)=(1) already exists.
     assert "\nHINT: " in sql("--url", database, "-e", "SELECT nothing(1)")[2]
 
 
+@pytest.mark.long
 def test_a_missing_commit_is_an_error(database):
     status, _, err = sql("--url", database, "-e", "CREATE TABLE t (a int)", "-e", "BEGIN", "-e", "INSERT INTO t VALUES (1)")
     assert status == 1 and "rolled back" in err
@@ -139,6 +146,7 @@ def test_a_missing_commit_is_an_error(database):
     assert psql(database, "-c", "SELECT a FROM t") == "2\n"
 
 
+@pytest.mark.long
 def test_bad_input_gets_one_line(database, tmp_path):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
@@ -159,6 +167,7 @@ def test_bad_input_gets_one_line(database, tmp_path):
         assert sql("--url", database, stdin=script)[:2] == (1, "")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("options", ["FORMAT csv", "FORMAT binary"])
 def test_copy_through_a_pipe(database, options):
     psql(database, "-c", "CREATE TABLE t (a int, b text)")
@@ -170,6 +179,7 @@ def test_copy_through_a_pipe(database, options):
     assert psql(database, "-c", "SELECT count(*) FROM t WHERE b = md5(a::text)") == "3000\n"
 
 
+@pytest.mark.long
 def test_a_commit_that_fails_after_the_rows_is_an_error(database):
     psql(database, "-c", "CREATE TABLE p (a int PRIMARY KEY); CREATE TABLE c (a int REFERENCES p DEFERRABLE INITIALLY DEFERRED)")
     status, _, err = sql("--url", database, "-e", "INSERT INTO c VALUES (1) RETURNING a")
@@ -178,6 +188,7 @@ def test_a_commit_that_fails_after_the_rows_is_an_error(database):
     assert status == 1 and "--format csv" in err
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("format", ["table", "csv"])
 def test_rows_stream_until_the_pipe_is_closed(database, format):
     endless = command("--url", database, "--format", format, "-e", "SELECT * FROM generate_series(1, 100000000000)")
@@ -187,12 +198,14 @@ def test_rows_stream_until_the_pipe_is_closed(database, format):
         assert (process.wait(30), process.stderr.read()) == (141, b"")
 
 
+@pytest.mark.long
 def test_a_full_disk_is_an_error(database):
     with open("/dev/full", "w") as full:
         done = subprocess.run(command("--url", database, "-e", "SELECT 1"), stdout=full, stderr=subprocess.PIPE, text=True)
     assert done.returncode == 1 and "cannot write the result" in done.stderr
 
 
+@pytest.mark.long
 def test_sigint_cancels_and_ends_a_script(database):
     with subprocess.Popen(command("--url", database, "-e", "SELECT pg_sleep(601)", "-e", "SELECT 1"), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         eventually(lambda: sleeps(database, 601))
@@ -206,6 +219,7 @@ def test_sigint_cancels_and_ends_a_script(database):
         assert process.wait(30) == 130
 
 
+@pytest.mark.long
 def test_backslash_commands(database):
     psql(database, "-c", '''CREATE TABLE "it's" (id int PRIMARY KEY, name varchar(9) DEFAULT 'x'); CREATE INDEX by_name ON "it's" (name); CREATE VIEW v AS SELECT 1''')
 
@@ -225,6 +239,7 @@ def test_backslash_commands(database):
     assert "42P01" in sql("--url", database, "-e", r"\d missing")[2]
 
 
+@pytest.mark.long
 def test_logins_at_a_secure_node(secure_node, certs, terminal, tmp_path):
     pod = {"HOLDFAST_SQL_ADDR": f"0.0.0.0:{secure_node.port}", "HOLDFAST_CERTS_DIR": secure_node.certs.folder}
     who = ["--format", "csv", "-e", "SELECT current_user AS u"]
@@ -250,11 +265,13 @@ def test_logins_at_a_secure_node(secure_node, certs, terminal, tmp_path):
     assert shell.process.wait(30) == 130 and termios.tcgetattr(shell.slave)[3] & termios.ECHO
 
 
+@pytest.mark.long
 def test_a_certificate_directory_never_falls_back_to_plain_text(node, certs):
     status, _, err = sql("--url", node.url(), *certs.flags, "-e", "SELECT 1")
     assert status == 1 and "TLS" in err
 
 
+@pytest.mark.long
 def test_an_interactive_session(database, terminal, tmp_path):
     history = tmp_path / ".holdfast_history"
     history.touch(0o644)
@@ -291,6 +308,7 @@ def test_an_interactive_session(database, terminal, tmp_path):
     assert " 42\r\n" in shell.enter("\x12SELECT 6\r")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("env", [{}, {"HOME": "/proc/self"}, {"HOME": "/no/such/home"}, {"HOLDFAST_HISTORY": ""}])
 def test_the_history_needs_no_file(database, terminal, env):
     shell = terminal("--url", database, **env)
@@ -301,6 +319,7 @@ def test_the_history_needs_no_file(database, terminal, env):
     assert shell.process.wait(30) == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("arguments", [
     ["-e", f"SELECT {CONTROLS}"], ["--format", "csv", "-e", f"SELECT {CONTROLS}"],
     ["-e", f"COPY (SELECT {CONTROLS}) TO STDOUT"], ["-e", f"SELECT {CONTROLS}::int"]])
@@ -308,6 +327,7 @@ def test_control_characters_do_not_reach_a_terminal(node, terminal, arguments):
     assert "\x1b" not in terminal("--url", node.url(), *arguments).expect(ESCAPED)
 
 
+@pytest.mark.long
 def test_the_shell_ends_with_its_connection(fresh_node, terminal):
     shell = terminal("--url", fresh_node.url())
     shell.expect("=> ")
@@ -317,6 +337,7 @@ def test_the_shell_ends_with_its_connection(fresh_node, terminal):
     assert shell.process.wait(30) == 1
 
 
+@pytest.mark.long
 def test_getenv_gives_a_value_that_needs_no_quoting(database):
     value = "a'; \\q $$ :'v' é\n\\"
     script = "\\getenv v VALUE\nSELECT:'v' AS a, $$:'v'$$ AS b, 'v' AS c /* :'v' */, :'v'::text AS d"

@@ -3,9 +3,9 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
+import pytest
 
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually, psql
+from harness import eventually, psql
 
 FILL = """CREATE TABLE t (id int PRIMARY KEY, a int, b int, filler text);
     CREATE INDEX used ON t (a); CREATE INDEX unused ON t (b);
@@ -21,6 +21,7 @@ def column(session, query):
     return [row[0] for row in session.execute(query)]
 
 
+@pytest.mark.long
 def test_sizes_count_unflushed_rows_through_each_node(urls):
     psql(urls[1], "-c", FILL, "-c", "CREATE TABLE small AS SELECT 1 AS a")
     sizes = "SELECT pg_relation_size('t'), pg_indexes_size('t'), pg_total_relation_size('small'), relpages FROM pg_class WHERE relname = 't'"
@@ -34,6 +35,7 @@ def test_sizes_count_unflushed_rows_through_each_node(urls):
             assert sum(row[6] for row in session.execute("SHOW RANGES FROM TABLE t")) > 2_000_000
 
 
+@pytest.mark.long
 def test_counters_are_the_sums_of_all_nodes(urls):
     psql(urls[0], "-c", FILL, "-c", "CREATE TABLE hits (id int PRIMARY KEY, n int)", "-c", "ANALYZE t")
     psql(urls[1], "-c", "SELECT pg_stat_reset()")
@@ -52,6 +54,7 @@ def test_counters_are_the_sums_of_all_nodes(urls):
     assert psql(urls[0], "-c", "SELECT n_live_tup, n_mod_since_analyze FROM pg_stat_user_tables WHERE relname = 't'") == "1990|10\n"
 
 
+@pytest.mark.long
 def test_locks_and_waits_are_seen_across_nodes(urls):
     psql(urls[0], "-c", "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2)")
     pairs = """SELECT w.pid, h.pid, w.relation::regclass::text, w.waitstart IS NOT NULL FROM pg_locks w JOIN pg_locks h
@@ -71,12 +74,10 @@ def test_locks_and_waits_are_seen_across_nodes(urls):
         assert deleted.result().rowcount == 1
 
 
-def test_the_use_of_an_index_outlasts_the_stop_of_its_node(start):
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    nodes = [start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3", kind=Founder) for addr in addrs]
-    for node in nodes:
-        node.await_ready()
-    eventually(lambda: "|target|" in psql(nodes[0].url(), "-c", "SHOW RANGES"))
+@pytest.mark.long
+def test_the_use_of_an_index_outlasts_the_stop_of_its_node(cluster):
+    nodes = cluster(3)
+    nodes.await_replicas()
     psql(nodes[2].url(), "-c", FILL, "-c", "SELECT filler FROM t WHERE a = 5")
     assert nodes[2].stop() == 0
     with connect(nodes[0].url()) as session:

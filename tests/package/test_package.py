@@ -20,7 +20,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from conftest import ROOT, psql
+from harness import ROOT, psql
 
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 BINARY_BYTES_MAX = 80_000_000

@@ -8,7 +8,8 @@ import subprocess
 import time
 
 import pytest
-from conftest import psql
+
+from harness import psql
 
 SHOP = pathlib.Path(__file__).parent.parent / "psql" / "shop.sql"
 
@@ -37,6 +38,7 @@ def query(database, sql):
     return psql(database, "-c", sql)
 
 
+@pytest.mark.long
 def test_a_dump_of_postgresql(database, node):
     """The copy has the same dump as the original."""
     psql(database, "-f", str(SHOP))
@@ -57,6 +59,7 @@ def pg_dump(url):
     return "".join(line for line in text.splitlines(True) if not line.startswith((r"\restrict", r"\unrestrict")))
 
 
+@pytest.mark.long
 def test_a_file_is_imported_once(database, tmp_path):
     file = tmp_path / "orders.csv.gz"
     file.write_bytes(gzip.compress("Order;Net\n0123;1.234,50\n0124;7,00\n".encode()))
@@ -70,6 +73,7 @@ def test_a_file_is_imported_once(database, tmp_path):
     assert query(database, "SELECT count(*) FROM orders") == "2\n"
 
 
+@pytest.mark.long
 def test_a_wrong_row_is_named_or_skipped(database, tmp_path):
     query(database, "CREATE TABLE price (id int PRIMARY KEY, net numeric CHECK (net > 0))")
     file, skipped = tmp_path / "price.csv", tmp_path / "skipped.csv"
@@ -84,6 +88,7 @@ def test_a_wrong_row_is_named_or_skipped(database, tmp_path):
     assert query(database, "SELECT count(*), sum(net) FROM price") == "4|19\n"
 
 
+@pytest.mark.long
 def test_a_corrected_file_continues(database, tmp_path):
     query(database, "CREATE TABLE price (id int PRIMARY KEY, net numeric)")
     file = tmp_path / "price.csv"
@@ -108,6 +113,7 @@ def committed_rows(database):
     return int(rows) if rows.isdigit() else 0
 
 
+@pytest.mark.long
 def test_an_import_that_is_killed_continues(database, large):
     query(database, "CREATE TABLE large (id int PRIMARY KEY, text text)")
     before = 0
@@ -128,12 +134,14 @@ def test_an_import_that_is_killed_continues(database, large):
     assert query(database, "SELECT count(*), count(DISTINCT id), min(length(text)) FROM large") == "4000|4000|2800\n"
 
 
+@pytest.mark.long
 def test_a_pipe_with_a_path(database):
     """As in `holdfast import <(mysqldump shop)`."""
     load(database, "/dev/stdin", stdin=b"CREATE TABLE `t` (a int); INSERT INTO t VALUES (1), (2);")
     assert query(database, "SELECT sum(a) FROM t") == "3\n"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("first", "last"),
     [
@@ -153,6 +161,7 @@ def test_a_cut_dump(database, tmp_path, first, last):
     assert "imported 1 row" in load(database, file)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "first", ["/*!40101 SET NAMES latin1 */;", "SET client_encoding = 'LATIN1';"], ids=["mysql", "postgres"]
 )
@@ -164,6 +173,7 @@ def test_utf_16(database, tmp_path, first):
     assert query(database, "SELECT a FROM t") == "Köln\n"
 
 
+@pytest.mark.long
 def test_several_files_continue(database, tmp_path):
     first, same, wrong = tmp_path / "a.csv", tmp_path / "b.csv", tmp_path / "c.csv"
     first.write_text("x,y\n1,2\n")
@@ -175,6 +185,7 @@ def test_several_files_continue(database, tmp_path):
     assert query(database, "SELECT (SELECT sum(x) FROM a), (SELECT sum(x) FROM b), sum(x) FROM c") == "1|1|8\n"
 
 
+@pytest.mark.long
 def test_each_file_has_its_own_bad_rows(database, tmp_path):
     files = [tmp_path / "a.csv", tmp_path / "b.csv"]
     files[0].write_text("x,y\n1,2\n3,4,5\n6,7\n")
@@ -184,6 +195,7 @@ def test_each_file_has_its_own_bad_rows(database, tmp_path):
     assert (tmp_path / "bad-2.csv").read_text() == "v;w\n3;4;5\n"
 
 
+@pytest.mark.long
 def test_bad_rows_of_an_interrupted_import(database, tmp_path):
     """The import stops twice, at tables that do not exist yet: before it has committed a bad row, and after it."""
     file, bad, other = tmp_path / "rows.sql", tmp_path / "bad.sql", tmp_path / "other.txt"
@@ -200,6 +212,7 @@ def test_bad_rows_of_an_interrupted_import(database, tmp_path):
     assert bad.read_text().count("nothing()") == 2
 
 
+@pytest.mark.long
 def test_bad_rows_of_pg_dump(database, tmp_path):
     file, bad = tmp_path / "shop.sql", tmp_path / "bad.sql"
     file.write_text("CREATE TABLE t (a int);\nCOPY t (a) FROM stdin;\n1\ntwo\n3\n\\.\n")
@@ -209,6 +222,7 @@ def test_bad_rows_of_pg_dump(database, tmp_path):
     assert query(database, "SELECT sum(a) FROM t") == "6\n"
 
 
+@pytest.mark.long
 def test_a_continued_csv_file(database, tmp_path):
     """A dash is 0 in a column of money. The first run stops at a row that is too large as COPY data."""
     file = tmp_path / "sales.csv"
@@ -218,6 +232,7 @@ def test_a_continued_csv_file(database, tmp_path):
     assert query(database, "SELECT count(*), sum(net) FROM sales") == "3|12\n"
 
 
+@pytest.mark.long
 def test_dry_run_and_table(database, tmp_path):
     file = tmp_path / "shop.sql"
     file.write_text("CREATE TABLE t (a int);\nCREATE INDEX i ON t (a);\n")
@@ -227,6 +242,7 @@ def test_dry_run_and_table(database, tmp_path):
     assert query(database, "SELECT to_regclass('t')") == "\n"
 
 
+@pytest.mark.long
 def test_mysql_rows_for_existing_tables(database, tmp_path):
     query(database, "CREATE TABLE t (b bytea, s text, at timestamptz)")
     file = tmp_path / "rows.sql"
@@ -240,6 +256,7 @@ def test_mysql_rows_for_existing_tables(database, tmp_path):
     assert rows == "5c783431||\n615c5c62|AB|2026-01-01 10:00:00\n"
 
 
+@pytest.mark.long
 def test_mysql_changes_columns(database, tmp_path):
     file = tmp_path / "shop.sql"
     script = """CREATE TABLE `t` (id serial, price int, a text, day date);
@@ -254,6 +271,7 @@ def test_mysql_changes_columns(database, tmp_path):
     assert query(database, "SELECT id, price, a, b FROM t") == "1|1.25|a|b\n"
 
 
+@pytest.mark.long
 def test_sql_server_dates_and_identity(database, tmp_path):
     file = tmp_path / "shop.sql"
     script = """CREATE TABLE [dbo].[a] (id int IDENTITY(1000, 5), x int)
@@ -268,6 +286,7 @@ def test_sql_server_dates_and_identity(database, tmp_path):
     assert query(database, "INSERT INTO a (x) VALUES (1) RETURNING id") == "1000\n"
 
 
+@pytest.mark.long
 def test_a_row_of_sums_is_listed(database, tmp_path):
     file = tmp_path / "sales.csv"
     file.write_text("name,net\nTotal,1\nShell,2\n")
@@ -276,6 +295,7 @@ def test_a_row_of_sums_is_listed(database, tmp_path):
     assert "line 4: the last row seems to have the sums" in load(database, file)
 
 
+@pytest.mark.long
 def test_mysql_substring_from_the_end(database):
     script = """CREATE TABLE `t` (a text); INSERT INTO t VALUES ('a'), ('abc');
         CREATE VIEW v AS SELECT a, substr(a, -2) AS b FROM t;"""
@@ -283,6 +303,7 @@ def test_mysql_substring_from_the_end(database):
     assert query(database, "SELECT * FROM v ORDER BY a") == "a|\nabc|bc\n"
 
 
+@pytest.mark.long
 def test_a_year_of_two_digits_can_be_first(database, tmp_path):
     file = tmp_path / "days.csv"
     file.write_text("id,day\n1,26-03-14\n2,26-12-25\n")
@@ -293,6 +314,7 @@ def test_a_year_of_two_digits_can_be_first(database, tmp_path):
     assert '"day" date' in load(database, file, "--dry-run")
 
 
+@pytest.mark.long
 def test_mysql_computes_values(database, tmp_path):
     """The values are those of MariaDB."""
     file = tmp_path / "shop.sql"
@@ -304,6 +326,7 @@ def test_mysql_computes_values(database, tmp_path):
     assert query(database, "SELECT * FROM t") == "3.333333|0.6667Aß\n"
 
 
+@pytest.mark.long
 def test_postgresql_clauses_that_are_unknown(database):
     script = b"""SET default_with_oids = false;
         CREATE TYPE shape (INPUT = shape_in, OUTPUT = shape_out);
@@ -322,6 +345,7 @@ def test_postgresql_clauses_that_are_unknown(database):
         assert "violates" in psql(database, "-c", f"INSERT INTO {wrong}", check=False)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("last", "message"),
     [
@@ -338,12 +362,14 @@ def test_a_script_for_psql_only(database, tmp_path, last, message):
     assert query(database, "SELECT to_regclass('t')") == "\n"
 
 
+@pytest.mark.long
 def test_a_statement_that_always_conflicts(database, tmp_path):
     file = tmp_path / "script.sql"
     file.write_text("DO $$ BEGIN RAISE serialization_failure; END $$;")
     assert "in each of 30 attempts" in refused(database, file)
 
 
+@pytest.mark.long
 def test_nested_expressions_take_no_exponential_time(database, tmp_path):
     def nested(form):
         text = "a"

@@ -16,9 +16,10 @@ import tempfile
 
 import psycopg
 import pytest
-from bench.servers import postgres_programs
-from conftest import eventually, psql
 from psycopg import sql
+
+from harness import eventually, psql
+from harness.postgres import postgres_programs
 
 SOURCES = pathlib.Path(__file__).parent / "sources"
 CLINIC = pathlib.Path(__file__).parent.parent / "psql" / "clinic.sql"
@@ -115,6 +116,7 @@ def postgres():
             yield url
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("options", "settings"),
     [
@@ -133,18 +135,21 @@ def test_pg_dump(database, postgres, options, settings):
     assert psql(database, "-c", "INSERT INTO texts (value) VALUES ('') RETURNING id", "-c", "SELECT count(*) FROM log") == "16\n2\n"
 
 
+@pytest.mark.long
 def test_pg_dump_that_windows_has_saved(database, postgres):
     dump = b"\xef\xbb\xbf" + run("pg_dump", postgres("odd")).replace(b"\n", b"\r\n")
     load(database, dump)
     assert tables(database, as_text) == tables(postgres("odd"), as_text)
 
 
+@pytest.mark.long
 def test_pg_dump_of_the_clinic(database, postgres):
     listed = load(database, run("pg_dump", "--no-owner", "--no-privileges", postgres("clinic")))
     assert "not imported" not in listed
     assert tables(database, as_text) == tables(postgres("clinic"), as_text)
 
 
+@pytest.mark.long
 def test_pg_dump_with_large_objects(database, postgres):
     psql(postgres("postgres"), "-c", "CREATE DATABASE objects")
     content = "decode(repeat('00275cff3b', 9000), 'hex')"
@@ -153,6 +158,7 @@ def test_pg_dump_with_large_objects(database, postgres):
     assert psql(database, "-c", f"SELECT lo_get(50001) = {content}, lo_get(50002), lo_get(50003)") == "t|\\x|\\x61\n"
 
 
+@pytest.mark.long
 def test_pg_dump_of_an_imported_database(database, node, postgres):
     """It has the journal of the first import."""
     load(database, run("pg_dump", postgres("odd")))
@@ -213,6 +219,7 @@ def mariadb_tables(mariadb):
     return found
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "options",
     [
@@ -239,6 +246,7 @@ def sqlite(tmp_path_factory):
     return path
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("form", [".dump", ".dump --newlines", ".dump --nosys", "python", "file"])
 def test_sqlite(database, sqlite, form):
     with contextlib.closing(sqlite3.connect(sqlite)) as source:

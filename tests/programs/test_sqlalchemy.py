@@ -3,6 +3,7 @@
 import random
 import threading
 
+import pytest
 import sqlalchemy as sa
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
@@ -23,6 +24,7 @@ class Ticket(Base):
     sold: Mapped[int] = mapped_column(default=0)
 
 
+@pytest.mark.long
 def test_workers_are_told_of_no_conflict(database):
     engine = sa.create_engine(database.replace("postgres://", "postgresql+psycopg://"), pool_size=WORKERS)
     Base.metadata.create_all(engine)

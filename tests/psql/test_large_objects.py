@@ -5,8 +5,9 @@ import subprocess
 
 import psycopg
 import pytest
-from conftest import psql
 from psycopg import errors
+
+from harness import psql
 
 CONTENT = random.Random(1).randbytes(100_001)
 
@@ -24,6 +25,7 @@ def exported(url, oid, directory):
     return (directory / "out").read_bytes()
 
 
+@pytest.mark.long
 def test_a_file_goes_in_at_one_node_and_comes_out_at_another(urls, tmp_path):
     oid = imported(urls[1], tmp_path)
     assert exported(urls[2], oid, tmp_path) == CONTENT
@@ -34,6 +36,7 @@ def test_a_file_goes_in_at_one_node_and_comes_out_at_another(urls, tmp_path):
     )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("form", ["plain", "custom"])
 def test_a_dump_has_the_objects_of_its_database(node, database, tmp_path, form):
     oid, name = imported(database, tmp_path), f"large_objects_{form}"
@@ -59,6 +62,7 @@ def test_a_dump_has_the_objects_of_its_database(node, database, tmp_path, form):
     psql(node.url(), "-c", f"DROP DATABASE {name}")
 
 
+@pytest.mark.long
 def test_privileges_decide_who_reads_writes_and_deletes(urls):
     psql(
         urls[0], "-c", "CREATE ROLE reader; SELECT lo_from_bytea(7, 'x'), lo_create(8)"

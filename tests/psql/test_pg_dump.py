@@ -4,7 +4,8 @@ import pathlib
 import subprocess
 
 import pytest
-from conftest import psql
+
+from harness import psql
 
 SHOP = pathlib.Path(__file__).with_name("shop.sql")
 
@@ -36,6 +37,7 @@ def empty(node, shop):
     psql(node.url(), "-c", f'DROP DATABASE "{name}"')
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("parts", [[[]], [["--inserts"]], [["--schema-only"], ["--data-only"]]],
                          ids=["copy", "inserts", "in-two-parts"])
 def test_a_dump_restores(shop, empty, parts):
@@ -49,6 +51,7 @@ def test_a_dump_restores(shop, empty, parts):
     assert "orders_customer_fkey" in psql(empty, "-c", insert.format(9), check=False)
 
 
+@pytest.mark.long
 def test_an_archive_restores(shop, empty, tmp_path):
     archive = tmp_path / "shop.dump"
     run("pg_dump", "--format=custom", f"--file={archive}", shop)
@@ -59,12 +62,14 @@ def test_an_archive_restores(shop, empty, tmp_path):
     assert dump(empty) == dump(shop)
 
 
+@pytest.mark.long
 def test_one_table_is_dumped(shop):
     text = dump(shop, "--table", "shop.items")
     assert "CREATE TABLE shop.items (" in text and "1\t10\tfirst\t\\N\n" in text
     assert "shop.customers" not in text
 
 
+@pytest.mark.long
 def test_several_jobs_dump_and_restore(shop, empty, tmp_path):
     archive = tmp_path / "shop"
     run("pg_dump", "--format=directory", "--jobs=3", f"--file={archive}", shop)
@@ -72,6 +77,7 @@ def test_several_jobs_dump_and_restore(shop, empty, tmp_path):
     assert dump(empty) == dump(shop)
 
 
+@pytest.mark.long
 def test_many_jobs_restore_keys_partitions_and_grants(shop, empty, tmp_path):
     script = """
         CREATE TABLE parent (id int PRIMARY KEY);
@@ -95,6 +101,7 @@ def test_many_jobs_restore_keys_partitions_and_grants(shop, empty, tmp_path):
     assert dump(empty) == dump(shop)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("jobs", [False, True], ids=["plain", "jobs"])
 def test_each_kind_of_object_is_restored_with_its_behaviour(database, empty, tmp_path, jobs):
     psql(database, "-f", str(SHOP.with_name("clinic.sql")))

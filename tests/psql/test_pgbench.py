@@ -4,7 +4,8 @@ import re
 import subprocess
 
 import pytest
-from conftest import psql
+
+from harness import psql
 
 
 def pgbench(url, *arguments, timeout=180):
@@ -13,6 +14,7 @@ def pgbench(url, *arguments, timeout=180):
     return done.stdout + done.stderr
 
 
+@pytest.mark.long
 def test_pgbench(database):
     pgbench(database, "-i", "-s", "1", "-q")
     assert psql(database, "-c", "SELECT count(*), count(DISTINCT aid), max(aid) FROM pgbench_accounts") == "100000|100000|100000\n"
@@ -29,6 +31,7 @@ def test_pgbench(database):
     assert len(set(sums.strip().split("|"))) == 1, sums
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("statement", [
     "UPDATE hot SET n = n + 1 WHERE id = 1",
     "BEGIN; UPDATE hot SET n = n + 1 WHERE id = 1; COMMIT",
@@ -43,6 +46,7 @@ def test_a_hot_row_loses_no_increment(database, tmp_path, statement):
     assert psql(database, "-c", "SELECT n FROM hot") == "1600\n"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("script", [
     """
     \\set a random(1, 10)

@@ -3,10 +3,10 @@
 import re
 import subprocess
 
-from conftest import psql, shared
+from harness import psql
 
 
-def test_chinook_loads_and_answers_as_postgresql(node):
+def test_chinook_loads_and_answers_as_postgresql(node, shared):
     script = shared("data", "chinook", "Chinook_PostgreSql.sql")
     queries = shared("data", "chinook", "queries.sql")
     psql(node.url("postgres"), "-f", str(script))

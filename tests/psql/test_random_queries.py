@@ -9,7 +9,8 @@ import random
 import re
 
 import pytest
-from conftest import psql
+
+from harness import psql
 
 INT, TEXT, NUM, DATE, BOOL = "int", "text", "numeric(8,2)", "date", "bool"
 TABLES = {
@@ -166,6 +167,7 @@ def answers(database, schema, queries):
     return [sorted(re.sub(r"(\.\d*?)0+(?=\||$)", r"\1", line) for line in part.splitlines()) for part in parts]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", [1, 2, 7])
 def test_indexes_change_no_rows(database, seed):
     rng = random.Random(1)

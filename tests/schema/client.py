@@ -7,8 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from conftest import eventually, holdfast
 from psycopg.rows import namedtuple_row
+
+from harness import eventually, holdfast
 
 ROWS = 40
 # A job has the settings of its statement. So `SET test.delay` slows down a build, and nobody else.

@@ -3,18 +3,17 @@
 import contextlib
 
 import pytest
-from backup.conftest import folder, three  # noqa: F401
-from conftest import Node
 
+import harness
+from backup.conftest import folder, three  # noqa: F401
 from schema.client import TABLE, Session
 
 
 @pytest.fixture(scope="session")
 def node(tmp_path_factory):
-    node = Node(tmp_path_factory.mktemp("schema") / "node")
-    yield node
-    assert node.stop() == 0
-    assert node.panics() == []
+    with harness.cluster(folder=tmp_path_factory.mktemp("schema")) as [node]:
+        yield node
+        assert node.stop() == 0
 
 
 @pytest.fixture

@@ -4,8 +4,8 @@ import contextlib
 
 import psycopg
 import pytest
-from conftest import eventually, holdfast
 
+from harness import eventually, holdfast
 from schema.client import TABLE, Session
 from schema.load import load
 
@@ -32,6 +32,7 @@ def leader_first(nodes):
     return sorted(nodes, key=lambda node: node.rpc_addr != address)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("whose", "way"), [("other", "alone"), ("other", "block"), ("own", "alone"), ("own", "block"), ("own", "repeatable")])
 def test_a_node_is_killed(three, whose, way):
     victim, *survivors = leader_first(three())
@@ -69,6 +70,6 @@ def test_a_node_is_killed(three, whose, way):
         once = ROWS * (ROWS + 1) // 2
         assert (rows, total, kind) == ((ROWS, once, "integer") if is_lost else (ROWS, 2 * once, "bigint"))
         assert sum(acknowledged) <= increments <= sum(acknowledged) + sum(unknown)
-    victim.start()
+    victim.launch()
     victim.await_ready()
     eventually(lambda: is_consistent(victim))

@@ -2,8 +2,8 @@
 
 import psycopg
 import pytest
-from conftest import eventually
 
+from harness import eventually
 from schema.client import ROWS, Session, check_indexes, failure, waiting_for
 
 INDEX = "CREATE INDEX ON t (slow(id))"
@@ -23,6 +23,7 @@ def start_slowly(ddl, watcher, statement, seconds, in_block=False):
     return running, watcher.job_that(COPYING, running)
 
 
+@pytest.mark.long
 def test_progress(ddl, other):
     ddl.run("ANALYZE t")
     running, job = start_slowly(ddl, other, "CREATE INDEX CONCURRENTLY ON t (slow(id)) WHERE a <> 12345", 3)
@@ -37,6 +38,7 @@ def test_progress(ddl, other):
     assert other.outcomes() == ["succeeded"] and other.jobs()[0].fraction_completed == 1
 
 
+@pytest.mark.long
 @in_each_way
 def test_a_statement_waits_while_its_job_is_paused(node, ddl, other, in_block):
     running, job = start_slowly(ddl, other, INDEX, 2, in_block)
@@ -52,6 +54,7 @@ def test_a_statement_waits_while_its_job_is_paused(node, ddl, other, in_block):
     check_indexes(node)
 
 
+@pytest.mark.long
 @in_each_way
 @pytest.mark.parametrize("how", ["cancel_job", "cancel_paused_job", "cancel_request", "terminate"])
 def test_a_stopped_statement_changes_nothing(ddl, other, how, in_block):
@@ -69,6 +72,7 @@ def test_a_stopped_statement_changes_nothing(ddl, other, how, in_block):
     assert other.value("SELECT sum(a) FROM t") == SUM
 
 
+@pytest.mark.long
 @in_each_way
 def test_statement_timeout_stops_the_job(ddl, other, in_block):
     ddl.run("SET test.delay = 30; SET statement_timeout = '2s'")
@@ -78,6 +82,7 @@ def test_statement_timeout_stops_the_job(ddl, other, in_block):
     assert (other.outcomes(), other.indexes()) == (["canceled"], [])
 
 
+@pytest.mark.long
 def test_a_job_that_is_canceled_after_its_statement_fails_the_commit(ddl, other):
     ddl.run(f"BEGIN; CREATE TABLE also (id int); {INDEX}")
     other.run(f"CANCEL JOB {other.jobs()[0].job_id}")
@@ -85,6 +90,7 @@ def test_a_job_that_is_canceled_after_its_statement_fails_the_commit(ddl, other)
     assert (other.indexes(), other.value("SELECT to_regclass('also')")) == ([], None)
 
 
+@pytest.mark.long
 def test_a_cancel_request_stops_a_block_that_waits_for_a_writer(connect, ddl, other):
     writer = connect()
     writer.run("BEGIN; DELETE FROM t WHERE id = 1")
@@ -96,6 +102,7 @@ def test_a_cancel_request_stops_a_block_that_waits_for_a_writer(connect, ddl, ot
     assert (other.outcomes(), other.indexes()) == (["canceled"], [])
 
 
+@pytest.mark.long
 def test_the_job_finishes_the_statement_of_a_lost_connection_once(node, ddl, other):
     running, _ = start_slowly(ddl, other, "ALTER TABLE t ADD twice bigint GENERATED ALWAYS AS (2 * slow(a)) STORED", 2)
     ddl.cut_off()
@@ -106,6 +113,7 @@ def test_the_job_finishes_the_statement_of_a_lost_connection_once(node, ddl, oth
     check_indexes(node)
 
 
+@pytest.mark.long
 def test_a_conversion_ends_with_its_connection_so_that_the_client_can_repeat_it(ddl, other):
     start_slowly(ddl, other, DOUBLE, 4)
     ddl.cut_off()
@@ -114,6 +122,7 @@ def test_a_conversion_ends_with_its_connection_so_that_the_client_can_repeat_it(
     assert other.value("SELECT sum(a) FROM t") == 2 * SUM
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("when", ["in_statement", "idle"])
 def test_a_block_is_rolled_back_with_its_connection(ddl, other, when):
     if when == "idle":
@@ -125,11 +134,12 @@ def test_a_block_is_rolled_back_with_its_connection(ddl, other, when):
     assert other.value("SELECT sum(a) FROM t") == SUM
 
 
+@pytest.mark.long
 def test_a_copy_has_the_zone_of_its_table_before_it_is_published(trio, urls):
     def leaseholders(session):
         return {row[4] for row in session.run("SHOW RANGES FROM TABLE t")}
 
-    locality = trio[2].options[trio[2].options.index("--locality") + 1]
+    locality = trio[2].locality
     with Session(urls[1]) as ddl, Session(urls[0]) as other:
         ddl.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 40)")
         usual = leaseholders(other)

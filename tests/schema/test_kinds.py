@@ -2,8 +2,8 @@
 
 import psycopg
 import pytest
-from conftest import eventually
 
+from harness import eventually
 from schema.client import check_indexes, failure
 from schema.kinds import CHANGES, VIOLATIONS, writes
 
@@ -125,11 +125,13 @@ def test_common(node, connect, name):
     compare(node, connect, CHANGES[name])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", [name for name in CHANGES if name not in COMMON])
 def test_change(node, connect, name):
     compare(node, connect, CHANGES[name])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", VIOLATIONS)
 def test_violation(connect, name):
     """The copy finds a row from before the statement, and a round finds a later one. Its writer gets no error."""

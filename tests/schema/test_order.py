@@ -1,8 +1,8 @@
 """A migration beside writers stores what it stores in PostgreSQL, and has no deadlock of its own (S9 to S12)."""
 
 import pytest
-from conftest import eventually
 
+from harness import eventually
 from schema.client import ROWS, check_indexes, failure
 
 BUILD = "CREATE INDEX ON t (n)"
@@ -68,6 +68,7 @@ def test_a_lock_is_suspended_only_while_a_build_runs(connect, ddl, other, online
     assert (other.run("SELECT id, extra FROM u ORDER BY id"), ddl.notices) == ([(1, 7), (2, 7)], [])
 
 
+@pytest.mark.long
 def test_the_statement_after_a_canceled_build_takes_the_earlier_locks_again(node, ddl, other):
     ddl.run(f"BEGIN; {BUILD}; SAVEPOINT s; SET test.delay = 30")
     running = ddl.start("CREATE INDEX ON t (slow(id))")
@@ -82,6 +83,7 @@ def test_the_statement_after_a_canceled_build_takes_the_earlier_locks_again(node
     check_indexes(node)
 
 
+@pytest.mark.long
 def test_an_index_in_a_block_lets_others_lock_rows(ddl, other):
     ddl.run(f"BEGIN; {BUILD}")
     assert other.run("SELECT id FROM t WHERE id = 1 FOR UPDATE") == [(1,)]
@@ -101,6 +103,7 @@ def test_a_migration_backs_off_from_a_writer_with_the_opposite_order(connect, dd
     assert other.run("SELECT n, v, t.extra, u.extra FROM t JOIN u USING (id)") == [(1, 2, None, None)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("first", ["TRUNCATE u", "UPDATE u SET v = 5"])
 def test_a_writer_that_got_in_and_meets_a_kept_lock_is_retried_behind_the_migration(connect, ddl, other, first):
     writer, holder = connect(), connect()
@@ -119,6 +122,7 @@ def test_a_writer_that_got_in_and_meets_a_kept_lock_is_retried_behind_the_migrat
     assert other.run("SELECT n, v FROM t JOIN u USING (id)") == [(1, 9)]
 
 
+@pytest.mark.long
 def test_the_victim_of_a_deadlock_does_not_truncate_again(connect, ddl, other):
     writer = connect()
     ddl.run(f"{SMALL}; SET deadlock_timeout = '1ms'")
@@ -154,6 +158,7 @@ def test_no_conversion_commits_between_a_read_and_its_write(connect, ddl, other,
     assert other.value(read) == 1000
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("change", [
     "CREATE TEMP SEQUENCE q; ALTER TABLE t ALTER a TYPE bigint USING nextval('q')",
     "CREATE TEMP SEQUENCE q; ALTER TABLE t DROP a, ADD a bigint DEFAULT nextval('q')",
@@ -168,6 +173,7 @@ def test_an_expression_can_use_the_state_of_its_session(ddl, change):
     assert list(ddl.blocked_tables()) == ["t"]
 
 
+@pytest.mark.long
 def test_two_blocks_index_a_small_table_at_once(node, ddl, other):
     for session, column in ((ddl, "a"), (other, "n")):
         session.run("RESET schema_change_online_rows")

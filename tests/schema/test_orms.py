@@ -5,9 +5,9 @@ import pathlib
 import subprocess
 
 import pytest
-from applications.install import PyPI, install
-from conftest import holdfast
 
+from applications.install import PyPI, install
+from harness import holdfast
 from schema.client import Session
 
 FOLDER = pathlib.Path(__file__).parent
@@ -32,6 +32,7 @@ def migrate(program, trio, urls):
         return dict(session.run(TYPES)), [kind for (kind,) in session.run(CONSTRAINTS)], session.indexes("shop_order")
 
 
+@pytest.mark.long
 @pytest.mark.timeout(900)
 def test_django(trio, urls):
     types, constraints, indexes = migrate("django_shop", trio, urls)
@@ -39,6 +40,7 @@ def test_django(trio, urls):
     assert constraints == ["c", "f", "f", "p", "u"] and "by_amount" in indexes
 
 
+@pytest.mark.long
 @pytest.mark.timeout(900)
 def test_alembic(trio, urls):
     types, constraints, indexes = migrate("alembic_shop", trio, urls)

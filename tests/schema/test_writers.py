@@ -3,8 +3,8 @@
 import time
 
 import pytest
-from conftest import eventually
 
+from harness import eventually
 from schema.client import check_indexes, failure, waiting_for
 from schema.load import load
 
@@ -13,6 +13,7 @@ def increment(row):
     return f"UPDATE t SET n = n + 1 WHERE id = {row}"
 
 
+@pytest.mark.long
 def test_blocks_that_read_all_columns_and_then_write_get_no_error(node, connect, ddl):
     clients = [connect() for _ in range(3)]
 
@@ -32,6 +33,7 @@ def test_blocks_that_read_all_columns_and_then_write_get_no_error(node, connect,
     check_indexes(node)
 
 
+@pytest.mark.long
 def test_queries_do_not_wait_for_the_pause(connect, ddl, other):
     ddl.run("BEGIN; ALTER TABLE t ALTER a TYPE text; SELECT FROM t")
     other.run("SET isolation_levels = 'postgresql'")
@@ -46,6 +48,7 @@ def test_queries_do_not_wait_for_the_pause(connect, ddl, other):
     assert writing.result() == [("2",)]
 
 
+@pytest.mark.long
 def test_a_change_of_columns_waits_for_a_block_that_has_read_them(connect, ddl, other):
     reader = connect()
     reader.run("BEGIN")
@@ -58,6 +61,7 @@ def test_a_change_of_columns_waits_for_a_block_that_has_read_them(connect, ddl, 
     assert other.run("SELECT sum(n), count(v) = count(*) FROM t") == [(2, True)]
 
 
+@pytest.mark.long
 def test_an_old_writer_holds_up_only_the_change(connect, ddl, other):
     old = connect()
     old.run(f"BEGIN; {increment(1)}")
@@ -72,6 +76,7 @@ def test_an_old_writer_holds_up_only_the_change(connect, ddl, other):
     assert other.value("SELECT id FROM t WHERE n = 1 AND id <> 2") == 1
 
 
+@pytest.mark.long
 def test_lock_timeout_ends_the_wait_for_an_old_writer(ddl, other):
     other.run(f"BEGIN; {increment(1)}")
     ddl.run("SET lock_timeout = '300ms'")
@@ -80,6 +85,7 @@ def test_lock_timeout_ends_the_wait_for_an_old_writer(ddl, other):
     assert (other.outcomes(), other.indexes()) == (["failed"], [])
 
 
+@pytest.mark.long
 def test_a_deadlock_with_an_old_writer_is_found(ddl, other):
     ddl.run("BEGIN; SELECT pg_advisory_xact_lock(1)")
     other.run(f"SET lock_timeout = 0; BEGIN; {increment(1)}")
@@ -103,6 +109,7 @@ def spoil_pauses(connect, watcher, running, first, is_enough):
         old, new, row = new, old, 3 - row
 
 
+@pytest.mark.long
 def test_a_pause_that_is_too_short_is_doubled(connect, ddl, other):
     writer = connect()
     writer.run(f"BEGIN; {increment(1)}")
@@ -113,6 +120,7 @@ def test_a_pause_that_is_too_short_is_doubled(connect, ddl, other):
     assert other.indexes() == ["i"]
 
 
+@pytest.mark.long
 def test_a_limit_of_the_pause_fails_the_change(connect, ddl, other):
     writer = connect()
     writer.run(f"BEGIN; {increment(1)}")
@@ -124,12 +132,14 @@ def test_a_limit_of_the_pause_fails_the_change(connect, ddl, other):
     assert (other.outcomes(), other.indexes()) == (["failed"], [])
 
 
+@pytest.mark.long
 def test_a_limit_of_the_pause_also_ends_the_wait_for_a_lock_that_is_kept(ddl, other):
     other.run(f"BEGIN; {increment(1)}")
     ddl.run("SET schema_change_max_pause = '100ms'; BEGIN")
     assert "schema_change_max_pause" in ddl.fails("55P03", "ALTER TABLE t RENAME a TO b").message_primary
 
 
+@pytest.mark.long
 def test_writers_that_outpace_a_build_are_slowed_down(node, ddl, other):
     """A round follows 500 rows a second at most."""
     ddl.run("INSERT INTO t (id) SELECT generate_series(41, 1000); SET test.delay = 0.01")
@@ -178,6 +188,7 @@ BLOCKING = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", BLOCKING)
 def test_a_notice_says_why_writers_wait(ddl, other, name):
     before, statements, why = BLOCKING[name]
@@ -193,6 +204,7 @@ def test_a_notice_says_why_writers_wait(ddl, other, name):
     assert other.run(increment(1)) == 1
 
 
+@pytest.mark.long
 def test_a_notice_says_that_a_referenced_partition_is_detached_in_the_blocking_way(ddl, other):
     other.run("""SET schema_change_online_rows = -1;
         CREATE TABLE whole (id int PRIMARY KEY) PARTITION BY RANGE (id);

@@ -7,11 +7,9 @@ import struct
 
 import psycopg
 import pytest
-from conftest import Founder, holdfast
-from harness import Relay
 from test_logins import SSL_REQUEST
 
-from chaos.cluster import MARKER, RPC_PORTS, own_host
+from harness import MARKER, Relay, holdfast
 
 CHANGE_CIPHER_SPEC, HANDSHAKE, APPLICATION_DATA = 20, 22, 23
 CLIENT_HELLO, SERVER_HELLO = 1, 2
@@ -48,21 +46,17 @@ def work(nodes, flags, rpc_addr):
 
 
 @pytest.mark.parametrize("secure", [True, False], ids=["secure", "insecure"])
-def test_only_tls_records_flow_unless_the_cluster_is_insecure(start, certs, secure):
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    relays = {"rpc": [Relay(addr) for addr in addrs], "sql": [], "http": []}
-    join = ["--join", ",".join(relay.addr for relay in relays["rpc"]), "--bootstrap-expect", "3"]
+def test_only_tls_records_flow_unless_the_cluster_is_insecure(cluster, certs, secure):
+    nodes = cluster(3, relays=True, certs=certs if secure else None)
+    relays = {"rpc": [node.relay for node in nodes], "sql": [], "http": []}
     try:
-        nodes = [start("--rpc-addr", addr, "--advertise-addr", relay.addr, *join, kind=Founder, certs=certs if secure else None)
-                 for addr, relay in zip(addrs, relays["rpc"])]
         for node in nodes:
-            node.await_ready()
             relays["sql"].append(Relay(node.sql_addr))
             relays["http"].append(Relay(node.http_addr))
             node.sql_addr, node.http_addr = relays["sql"][-1].addr, relays["http"][-1].addr
         work(nodes, certs.flags if secure else [], relays["rpc"][0].addr)
     finally:
-        for relay in sum(relays.values(), []):
+        for relay in relays["sql"] + relays["http"]:
             relay.close()
 
     for port, own in relays.items():

@@ -10,7 +10,8 @@ import urllib.request
 
 import psycopg
 import pytest
-from conftest import eventually, holdfast, psql
+
+from harness import eventually, holdfast, psql
 
 DAY = 24 * 3600
 EXPIRY = 'holdfast_certificate_expiry_timestamp_seconds{certificate="%s"}'
@@ -82,6 +83,7 @@ def test_new_files_apply_and_connections_stay(start, certs):
 
 
 @pytest.mark.parametrize("digest", ["sha256", "sha384"])
+@pytest.mark.long
 def test_certificates_of_openssl_in_the_layout_of_cert_manager(start, certs, tmp_path, digest):
     """RSA, an intermediate authority, a key in PKCS #1, and links to the files. Channel binding uses the digest."""
 

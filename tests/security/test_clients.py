@@ -11,7 +11,8 @@ import urllib.parse
 import asyncpg
 import psycopg
 import pytest
-from conftest import ROOT, eventually, holdfast, node_js, psql
+
+from harness import ROOT, eventually, holdfast, node_js, psql
 
 WHO = "SELECT current_user"
 
@@ -88,7 +89,9 @@ def test_a_server_of_another_authority(secure_node, certs, client):
 
 def test_a_wrong_host_name(start, certs):
     # The certificate has 127.0.0.1, but no other loopback address.
-    node = start(certs=certs, sql_host="127.0.0.2")
+    node = start(certs=certs, start=False)
+    node.listen(sql="127.0.0.2:0")
+    node.start()
     assert 'does not match host name "127.0.0.2"' in with_psql(node, "root")
     assert 'does not match host name "127.0.0.2"' in with_psycopg(node, "root")
     assert "certificate is not valid for '127.0.0.2'" in with_asyncpg(node, "root")
@@ -134,6 +137,7 @@ def test_modes_that_check_less(secure_node, client):
     assert refused in client(secure_node, "root", sslmode="disable")
 
 
+@pytest.mark.long
 def test_jdbc(secure_node, certs, tmp_path):
     """All logins share one start of Java, which is slow."""
     root, key = secure_node.certs.settings("root"), tmp_path / "root.pk8"

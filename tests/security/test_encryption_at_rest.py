@@ -9,15 +9,13 @@ import threading
 
 import psycopg
 import pytest
-from conftest import ROOT, eventually, holdfast, psql
 
-from chaos.cluster import RPC_PORTS, own_host
+from harness import ROOT, eventually, holdfast, psql
 
 # It has no repetition, so compression leaves its first occurrence in each block as it is.
 MARK = "Zq7#Lm2@Xv9!Kd4%"
 # About 2 kB that cannot be compressed.
 ROW = f"'{MARK}' || (SELECT string_agg(md5(i || '.' || j), '') FROM generate_series(1, 64) j)"
-ONE_NODE = ["--insecure", "--bootstrap-expect", "1", *(f"--{port}-addr=127.0.0.1:0" for port in ("sql", "rpc", "http"))]
 
 
 @pytest.fixture
@@ -39,7 +37,7 @@ def key_flags(key, old=None):
 
 def restart(node, *flags):
     node.kill()
-    node.flags = ["--insecure", *flags]
+    node.flags = list(flags)
     node.launch()
     node.await_ready()
 
@@ -91,8 +89,8 @@ def is_rotated(node):
     return node.metrics()["holdfast_encryption_data_keys"] == 1
 
 
-def refusal(directory, *flags, **options):
-    status, said = holdfast("start", "--data-dir", directory, *ONE_NODE, *flags, **options)
+def refusal(node, *flags, **options):
+    status, said = holdfast(*node.arguments(), *flags, **options)
     assert len(said.splitlines()) == 1, said
     return status, said
 
@@ -122,12 +120,12 @@ def test_only_unencrypted_files_show_a_row(start, new_key, is_encrypted):
     assert node.metrics()["holdfast_encryption_data_keys"] == is_encrypted
 
 
-def test_snapshots_and_a_repair_in_a_cluster_that_is_encrypted_in_part(start, new_key):
-    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-    first = start("--bootstrap-expect", "1", "--rpc-addr", addrs[0])
+@pytest.mark.long
+def test_snapshots_and_a_repair_in_a_cluster_that_is_encrypted_in_part(cluster, new_key):
+    [first] = nodes = cluster()
     before = fill(first, 3000)
-    flags = key_flags(new_key())
-    plain, encrypted = (start("--join", addrs[0], "--rpc-addr", addr, flags=own) for addr, own in zip(addrs[1:], [[], flags]))
+    plain = nodes.add()
+    encrypted = nodes.add(flags=key_flags(new_key()))
 
     def large_tables(node):
         return [path for path, content in contents(node.directory.glob("engine/data/*.sst")).items() if len(content) > 4 << 20]
@@ -163,7 +161,7 @@ def test_keys_that_do_not_fit_stop_the_start_and_change_nothing(start, new_key, 
         (plain, key_flags(key), "replace the node"),
     ]:
         found = files(whose)
-        status, said = refusal(whose.directory, *flags, "--audit-file", whose.directory / "audit")
+        status, said = refusal(whose, *flags, "--audit-file", whose.directory / "audit")
         assert status == 1 and words in said, said
         assert files(whose) == found, words
     # An old key that is not needed need not exist.
@@ -171,7 +169,8 @@ def test_keys_that_do_not_fit_stop_the_start_and_change_nothing(start, new_key, 
     assert digest(node) == before
 
 
-def test_wrong_options_are_refused_before_the_directory_is_created(new_key, tmp_path):
+def test_wrong_options_are_refused_before_the_directory_is_created(start, new_key, tmp_path):
+    node = start(start=False)
     short, key = tmp_path / "short", new_key()
     short.write_bytes(base64.b64encode(os.urandom(16)) + b"\n")
     for flags, words in [
@@ -183,9 +182,9 @@ def test_wrong_options_are_refused_before_the_directory_is_created(new_key, tmp_
         (["--data-key-lifetime=1d"], "needs --encryption-key-file"),
         ([*key_flags(key), "--data-key-lifetime=weekly"], "is not a duration"),
     ]:
-        status, said = refusal(tmp_path / "data", *flags)
+        status, said = refusal(node, *flags)
         assert status == 2 and words in said and short.read_text().strip() not in said, said
-    assert not (tmp_path / "data").exists()
+    assert not node.directory.exists()
 
 
 def test_a_key_may_be_spelled_and_named_in_several_ways(start, tmp_path, monkeypatch):
@@ -236,6 +235,7 @@ def test_data_keys_rotate_under_load(start, new_key):
     assert int(psql(node.url(), "-c", f"SELECT count(*) FROM acknowledged WHERE n <= {acknowledged[-1]}")) == len(acknowledged)
 
 
+@pytest.mark.long
 def test_a_kill_at_any_sync_of_a_rotation_loses_nothing(start, new_key, tmp_path, monkeypatch):
     library = tmp_path / "faults.so"
     subprocess.run(["cc", "-shared", "-fPIC", "-o", library, ROOT / "crates/holdfast/tests/integration/faults.c", "-ldl"], check=True)
@@ -247,7 +247,7 @@ def test_a_kill_at_any_sync_of_a_rotation_loses_nothing(start, new_key, tmp_path
     # The first syncs are those of KEYS.
     for kill_at in itertools.chain([1, 2, 3], itertools.count(10, 7)):
         key, old = new_key(), key
-        node.flags, logged = ["--insecure", *key_flags(key, old)], node.log.stat().st_size
+        node.flags, logged = key_flags(key, old), node.log.stat().st_size
 
         def log(logged=logged):
             return node.log.read_bytes()[logged:]
@@ -271,4 +271,4 @@ def test_a_kill_at_any_sync_of_a_rotation_loses_nothing(start, new_key, tmp_path
     assert [metrics[f"holdfast_encryption_{name}"] for name in ("data_keys", "old_files", "old_bytes")] == [1, 0, 0]
     assert len(key_ids(node)) == 1 and key_ids(node).isdisjoint(first)
     node.kill()
-    assert "another key" in refusal(node.directory, *key_flags(old))[1]
+    assert "another key" in refusal(node, *key_flags(old))[1]

@@ -11,7 +11,8 @@ import time
 
 import psycopg
 import pytest
-from conftest import eventually, holdfast, psql
+
+from harness import eventually, holdfast, psql
 
 SSL_REQUEST = struct.pack("!ii", 8, 80877103)
 

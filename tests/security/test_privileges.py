@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 import psycopg
 import pytest
 
-from conftest import psql
+from harness import psql
 
 POSTGRES = os.environ.get("PRIVILEGES_URL")
 

@@ -11,10 +11,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from conftest import Founder, eventually, holdfast, make_certs, psql
 from test_logins import guess
 
-from chaos.cluster import RPC_PORTS, own_host
+from harness import Certs, eventually, holdfast, psql
 
 
 def test_commands_need_the_certificate_of_root_or_of_a_node(secure_node, certs, tmp_path):
@@ -34,20 +33,23 @@ def test_commands_need_the_certificate_of_root_or_of_a_node(secure_node, certs, 
     assert secure_node.get("/readyz") == "ready\n"
 
 
-def test_only_a_node_with_a_certificate_of_the_cluster_joins(start, certs, tmp_path):
-    first = start(certs=certs)
-    join = ["--rpc-addr", "127.0.0.1:0", "--join", first.rpc_addr]
-    foreign = make_certs(tmp_path / "foreign")
+def test_only_a_node_with_a_certificate_of_the_cluster_joins(cluster, certs, tmp_path):
+    [first] = nodes = cluster(certs=certs)
+    foreign = Certs(tmp_path / "foreign")
     with open(foreign.authority, "a") as trusted:
         trusted.write((certs.folder / "ca.crt").read_text())
-    stranger = start(*join, kind=Founder, certs=foreign)
+    stranger = nodes.add(start=False)
+    stranger.certs = foreign
+    stranger.launch()
     eventually(lambda: "UnknownIssuer" in first.log.read_text())
-    insecure = start(*join, kind=Founder)
+    insecure = nodes.add(start=False)
+    insecure.certs = None
+    insecure.launch()
     for node in (stranger, insecure):
         eventually(lambda node=node: f"{first.rpc_addr} does not answer" in node.log.read_text())
 
     def members():
-        return holdfast("node", "ls", "--rpc-addr", first.rpc_addr, *certs.flags)[1].count("127.0.0.1:")
+        return first.admin("ls")[1].count(" 127.")
 
     assert members() == 1
     # It needs no restart when it gets the right files.
@@ -87,16 +89,15 @@ class Writer:
                         self.rows += 1
 
 
-def test_all_certificates_and_the_authority_are_replaced_under_load(start, certs, tmp_path):
+@pytest.mark.long
+def test_all_certificates_and_the_authority_are_replaced_under_load(cluster, certs, tmp_path):
     """The steps of docs/operate/security.md. `certs` is the operator's directory, and each node has its own."""
-    addrs, nodes = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)], []
-    for number, addr in enumerate(addrs):
-        own = make_certs(tmp_path / f"certs{number}")
-        shutil.copytree(certs.folder, own.folder, dirs_exist_ok=True)
-        (own.folder / "ca.key").unlink()
-        nodes.append(start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3", kind=Founder, certs=own))
+    nodes = cluster(3, start=False)
     for node in nodes:
-        node.await_ready()
+        node.certs = Certs(tmp_path / f"certs{node.number}")
+        shutil.copytree(certs.folder, node.certs.folder, dirs_exist_ok=True)
+        (node.certs.folder / "ca.key").unlink()
+    nodes.start()
     psql(nodes[0].url(), "-c", "CREATE TABLE t (id int PRIMARY KEY)", "-c", "CREATE ROLE ann LOGIN PASSWORD 'a'",
          "-c", "GRANT INSERT ON t TO ann")
     assert len({guess(node, "nobody") for node in nodes}) == 1

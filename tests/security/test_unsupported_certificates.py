@@ -2,8 +2,9 @@
 
 import subprocess
 
-from conftest import holdfast, psql
 from test_logins import login
+
+from harness import holdfast, psql
 
 
 def make(certs, name, subject, curve="P-256", is_version_1=False):

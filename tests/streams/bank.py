@@ -8,9 +8,9 @@ import time
 from collections import Counter
 
 import psycopg
-from conftest import eventually
-from schema.load import load
 
+from harness import eventually
+from schema.load import load
 from streams.database import is_passing, patiently
 
 # How long the tests with faults go on making them.

@@ -1,16 +1,12 @@
 """Databases of the test's own, in Holdfast and in PostgreSQL. Their servers keep their addresses when they are started again."""
 
 import contextlib
-import pathlib
-import tempfile
 
 import pytest
-from backup.conftest import folder, single, three  # noqa: F401
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder
 
+from backup.conftest import folder, single, three  # noqa: F401
+from harness.postgres import temporary_postgres
 from streams.database import Database
-from streams.postgres import Postgres
 
 # It runs only if it is named.
 collect_ignore = ["test_debezium.py"]
@@ -22,10 +18,8 @@ def start_postgres():
     with contextlib.ExitStack() as stack:
 
         def start_postgres(**settings):
-            # The user postgres may not enter `tmp_path`.
-            server = Postgres(pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-test-"))), **settings)
+            server = stack.enter_context(temporary_postgres(**settings))
             stack.callback(print_log, server)
-            stack.callback(server.kill)
             return Database([server], "postgres")
 
         yield start_postgres
@@ -37,18 +31,13 @@ def postgres(start_postgres):
 
 
 @pytest.fixture
-def start_cluster(start, folder):  # noqa: F811
+def start_cluster(cluster, folder):  # noqa: F811
     """Starts so many nodes with these flags; their `Database`. `nodelocal://` means `folder`."""
     started = []
 
     def start_cluster(count, *flags):
-        addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(count)]
-        nodes = [start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", str(count), kind=Founder,
-                       flags=["--external-io-dir", str(folder), *flags], sql_host=own_host(), sql_port=next(RPC_PORTS))
-                 for addr in addrs]
+        nodes = cluster(count, flags=["--external-io-dir", str(folder), *flags], fixed_ports=True).nodes
         started.extend(nodes)
-        for node in nodes:
-            node.await_ready()
         database = Database(nodes, "holdfast")
         if count > 1:
             database.await_replicas()

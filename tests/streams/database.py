@@ -5,7 +5,8 @@ import pathlib
 import time
 
 import psycopg
-from conftest import eventually
+
+from harness import eventually
 
 # What a conflict or the loss of a node may cause. A lost connection has no SQLSTATE.
 PASSING = (None, "40001", "40003", "40P01", "57P01", "57P03")

@@ -4,10 +4,9 @@ import contextlib
 import itertools
 import time
 
-from conftest import eventually
+from harness import eventually
 from schema.client import Session
 from schema.load import load
-
 from streams.bank import SECONDS, check_books
 
 

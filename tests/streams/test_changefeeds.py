@@ -10,9 +10,9 @@ from decimal import Decimal
 import asyncpg
 import psycopg
 import pytest
-from conftest import eventually
 from psycopg.rows import namedtuple_row
 
+from harness import eventually
 from streams.bank import TOTAL, Bank
 from streams.database import patiently, peer_ports
 from streams.sinks import Login, MockKafka, Webhook, serving, tls_parameters
@@ -127,6 +127,7 @@ def test_envelopes(db):
     assert afters(feed(db, "initial_scan_only")) == [([2], {"id": 2, "b": None})]
 
 
+@pytest.mark.long
 def test_values(db):
     db.run(r"""
         CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TYPE pair AS (x int, y text);
@@ -142,6 +143,7 @@ def test_values(db):
     }
 
 
+@pytest.mark.long
 def test_transaction_markers(db):
     time = during(db, "BEGIN; INSERT INTO t VALUES (2, 'two'); DELETE FROM t WHERE id = 1; COMMIT")
     rows = feed(db, f"{time}, transaction_markers")
@@ -151,6 +153,7 @@ def test_transaction_markers(db):
     assert (commit["rows"], commit["updated"]) == (2, begin["updated"])
 
 
+@pytest.mark.long
 def test_rows_come_at_once_until_a_cancel_or_a_drain(db):
     with db.connect() as session:
         rows = session.cursor().stream("EXPERIMENTAL CHANGEFEED FOR t")
@@ -171,6 +174,7 @@ def test_rows_come_at_once_until_a_cancel_or_a_drain(db):
         assert simple.get_result().error_field(psycopg.pq.DiagnosticField.SQLSTATE) == b"57P01"
 
 
+@pytest.mark.long
 def test_a_portal_with_a_limit_until_a_disconnect(db):
     db.run("INSERT INTO t SELECT i FROM generate_series(2, 5) i")
 
@@ -187,6 +191,7 @@ def test_a_portal_with_a_limit_until_a_disconnect(db):
         db.run("BEGIN; SELECT * FROM t; EXPERIMENTAL CHANGEFEED FOR t")
 
 
+@pytest.mark.long
 def test_schema_changes_send_the_rows_that_they_change(db):
     time = during(db, "ALTER TABLE t ADD COLUMN c int", "ALTER TABLE t ADD COLUMN d int DEFAULT 4")
     assert afters(feed(db, time)) == [([1], {"id": 1, "b": "one", "c": None, "d": 4})]
@@ -201,6 +206,7 @@ def test_schema_changes_send_the_rows_that_they_change(db):
     assert afters(feed(db, time)) == [([1], one), ([1], one), ([1], None), ([11], {"id": 11, "b": "one"}), ([11], {"id": 11, "b": "new"})]
 
 
+@pytest.mark.long
 def test_partitions_come_and_go(db):
     db.run("""CREATE TABLE p (id int PRIMARY KEY, b text) PARTITION BY RANGE (id); CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (0) TO (10);
               CREATE TABLE other (b text, id int PRIMARY KEY); INSERT INTO other VALUES ('other', 2); INSERT INTO p VALUES (1, 'a'), (2, 'b')""")
@@ -213,6 +219,7 @@ def test_partitions_come_and_go(db):
         feed(db, "initial_scan_only", "p, other")
 
 
+@pytest.mark.long
 def test_truncate_and_drop_end_a_job_and_a_rename_does_not(db, webhook):
     job = create(db, webhook.url)
     for statement in ["ALTER TABLE t RENAME TO u", "INSERT INTO u VALUES (2)", "TRUNCATE u", "INSERT INTO u VALUES (3)"]:
@@ -228,6 +235,7 @@ def test_truncate_and_drop_end_a_job_and_a_rename_does_not(db, webhook):
     assert webhook.values()[-1] == {"after": {"id": 3, "b": None}, "key": [3], "topic": "u"}
 
 
+@pytest.mark.long
 def test_what_is_refused(db):
     db.run("CREATE VIEW v AS SELECT 1")
     for rest, code, text in [
@@ -255,6 +263,7 @@ def test_what_is_refused(db):
     assert db.run("SHOW CHANGEFEED JOBS") == []
 
 
+@pytest.mark.long
 def test_privileges(db):
     db.run("CREATE ROLE ann; GRANT SELECT (id) ON t TO ann")
     with db.connect() as ann:
@@ -277,6 +286,7 @@ def test_privileges(db):
             db.run(undo)
 
 
+@pytest.mark.long
 def test_files(db, folder):
     job = create(db, "nodelocal://self/feed?partition_format=hourly&file_size=1KB")
     db.run("INSERT INTO t SELECT i FROM generate_series(2, 40) i")
@@ -289,6 +299,7 @@ def test_files(db, folder):
     assert latest(versions_of(file_values(folder / "feed")), "t") == {(key,): {"id": key, "b": b} for key, b in db.rows("t")}
 
 
+@pytest.mark.long
 def test_a_bucket(db, mock_s3):
     job = create(db, mock_s3.url("feed", partition_format="flat"), "initial_scan = 'only', resolved")
     assert complete(db, job).status == "succeeded"
@@ -297,6 +308,7 @@ def test_a_bucket(db, mock_s3):
     assert marker == rows.partition("-")[0] + ".RESOLVED"
 
 
+@pytest.mark.long
 def test_a_webhook_with_tls_and_its_secrets(db, certs):
     with serving(Webhook(), certs) as webhook:
         url = f"{webhook.url.replace('-http', '-https')}?token=hush&{tls_parameters(certs)}"
@@ -316,6 +328,7 @@ def test_a_webhook_with_tls_and_its_secrets(db, certs):
     assert "hush" not in repr(views) + db.servers[0].log.read_text()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("status", [503, 307])
 def test_a_failing_sink_holds_the_checkpoint(db, webhook, status):
     job, metrics = create(db, webhook.url), db.servers[0].metrics
@@ -332,6 +345,7 @@ def test_a_failing_sink_holds_the_checkpoint(db, webhook, status):
     assert show(db, job).running_status is None and {path for path, _ in webhook.requests} == {"/feed"}
 
 
+@pytest.mark.long
 def test_a_scan_goes_on_after_a_pause(db, webhook):
     db.run("INSERT INTO t SELECT i, repeat('x', 2000) FROM generate_series(2, 2000) i")
     webhook.status = lambda: 200 if len(webhook.values()) < 1200 else 503
@@ -347,6 +361,7 @@ def test_a_scan_goes_on_after_a_pause(db, webhook):
     assert sum(value.get("key") == [1] for value in webhook.values()) == 1
 
 
+@pytest.mark.long
 def test_a_feed_protects_its_history_until_it_expires(db, webhook):
     def protected_age():
         return db.servers[0].metrics()["holdfast_jobs_protected_age_seconds"]
@@ -362,6 +377,7 @@ def test_a_feed_protects_its_history_until_it_expires(db, webhook):
     eventually(lambda: protected_age() == 0)
 
 
+@pytest.mark.long
 def test_an_external_connection_can_be_mended(db, webhook):
     with serving(Webhook()) as broken:
         broken.status = lambda: 401
@@ -376,6 +392,7 @@ def test_an_external_connection_can_be_mended(db, webhook):
     assert webhook.values()[0]["key"] == [1]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("compression", ["NONE", "GZIP"])
 def test_kafka(db, compression):
     kafka, config = MockKafka(3), json.dumps({"Compression": compression, "Flush": {"MaxMessages": 70}})
@@ -394,6 +411,7 @@ def test_kafka(db, compression):
     assert [record.value() for record in kafka.records("keys")] == [None] * 100
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("mechanism", ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"])
 def test_kafka_with_tls_and_sasl(db, certs, mechanism):
     kafka = MockKafka(1)
@@ -405,6 +423,7 @@ def test_kafka_with_tls_and_sasl(db, certs, mechanism):
     assert [record.key() for record in kafka.records("t")] == [b"[1]"]
 
 
+@pytest.mark.long
 def test_each_host_must_be_allowed(start_cluster, webhook):
     kafka = MockKafka(3)
     db = start_cluster(1, "--allowed-destinations", kafka.address)
@@ -441,6 +460,7 @@ def latest(versions, topic, at=Decimal("inf")):
     return {key: row for key, row in rows.items() if row}
 
 
+@pytest.mark.long
 def test_transfers_through_the_loss_of_a_node(three_nodes, webhook, folder):
     db, bank = three_nodes, Bank(three_nodes)
     options = "resolved = '200ms', updated"

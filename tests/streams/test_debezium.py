@@ -6,9 +6,9 @@ import subprocess
 from collections import Counter
 
 import pytest
-from applications.install import PyPI, install
-from conftest import eventually
 
+from applications.install import PyPI, install
+from harness import eventually
 from streams.bank import TABLES, Bank
 from streams.consumer import Consumer
 
@@ -82,6 +82,7 @@ class Replay:
         return sorted((tuple(row.values()) for row in self.tables[table].values()), key=repr)
 
 
+@pytest.mark.long
 def test_a_kill_inside_of_a_transaction_loses_nothing(three_nodes, debezium):
     source, replay = three_nodes, Replay()
     bank = Bank(source)

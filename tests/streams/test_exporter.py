@@ -1,32 +1,27 @@
 """Prometheus's postgres_exporter, with its default collectors."""
 
 import contextlib
-import os
-import pathlib
 import shutil
 import subprocess
 import urllib.error
 
 import psycopg
 import pytest
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Node, eventually
 
+from harness import HttpEndpoint, cache_dir, eventually, free_addr
+from harness.postgres import program
 from streams.bank import Bank
 from streams.consumer import Consumer
-from streams.postgres import program
 
 NAME = "prometheus-postgres-exporter"
 
 
-class Exporter:
-    certs, get, metrics = None, Node.get, Node.metrics
-
+class Exporter(HttpEndpoint):
     def __init__(self, url, folder):
-        cache = pathlib.Path(os.environ.get("HOLDFAST_CACHE", pathlib.Path.home() / ".cache/holdfast"))
+        cache = cache_dir()
         binary = shutil.which(NAME) or shutil.which(cache / NAME)
         assert binary, f"{NAME} is not installed: run `cargo xtask setup`"
-        self.http_addr, self.log = f"{own_host()}:{next(RPC_PORTS)}", folder / "exporter.log"
+        self.http_addr, self.log = free_addr(), folder / "exporter.log"
         with open(self.log, "wb") as log:
             self.process = subprocess.Popen([binary, f"--web.listen-address={self.http_addr}"], env={"DATA_SOURCE_NAME": url},
                                             cwd=folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -61,6 +56,7 @@ def exporter(one_node, tmp_path):
         exporter.process.wait()
 
 
+@pytest.mark.long
 def test_scrapes_also_while_a_slot_streams(one_node, exporter, tmp_path):
     bank, own, slot = Bank(one_node), f'datname="{one_node.name}"', 'slot_name="watched"'
     metrics = exporter.scrape()
@@ -82,6 +78,7 @@ def test_scrapes_also_while_a_slot_streams(one_node, exporter, tmp_path):
         eventually(shows_lag, 20)
 
 
+@pytest.mark.long
 def test_what_the_default_collectors_of_later_versions_call(one_node):
     [(segments, size)] = one_node.run("SELECT count(*), sum(size) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'")
     assert (segments, size) == (1, 0)

@@ -1,10 +1,13 @@
 """Holdfast subscribes to PostgreSQL, while both lose servers."""
 
+import pytest
+
 from streams.bank import SCHEMA, TABLES, Bank
 from streams.database import await_equal
 from streams.subscription import audited, await_copied, await_flow, await_server, change_schema, rounds, subscribe, unsubscribe
 
 
+@pytest.mark.long
 def test_through_kills_restarts_splits_and_a_schema_change(three_nodes, postgres):
     source, copy = postgres, three_nodes
     bank, [publisher] = Bank(source), source.servers

@@ -8,8 +8,8 @@ import subprocess
 import psycopg
 import pytest
 
+from harness.postgres import program
 from streams.plugin_output import Source, masked, without_empty_transactions
-from streams.postgres import program
 
 PLUGINS = ("pgoutput", "test_decoding", "wal2json")
 FORMAT_2 = {"format-version": 2}
@@ -83,6 +83,7 @@ ORDERS = """
     TRUNCATE orders"""
 
 
+@pytest.mark.long
 def test_inserts_updates_and_deletes(both):
     both.record(SHOP, ORDERS)
     both.same_in_each_format()
@@ -115,6 +116,7 @@ TYPES = """
     CREATE TYPE pair AS (a positive, b text, c mood); CREATE TYPE span AS RANGE (subtype = float8)"""
 
 
+@pytest.mark.long
 def test_all_types(both):
     def literal(values, row):
         return "'" + values[row].replace("'", "''") + "'" if row < len(values) else "NULL"
@@ -129,6 +131,7 @@ def test_all_types(both):
         both.same_lines("wal2json", FORMAT_2 | {"include-type-oids": "on"} | options)
 
 
+@pytest.mark.long
 def test_values_follow_the_settings_of_the_reading_session(both):
     both.record(f"""
         CREATE TYPE mood AS ENUM ('glad'); CREATE FUNCTION f(int) RETURNS int LANGUAGE sql RETURN 1
@@ -143,6 +146,7 @@ def test_values_follow_the_settings_of_the_reading_session(both):
     assert changes(both.same_messages())[0][2][-1] == "\\xe4"
 
 
+@pytest.mark.long
 def test_large_values(both):
     large = "(SELECT string_agg(md5((i + {})::text), '' ORDER BY i) FROM generate_series(1, 20000) i)".format
     both.record(f"CREATE TABLE t (id int PRIMARY KEY, a text); ALTER TABLE t REPLICA IDENTITY FULL; {EVERYTHING}", f"""
@@ -167,6 +171,7 @@ IDENTITIES = """
     CREATE PUBLICATION inserts FOR ALL TABLES WITH (publish = 'insert')"""
 
 
+@pytest.mark.long
 def test_replica_identities(both):
     tables = ["by_key", "by_index", "keyless_index", "whole", "keyless_whole", "keyless", "deferred", '"Odd"."table"']
     script = "".join(f"""
@@ -184,6 +189,7 @@ def test_replica_identities(both):
     assert len(changes(both.same_messages("inserts", slot="inserts"))) == len(tables)
 
 
+@pytest.mark.long
 def test_column_lists_and_row_filters(both):
     both.record("""
         CREATE TABLE t (id int PRIMARY KEY, region text NOT NULL, secret text, n int); CREATE UNIQUE INDEX u ON t (id, region)
@@ -203,6 +209,7 @@ def test_column_lists_and_row_filters(both):
     assert kinds == ["insert", "insert", "update", "insert", "delete", "delete", "truncate"]
 
 
+@pytest.mark.long
 def test_partitions(both):
     both.record(f"""
         CREATE TABLE root (id int PRIMARY KEY, a text, b int) PARTITION BY RANGE (id)
@@ -229,6 +236,7 @@ def test_partitions(both):
     both.same(lambda source: [message for message in source.messages("listed", slot="listed") if message[:3] != ("relation", "public", "high")])
 
 
+@pytest.mark.long
 def test_truncate_messages_and_savepoints(both):
     both.record(f"CREATE TABLE parent (id serial PRIMARY KEY); CREATE TABLE child (id int PRIMARY KEY REFERENCES parent); {EVERYTHING}", r"""
         TRUNCATE parent RESTART IDENTITY CASCADE
@@ -248,6 +256,7 @@ def test_truncate_messages_and_savepoints(both):
         both.same_lines("wal2json", options)
 
 
+@pytest.mark.long
 def test_schema_changes_between_rows(both):
     both.record(f"CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE t (id int PRIMARY KEY, a int); CREATE SCHEMA other; {EVERYTHING}", """
         INSERT INTO t VALUES (1, 1)
@@ -269,6 +278,7 @@ def test_schema_changes_between_rows(both):
     both.same_in_each_format()
 
 
+@pytest.mark.long
 def test_options_of_wal2json(both):
     both.record(f'{SHOP}\n CREATE TABLE "a b.c" (id int PRIMARY KEY)', f'{ORDERS}\n INSERT INTO "a b.c" VALUES (1)', ["wal2json"])
     bare = {"include-types": 0, "include-schemas": 0, "include-transaction": 0}
@@ -278,6 +288,7 @@ def test_options_of_wal2json(both):
         both.same_lines("wal2json", FORMAT_2 | options)
 
 
+@pytest.mark.long
 def test_errors(both):
     def error(work):
         with pytest.raises(psycopg.Error) as raised:
@@ -301,6 +312,7 @@ def test_errors(both):
     both.same(lambda source: error(lambda: source.create_slot("decoderbufs")))
 
 
+@pytest.mark.long
 def test_the_functions_that_consume(both):
     both.record(SHOP, ORDERS)
     reads = [("test_decoding", {"include-xids": 0}, "pg_logical_slot_get_changes"), ("wal2json", {}, "pg_logical_slot_get_changes")]
@@ -311,6 +323,7 @@ def test_the_functions_that_consume(both):
     both.same(lambda source: changes(source.decode(source.rows(*read))))
 
 
+@pytest.mark.long
 def test_pg_recvlogical(both):
     """It empties the search path, so the name of the enum has its schema."""
     both.record(SHOP, ORDERS, ["test_decoding", "wal2json"])
@@ -326,6 +339,7 @@ def test_pg_recvlogical(both):
     both.same(lambda source: printed(source, "wal2json", "include-timestamp"))
 
 
+@pytest.mark.long
 def test_positions_in_the_protocol(both):
     """Descriptions have none, and Begin has that of the first change."""
     both.record(SHOP, "INSERT INTO orders (mood) VALUES ('sad'), ('glad')", ["pgoutput"])
@@ -359,6 +373,7 @@ def rows_of(source):
     return [line.removeprefix("table public.").replace("[integer]", "").replace("[bigint]", "") for line in lines]
 
 
+@pytest.mark.long
 def test_a_transaction_has_its_net_changes_in_a_fixed_order(holdfast):
     record(holdfast, """
         CREATE TABLE parent (id int PRIMARY KEY, a int); CREATE TABLE child (id int PRIMARY KEY REFERENCES parent DEFERRABLE INITIALLY DEFERRED)
@@ -371,6 +386,7 @@ def test_a_transaction_has_its_net_changes_in_a_fixed_order(holdfast):
         "parent: INSERT: id:5 a:1", "parent: INSERT: id:7 a:0", "child: INSERT: id:5", "message: transactional: 1 prefix: p, sz: 1 content:m", "COMMIT"]
 
 
+@pytest.mark.long
 def test_ddl_and_hidden_columns_are_not_shown(holdfast):
     record(holdfast, "CREATE TABLE t (a int) WITH (ttl_expire_after = '1 day')", """
         INSERT INTO t VALUES (1)
@@ -381,6 +397,7 @@ def test_ddl_and_hidden_columns_are_not_shown(holdfast):
     assert [data for _, _, data in rows] == [b"BEGIN", b"table public.t: INSERT: a[integer]:1", b"COMMIT"]
 
 
+@pytest.mark.long
 def test_an_unchanged_large_value_is_sent(holdfast):
     record(holdfast, f"""
         CREATE TABLE t (id int PRIMARY KEY, a int, b text); {EVERYTHING}
@@ -389,6 +406,7 @@ def test_an_unchanged_large_value_is_sent(holdfast):
     assert changes(holdfast.messages("everything")) == [("update", "t", ("N", "1", "1", large))]
 
 
+@pytest.mark.long
 def test_a_swap_of_unique_values_counts_as_updates(holdfast):
     record(holdfast, """
         CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE); INSERT INTO t VALUES (1, 1), (2, 2)
@@ -402,6 +420,7 @@ def test_a_swap_of_unique_values_counts_as_updates(holdfast):
     assert holdfast.lines("wal2json", {"actions": "insert,delete"}) == []
 
 
+@pytest.mark.long
 def test_changes_beside_a_rewrite_replace_all_rows(holdfast):
     """The table has no identity and publishes no deletes. Yet a consumer must not get its old row twice."""
     record(holdfast, "CREATE TABLE t (a int); INSERT INTO t VALUES (1); CREATE PUBLICATION inserts FOR TABLE t WITH (publish = 'insert')",
@@ -414,6 +433,7 @@ def test_changes_beside_a_rewrite_replace_all_rows(holdfast):
     assert [change.get("oldkeys", {}).get("keyvalues") for change in json.loads(line)["change"]] == [[1], None, None]
 
 
+@pytest.mark.long
 def test_an_identity_that_is_given_up_before_the_commit(both):
     both.record(f"CREATE TABLE t (a int); INSERT INTO t VALUES (1); {EVERYTHING}", """
         BEGIN; ALTER TABLE t REPLICA IDENTITY FULL; DELETE FROM t; ALTER TABLE t REPLICA IDENTITY DEFAULT; COMMIT
@@ -421,6 +441,7 @@ def test_an_identity_that_is_given_up_before_the_commit(both):
     both.same_messages()
 
 
+@pytest.mark.long
 def test_a_table_is_described_again_only_after_its_own_change(holdfast):
     record(holdfast, f"CREATE TABLE t (id int PRIMARY KEY, a int NOT NULL); {EVERYTHING}", """
         INSERT INTO t VALUES (1, 1)
@@ -434,6 +455,7 @@ def test_a_table_is_described_again_only_after_its_own_change(holdfast):
         holdfast.messages("everything", proto_version=3, two_phase="on")
 
 
+@pytest.mark.long
 def test_wal2json_always_writes_valid_json(holdfast):
     record(holdfast, r"""
         CREATE SCHEMA "S"; CREATE TYPE "S".e AS ENUM ('x'); CREATE TABLE t (a "S".e, b text DEFAULT 'a"b', c bytea, d float8)

@@ -1,5 +1,7 @@
 """PostgreSQL subscribes to Holdfast."""
 
+import pytest
+
 from streams.bank import SCHEMA, TABLES, Bank, check_books
 from streams.database import await_equal
 from streams.subscription import audited, await_copied, await_flow, await_server, change_schema, rounds, subscribe, unsubscribe
@@ -35,6 +37,7 @@ def test_copy_changes_and_refresh(one_node, postgres):
     unsubscribe(source, copy)
 
 
+@pytest.mark.long
 def test_through_kills_splits_and_a_schema_change(three_nodes, postgres):
     source, copy = three_nodes, postgres
     bank = Bank(source)

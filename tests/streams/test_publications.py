@@ -8,10 +8,10 @@ import subprocess
 
 import psycopg
 import pytest
-from backup.client import dump, run
-from conftest import psql
 from psycopg import errors
 
+from backup.client import dump, run
+from harness import psql
 from streams.plugin_output import Source
 
 SCRIPTS = sorted((pathlib.Path(__file__).parent / "publications").glob("*.sql"))
@@ -56,11 +56,13 @@ def transcript(url, script):
     return [line for line in done.stdout.splitlines() if not re.match(r"LOCATION:|CONTEXT:|LINE \d|\w+ NAME:| *\^$", line)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.stem)
 def test_as_in_postgres(urls, theirs, script):
     assert transcript(urls[1], script.read_text()) == transcript(theirs, script.read_text())
 
 
+@pytest.mark.long
 def test_the_queries_of_subscribers(urls, theirs):
     """Those of PostgreSQL 15 to 17 to a publisher of version 15, and those of Debezium."""
     names = "('north', 'rest', 'missing')"
@@ -93,6 +95,7 @@ def test_the_queries_of_subscribers(urls, theirs):
     assert transcript(urls[1], script) == expected and not any("ERROR" in line for line in expected)
 
 
+@pytest.mark.long
 def test_no_subscriber_is_told_of_the_column_of_row_ttl(database):
     psql(database, "-c", "CREATE TABLE t (id int PRIMARY KEY, a int) WITH (ttl_expire_after = '1 day'); CREATE PUBLICATION p FOR TABLE t")
     with psycopg.connect(database, replication="database", autocommit=True) as session:
@@ -101,6 +104,7 @@ def test_no_subscriber_is_told_of_the_column_of_row_ttl(database):
         assert session.execute("SELECT attname FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 0").fetchall() == [("id",), ("a",)]
 
 
+@pytest.mark.long
 def test_pg_dump(urls, theirs, database):
     def dumped(url):
         return subprocess.run(["pg_dump", url], capture_output=True, text=True, check=True, timeout=120).stdout
@@ -114,6 +118,7 @@ def test_pg_dump(urls, theirs, database):
     assert statements(urls[1]) == statements(database) == statements(theirs) != []
 
 
+@pytest.mark.long
 def test_a_restore_gives_new_ids(single):
     node = single()
     run(node, "CREATE DATABASE shop")
@@ -126,6 +131,7 @@ def test_a_restore_gives_new_ids(single):
     assert run(node, LISTED) == []
 
 
+@pytest.mark.long
 def test_a_template_with_a_publication_is_not_empty(node, database):
     psql(database, "-c", "CREATE PUBLICATION everything FOR ALL TABLES")
     template = psql(database, "-c", "SELECT current_database()").strip()
@@ -133,12 +139,14 @@ def test_a_template_with_a_publication_is_not_empty(node, database):
         run(node, f"CREATE DATABASE without_its_publication TEMPLATE {template}")
 
 
+@pytest.mark.long
 def test_any_word_is_still_accepted_as_a_replica_identity(database):
     psql(database, "-c", "CREATE TABLE t (id int); ALTER TABLE t REPLICA IDENTITY FULL")
     assert "WARNING:  unrecognized replica identity" in psql(database, "-c", "ALTER TABLE t REPLICA IDENTITY other", check=False)
     assert psql(database, "-c", "SELECT relreplident FROM pg_class WHERE relname = 't'").strip() == "f"
 
 
+@pytest.mark.long
 def test_open_changes_of_one_publication_are_both_kept(urls):
     psql(urls[0], "-c", "CREATE TABLE a (id int); CREATE TABLE b (id int); CREATE TABLE c (id int); CREATE PUBLICATION p FOR TABLE c")
     with psycopg.connect(urls[1]) as first:
@@ -147,6 +155,7 @@ def test_open_changes_of_one_publication_are_both_kept(urls):
     assert psql(urls[0], "-c", "SELECT prrelid::regclass::text FROM pg_publication_rel ORDER BY 1").split() == ["a", "b"]
 
 
+@pytest.mark.long
 def test_a_plan_at_another_node_notices_a_publication(urls):
     psql(urls[0], "-c", "CREATE TABLE t (id int PRIMARY KEY, v int); ALTER TABLE t REPLICA IDENTITY NOTHING; INSERT INTO t VALUES (1, 0)")
     with psycopg.connect(urls[1], autocommit=True, prepare_threshold=0) as session:
@@ -171,6 +180,7 @@ REWRITE, AGAIN = "ALTER TABLE t ALTER v TYPE bigint", "ALTER TABLE t ALTER v TYP
 CHANGE = "UPDATE t SET v = 7 WHERE id = 1; DELETE FROM t WHERE id = 2; INSERT INTO t VALUES (4, 4)"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("statements", "actions"), [
     (REWRITE, ""),
     (f"{REWRITE}; {AGAIN}", ""),
@@ -208,6 +218,7 @@ def messages(source):
     return [(event["transactional"], event["content"]) for event in events(source) if event["action"] == "M"]
 
 
+@pytest.mark.long
 def test_messages_from_each_place(source):
     source.run("""
         CREATE TABLE t (id int PRIMARY KEY, at pg_lsn); CREATE TABLE watched (id int PRIMARY KEY)
@@ -223,6 +234,7 @@ def test_messages_from_each_place(source):
     assert messages(source) == [*((True, text) for text in ["trigger", "one row", "unread", "unread", "flushed"]), (False, "stays")]
 
 
+@pytest.mark.long
 def test_a_replay_repeats_no_message(source, database):
     source.run("CREATE TABLE counter (id int PRIMARY KEY, n int); CREATE TABLE t (n int); INSERT INTO counter VALUES (1, 0)")
     source.create_slot("wal2json")
@@ -234,6 +246,7 @@ def test_a_replay_repeats_no_message(source, database):
     assert messages(source) == [(False, "loose"), (True, "bound")]
 
 
+@pytest.mark.long
 def test_the_size_and_the_position_of_a_message(source):
     source.create_slot("test_decoding")
     with pytest.raises(errors.ProgramLimitExceeded):

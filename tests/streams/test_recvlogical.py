@@ -5,13 +5,14 @@ import json
 import pathlib
 import subprocess
 
+import pytest
+
 from bench import cpu
 from bench.backups import megabytes
-from conftest import eventually
-
+from harness import eventually
+from harness.postgres import program
 from streams.bank import ACCOUNTS, OPENING_BALANCE, TOTAL, Bank
 from streams.consumer import Consumer
-from streams.postgres import program
 
 WITH_LSNS = ["-o", "format-version=2", "-o", "include-lsn"]
 
@@ -47,6 +48,7 @@ def lsn(text):
     return int(high, 16) << 32 | int(low, 16)
 
 
+@pytest.mark.long
 def test_create_start_and_drop(one_node):
     source, bare = one_node, ["-o", "include-xids=0", "-o", "skip-empty-xacts"]
     source.run("CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (0, 'before the slot')")
@@ -117,6 +119,7 @@ def replay(stream):
     return [sorted(rows.values(), key=repr) for rows in tables.values()]
 
 
+@pytest.mark.long
 def test_n1_n2_a_killed_consumer_goes_on_at_another_node_with_the_lsns_of_another_slot(three_nodes, tmp_path):
     source, runs = three_nodes, []
     bank = Bank(source)
@@ -158,6 +161,7 @@ def test_n1_n2_a_killed_consumer_goes_on_at_another_node_with_the_lsns_of_anothe
     assert reached == len(witness)
 
 
+@pytest.mark.long
 def test_a_consumer_that_stops_reading_costs_bounded_memory_and_stops_no_commit(start_cluster, tmp_path):
     backlog_mb, rows_of_mb = 256, 8
     source = start_cluster(1, "--cache-bytes", str(16 << 20))

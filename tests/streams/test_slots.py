@@ -8,8 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from conftest import eventually
 from psycopg import pq
+
+from harness import eventually
 
 BARE = "'include-xids', '0', 'skip-empty-xacts', '1'"
 
@@ -153,6 +154,7 @@ def test_get_peek_and_their_limits(session):
     assert value(session, "SELECT total_txns = 0 AND stats_reset IS NOT NULL FROM pg_stat_replication_slots WHERE slot_name = 's'")
 
 
+@pytest.mark.long
 def test_each_delete_of_a_large_one_has_its_own_old_row(session):
     session.execute("CREATE TABLE wide AS SELECT i, repeat('x', 6000) FROM generate_series(1, 1000) i; ALTER TABLE wide REPLICA IDENTITY FULL")
     session.execute("SELECT pg_replication_slot_advance('s', pg_current_wal_lsn())")
@@ -161,6 +163,7 @@ def test_each_delete_of_a_large_one_has_its_own_old_row(session):
     assert [key for (key,) in rows(session, deleted) if key] == list(range(1, 1001))
 
 
+@pytest.mark.long
 def test_a_backlog_that_is_too_large_to_sort_comes_in_parts(single):
     node = single("--memory-bytes", str(16 << 20))
     with connect(node.url()) as session:
@@ -176,6 +179,7 @@ def test_a_backlog_that_is_too_large_to_sort_comes_in_parts(single):
     assert node.metrics()["holdfast_stream_windows_shortened_total"] > 0
 
 
+@pytest.mark.long
 def test_advance_copy_and_drop(session):
     insert(session, 1)
     middle = value(session, "SELECT pg_current_wal_lsn()")
@@ -191,6 +195,7 @@ def test_advance_copy_and_drop(session):
         FROM pg_replication_slots WHERE database = current_database()""") == [("s", "test_decoding", "logical", False, False, "reserved", True)]
 
 
+@pytest.mark.long
 def test_the_present_position(session):
     assert value(session, "SELECT count(DISTINCT pg_current_wal_lsn()) FROM generate_series(1, 1000)") == 1
     assert abs(value(session, "SELECT (pg_current_wal_lsn() - '0/0') / 1e9 - extract(epoch FROM now())")) < 30
@@ -200,6 +205,7 @@ def test_the_present_position(session):
         assert 0 <= value(session, "SELECT cluster_logical_timestamp() - (pg_current_wal_lsn() - '0/0')") < 2**24 + 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("statement, state", [
     ("pg_create_logical_replication_slot('s', 'pgoutput')", "42710"),
     ("pg_create_logical_replication_slot('Upper', 'pgoutput')", "42602"),
@@ -219,6 +225,7 @@ def test_a_bad_call_leaves_the_slots_as_they_are(session, statement, state):
     assert (changes(session), of_slot(session, "slot_name", "other")) == ([1], None)
 
 
+@pytest.mark.long
 def test_a_replay_gets_the_consumed_changes_again(session, database):
     session.execute("CREATE TABLE copied (data text); CREATE TABLE counter (n int); INSERT INTO counter VALUES (0)")
     session.execute("SELECT count(*) FROM pg_logical_slot_get_changes('s', NULL, NULL)")
@@ -230,6 +237,7 @@ def test_a_replay_gets_the_consumed_changes_again(session, database):
     assert sorted(keys(data for (data,) in rows(session, "SELECT data FROM copied"))) == [1, 2]
 
 
+@pytest.mark.long
 def test_a_slot_belongs_to_its_database_and_a_temporary_one_to_its_session(session, node):
     session.execute("CREATE DATABASE with_slots")
     with connect(node.url("with_slots")) as owner:
@@ -244,6 +252,7 @@ def test_a_slot_belongs_to_its_database_and_a_temporary_one_to_its_session(sessi
     assert of_slot(session, "slot_name", "kept") is None
 
 
+@pytest.mark.long
 def test_p6_an_abandoned_slot_expires(session, database):
     session.execute("SET idle_replication_slot_timeout = '200ms'")
     session.execute("SELECT pg_create_logical_replication_slot('old', 'test_decoding')")
@@ -258,6 +267,7 @@ def test_p6_an_abandoned_slot_expires(session, database):
         client.run("DROP_REPLICATION_SLOT old")
 
 
+@pytest.mark.long
 def test_a_stream_outlives_the_timeout_and_recovers(session, database):
     with Replication(database, options="-c idle_replication_slot_timeout=3s") as client:
         client.start()
@@ -268,6 +278,7 @@ def test_a_stream_outlives_the_timeout_and_recovers(session, database):
         eventually(lambda: of_slot(session, "wal_status") == "reserved")
 
 
+@pytest.mark.long
 def test_privileges(secure_node):
     with connect(secure_node.url()) as root, connect(secure_node.url(user="ann", password="pencil")) as ann:
         root.execute("SELECT pg_create_logical_replication_slot('guarded', 'test_decoding', true)")
@@ -288,6 +299,7 @@ def test_privileges(secure_node):
         root.execute("DROP ROLE feed")
 
 
+@pytest.mark.long
 def test_commands_are_audited(start_cluster, tmp_path):
     def records():
         lines = (tmp_path / "audit").read_text().split("\n")[:-1]
@@ -301,6 +313,7 @@ def test_commands_are_audited(start_cluster, tmp_path):
     assert records() == [("ddl", "CREATE_REPLICATION_SLOT", None), ("ddl", "DROP_REPLICATION_SLOT", "42704"), ("read", "START_REPLICATION", None)]
 
 
+@pytest.mark.long
 def test_p4_the_snapshot_of_a_slot_has_the_rows_of_a_table_that_was_emptied_long_ago(single):
     url = single("--gc-ttl", "1s").url()
     with connect(url) as session, Replication(url) as exporter:
@@ -314,6 +327,7 @@ def test_p4_the_snapshot_of_a_slot_has_the_rows_of_a_table_that_was_emptied_long
             assert rows(session, "SELECT id FROM t") == [(1,)]
 
 
+@pytest.mark.long
 def test_p2_snapshot_and_stream_have_each_row_once(session, database):
     def write():
         with connect(database) as writer:
@@ -340,6 +354,7 @@ def test_p2_snapshot_and_stream_have_each_row_once(session, database):
         assert changes(session, slot=slot) == list(range(highest + 1, last + 1))
 
 
+@pytest.mark.long
 def test_p3_a_stream_confirms_no_more_than_it_has_sent(session, database):
     insert(session, 1)
     with Replication(database, application_name="reader") as client:
@@ -360,6 +375,7 @@ def test_p3_a_stream_confirms_no_more_than_it_has_sent(session, database):
         assert client.run("IDENTIFY_SYSTEM")[1::2] == ["1", session.info.dbname]
 
 
+@pytest.mark.long
 def test_p5_other_publications_do_not_move_a_position(session):
     def read(verb, names, limit="NULL"):
         query = f"""SELECT data FROM pg_logical_slot_{verb}_binary_changes('p', NULL, {limit}, 'proto_version', '1', 'publication_names', '{names}')
@@ -379,6 +395,7 @@ def test_p5_other_publications_do_not_move_a_position(session):
     assert sqlstate(session, "SELECT pg_logical_slot_get_changes('p', NULL, NULL, 'proto_version', '1', 'publication_names', 'few')") == "0A000"
 
 
+@pytest.mark.long
 def test_a_publication_may_be_missing_in_the_history_but_not_at_present(session, database):
     def next_key(client):
         return int(client.until(lambda kind, _, data: kind == "w" and data[:1] == b"I")[-1][2][13:])
@@ -400,6 +417,7 @@ def test_a_publication_may_be_missing_in_the_history_but_not_at_present(session,
         assert (next_key(client), next_key(client)) == (2, 4)
 
 
+@pytest.mark.long
 def test_bad_commands_leave_the_connection_usable(session, database):
     with pytest.raises(psycopg.OperationalError, match="physical replication is not supported"):
         connect(database, replication="true")
@@ -426,6 +444,7 @@ def test_bad_commands_leave_the_connection_usable(session, database):
         assert client.failure() == "08P01"
 
 
+@pytest.mark.long
 def test_how_the_server_ends_a_stream(session, database):
     with Replication(database) as client, Replication(database) as waiter, ThreadPoolExecutor(1) as threads:
         client.start()
@@ -444,6 +463,7 @@ def test_how_the_server_ends_a_stream(session, database):
     assert of_slot(session, "slot_name") is None
 
 
+@pytest.mark.long
 def test_a_client_that_does_not_read_times_out(session, database):
     session.execute("CREATE TABLE wide AS SELECT i, repeat('x', 1 << 20) FROM generate_series(1, 24) i")
     with Replication(database, options="-c wal_sender_timeout=2s") as client:
@@ -451,6 +471,7 @@ def test_a_client_that_does_not_read_times_out(session, database):
         eventually(lambda: not of_slot(session, "active"), 20)
 
 
+@pytest.mark.long
 def test_p1_slots_after_the_loss_of_their_node(three_nodes):
     first, second, third = three_nodes.servers
     with connect(three_nodes.url_at(second)) as session, Replication(three_nodes.url_at(first)) as client, connect(three_nodes.url_at(first)) as owner:

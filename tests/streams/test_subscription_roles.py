@@ -1,7 +1,8 @@
 """A subscription belongs to a superuser, but the code of a table runs as the table's owner."""
 
-from conftest import eventually
+import pytest
 
+from harness import eventually
 from streams.subscription import await_copied
 
 TABLES = """
@@ -18,6 +19,7 @@ ALTER TABLE seen OWNER TO tenant
 """
 
 
+@pytest.mark.long
 def test_defaults_and_triggers_run_as_the_owner_of_the_table(one_node, postgres):
     [(database,)] = one_node.run("SELECT current_database()")
     one_node.run(f'CREATE ROLE tenant; ALTER DATABASE "{database}" SET enforce_privileges = on; {TABLES}')

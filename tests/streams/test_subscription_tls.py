@@ -4,10 +4,10 @@ import subprocess
 
 import psycopg
 import pytest
-from conftest import eventually, holdfast
 from psycopg.conninfo import make_conninfo
 
-from streams.postgres import USER
+from harness import eventually, holdfast
+from harness.postgres import USER
 
 P256 = "ec -pkeyopt ec_paramgen_curve:P-256"
 HOST = "db.shop.test"
@@ -107,7 +107,7 @@ def publisher(postgres, one_node):
     return Publisher(postgres, one_node)
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", [kind if kind == "version-1" else pytest.param(kind, marks=pytest.mark.long) for kind in KINDS])
 def test_kinds_of_certificates(publisher, kind):
     publisher.serve(*KINDS[kind])
     root = "server.crt" if kind == "its-own-authority" else "ca.crt"
@@ -115,6 +115,7 @@ def test_kinds_of_certificates(publisher, kind):
     publisher.compare(root, "stranger.crt")
 
 
+@pytest.mark.long
 def test_forgeries_are_refused(publisher):
     for kind, certificates in FORGERIES.items():
         publisher.serve(*certificates)
@@ -122,6 +123,7 @@ def test_forgeries_are_refused(publisher):
             assert (client("require"), client("verify-ca", sslrootcert="ca.crt")) == ("tls", "refused"), kind
 
 
+@pytest.mark.long
 def test_an_expired_certificate(publisher):
     publisher.issue("server")
     publisher.openssl("req -new -config /dev/null -key server.key -subj /CN=old -out request")
@@ -131,6 +133,7 @@ def test_an_expired_certificate(publisher):
     publisher.compare("ca.crt")
 
 
+@pytest.mark.long
 def test_rules_that_allow_only_one_way(publisher):
     for way in ("hostssl", "hostnossl"):
         (publisher.folder / "pg_hba.conf").write_text(f"{way} all all 127.0.0.0/8 trust\n")
@@ -139,6 +142,7 @@ def test_rules_that_allow_only_one_way(publisher):
     assert "has fallen back to clear text" in publisher.subscriber.servers[0].log.read_text()
 
 
+@pytest.mark.long
 def test_a_client_certificate_of_version_1(publisher):
     (publisher.folder / "pg_hba.conf").write_text("hostssl all all 127.0.0.0/8 cert\n")
     publisher.issue("client", subject="root")
@@ -149,6 +153,7 @@ def test_a_client_certificate_of_version_1(publisher):
     assert status == 0 and "42" in said, said
 
 
+@pytest.mark.long
 def test_what_only_openssl_supports_never_leads_to_clear_text(publisher):
     publisher.serve({"key": "ec -pkeyopt ec_paramgen_curve:P-521"})
     publisher.compare()
@@ -157,6 +162,7 @@ def test_what_only_openssl_supports_never_leads_to_clear_text(publisher):
     assert (publisher.libpq("prefer"), publisher.subscription("prefer")) == ("tls", "refused")
 
 
+@pytest.mark.long
 def test_the_shell_keeps_a_required_mode_in_any_spelling(one_node):
     host, port = one_node.servers[0].sql_addr.split(":")
     status, said = holdfast("sql", "--url", f"host={host} port={port} user=root dbname=holdfast sslmode = require", "-e", "SELECT 1")

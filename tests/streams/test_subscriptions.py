@@ -7,11 +7,11 @@ import subprocess
 
 import psycopg
 import pytest
-from conftest import eventually, make_certs
-from docs.manual import blocks
 
+from docs.manual import blocks
+from harness import Certs, eventually
+from harness.postgres import program
 from streams.database import Database, await_equal
-from streams.postgres import program
 from streams.subscription import await_copied
 
 
@@ -100,6 +100,7 @@ def answers(database):
     return said
 
 
+@pytest.mark.long
 def test_statements_are_answered_as_in_postgresql(one_node, postgres):
     assert answers(one_node) == answers(postgres)
 
@@ -135,6 +136,7 @@ CHANGES = """
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("options", ["copy_data", "binary"])
 def test_each_kind_of_change_arrives(one_node, postgres, options):
     both(postgres, one_node, TABLES)
@@ -174,6 +176,7 @@ def test_the_tables_may_differ(one_node, postgres):
     assert (one_node.rows("low"), one_node.rows("high")) == ([], [(11, 5)])
 
 
+@pytest.mark.long
 def test_a_conflict_stops_it_until_skip(one_node, postgres):
     both(postgres, one_node, "CREATE TABLE t (id int PRIMARY KEY)")
     one_node.run("INSERT INTO t VALUES (3)")
@@ -191,6 +194,7 @@ def test_a_conflict_stops_it_until_skip(one_node, postgres):
     assert one_node.value("SELECT subskiplsn::text FROM pg_subscription") == "0/0"
 
 
+@pytest.mark.long
 def test_a_failed_copy_removes_only_its_own_rows_and_stops_no_other_table(one_node, postgres):
     postgres.run("CREATE TABLE t AS SELECT generate_series(1, 5000) AS n; CREATE TABLE u (id int PRIMARY KEY)")
     one_node.run("CREATE TABLE t (n int CONSTRAINT small CHECK (n < 4500)); CREATE TABLE u (id int PRIMARY KEY); INSERT INTO t VALUES (7)")
@@ -203,6 +207,7 @@ def test_a_failed_copy_removes_only_its_own_rows_and_stops_no_other_table(one_no
     assert sorted(one_node.rows("t")) == sorted([(7,), (8,), *postgres.rows("t")])
 
 
+@pytest.mark.long
 def test_a_failed_copy_does_not_look_for_its_rows_by_another_key(one_node, postgres):
     postgres.run("CREATE TABLE t AS SELECT generate_series(1, 3000) AS n")
     one_node.run("CREATE TABLE t (n int CONSTRAINT own_key PRIMARY KEY); INSERT INTO t VALUES (2500)")
@@ -217,6 +222,7 @@ def test_a_failed_copy_does_not_look_for_its_rows_by_another_key(one_node, postg
     await_equal(postgres, one_node, "t")
 
 
+@pytest.mark.long
 def test_a_table_that_the_publisher_rewrites_before_its_turn_keeps_its_rows(one_node, postgres):
     both(postgres, one_node, "CREATE TABLE early (id int PRIMARY KEY); CREATE TABLE late (id int PRIMARY KEY)")
     postgres.run("INSERT INTO early VALUES (1); INSERT INTO late VALUES (2)")
@@ -229,6 +235,7 @@ def test_a_table_that_the_publisher_rewrites_before_its_turn_keeps_its_rows(one_
     assert one_node.rows("late") == [(2,)]
 
 
+@pytest.mark.long
 def test_a_large_transaction_and_a_local_lock_outlast_the_timeout_of_the_publisher(one_node, start_postgres):
     postgres = start_postgres(wal_sender_timeout="2s")
     both(postgres, one_node, "CREATE TABLE t (id int PRIMARY KEY, filler text); INSERT INTO t VALUES (0)")
@@ -247,6 +254,7 @@ def test_a_large_transaction_and_a_local_lock_outlast_the_timeout_of_the_publish
     assert one_node.value("SELECT filler FROM t WHERE id = 0") == "changed"
 
 
+@pytest.mark.long
 def test_refresh_jobs_and_drop(one_node, postgres):
     both(postgres, one_node, "CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE later (n int)")
     subscribe(postgres, one_node, "TABLE t")
@@ -276,6 +284,7 @@ def test_refresh_jobs_and_drop(one_node, postgres):
     eventually(lambda: one_node.value("SELECT count(*) FROM holdfast_jobs WHERE kind = 'SUBSCRIPTION' AND ended IS NULL") == 0)
 
 
+@pytest.mark.long
 def test_logins_and_their_passwords(start_cluster, postgres):
     [server] = postgres.servers
     copy = start_cluster(1, "--log-min-duration-statement", "0s", "--allowed-destinations", server.sql_addr)
@@ -306,9 +315,10 @@ def test_logins_and_their_passwords(start_cluster, postgres):
 
 @pytest.fixture
 def secure(start, tmp_path):
-    return start(certs=make_certs(tmp_path / "certs"))
+    return start(certs=Certs(tmp_path / "certs"))
 
 
+@pytest.mark.long
 def test_another_holdfast_publishes_over_tls(one_node, secure):
     with psycopg.connect(secure.url(), autocommit=True) as source:
         source.execute("CREATE USER mover SUPERUSER PASSWORD 'hush'")
@@ -325,6 +335,7 @@ def test_another_holdfast_publishes_over_tls(one_node, secure):
         one_node.run("DROP SUBSCRIPTION s")
 
 
+@pytest.mark.long
 def test_only_superusers_create_and_see_connections(secure):
     with psycopg.connect(secure.url(), autocommit=True) as session:
         create = f"CREATE SUBSCRIPTION guarded CONNECTION 'postgres://{secure.sql_addr}' PUBLICATION p"
@@ -340,6 +351,7 @@ def test_only_superusers_create_and_see_connections(secure):
                 session.execute(statement)
 
 
+@pytest.mark.long
 def test_the_commands_of_the_page_move_in_and_back(one_node, postgres):
     start, *steps = [block.text for block in blocks("start/moving-without-downtime.md") if block.language == "sh"]
     start = re.sub(r"(?m)^(OLD|NEW)=.*\n", "", start)

@@ -5,7 +5,7 @@ import re
 import subprocess
 import sys
 
-from conftest import shared
+import pytest
 
 
 def run(*arguments, timeout=900):
@@ -16,12 +16,14 @@ def run(*arguments, timeout=900):
     return tuple(map(int, total.groups())), done.stdout
 
 
-def test_hermitage(database):
+@pytest.mark.long
+def test_hermitage(database, shared):
     (passed, failed, total), out = run(shared("suites", "hermitage"), database)
     assert (passed, failed, total) == (16, 0, 16), out
 
 
-def test_hermitage_at_read_committed_permits_what_postgresql_does(database, monkeypatch):
+@pytest.mark.long
+def test_hermitage_at_read_committed_permits_what_postgresql_does(database, monkeypatch, shared):
     monkeypatch.setenv("PGOPTIONS", "-c isolation_levels=postgresql")
     _, out = run(shared("suites", "hermitage"), database, "--level", "read committed")
     verdicts = dict(re.findall(r"^(\S+) +\d/\d/1 +\S+ (prevented|allowed);", out, re.MULTILINE))
@@ -44,11 +46,13 @@ runpy.run_path(tool, run_name="__main__")
 """
 
 
-def test_hermitage_over_two_ranges(database):
+@pytest.mark.long
+def test_hermitage_over_two_ranges(database, shared):
     (passed, failed, total), out = run("-c", APART, shared("suites", "hermitage"), database)
     assert (passed, failed, total) == (16, 0, 16), out
 
 
-def test_sqllogictest(database):
+@pytest.mark.long
+def test_sqllogictest(database, shared):
     (passed, failed, total), out = run(shared("suites", "sqllogictest"), database, "--files", "select1.test", "select2.test", "select3.test")
     assert failed == 0 and total > 3000, out

@@ -7,8 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 import psycopg
 import pytest
-from conftest import eventually, holdfast, psql
 from opentelemetry.proto.collector.trace.v1 import trace_service_pb2, trace_service_pb2_grpc
+
+from harness import eventually, holdfast, psql
 
 
 def values(attributes):
@@ -62,6 +63,7 @@ def traces(node, outcome):
     return sum(value for name, value in node.metrics().items() if name.endswith(f'sql_traces_total{{outcome="{outcome}"}}'))
 
 
+@pytest.mark.long
 def test_standard_variables_and_sampled_transactions(start, collector, monkeypatch):
     monkeypatch.setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.url)
     monkeypatch.setenv("OTEL_EXPORTER_OTLP_HEADERS", "tenant=shop")
@@ -76,6 +78,7 @@ def test_standard_variables_and_sampled_transactions(start, collector, monkeypat
     assert (collector.resource["service.name"], collector.headers["tenant"]) == ("orders-db", "shop")
 
 
+@pytest.mark.long
 def test_a_collector_that_hangs_delays_neither_statements_nor_the_stop(start, collector):
     collector.answering.clear()
     node = start(flags=["--otlp-endpoint", collector.url, "--trace-sample-ratio", "1"])
@@ -90,6 +93,7 @@ def test_a_collector_that_hangs_delays_neither_statements_nor_the_stop(start, co
     assert time.monotonic() - began < 5
 
 
+@pytest.mark.long
 def test_a_collector_that_fails_causes_one_warning(start, collector):
     collector.refusing = True
     node = start(flags=["--otlp-endpoint", collector.url, "--trace-sample-ratio", "1"])
@@ -106,6 +110,7 @@ def test_a_collector_that_fails_causes_one_warning(start, collector):
     assert node.log.read_text().count("cannot export traces") == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("flag, value", [
     ("--otlp-endpoint", "https://127.0.0.1:1"), ("--otlp-endpoint", "a b"), ("--otlp-endpoint", ""),
     ("--trace-sample-ratio", "1.5"), ("--trace-sample-ratio", "NaN"),

@@ -1,16 +1,17 @@
 """The slow-statement log and the traces of three nodes."""
 
+import contextlib
 import json
 import secrets
 import threading
 
 import psycopg
 import pytest
-from conftest import Founder, eventually, holdfast, psql
 from psycopg.rows import dict_row
 from test_exporter import Collector, values
 
-from chaos.cluster import RPC_PORTS, own_host
+import harness
+from harness import eventually, holdfast, psql
 
 PARTS = ["parse", "plan", "lock_wait", "replication", "disk", "ranges", "network", "unanswered", "gateway"]
 PARENT = "b7ad6b7169203331"
@@ -19,27 +20,13 @@ PARENT = "b7ad6b7169203331"
 class Observed:
     """Three nodes with a collector. One node leads all ranges."""
 
-    def __init__(self, directory):
-        self.collector = Collector()
-        addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
-        flags = ["--log-json", "--log-min-duration-statement", "1h",
-                 "--otlp-endpoint", self.collector.url, "--trace-sample-ratio", "0"]
-        self.nodes = [Founder(directory / f"node{i}", "--rpc-addr", addr, "--join", ",".join(addrs),
-                              "--bootstrap-expect", "3", "--locality", f"zone=z{i}", flags=flags)
-                      for i, addr in enumerate(addrs)]
-
-    def prepare(self):
-        for node in self.nodes:
-            node.await_ready()
-        listed = [line.split() for line in holdfast("node", "ls", "--rpc-addr", self.nodes[0].rpc_addr)[1].splitlines()[1:]]
-        for node in self.nodes:
-            node.id = next(int(line[0]) for line in listed if line[-1] == node.rpc_addr)
+    def __init__(self, nodes, collector):
+        self.nodes = nodes
+        self.collector = collector
         psql(self.nodes[0].url(), "-c", "CREATE TABLE t (k int PRIMARY KEY, v text)",
              "-c", "INSERT INTO t SELECT generate_series(1, 9), ''")
         # Otherwise leaders move after a split.
-        here = f"lease_preferences = '[[+zone=z{self.nodes.index(self.leaseholder())}]]'"
-        for zone in ("default", "system"):
-            psql(self.nodes[0].url(), "-c", f"ALTER RANGE {zone} CONFIGURE ZONE USING {here}")
+        nodes.pin_leases()
 
     def leaseholder(self):
         with psycopg.connect(self.nodes[0].url(), row_factory=dict_row) as c:
@@ -62,16 +49,12 @@ class Observed:
 
 
 @pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    cluster = Observed(tmp_path_factory.mktemp("observed"))
-    try:
-        cluster.prepare()
-        yield cluster
-    finally:
-        for node in cluster.nodes:
-            node.kill()
-        cluster.collector.close()
-    assert [line for node in cluster.nodes for line in node.panics()] == []
+def observed(tmp_path_factory):
+    with contextlib.closing(Collector()) as collector:
+        flags = ["--log-json", "--log-min-duration-statement", "1h", "--otlp-endpoint", collector.url, "--trace-sample-ratio", "0"]
+        zones = ["zone=z0", "zone=z1", "zone=z2"]
+        with harness.cluster(3, flags=flags, localities=zones, folder=tmp_path_factory.mktemp("observed")) as nodes:
+            yield Observed(nodes, collector)
 
 
 def connect(node, slow=None, **settings):
@@ -94,18 +77,19 @@ def slow(node, c):
     return [record for record in records if record["session"] == c.info.backend_pid]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("where", ["leaseholder", "follower"])
-def test_one_trace_leads_from_the_client_to_raft(cluster, where):
-    gateway, leaseholder = getattr(cluster, where)(), cluster.leaseholder()
+def test_one_trace_leads_from_the_client_to_raft(observed, where):
+    gateway, leaseholder = getattr(observed, where)(), observed.leaseholder()
     trace, parent = traceparent()
     with connect(gateway) as c:
         c.execute(f"UPDATE t SET v = %s WHERE k = 1 /*action='{where}',traceparent='{parent}'*/", ["private"])
-    eventually(lambda: any(span.trace_id.hex() == trace for span in cluster.collector.spans))
-    spans = [span for span in cluster.collector.spans if span.trace_id.hex() == trace]
+    eventually(lambda: any(span.trace_id.hex() == trace for span in observed.collector.spans))
+    spans = [span for span in observed.collector.spans if span.trace_id.hex() == trace]
     [root] = [span for span in spans if span.parent_span_id.hex() == PARENT]
     assert (root.name, values(root.attributes)["db.query.text"]) == ("UPDATE", "UPDATE t SET v = $1 WHERE k = 1")
-    assert len(cluster.paths(root)) + 1 == len(spans) == len({span.span_id for span in spans})
-    paths = dict(cluster.paths(root))
+    assert len(observed.paths(root)) + 1 == len(spans) == len({span.span_id for span in spans})
+    paths = dict(observed.paths(root))
     assert {"sql.parse", "sql.plan"} <= paths.keys()
     request = "txn.commit/range.request" if where == "leaseholder" else "txn.commit/rpc.call/range.request"
     assert values(root.attributes)["holdfast.node"] == gateway.id
@@ -116,9 +100,10 @@ def test_one_trace_leads_from_the_client_to_raft(cluster, where):
     assert "private" not in str(spans)
 
 
-def test_the_sources_of_a_parent_and_their_order(cluster):
+@pytest.mark.long
+def test_the_sources_of_a_parent_and_their_order(observed):
     (named, name), (chosen, setting), (commented, comment) = traceparent(), traceparent(), traceparent()
-    with connect(cluster.follower(), application_name=f"shop {name}") as c:
+    with connect(observed.follower(), application_name=f"shop {name}") as c:
         c.execute(f"SELECT 'constant', $$/*traceparent='{comment}'*/$$")
         c.execute(f"SET traceparent = '{setting}'")
         c.execute("SELECT 'setting'")
@@ -127,14 +112,15 @@ def test_the_sources_of_a_parent_and_their_order(cluster):
         c.execute(f"/*traceparent='{comment}'*/ SELECT 'comment'")
         with pytest.raises(psycopg.errors.InvalidParameterValue):
             c.execute("SET traceparent = '00-12'")
-    found = [cluster.collector.statement(f"'{text}'").trace_id.hex() for text in ("constant", "setting", "malformed", "comment")]
+    found = [observed.collector.statement(f"'{text}'").trace_id.hex() for text in ("constant", "setting", "malformed", "comment")]
     assert found == [named, chosen, chosen, commented]
-    assert cluster.collector.statements("'unsampled'") == []
+    assert observed.collector.statements("'unsampled'") == []
 
 
-def test_a_commit_over_two_ranges_continues_the_trace_of_its_transaction(cluster):
+@pytest.mark.long
+def test_a_commit_over_two_ranges_continues_the_trace_of_its_transaction(observed):
     trace, parent = traceparent()
-    with connect(cluster.follower()) as c:
+    with connect(observed.follower()) as c:
         c.execute("CREATE TABLE wide (k int PRIMARY KEY)")
         c.execute("ALTER TABLE wide SPLIT AT VALUES (10)")
         with c.transaction():
@@ -142,21 +128,22 @@ def test_a_commit_over_two_ranges_continues_the_trace_of_its_transaction(cluster
         c.execute("SELECT 'afterwards'")
         with pytest.raises(psycopg.errors.DivisionByZero):
             c.execute(f"SELECT 1 / 0 /*traceparent='{parent}'*/")
-    failed = cluster.collector.statement("1 / 0")
+    failed = observed.collector.statement("1 / 0")
     assert (failed.status.code, failed.status.message) == (failed.status.STATUS_CODE_ERROR, "22012")
-    assert cluster.collector.statements("'afterwards'") == []
-    [commit] = [span for span in cluster.collector.statements("COMMIT") if span.trace_id.hex() == trace]
-    quorums = [values(span.attributes) for path, span in cluster.paths(commit) if path.endswith("raft.quorum")]
+    assert observed.collector.statements("'afterwards'") == []
+    [commit] = [span for span in observed.collector.statements("COMMIT") if span.trace_id.hex() == trace]
+    quorums = [values(span.attributes) for path, span in observed.paths(commit) if path.endswith("raft.quorum")]
     assert len({span["holdfast.range"] for span in quorums if span["holdfast.request"] == "Prepare"}) == 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("limit, failure, part", [
     ("lock_timeout", "55P03", "lock_wait_ms"),
     # The gateway gives up, so it never hears what the leaseholder has waited for.
     ("statement_timeout", "57014", "unanswered_ms"),
 ])
-def test_a_wait_that_ends_with_a_timeout(cluster, limit, failure, part):
-    node = cluster.follower()
+def test_a_wait_that_ends_with_a_timeout(observed, limit, failure, part):
+    node = observed.follower()
     with connect(node) as holder, connect(node, slow=250) as c, holder.transaction():
         holder.execute("SELECT * FROM t WHERE k = 2 FOR UPDATE")
         c.execute(f"SET {limit} = 600")
@@ -166,8 +153,9 @@ def test_a_wait_that_ends_with_a_timeout(cluster, limit, failure, part):
     assert record["sqlstate"] == failure and record[part] > 300, record
 
 
-def test_the_log_shows_a_lock_wait_at_another_node(cluster):
-    node, leaseholder = cluster.follower(), cluster.leaseholder()
+@pytest.mark.long
+def test_the_log_shows_a_lock_wait_at_another_node(observed):
+    node, leaseholder = observed.follower(), observed.leaseholder()
     with connect(leaseholder) as holder, connect(node, slow=1000, application_name="shop") as c:
         waiter = threading.Thread(target=c.execute, args=["UPDATE t SET v = v || 'b' WHERE k = 3"])
         with holder.transaction():
@@ -181,14 +169,15 @@ def test_the_log_shows_a_lock_wait_at_another_node(cluster):
     assert (record["user"], record["database"], record["application"]) == ("root", "holdfast", "shop")
     assert record["plan"].startswith("Update on t") and "t_pkey" in record["plan"]
     # A slow statement has a trace, although the sample ratio is 0.
-    root = cluster.collector.statement("v || 'b'")
+    root = observed.collector.statement("v || 'b'")
     assert root.trace_id.hex() == record["trace_id"]
-    waits = [span for path, span in cluster.paths(root) if path.endswith("rpc.call/range.request/lock.wait")]
+    waits = [span for path, span in observed.paths(root) if path.endswith("rpc.call/range.request/lock.wait")]
     assert {values(span.attributes)["holdfast.node"] for span in waits} == {leaseholder.id}
 
 
-def test_the_log_counts_retries(cluster):
-    node = cluster.follower()
+@pytest.mark.long
+def test_the_log_counts_retries(observed):
+    node = observed.follower()
     with connect(node) as other, connect(node, slow=0) as c:
         with c.transaction():
             c.execute("SELECT count(*) FROM t WHERE v IS NULL")
@@ -198,8 +187,9 @@ def test_the_log_counts_retries(cluster):
             ("BEGIN", 0), ("SELECT", 0), ("UPDATE", 0), ("COMMIT", 1)]
 
 
-def test_a_copy_counts_until_its_data_ends_and_its_commit_is_logged(cluster):
-    node = cluster.follower()
+@pytest.mark.long
+def test_a_copy_counts_until_its_data_ends_and_its_commit_is_logged(observed):
+    node = observed.follower()
 
     def count(name):
         wanted = f'sql_statement_duration_seconds_count{{class="{name}"}}'
@@ -222,8 +212,9 @@ def test_a_copy_counts_until_its_data_ends_and_its_commit_is_logged(cluster):
     assert commit["disk_ms"] > 0
 
 
-def test_a_custom_plan_is_logged_without_the_values_of_its_parameters(cluster):
-    node = cluster.follower()
+@pytest.mark.long
+def test_a_custom_plan_is_logged_without_the_values_of_its_parameters(observed):
+    node = observed.follower()
     with connect(node, slow=0) as c:
         c.execute("CREATE TABLE cards (id int PRIMARY KEY, pin int, owner text); CREATE INDEX ON cards (owner)")
         c.execute("SELECT * FROM cards WHERE owner LIKE %s AND pin = %s", ["Ottilie%", 918273])
@@ -231,8 +222,9 @@ def test_a_custom_plan_is_logged_without_the_values_of_its_parameters(cluster):
     assert "cards_owner_idx" in plan and "Ottili" not in plan and "918273" not in plan
 
 
-def test_no_secret_reaches_the_log_or_a_span(cluster):
-    node = cluster.follower()
+@pytest.mark.long
+def test_no_secret_reaches_the_log_or_a_span(observed):
+    node = observed.follower()
     with connect(node, slow=0) as c:
         c.execute("CREATE ROLE bob LOGIN PASSWORD 'hunter2'")
         c.execute("CREATE TABLE users (id int PRIMARY KEY, password text)")
@@ -248,29 +240,31 @@ def test_no_secret_reaches_the_log_or_a_span(cluster):
                 c.execute(wrong)
         c.execute(f"SELECT 'the end', '{'ü' * 5000}'")
         records = slow(node, c)
-    cluster.collector.statement("the end")
+    observed.collector.statement("the end")
     assert len(records) == 12 and len(records[-1]["statement"].encode()) < 4200
     assert records[0]["statement"] == "CREATE ROLE bob LOGIN PASSWORD '<redacted>'"
     assert "Filter: (password = '<redacted>'" in records[4]["plan"]
-    assert "hunter2" not in node.log.read_text() + str(cluster.collector.spans)
+    assert "hunter2" not in node.log.read_text() + str(observed.collector.spans)
 
 
-def test_no_key_of_a_backup_reaches_another_node_the_log_or_an_error(cluster):
-    node, shown = cluster.follower(), ""
+@pytest.mark.long
+def test_no_key_of_a_backup_reaches_another_node_the_log_or_an_error(observed):
+    node, shown = observed.follower(), ""
     source = "'nodelocal://1/none?AWS_SECERT=hunter3' WITH encryption_passphrase = 'hunter3'"
-    with connect(node, slow=0) as c, connect(cluster.leaseholder()) as other:
+    with connect(node, slow=0) as c, connect(observed.leaseholder()) as other:
         for wrong in (f"SHOW BACKUP LATEST IN {source}", f"SELECT 1; BACKUP INTO {source}", f"BACKUP {source}", f"BACKUP INTO {source[:-1]}"):
             with pytest.raises(psycopg.Error) as failure:
                 c.execute(wrong)
             shown += str(failure.value) + str(other.execute("SELECT query FROM pg_stat_activity").fetchall())
         c.execute("SELECT 'after the backups'")
-    cluster.collector.statement("after the backups")
+    observed.collector.statement("after the backups")
     assert "BACKUP INTO 'nodelocal://1/none?<redacted>'" in shown
-    assert "hunter3" not in shown + node.log.read_text() + str(cluster.collector.spans)
+    assert "hunter3" not in shown + node.log.read_text() + str(observed.collector.spans)
 
 
-def test_who_sets_the_limit(cluster):
-    node = cluster.follower()
+@pytest.mark.long
+def test_who_sets_the_limit(observed):
+    node = observed.follower()
 
     def limit(*names, **settings):
         return psql(node.url(*names, **settings), "-c", "SHOW log_min_duration_statement").strip()
@@ -292,8 +286,9 @@ def test_who_sets_the_limit(cluster):
     assert logged[0] == "SELECT 2 / 0" and "SELECT 'quick'" not in logged
 
 
-def test_the_filter_of_all_nodes_changes(cluster):
-    at = ["--all", "--rpc-addr", cluster.nodes[0].rpc_addr]
+@pytest.mark.long
+def test_the_filter_of_all_nodes_changes(observed):
+    at = ["--all", "--rpc-addr", observed.nodes[0].rpc_addr]
     for change, expected in [(["info,txn=debug"], "info,txn=debug"), (["--reset"], "info,openraft=error")]:
         assert holdfast("node", "log-level", *change, *at) == (0, "".join(f"node {id}: {expected}\n" for id in (1, 2, 3)))
-        assert all(f'"to":"{expected}"' in node.log.read_text() for node in cluster.nodes)
+        assert all(f'"to":"{expected}"' in node.log.read_text() for node in observed.nodes)

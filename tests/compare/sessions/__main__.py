@@ -6,37 +6,20 @@ import contextlib
 import itertools
 import math
 import os
-import pathlib
 import random
 import sys
-import tempfile
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from psycopg.conninfo import make_conninfo
 
-from conftest import Cluster
+import harness
 
 from ..database import new_database
 from .generate import schedule
 from .judge import Difference, Servers
 from .play import Server
-
-
-@contextlib.contextmanager
-def new_cluster() -> Iterator[list[str]]:
-    """Three nodes; the URL of each."""
-    with tempfile.TemporaryDirectory(prefix="holdfast-compare-") as directory:
-        cluster = Cluster(pathlib.Path(directory), 3)
-        try:
-            yield [node.url() for node in cluster.nodes]
-        finally:
-            cluster.close()
-            for node in cluster.nodes:
-                node.kill()
-            if panics := [line for node in cluster.nodes for line in node.panics()]:
-                sys.exit("\n".join(panics))
 
 
 def search(databases: list[Servers], seeds: Iterator[int], seconds: float, shrinks: bool) -> int:
@@ -76,7 +59,7 @@ def main() -> int:
     if not options.self_check and not os.environ.get("HOLDFAST_BIN"):
         parser.error("HOLDFAST_BIN names no binary")
     with contextlib.ExitStack() as stack:
-        urls = [options.postgres] if options.self_check else stack.enter_context(new_cluster())
+        urls = [options.postgres] if options.self_check else stack.enter_context(harness.cluster(3)).urls()
         databases = []
         for job in range(options.jobs):
             name = f"holdfast_sessions_{os.getpid()}_{job}"

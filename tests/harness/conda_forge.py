@@ -1,20 +1,17 @@
 """Installs programs that Debian lacks from conda-forge, once, outside the checkout."""
 
 import fcntl
-import os
 import pathlib
 import shutil
 import subprocess
 
-
-class Missing(Exception):
-    """The programs are not installed, and there is no way to install them."""
+from .commands import cache_dir
+from .errors import Missing
 
 
 def install(folder: str, packages: list[str], programs: str) -> pathlib.Path:
     """The directory with the programs of these packages, below a folder of the cache. `programs` names them for people."""
-    cache = pathlib.Path(os.environ.get("HOLDFAST_CACHE", pathlib.Path.home() / ".cache/holdfast"))
-    cache.mkdir(parents=True, exist_ok=True)
+    cache = cache_dir()
     prefix = cache / folder
     wanted, installed = " ".join(packages), prefix / "installed"
     with open(cache / f"{folder}.lock", "w") as lock:

@@ -1,14 +1,19 @@
-"""A real PostgreSQL that can publish and subscribe."""
+"""A real PostgreSQL to compare answers with, or as the other end of a stream."""
 
+import contextlib
 import os
+import pathlib
 import shutil
 import signal
 import subprocess
+import tempfile
+from collections.abc import Iterator
 
 import psycopg
-from bench.servers import postgres_programs
-from chaos.cluster import RPC_PORTS, own_host
-from conftest import Node, eventually
+
+from .addresses import free_addr
+from .endpoints import SqlEndpoint
+from .waiting import eventually
 
 # It does not run as root.
 USER = "postgres" if os.geteuid() == 0 else None
@@ -30,56 +35,73 @@ SETTINGS = {
 HBA = "host all app 127.0.0.0/8 scram-sha-256\nhost all,replication all 127.0.0.0/8 trust\n"
 
 
-def program(name):
+@contextlib.contextmanager
+def temporary_postgres(**settings: object) -> Iterator["Postgres"]:
+    """Starts a server with these settings. It has its own directory, because the user postgres may not enter pytest's."""
+    with tempfile.TemporaryDirectory(prefix="holdfast-test-") as folder:
+        server = Postgres(pathlib.Path(folder), **settings)
+        try:
+            yield server
+        finally:
+            server.kill()
+
+
+def postgres_programs() -> pathlib.Path | None:
+    """The directory of initdb: Debian's for version 15, or for its newest version, or the one on the PATH."""
+    found = {path.parts[-3]: path.parent for path in pathlib.Path("/usr/lib/postgresql").glob("[0-9]*/bin/initdb")}
+    if found:
+        return found.get("15") or found[max(found, key=float)]
+    on_path = shutil.which("initdb")
+    return pathlib.Path(on_path).resolve().parent if on_path else None
+
+
+def program(name: str) -> pathlib.Path:
     programs = postgres_programs()
     assert programs, "PostgreSQL is not installed: run `cargo xtask setup`"
     return programs / name
 
 
-class Postgres:
+class Postgres(SqlEndpoint):
     """A server in an empty folder, with the superuser root. Like a `Node` it can be killed and started again; its address stays."""
 
-    certs = None
-
-    def __init__(self, folder, **settings):
+    def __init__(self, folder: pathlib.Path, **settings: object) -> None:
         self.folder, self.log = folder, folder / "log"
-        self.host, self.port = own_host(), next(RPC_PORTS)
-        self.sql_addr = f"{self.host}:{self.port}"
+        self.sql_addr = free_addr()
         # A change takes effect at the next start.
         self.settings = {**SETTINGS, "listen_addresses": self.host, "port": self.port, **settings}
         if USER:
             shutil.chown(folder, USER)
-        initdb = [program("initdb"), "-D", "data", "--no-sync", "--no-locale", "-E", "UTF8", "-U", "root"]
+        initdb = [str(program("initdb")), "-D", "data", "--no-sync", "--no-locale", "-E", "UTF8", "-U", "root"]
         done = subprocess.run(initdb, cwd=folder, user=USER, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         (folder / "data" / "pg_hba.conf").write_text(HBA)
         self.start()
 
-    def start(self):
+    def start(self) -> None:
         self.launch()
         self.await_ready()
 
-    def launch(self):
-        command = [program("postgres"), "-D", "data", *(f"--{name}={value}" for name, value in self.settings.items())]
+    def launch(self) -> None:
+        command = [str(program("postgres")), "-D", "data", *(f"--{name}={value}" for name, value in self.settings.items())]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, cwd=self.folder, user=USER, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
-    def await_ready(self):
-        def serves():
+    def await_ready(self) -> None:
+        def serves() -> bool:
             assert self.process.poll() is None, f"PostgreSQL has stopped: {self.log.read_text()[-2000:]}"
             return psycopg.pq.PGconn.ping(self.url().encode()) == psycopg.pq.Ping.OK
 
         eventually(serves)
 
-    def url(self, database="postgres", user="root", **settings):
-        return Node.url(self, database, user, **settings)
+    def url(self, database: str = "postgres", user: str = "root", **settings: object) -> str:
+        return super().url(database, user, **settings)
 
-    def kill(self):
+    def kill(self) -> None:
         """Without a checkpoint, as in a crash: slots forget their last acknowledgements."""
         self.process.send_signal(signal.SIGQUIT)
         self.process.wait()
 
-    def stop(self, timeout=60):
+    def stop(self, timeout: float = 60) -> int:
         """A fast shutdown, which waits until consumers have acknowledged everything; the exit status."""
         self.process.send_signal(signal.SIGINT)
         return self.process.wait(timeout)
