@@ -43,9 +43,9 @@ cargo xtask COMMAND
                 run golden files and rewrite what they expect; review the difference
   fuzz [TARGET [--seconds N]]
                 look for inputs that break TARGET, guided by coverage; without TARGET: which there are
-  sim --seeds N [--from M]
+  sim --seeds N [--from M] [--jobs N]
                 simulate clusters under faults, one for each seed, and check what their clients saw
-  sim --planted [--seeds N]
+  sim --planted [--only A,B] [--resume FILE] [--seeds N] [--jobs N]
                 see how many seeds it takes to find each known mistake
   sim --seed N [--events] [--log FILTER] [--faults A,B] [--workloads A,B] [--plant NAME]
                 one of them in detail

@@ -1,68 +1,94 @@
 //! `cargo xtask sim`: worlds of many seeds, one of them in detail, or a search for bugs that were planted.
 
+mod planted;
+mod runs;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 
+use self::runs::{Run, in_parallel};
 use crate::binary::{for_tests, optimised_sim};
-use crate::shell::{output, root, run as run_command};
-
-/// How many worlds a planted bug may take to be found, if nothing else is said.
-const BUDGET: u64 = 100;
+use crate::shell::{root, run as run_command};
 
 /// What is asked for. Everything else goes to the simulator.
+#[derive(Default)]
 struct Options {
     seeds: Option<u64>,
     from: u64,
+    /// The number of runs at a time.
+    jobs: usize,
     planted: bool,
+    /// The planted bugs to search for; all if it is empty.
+    only: Vec<String>,
+    /// A file with the planted bugs that have been found.
+    resume: Option<PathBuf>,
     optimised: bool,
+    /// A simulator that is built already.
+    binary: Option<PathBuf>,
     rest: Vec<String>,
 }
 
-/// `sim --seed N [--events] [--log FILTER] …`, `sim --seeds N [--from M] …`, or `sim --planted [--seeds N]`.
+/// `sim --seed N [--events] [--log FILTER] …`, `sim --seeds N [--from M] …`, or `sim --planted [--seeds N] …`.
 pub fn run(args: &[String]) -> Result<()> {
     let options = parse(args)?;
-    let binary = if options.optimised { optimised_sim() } else { for_tests("sim") }?;
+    let binary = match &options.binary {
+        Some(binary) => binary.clone(),
+        None if options.optimised => optimised_sim()?,
+        None => for_tests("sim")?,
+    };
     match options.seeds {
-        _ if options.planted => search(&binary, &options),
+        _ if options.planted => planted::search(&binary, &options),
         None => run_command(Command::new(binary).args(&options.rest)),
-        Some(count) => many(&binary, options.from..options.from + count, &options.rest),
+        Some(count) => many(&binary, options.from..options.from + count, &options),
     }
 }
 
 /// Runs the worlds of these seeds.
 pub fn run_seeds(seeds: Range<u64>) -> Result<()> {
-    many(&for_tests("sim")?, seeds, &[])
+    many(&for_tests("sim")?, seeds, &parse(&[])?)
 }
 
 fn parse(args: &[String]) -> Result<Options> {
-    let mut options = Options { seeds: None, from: 0, planted: false, optimised: false, rest: Vec::new() };
+    let jobs = std::thread::available_parallelism().map_or(1, |n| n.get());
+    let mut options = Options { jobs, ..Options::default() };
+    let number = |text: &String| text.parse::<u64>().with_context(|| format!("`{text}` is not a number"));
     let mut words = args.iter();
     while let Some(word) = words.next() {
-        let mut number = || {
-            let text = words.next().with_context(|| format!("{word} wants a number"))?;
-            text.parse::<u64>().with_context(|| format!("`{text}` is not a number"))
-        };
+        let mut value = || words.next().with_context(|| format!("{word} wants a value"));
         match word.as_str() {
-            "--seeds" => options.seeds = Some(number()?),
-            "--from" => options.from = number()?,
+            "--seeds" => options.seeds = Some(number(value()?)?),
+            "--from" => options.from = number(value()?)?,
+            "--jobs" => options.jobs = usize::try_from(number(value()?)?)?,
+            "--only" => options.only.extend(value()?.split(',').map(str::to_owned)),
+            "--resume" => options.resume = Some(PathBuf::from(value()?)),
+            "--binary" => options.binary = Some(PathBuf::from(value()?)),
             "--optimised" => options.optimised = true,
             "--planted" => options.planted = true,
             _ => options.rest.push(word.clone()),
         }
     }
+    ensure!(options.jobs > 0, "--jobs must be at least 1");
+    ensure!(
+        options.planted || (options.only.is_empty() && options.resume.is_none()),
+        "--only and --resume need --planted"
+    );
     Ok(options)
 }
 
 /// Runs these worlds, and says which rare states none of them has reached.
-fn many(binary: &Path, seeds: Range<u64>, rest: &[String]) -> Result<()> {
-    let (mut reached, mut broken, count) = (BTreeMap::new(), 0, seeds.end - seeds.start);
-    each(binary, seeds, rest, |said, held| {
-        broken += u64::from(!held);
-        for line in said.lines() {
+fn many(binary: &Path, seeds: Range<u64>, options: &Options) -> Result<()> {
+    let seeds: Vec<u64> = seeds.collect();
+    let count = seeds.len();
+    let mut reached: BTreeMap<String, u64> = BTreeMap::new();
+    let mut broken = 0;
+    let simulate = |seed: &u64| Run::of(binary, *seed, &options.rest);
+    in_parallel(options.jobs, &seeds, simulate, |_, run| {
+        broken += u64::from(!run.status.success());
+        for line in run.output.lines() {
             if let Some((times, state)) =
                 line.strip_prefix("reached").and_then(|line| line.split_once(" times: "))
             {
@@ -70,8 +96,8 @@ fn many(binary: &Path, seeds: Range<u64>, rest: &[String]) -> Result<()> {
             }
         }
         // What happened is printed again by the command at the end.
-        said.lines().skip_while(|line| !line.starts_with("seed ")).for_each(|line| println!("{line}"));
-        true
+        run.conclusion().for_each(|line| println!("{line}"));
+        Ok(())
     })?;
     for state in rare_states()? {
         let times = reached.get(&state).copied().unwrap_or(0);
@@ -79,75 +105,6 @@ fn many(binary: &Path, seeds: Range<u64>, rest: &[String]) -> Result<()> {
     }
     if broken > 0 {
         bail!("{broken} of {count} seeds are broken");
-    }
-    Ok(())
-}
-
-/// For each planted bug: how many worlds it takes until one is broken.
-fn search(binary: &Path, options: &Options) -> Result<()> {
-    let seeds = options.from..options.from + options.seeds.unwrap_or(BUDGET);
-    let mut missed = 0;
-    for line in output(Command::new(binary).arg("--list-planted"))?.lines() {
-        let mut words = line.split_whitespace().map(str::to_owned);
-        let Some(bug) = words.next() else { continue };
-        let plant = ["--plant".to_owned(), bug.clone()].into_iter();
-        // In worlds where it shows soon, unless others are asked for.
-        let rest: Vec<String> = match options.rest.is_empty() {
-            true => plant.chain(words).collect(),
-            false => plant.chain(options.rest.iter().cloned()).collect(),
-        };
-        let (mut tried, mut found) = (0, None);
-        each(binary, seeds.clone(), &rest, |said, held| {
-            tried += 1;
-            if !held {
-                found = said.lines().find(|line| line.starts_with("seed ")).map(str::to_owned);
-            }
-            held
-        })?;
-        missed += u64::from(found.is_none());
-        println!("{bug:<26} {tried:>4} worlds  {}", found.as_deref().unwrap_or("not found"));
-    }
-    if missed > 0 {
-        bail!("{missed} planted bugs were not found");
-    }
-    Ok(())
-}
-
-/// Runs these worlds, some at a time, and tells of each in order what it said and whether it held, for as long as more are
-/// wanted.
-fn each(
-    binary: &Path,
-    seeds: Range<u64>,
-    rest: &[String],
-    mut tell: impl FnMut(&str, bool) -> bool,
-) -> Result<()> {
-    let at_once = std::thread::available_parallelism().map_or(1, |n| n.get());
-    let start = |seed: u64| {
-        let mut command = Command::new(binary);
-        command.args(["--seed", &seed.to_string()]).args(rest).stdout(Stdio::piped());
-        command.spawn().context("cannot start the simulator")
-    };
-    let mut ended = |child: Child| -> Result<bool> {
-        let done = child.wait_with_output()?;
-        Ok(tell(&String::from_utf8_lossy(&done.stdout), done.status.success()))
-    };
-    let (mut running, mut more) = (Vec::new(), true);
-    for seed in seeds {
-        if running.len() == at_once {
-            more = ended(running.remove(0))?;
-        }
-        if !more {
-            break;
-        }
-        running.push(start(seed)?);
-    }
-    for mut child in running {
-        if more {
-            more = ended(child)?;
-        } else {
-            child.kill()?;
-            child.wait()?;
-        }
     }
     Ok(())
 }
