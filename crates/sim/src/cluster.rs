@@ -2,12 +2,13 @@
 
 use std::cell::{Cell, RefCell};
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::{Blocking, Env, Rng};
 use base::version::Version;
+use replica::Store;
 use server::placement::{Limits, Locality};
 use server::{Config, Node};
 use storage::MemEngine;
@@ -79,6 +80,8 @@ pub struct Settings {
     pub collects: bool,
     /// See [`Config::slice_keys`].
     pub slice_keys: usize,
+    /// See [`Config::log_bytes_max`].
+    pub log_bytes_max: u64,
 }
 
 /// A machine with its disk and clock, and the process of its node.
@@ -110,6 +113,8 @@ struct Machine {
     has_served: Rc<Cell<bool>>,
     /// The last process has finished its start.
     has_started: Rc<Cell<bool>>,
+    /// The replicas of the node. Its process owns them, so they end with it.
+    store: Rc<RefCell<Weak<Store>>>,
 }
 
 /// How a node has stopped.
@@ -150,6 +155,7 @@ impl Cluster {
             is_member: Rc::default(),
             has_served: Rc::default(),
             has_started: Rc::default(),
+            store: Rc::default(),
         };
         let machines = (0..nodes).map(machine).collect();
         Cluster {
@@ -199,6 +205,11 @@ impl Cluster {
         self.machines[node].process.is_some() && self.machines[node].has_started.get()
     }
 
+    /// The replicas of a node that serves.
+    pub fn store(&self, node: Host) -> Option<Rc<Store>> {
+        self.machines[node].store.borrow().upgrade()
+    }
+
     /// Ends the run, because a fault has seen this node violate an invariant.
     pub fn report(&mut self, node: Host, what: &str) {
         self.violation.get_or_insert_with(|| format!("{} {what}", NODES[node]));
@@ -235,12 +246,15 @@ impl Cluster {
         let (process, leftovers) = (Process::new(), self.leftovers.clone());
         let has_started = machine.has_started.clone();
         has_started.set(false);
+        let shown_store = machine.store.clone();
         process.spawn(async move {
             let end = match Node::start(env, config, engines, Box::new(|_| Ok(()))).await {
                 Ok(running) => {
                     is_member.set(true);
                     has_served.set(true);
                     has_started.set(true);
+                    let store = Rc::new(running.store().clone());
+                    *shown_store.borrow_mut() = Rc::downgrade(&store);
                     journal.note(NODES[node], "serves");
                     let transferring = async {
                         loop {
@@ -501,8 +515,7 @@ fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &Webhoo
         gc_interval: Duration::from_secs(gc_interval),
         commit_deadline_max: Duration::from_secs(commit_deadline_max),
         recover_after: Duration::from_secs(2),
-        // Enough for a few hundred commits.
-        log_bytes_max: 100 << 10,
+        log_bytes_max: settings.log_bytes_max,
         hibernate_after: settings.hibernate_after,
         drain_wait: Duration::ZERO,
         process_bytes: None,

@@ -21,7 +21,9 @@ mod full_disk;
 mod held;
 mod isolation;
 mod kill;
+mod lone_learner;
 mod lossy;
+mod lost_answers;
 mod one_way;
 mod outages;
 mod pause;
@@ -32,6 +34,7 @@ mod slow_apply;
 mod slow_disk;
 mod torn_log;
 mod transfer;
+mod turncoat;
 mod understudy;
 mod unruly;
 mod usurper;
@@ -130,6 +133,9 @@ const BESIDE: &[(&str, fn(u64) -> bool, Draw)] = &[
     ("distance", |seed| seed % 43 % 9 == 7, distance::draw),
     ("clock-step", |seed| seed % 47 % 6 == 3, clock_step::draw_brief),
     ("frozen-machine", |seed| seed % 53 % 15 == 12, frozen_machine::draw),
+    ("lost-answers", |seed| seed % 59 % 12 == 10, lost_answers::draw),
+    ("turncoat", |seed| seed % 61 % 15 == 11, turncoat::draw),
+    ("lone-learner", |seed| seed % 67 % 16 == 13, lone_learner::draw),
 ];
 
 /// It needs a large `--max-offset` to do more than `kill`. So a run has it only if it is named.
@@ -169,6 +175,8 @@ pub struct Plan {
     kinds: Vec<(&'static str, Draw)>,
     /// The greatest time between two faults, in milliseconds.
     gap_max: u64,
+    /// See [`Options::fault_length`].
+    length: Option<Duration>,
     next: Duration,
     /// Active faults, each with the time of its end.
     active: Vec<(Duration, Box<dyn Fault>)>,
@@ -200,8 +208,9 @@ impl Plan {
         };
         let there = all().filter(|(name, _)| without.iter().all(|other| other != name));
         let kinds = there.filter(|(name, _)| drawn(name)).collect();
-        let gap_max = [400, 1500, 5000][dice.rng.below(3) as usize];
-        Ok(Plan { dice, kinds, gap_max, next: time::now(), active: Vec::new(), resting: Vec::new() })
+        let gap_max = options.fault_gap.unwrap_or([400, 1500, 5000][dice.rng.below(3) as usize]);
+        let length = options.fault_length.map(Duration::from_millis);
+        Ok(Plan { dice, kinds, gap_max, length, next: time::now(), active: Vec::new(), resting: Vec::new() })
     }
 
     /// The names of the kinds.
@@ -230,7 +239,9 @@ impl Plan {
             return;
         }
         fault.begin(cluster);
-        self.active.push((time::now() + fault.lasts(&self.dice.rng), fault));
+        self.next += self.length.unwrap_or_default();
+        let lasts = self.length.unwrap_or_else(|| fault.lasts(&self.dice.rng));
+        self.active.push((time::now() + lasts, fault));
     }
 
     /// Ends all faults.

@@ -1,6 +1,7 @@
 //! Invariants over the disks of all nodes.
 
 mod leftovers;
+mod purged;
 mod replicated;
 mod same_data;
 mod tiling;
@@ -14,6 +15,7 @@ use proto::RangeDescriptor;
 use storage::MemEngine;
 
 pub use leftovers::Leftovers;
+pub use purged::purged;
 pub use replicated::{replicated, stored_thrice};
 pub use same_data::same_data;
 pub use tiling::tiling;

@@ -8,6 +8,8 @@
 //! ```
 //! The same seed gives exactly the same events. Each run needs a process of its own, because some libraries draw random
 //! numbers once per process. A failure prints the events and the command that repeats the run.
+//!
+//! The exit code is 1 if a check has failed, 2 if the run could not begin, and 3 if it has taken too much real time.
 
 mod bucket;
 mod client;
@@ -34,6 +36,7 @@ use std::rc::Rc;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::time::Duration;
 
+use base::thresholds::{Draw, DrawError};
 use clap::Parser;
 
 /// Simulates a cluster with faults and checks the results that its clients get.
@@ -63,6 +66,30 @@ struct Options {
     /// The nodes' `--max-offset`, in milliseconds. Clocks differ by up to two fifths of it. By default, the seed chooses.
     #[arg(long, value_name = "MS")]
     max_offset: Option<u64>,
+    /// The number of nodes. By default, the seed chooses.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(3..=4))]
+    nodes: Option<u64>,
+    /// The greatest latency of a packet without faults, in milliseconds. By default, the seed chooses.
+    #[arg(long, value_name = "MS")]
+    latency: Option<u64>,
+    /// About the greatest time between the starts of two faults, in milliseconds. By default, the seed chooses.
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
+    fault_gap: Option<u64>,
+    /// Let faults happen one after the other, each for this many milliseconds. `--fault-gap` then counts from their end.
+    #[arg(long, value_name = "MS")]
+    fault_length: Option<u64>,
+    /// Truncate Raft logs above this size. The default is enough for a few hundred commits.
+    #[arg(long, value_name = "BYTES", default_value_t = 100 << 10)]
+    raft_log_bytes: u64,
+    /// Let the clients split ranges all the time, as they do for one seed in eight.
+    #[arg(long)]
+    many_splits: bool,
+    /// Give all thresholds their defaults, as `--original` does. Otherwise they are drawn from the seed.
+    #[arg(long)]
+    default_thresholds: bool,
+    /// Fix some thresholds, such as `sql.batch_rows=3,txn.*=default`. By default, those of HOLDFAST_TEST_THRESHOLDS.
+    #[arg(long, value_name = "PINS")]
+    pin: Option<String>,
     /// Choose workloads, faults and settings as release 0.2.0 did, so that an older seed keeps its meaning.
     #[arg(long)]
     original: bool,
@@ -85,10 +112,16 @@ fn exit_after(length: Duration, seed: u64) -> Sender<()> {
     std::thread::spawn(move || {
         if ended.recv_timeout(length) == Err(RecvTimeoutError::Timeout) {
             println!("seed {seed}: still running after {length:?}; simulated time may have stopped");
-            std::process::exit(1);
+            std::process::exit(3);
         }
     });
     running
+}
+
+fn draw_thresholds(options: &Options) -> Result<(), DrawError> {
+    let has_defaults = options.default_thresholds || options.original;
+    let pins = options.pin.clone().unwrap_or(Draw::from_environment()?.pins);
+    Draw { seed: (!has_defaults).then_some(options.seed), pins }.apply()
 }
 
 fn main() -> ExitCode {
@@ -100,10 +133,15 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     }
     if options.list_planted {
-        planted::all().for_each(|(name, options)| println!("{name} {options}"));
+        // A drawn threshold can turn off the path that has the bug.
+        planted::all().for_each(|(name, options)| println!("{name} --default-thresholds {options}"));
         return ExitCode::SUCCESS;
     }
     if let Some(Err(why)) = options.plant.as_deref().map(planted::plant) {
+        eprintln!("{why}");
+        return ExitCode::from(2);
+    }
+    if let Err(why) = draw_thresholds(&options) {
         eprintln!("{why}");
         return ExitCode::from(2);
     }

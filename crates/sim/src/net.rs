@@ -128,12 +128,17 @@ impl Network {
 
     /// Sets or removes a firewall for the connections that one host opens to another.
     pub fn set_filter(&self, from: Host, to: Host, filter: Option<Filter>) {
-        let state = &mut *self.0.lock();
-        state.paths[from][to].filter = filter;
+        self.change(from, to, |path| path.filter = filter);
         if filter == Some(Filter::Reject) {
-            let open = state.connections.values_mut().filter(|connection| connection.hosts == [from, to]);
-            open.for_each(Connection::reset);
+            self.reset(from, to);
         }
+    }
+
+    /// Resets the connections that one host has opened to another. Their data in flight is lost.
+    pub fn reset(&self, from: Host, to: Host) {
+        let state = &mut *self.0.lock();
+        let open = state.connections.values_mut().filter(|connection| connection.hosts == [from, to]);
+        open.for_each(Connection::reset);
     }
 
     /// Turns a host off or on.

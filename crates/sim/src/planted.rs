@@ -3,13 +3,23 @@
 /// The name of each bug, options that make the simulator find it soon, and a function that activates it.
 #[cfg(debug_assertions)]
 const BUGS: &[(&str, &str, fn())] = &[
-    ("skip-validation", "", || range(range::planted::Bug::SkipValidation)),
-    ("ignore-uncertainty", "--faults clock-jump --workloads register", || {
-        range(range::planted::Bug::IgnoreUncertainty)
+    ("skip-validation", "--faults hand-over --workloads on-call,bank", || {
+        range(range::planted::Bug::SkipValidation)
     }),
-    ("ignore-ts-cache", "", || range(range::planted::Bug::IgnoreTsCache)),
-    ("skip-first-look", "", || range(range::planted::Bug::SkipFirstLook)),
-    ("split-forgets-reads", "", || range(range::planted::Bug::SplitForgetsReads)),
+    (
+        "ignore-uncertainty",
+        "--faults lost-answers --fault-gap 400 --workloads register --max-offset 2500",
+        || range(range::planted::Bug::IgnoreUncertainty),
+    ),
+    ("ignore-ts-cache", "--faults clock-jump --workloads append,bank", || {
+        range(range::planted::Bug::IgnoreTsCache)
+    }),
+    ("skip-first-look", "--faults lost-answers --fault-gap 400 --workloads counter", || {
+        range(range::planted::Bug::SkipFirstLook)
+    }),
+    ("split-forgets-reads", "--faults clock-jump --workloads set,register --many-splits", || {
+        range(range::planted::Bug::SplitForgetsReads)
+    }),
     ("write-under-read-lease", "--workloads ddl", || range(range::planted::Bug::WriteUnderReadLease)),
     ("dead-span-misses-in-flight", "--faults slow-disk --workloads queue", || {
         range(range::planted::Bug::DeadSpanMissesInFlight)
@@ -21,7 +31,7 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("export-checks-gc-at-end", "--faults hand-over --workloads export", || {
         range(range::planted::Bug::ExportChecksGcAtEnd)
     }),
-    ("changed-keys-survive-merge", "--faults slow-apply --workloads export", || {
+    ("changed-keys-survive-merge", "--faults slow-apply --workloads export --many-splits", || {
         range(range::planted::Bug::ChangedKeysSurviveMerge)
     }),
     ("job-ignores-claim", "--faults hand-over --workloads backup", || {
@@ -109,32 +119,42 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("condemn-after-one-look", "--faults lossy,held --workloads deadlocks", || {
         std::mem::forget(lock_waits::planted::plant(lock_waits::planted::Bug::CondemnAfterOneLook));
     }),
-    ("vote-within-lease", "--faults usurper --workloads on-call,ddl", || {
-        replica::plant(replica::Bug::VoteWithinLease)
-    }),
-    ("forget-low-water-mark", "--faults isolation,clock-jump --workloads register,counter", || {
-        replica::plant(replica::Bug::ForgetLowWaterMark)
-    }),
-    ("serve-after-hand-over", "--faults hand-over,held --workloads register,bank", || {
-        replica::plant(replica::Bug::ServeAfterTransfer)
-    }),
+    (
+        "vote-within-lease",
+        "--faults turncoat --workloads register --nodes 3 --latency 2 --max-offset 100",
+        || replica::plant(replica::Bug::VoteWithinLease),
+    ),
+    (
+        "forget-low-water-mark",
+        "--faults isolation --fault-length 1500 --fault-gap 1500 --nodes 3 --workloads set,register",
+        || replica::plant(replica::Bug::ForgetLowWaterMark),
+    ),
+    (
+        "serve-after-hand-over",
+        "--faults hand-over --fault-length 200 --fault-gap 400 --workloads register --latency 50",
+        || replica::plant(replica::Bug::ServeAfterTransfer),
+    ),
     ("acknowledge-before-sync", "--faults power --workloads counter", || {
         replica::plant(replica::Bug::AcknowledgeBeforeSync)
     }),
-    ("purge-beyond-durable", "--faults power --workloads counter,append", || {
+    ("purge-beyond-durable", "--faults hand-over --workloads counter,append --raft-log-bytes 4000", || {
         replica::plant(replica::Bug::PurgeBeyondDurable)
     }),
-    ("split-resets-log", "--faults power", || replica::plant(replica::Bug::SplitResetsLog)),
-    ("snapshot-without-records", "--faults isolation,kill --workloads append", || {
-        replica::plant(replica::Bug::SnapshotWithoutRecords)
+    ("split-resets-log", "--faults power --fault-gap 400 --workloads set --many-splits", || {
+        replica::plant(replica::Bug::SplitResetsLog)
     }),
+    (
+        "snapshot-without-records",
+        "--faults isolation --fault-length 1500 --fault-gap 1500 --nodes 3 --workloads append --raft-log-bytes 4000",
+        || replica::plant(replica::Bug::SnapshotWithoutRecords),
+    ),
     ("apply-in-spite-of-gap", "--faults unruly --workloads bank,counter", || {
         replica::plant(replica::Bug::ApplyInSpiteOfGap)
     }),
-    ("learners-renew-lease", "--faults understudy --workloads register", || {
+    ("learners-renew-lease", "--faults lone-learner --workloads register --nodes 4", || {
         replica::plant(replica::Bug::LearnersRenewLease)
     }),
-    ("unknown-is-failed", "--faults isolation --workloads append", || {
+    ("unknown-is-failed", "--faults lost-answers --fault-gap 400 --workloads append", || {
         txn(txn::planted::Bug::UnknownIsFailed)
     }),
     ("notify-once", "--faults isolation,one-way,pause --workloads notify", || {
@@ -167,10 +187,10 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("commit-below-promise", "--workloads bulk", || txn(txn::planted::Bug::CommitBelowPromise)),
     ("unsliced-prepare", "--workloads bulk", || txn(txn::planted::Bug::UnslicedPrepare)),
     ("permit-held-while-waiting", "--workloads bulk", || range(range::planted::Bug::PermitHeldWhileWaiting)),
-    ("writer-ignores-barrier", "--faults isolation --workloads table-lock", || {
+    ("writer-ignores-barrier", "--faults ambush --workloads table-lock", || {
         exec(exec::planted::Bug::WriterIgnoresBarrier)
     }),
-    ("commit-after-lift", "--faults isolation --workloads table-lock", || {
+    ("commit-after-lift", "--faults ambush --workloads table-lock", || {
         exec(exec::planted::Bug::CommitAfterLift)
     }),
     ("holders-outlive-lease", "--faults exile --workloads advisory", || {
@@ -228,7 +248,11 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("refused-is-absent", "--faults hand-over --workloads batches", || {
         txn(txn::planted::Bug::RefusedIsAbsent)
     }),
-    ("claim-not-read", "--faults kill --workloads claims", || txn(txn::planted::Bug::ClaimNotRead)),
+    (
+        "claim-not-read",
+        "--faults isolation --fault-length 1500 --fault-gap 1500 --nodes 3 --workloads claims",
+        || txn(txn::planted::Bug::ClaimNotRead),
+    ),
     ("once-without-claim", "--faults hand-over --workloads payments", || {
         exec(exec::planted::Bug::OnceWithoutClaim)
     }),
@@ -249,23 +273,29 @@ const BUGS: &[(&str, &str, fn())] = &[
         txn(txn::planted::Bug::DeltaReadUnlocked)
     }),
     ("skip-recheck", "--workloads levels", || exec(exec::planted::Bug::SkipRecheck)),
-    ("ignore-lost-lock", "--faults isolation --workloads levels", || {
-        range(range::planted::Bug::IgnoreLostLock)
-    }),
-    ("holds-unchecked", "--faults isolation --workloads row-mutex", || {
-        txn(txn::planted::Bug::HoldsUnchecked)
-    }),
+    (
+        "ignore-lost-lock",
+        "--faults isolation --fault-length 1500 --fault-gap 1500 --nodes 3 --workloads levels",
+        || range(range::planted::Bug::IgnoreLostLock),
+    ),
+    (
+        "holds-unchecked",
+        "--faults isolation --fault-length 1500 --fault-gap 1500 --nodes 3 --workloads row-mutex",
+        || txn(txn::planted::Bug::HoldsUnchecked),
+    ),
     ("date-below-fence", "--faults hand-over --workloads backdating --max-offset 250", || {
         txn(txn::planted::Bug::DateBelowFence)
     }),
     ("grant-below-mark", "--faults fast-leader --workloads on-call --max-offset 4000", || {
         replica::plant(replica::Bug::GrantBelowMark)
     }),
-    ("recover-carelessly", "", || txn(txn::planted::Bug::RecoverCarelessly)),
-    ("resolve-unrecorded", "--faults kill,held,one-way --workloads append,set", || {
+    ("recover-carelessly", "--faults ambush --workloads stranded --latency 10", || {
+        txn(txn::planted::Bug::RecoverCarelessly)
+    }),
+    ("resolve-unrecorded", "--faults ambush --workloads stranded --latency 10", || {
         txn(txn::planted::Bug::ResolveUnrecorded)
     }),
-    ("abort-unrecorded", "--faults one-way,held,kill --workloads set,append", || {
+    ("abort-unrecorded", "--faults ambush --workloads stranded --latency 10", || {
         txn(txn::planted::Bug::AbortUnrecorded)
     }),
 ];

@@ -28,6 +28,7 @@ mod register;
 mod row_mutex;
 mod sequence;
 mod set;
+mod stranded;
 mod streams;
 mod table_lock;
 mod ttl;
@@ -104,7 +105,7 @@ const KINDS: &[(&str, Make)] = &[
     ("queue", || Box::new(queue::Queue::default())),
     ("register", || Box::new(register::Register::default())),
     ("sequence", || Box::new(sequence::Sequence::default())),
-    ("set", || Box::new(set::Set::default())),
+    ("set", || Box::new(set::Set::new("elements"))),
     ("stream", || Box::new(Streams::new(Kind::Stream))),
     ("subscription", || Box::new(Streams::new(Kind::Subscription))),
     ("table-lock", || Box::new(table_lock::TableLock::default())),
@@ -125,6 +126,8 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("payments", |seed| seed % 29 % 7 == 1, || Box::new(payments::Payments::default())),
     ("advisory", |seed| seed % 43 % 4 == 3, || Box::new(advisory::Advisory::default())),
     ("row-mutex", |seed| seed % 47 == 34, || Box::new(row_mutex::RowMutex::default())),
+    // It needs the fault `ambush`, so it runs only if it is named.
+    ("stranded", |_| false, || Box::new(stranded::Stranded::default())),
 ];
 
 /// The workloads of release 0.2.0, in their order then.

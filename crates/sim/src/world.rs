@@ -25,15 +25,18 @@ const LENGTH_MAX: Duration = Duration::from_secs(300);
 pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     #[cfg(debug_assertions)]
     range::serving_checker::watch();
+    #[cfg(debug_assertions)]
+    replica::lease_checker::watch();
     storage::mvcc::check_whole_dead_spans();
     admission::checker::watch();
     let rng = Rng::new(options.seed);
     let temp = tempfile::tempdir().map_err(|e| format!("cannot create a temporary directory: {e}"))?;
-    let latency_max = Duration::from_millis([2, 10, 50][rng.below(3) as usize]);
+    // A value is drawn even if an option replaces it, so that the option changes no other choice.
+    let latency_max = Duration::from_millis(options.latency.unwrap_or([2, 10, 50][rng.below(3) as usize]));
     let hosts = NODES.into_iter().chain(["clients"]).collect();
     let network = Network::new(hosts, latency_max, rng.child());
     // A fourth node can replace one that is away for long.
-    let nodes = 3 + rng.below(2) as usize;
+    let nodes = options.nodes.unwrap_or(3 + rng.below(2)) as usize;
     let dead_after = Duration::from_secs([3, 300][rng.below(2) as usize]);
     // If clocks may differ by more than the time of a failover, the run tests whether a new leader respects earlier
     // reads (T7).
@@ -54,8 +57,16 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     // With slices of eight keys, a commit of more than 64 is open.
     let is_sliced = options.workloads.iter().any(|name| name == "bulk") || options.seed % 13 < 6;
     let slice_keys = if is_sliced && !options.original { 8 } else { admission::SLICE_KEYS };
-    let settings =
-        Settings { slice_keys, dead_after, max_offset, hibernate_after, range_limits, upgrades, collects };
+    let settings = Settings {
+        slice_keys,
+        dead_after,
+        max_offset,
+        hibernate_after,
+        range_limits,
+        upgrades,
+        collects,
+        log_bytes_max: options.raft_log_bytes,
+    };
     // A generator of their own, so that runs without backups do not depend on what these draw.
     let backup_rng = Rng::new(!options.seed);
     let bucket = Bucket::new(backup_rng.child());
@@ -94,8 +105,11 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let has_builds = names.contains(&"online-ddl");
     let names = names.join(", ");
     // Frequent splits test whether new ranges respect earlier reads.
-    let splits =
-        if options.seed % 8 == 5 { Splits { one_of: 10, max: 50 } } else { Splits { one_of: 200, max: 6 } };
+    let splits = if options.many_splits || options.seed % 8 == 5 {
+        Splits { one_of: 10, max: 50 }
+    } else {
+        Splits { one_of: 200, max: 6 }
+    };
     let shared = Rc::new(Shared::new(workloads, nodes, splits, &cluster, journal.clone()));
     let mut clients = Process::new();
     clients.spawn(client::create_tables(shared.clone(), rng.child()));
@@ -182,11 +196,19 @@ pub fn step(cluster: &mut Cluster, clients: &mut Process) -> Result<(), String> 
     if let Some(broken) = range::serving_checker::wrong() {
         return Err(broken);
     }
+    #[cfg(debug_assertions)]
+    if let Some(broken) = replica::lease_checker::take_overlap().or(range::serving_checker::take_forgotten_read())
+        // A low-water mark is computed from `--max-offset`, and a wrong one can show long after its clock was corrected.
+        && cluster.clocks_right_since.get().is_zero()
+    {
+        return Err(broken);
+    }
     if let Some(broken) = admission::checker::wrong() {
         return Err(broken);
     }
     if now.as_nanos().is_multiple_of(invariants::LOOK_EVERY.as_nanos()) {
         invariants::same_data(&cluster.disks())?;
+        invariants::purged(cluster)?;
     }
     if now > LENGTH_MAX { Err("the run does not end".to_owned()) } else { Ok(()) }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::{Dice, Fault, Part, distance};
 use crate::cluster::Cluster;
 use crate::net::Host;
+use crate::time;
 
 struct FarBadClock {
     distance: Box<dyn Fault>,
@@ -29,6 +30,7 @@ impl Fault for FarBadClock {
         self.distance.begin(cluster);
         cluster.excuse(self.node);
         cluster.set_clock(self.node, self.ahead);
+        cluster.clocks_right_since.set(Duration::MAX);
     }
 
     fn tick(&mut self, cluster: &mut Cluster) {
@@ -45,6 +47,7 @@ impl Fault for FarBadClock {
             cluster.report(self.node, "runs on with a wrong clock (CL1)");
         }
         cluster.set_clock(self.node, 0);
+        cluster.clocks_right_since.set(time::now());
         cluster.end_excuse(self.node);
     }
 }

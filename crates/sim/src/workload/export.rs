@@ -1,6 +1,7 @@
 //! Clients write and delete rows, while each node follows the table by exports. The rows at the start of an export, with
 //! its versions applied, must be those of a historical read (B1 to B4).
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,9 +16,18 @@ use txn::{Coordinator, Error, ExportOptions, ExportedVersion, ScanOptions, TxnOp
 
 use super::Workload;
 use crate::session::{Failure, Rows, Session};
+use crate::time;
 
 /// With slices of eight keys, a commit of so many rows is open.
 const KEYS: u64 = 100;
+
+/// The pause between two exports beside a large write.
+const HURRIED_PAUSE: Duration = Duration::from_millis(20);
+
+thread_local! {
+    /// The number of statements in progress that write all rows. Clients and nodes share one thread.
+    static LARGE_WRITES: Cell<u32> = const { Cell::new(0) };
+}
 
 /// The writes of the workload. [`follow_exports`] checks them.
 pub struct Export;
@@ -38,14 +48,21 @@ impl Workload for Export {
                  ON CONFLICT (k) DO UPDATE SET v = {value}"
             )
         };
-        let sql = match session.rng.below(50) {
+        let kind = session.rng.below(50);
+        let sql = match kind {
             0 => upsert(format!("0, {KEYS}")),
             1..15 => format!("DELETE FROM exported WHERE k IN ({key}, {})", KEYS - key),
             15..30 => upsert(format!("{}, {KEYS}, 40", key % 40)),
             // Few keys get many versions.
             _ => upsert(format!("{0}, {0}", key % 3 * 30)),
         };
-        Box::pin(async move { session.ask(&sql).await.map(drop) })
+        Box::pin(async move {
+            let large = u32::from(kind == 0);
+            LARGE_WRITES.set(LARGE_WRITES.get() + large);
+            let done = session.ask(&sql).await;
+            LARGE_WRITES.set(LARGE_WRITES.get() - large);
+            done.map(drop)
+        })
     }
 
     fn split(&self, rng: &Rng) -> String {
@@ -72,9 +89,9 @@ pub async fn follow_exports(coordinator: &Arc<Coordinator>, rng: Rng) -> String 
     let consumer = || Consumer { coordinator, table: table.clone(), rng: rng.child() };
     tokio::select! {
         biased;
-        wrong = consumer().run(1_500) => wrong,
+        wrong = consumer().run(1_500, true) => wrong,
         // Garbage collection sometimes overtakes this one.
-        wrong = consumer().run(15_000) => wrong,
+        wrong = consumer().run(15_000, false) => wrong,
     }
 }
 
@@ -105,19 +122,27 @@ struct Consumer<'a> {
 }
 
 impl Consumer<'_> {
-    async fn run(self, pause_ms_max: u64) -> String {
+    /// If it `hurries`, exports follow each other closely beside a large write. So one of them passes the intents of the
+    /// open commit, and the next one meets them again when they are committed (B2).
+    async fn run(self, pause_ms_max: u64, hurries: bool) -> String {
         let mut known: Option<(Timestamp, Table)> = None;
         loop {
             let pause_ms = if known.is_some() { self.rng.below(pause_ms_max) } else { 100 };
-            sleep(Duration::from_millis(pause_ms)).await;
+            let until = time::now() + Duration::from_millis(pause_ms);
+            let mut is_hurried = false;
+            while !is_hurried && time::now() < until {
+                is_hurried = hurries && LARGE_WRITES.get() > 0;
+                sleep(HURRIED_PAUSE).await;
+            }
             let Ok(now) = self.coordinator.clock().now() else { continue };
-            let upto = now.sub(Duration::from_millis(self.rng.below(2) * self.rng.below(500)));
+            let lag_ms = if is_hurried { 0 } else { self.rng.below(2) * self.rng.below(500) };
+            let upto = now.sub(Duration::from_millis(lag_ms));
             let Some((after, before)) = &known else {
                 known = scan(self.coordinator, self.table.clone(), upto).await.ok().map(|rows| (upto, rows));
                 continue;
             };
             // The keys of all workloads, so that their shortcuts are compared with scans too.
-            let span = if self.rng.below(2) == 0 { Span::all() } else { self.table.clone() };
+            let span = if !is_hurried && self.rng.below(2) == 0 { Span::all() } else { self.table.clone() };
             let (after, upto, all_versions) = (*after, upto.max(*after), self.rng.below(3) > 0);
             match self.check(ExportOptions { span, after, upto, all_versions }, before).await {
                 Ok(Ok(rows)) => known = Some((upto, rows)),

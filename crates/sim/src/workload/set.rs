@@ -16,6 +16,7 @@ const KEYS: u64 = 1009;
 /// The workload that inserts rows, and checks that each INSERT is atomic and durable.
 #[derive(Default)]
 pub struct Set {
+    table: &'static str,
     next: Cell<u64>,
     inserted: RefCell<Vec<(Outcome, Vec<u64>)>>,
     /// The number of acknowledged rows.
@@ -25,14 +26,19 @@ pub struct Set {
 }
 
 impl Set {
-    async fn insert(&self, session: &Session) -> Result<(), Failure> {
-        let count = 1 + session.rng.below(3) as usize;
+    /// The workload on a table of this name.
+    pub fn new(table: &'static str) -> Set {
+        Set { table, ..Set::default() }
+    }
+
+    /// Inserts this many new rows in one statement.
+    pub async fn insert(&self, session: &Session, count: usize) -> Result<(), Failure> {
         let first = self.next.replace(self.next.get() + count as u64);
         // Consecutive numbers get distant keys.
         let keys: Vec<u64> = (first..).take(count).map(|n| n * 379 % KEYS + n / KEYS * KEYS).collect();
         let rows: Vec<String> = keys.iter().map(|key| format!("({key})")).collect();
         self.possible.set(self.possible.get() + count);
-        let done = session.ask(&format!("INSERT INTO elements VALUES {}", rows.join(", "))).await;
+        let done = session.ask(&format!("INSERT INTO {} VALUES {}", self.table, rows.join(", "))).await;
         let outcome = Outcome::of(&done);
         match outcome {
             Outcome::Done => self.done.set(self.done.get() + count),
@@ -50,18 +56,18 @@ impl Set {
 impl Workload for Set {
     fn tables(&self) -> Vec<String> {
         vec![
-            "CREATE TABLE IF NOT EXISTS elements (k int PRIMARY KEY)".to_owned(),
-            "ALTER TABLE elements SPLIT AT VALUES (300), (600)".to_owned(),
+            format!("CREATE TABLE IF NOT EXISTS {} (k int PRIMARY KEY)", self.table),
+            format!("ALTER TABLE {} SPLIT AT VALUES (300), (600)", self.table),
         ]
     }
 
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
             if session.rng.below(4) > 0 {
-                return self.insert(session).await;
+                return self.insert(session, 1 + session.rng.below(3) as usize).await;
             }
             let least = self.done.get();
-            let found: usize = number(&session.ask("SELECT count(*) FROM elements").await?)?;
+            let found: usize = number(&session.ask(&format!("SELECT count(*) FROM {}", self.table)).await?)?;
             if found < least {
                 return Err(Failure::Wrong(format!(
                     "the table has {found} rows, but {least} were acknowledged before"
@@ -72,11 +78,14 @@ impl Workload for Set {
     }
 
     fn split(&self, rng: &Rng) -> String {
-        format!("ALTER TABLE elements SPLIT AT VALUES ({})", rng.below(KEYS))
+        format!("ALTER TABLE {} SPLIT AT VALUES ({})", self.table, rng.below(KEYS))
     }
 
     fn final_statements(&self) -> Vec<String> {
-        vec!["DELETE FROM elements WHERE k < 0".to_owned(), "SELECT k FROM elements ORDER BY k".to_owned()]
+        vec![
+            format!("DELETE FROM {} WHERE k < 0", self.table),
+            format!("SELECT k FROM {} ORDER BY k", self.table),
+        ]
     }
 
     fn check(&self, answers: &[Rows]) -> Result<(), String> {

@@ -11,6 +11,7 @@ use futures::future::LocalBoxFuture;
 use tokio::time::sleep;
 
 use super::Workload;
+use crate::net::Host;
 use crate::session::{Failure, Outcome, Rows, Session};
 
 const MODES: [&str; 4] = ["SHARE", "SHARE ROW EXCLUSIVE", "EXCLUSIVE", "ACCESS EXCLUSIVE"];
@@ -26,6 +27,8 @@ pub struct TableLock {
     is_slow: OnceCell<bool>,
     /// A client is in such a transaction.
     is_held_long: Cell<bool>,
+    /// Its node, during [`LONG_HOLD`].
+    target: Cell<Option<Host>>,
     /// Orders what the clients have seen.
     events: Cell<u64>,
     /// From the answer to LOCK TABLE until COMMIT was sent, for those that committed.
@@ -65,7 +68,7 @@ impl TableLock {
                 session.ask("SELECT count(*) FROM lock_tally").await?;
             }
             if *self.is_slow.get_or_init(|| rng.below(3) > 0) && !self.is_held_long.replace(true) {
-                self.hold_long(from).await;
+                self.hold_long(session.node(), from).await;
                 self.is_held_long.set(false);
             }
             sleep(Duration::from_millis(rng.below(80))).await;
@@ -85,8 +88,10 @@ impl TableLock {
     }
 
     /// If a writer gets in, the holder's node is cut off. The holder then tries to commit when it has returned.
-    async fn hold_long(&self, from: u64) {
+    async fn hold_long(&self, node: Host, from: u64) {
+        self.target.set(Some(node));
         sleep(LONG_HOLD).await;
+        self.target.set(None);
         if self.writes.borrow().iter().any(|write| write.from > from) {
             sleep(RETURN).await;
         }
@@ -137,6 +142,10 @@ impl Workload for TableLock {
 
     fn split(&self, rng: &Rng) -> String {
         format!("ALTER TABLE locked SPLIT AT VALUES ({})", rng.below(10))
+    }
+
+    fn target(&self) -> Option<Host> {
+        self.target.get()
     }
 
     fn final_statements(&self) -> Vec<String> {
