@@ -64,7 +64,9 @@ pub fn nextest() -> Result<()> {
     if output(cargo().args(["nextest", "--version"])).is_ok() {
         return Ok(());
     }
-    run(cargo().args(["install", "--locked", NEXTEST]).env_remove("CARGO_TARGET_DIR"))
+    // It only starts other programs, so optimising it would cost more time than it saves.
+    let install = ["install", "--locked", "--debug", NEXTEST];
+    run(cargo().args(install).env("CARGO_PROFILE_DEV_DEBUG", "false").env_remove("CARGO_TARGET_DIR"))
 }
 
 /// QEMU, to run the binary on older CPUs.

@@ -40,12 +40,20 @@ fn a_seed_always_gives_the_same_run() {
     }
 }
 
-/// Seeds that have failed once, from `regressions.txt`.
 #[test]
-fn fixed_seeds_succeed() {
-    let lines = include_str!("../regressions.txt").lines();
-    all_succeed(lines.filter_map(|line| {
+fn fixed_seeds_succeed_on_even_lines() {
+    all_succeed(fixed_seeds().step_by(2));
+}
+
+#[test]
+fn fixed_seeds_succeed_on_odd_lines() {
+    all_succeed(fixed_seeds().skip(1).step_by(2));
+}
+
+/// Seeds that have failed once, from `regressions.txt`.
+fn fixed_seeds() -> impl Iterator<Item = (String, Vec<&'static str>)> {
+    include_str!("../regressions.txt").lines().filter_map(|line| {
         let mut words = line.split('#').next().unwrap_or_default().split_whitespace();
         Some((words.next()?.to_owned(), words.collect()))
-    }));
+    })
 }
