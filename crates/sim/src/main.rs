@@ -101,21 +101,38 @@ struct Options {
     log: Option<String>,
 }
 
-/// A run takes seconds of real time. If it takes longer, tasks wake each other without end and simulated time has
-/// stopped.
+/// A run takes seconds of processor time. If it takes this much, tasks wake each other without end and simulated time
+/// has stopped.
 const LENGTH_MAX: Duration = Duration::from_secs(300);
 
-/// Ends the program after this time, unless the returned value is dropped before.
+/// Ends the program when it has used this much processor time, or has used none for a minute, unless the returned value
+/// is dropped before. Elapsed time would not do: `cargo xtask test` runs the simulator at the lowest priority.
 #[expect(clippy::disallowed_methods, reason = "this limit is in real time, not in simulated time")]
 fn exit_after(length: Duration, seed: u64) -> Sender<()> {
     let (running, ended) = mpsc::channel();
     std::thread::spawn(move || {
-        if ended.recv_timeout(length) == Err(RecvTimeoutError::Timeout) {
-            println!("seed {seed}: still running after {length:?}; simulated time may have stopped");
-            std::process::exit(3);
+        let mut before = Duration::ZERO;
+        while ended.recv_timeout(Duration::from_secs(60)) == Err(RecvTimeoutError::Timeout) {
+            let used = processor_time();
+            let is_blocked = used < before + Duration::from_millis(5);
+            if used >= length || is_blocked {
+                println!(
+                    "seed {seed}: still running after {used:?} of work; simulated time may have stopped"
+                );
+                std::process::exit(3);
+            }
+            before = used;
         }
     });
     running
+}
+
+/// The processor time that all threads of this process have used.
+fn processor_time() -> Duration {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: `time` is writable.
+    unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &raw mut time) };
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
 fn draw_thresholds(options: &Options) -> Result<(), DrawError> {
