@@ -10,7 +10,7 @@ use base::map::HashSet;
 use rust_stemmers::{Algorithm, Stemmer};
 
 use super::tokenizer::{Kind, tokens};
-use super::vector::{LEXEME_BYTES_MAX, POSITION_MAX};
+use super::vector::{Builder, LEXEME_BYTES_MAX, POSITION_MAX, TsVector};
 use crate::error::{Error, Result, sqlstate};
 use crate::extensions::unaccent;
 use crate::types::Type;
@@ -29,11 +29,17 @@ pub struct Config {
     stop_words: OnceLock<HashSet<&'static str>>,
 }
 
-const fn snowball(name: &'static str, oid: u32, algorithm: Algorithm, list: [&'static str; 3]) -> Config {
+/// A configuration with a stemmer. A name that [`CONFIG_OIDS`] lacks is an error at compile time.
+const fn snowball(name: &'static str, algorithm: Algorithm, list: [&'static str; 3]) -> Config {
+    let mut at = 0;
+    while !CONFIG_OIDS[at].0.eq_ignore_ascii_case(name) {
+        at += 1;
+    }
+    let oid = CONFIG_OIDS[at].1;
     Config {
         name,
         oid,
-        dictionary_oid: oid - 1,
+        dictionary_oid: dictionary_oid(oid),
         algorithm: Some(algorithm),
         list,
         stop_words: OnceLock::new(),
@@ -45,26 +51,26 @@ const NOT_ENGLISH: &str = "ain aren couldn d didn doesn hadn hasn haven isn ll m
 
 /// All configurations.
 #[rustfmt::skip]
-pub static CONFIGS: [Config; 19] = [
-    Config { name: "simple", oid: 3748, dictionary_oid: 3765, algorithm: None, list: [""; 3], stop_words: OnceLock::new() },
-    snowball("arabic", 13152, Algorithm::Arabic, [""; 3]),
-    snowball("danish", 13160, Algorithm::Danish, ["da", "", ""]),
-    snowball("dutch", 13162, Algorithm::Dutch, ["nl", "", ""]),
-    snowball("english", 13164, Algorithm::English, ["en", "", NOT_ENGLISH]),
-    snowball("finnish", 13166, Algorithm::Finnish, ["fi", "", ""]),
-    snowball("french", 13168, Algorithm::French, ["fr", "", "ils les"]),
-    snowball("german", 13170, Algorithm::German, ["de", "unse unsem unsen unses", "dass unsere unserem unseren unseres"]),
-    snowball("greek", 13172, Algorithm::Greek, [""; 3]),
-    snowball("hungarian", 13176, Algorithm::Hungarian, ["hu", "első elő először előtt ő ők őket", "elsõ elõ elõször elõtt õ õk õket"]),
-    snowball("italian", 13182, Algorithm::Italian, ["it", "", ""]),
-    snowball("norwegian", 13188, Algorithm::Norwegian, ["no", "", ""]),
-    snowball("portuguese", 13190, Algorithm::Portuguese, ["pt", "", "estar haver ser é"]),
-    snowball("romanian", 13192, Algorithm::Romanian, [""; 3]),
-    snowball("russian", 13194, Algorithm::Russian, ["ru", "", ""]),
-    snowball("spanish", 13198, Algorithm::Spanish, ["es", "vosostras vosostros", "vosotras vosotros"]),
-    snowball("swedish", 13200, Algorithm::Swedish, ["sv", "", ""]),
-    snowball("tamil", 13202, Algorithm::Tamil, [""; 3]),
-    snowball("turkish", 13204, Algorithm::Turkish, ["tr", "", ""]),
+pub static CONFIGS: [Config; CONFIG_OIDS.len()] = [
+    Config { name: "simple", oid: SIMPLE_OID, dictionary_oid: dictionary_oid(SIMPLE_OID), algorithm: None, list: [""; 3], stop_words: OnceLock::new() },
+    snowball("arabic", Algorithm::Arabic, [""; 3]),
+    snowball("danish", Algorithm::Danish, ["da", "", ""]),
+    snowball("dutch", Algorithm::Dutch, ["nl", "", ""]),
+    snowball("english", Algorithm::English, ["en", "", NOT_ENGLISH]),
+    snowball("finnish", Algorithm::Finnish, ["fi", "", ""]),
+    snowball("french", Algorithm::French, ["fr", "", "ils les"]),
+    snowball("german", Algorithm::German, ["de", "unse unsem unsen unses", "dass unsere unserem unseren unseres"]),
+    snowball("greek", Algorithm::Greek, [""; 3]),
+    snowball("hungarian", Algorithm::Hungarian, ["hu", "első elő először előtt ő ők őket", "elsõ elõ elõször elõtt õ õk õket"]),
+    snowball("italian", Algorithm::Italian, ["it", "", ""]),
+    snowball("norwegian", Algorithm::Norwegian, ["no", "", ""]),
+    snowball("portuguese", Algorithm::Portuguese, ["pt", "", "estar haver ser é"]),
+    snowball("romanian", Algorithm::Romanian, [""; 3]),
+    snowball("russian", Algorithm::Russian, ["ru", "", ""]),
+    snowball("spanish", Algorithm::Spanish, ["es", "vosostras vosostros", "vosotras vosotros"]),
+    snowball("swedish", Algorithm::Swedish, ["sv", "", ""]),
+    snowball("tamil", Algorithm::Tamil, [""; 3]),
+    snowball("turkish", Algorithm::Turkish, ["tr", "", ""]),
 ];
 
 /// Configurations of PostgreSQL for which there is no stemmer here.
@@ -104,18 +110,69 @@ pub(crate) fn lower(text: &str) -> String {
     text.chars().map(|c| c.to_lowercase().next().unwrap_or(c)).collect()
 }
 
+/// The name and the OID of each configuration. Stored values of the type regconfig contain the OID.
+pub const CONFIG_OIDS: [(&str, u32); 19] = [
+    ("simple", SIMPLE_OID),
+    ("arabic", 13152),
+    ("danish", 13160),
+    ("dutch", 13162),
+    ("english", 13164),
+    ("finnish", 13166),
+    ("french", 13168),
+    ("german", 13170),
+    ("greek", 13172),
+    ("hungarian", 13176),
+    ("italian", 13182),
+    ("norwegian", 13188),
+    ("portuguese", 13190),
+    ("romanian", 13192),
+    ("russian", 13194),
+    ("spanish", 13198),
+    ("swedish", 13200),
+    ("tamil", 13202),
+    ("turkish", 13204),
+];
+
+/// The OID of the configuration `simple`, which has no stemmer.
+pub const SIMPLE_OID: u32 = 3748;
+
+/// The OID of the configuration with this name.
+///
+/// # Errors
+/// 42704 if there is none; 0A000 if only PostgreSQL has it.
+pub fn config_oid(name: &str) -> Result<u32> {
+    let name = plain_name(name);
+    CONFIG_OIDS.iter().find(|(known, _)| *known == name).map(|(_, oid)| *oid).ok_or_else(|| {
+        let what = format!("text search configuration \"{name}\"");
+        match MISSING.contains(&name.as_str()) {
+            true => Error::unsupported(what),
+            false => Error::new(sqlstate::UNDEFINED_OBJECT, format!("{what} does not exist")),
+        }
+    })
+}
+
+/// The OID of the dictionary that a configuration uses for words.
+pub const fn dictionary_oid(config: u32) -> u32 {
+    if config == SIMPLE_OID { 3765 } else { config - 1 }
+}
+
+/// The name of the dictionary that a configuration uses for words.
+pub fn dictionary_name(config: &str) -> String {
+    if config == "simple" { config.to_owned() } else { format!("{config}_stem") }
+}
+
 /// The OID for the name of a configuration (regconfig) or a dictionary (regdictionary). `None` for other types.
 pub fn object_oid(ty: Type, name: &str) -> Option<Result<u32>> {
     let number = name.parse::<u32>().ok().or((name == "-").then_some(0));
     match ty {
         Type::RegConfig | Type::RegDictionary if number.is_some() => number.map(Ok),
-        Type::RegConfig => Some(Config::named(name).map(|config| config.oid)),
+        Type::RegConfig => Some(config_oid(name)),
         Type::RegDictionary => {
             let name = plain_name(name);
-            let found = CONFIGS.iter().find(|config| config.dictionary_name() == name);
+            let found = CONFIG_OIDS.iter().find(|(config, _)| dictionary_name(config) == name);
             // The dictionary of the extension unaccent is found in any schema.
             let unaccent = (name.rsplit('.').next() == Some("unaccent")).then_some(unaccent::DICTIONARY_OID);
-            Some(found.map(|config| config.dictionary_oid).or(unaccent).ok_or_else(|| {
+            Some(found.map(|(_, config)| dictionary_oid(*config)).or(unaccent).ok_or_else(|| {
                 let message = format!("text search dictionary \"{name}\" does not exist");
                 Error::new(sqlstate::UNDEFINED_OBJECT, message)
             }))
@@ -126,11 +183,12 @@ pub fn object_oid(ty: Type, name: &str) -> Option<Result<u32>> {
 
 /// The inverse of [`object_oid`].
 pub fn object_name(ty: Type, oid: u32) -> Option<String> {
+    let mut configs = CONFIG_OIDS.into_iter();
     match ty {
-        Type::RegConfig => Config::with_oid(oid).ok().map(|config| config.name.to_owned()),
+        Type::RegConfig => configs.find(|(_, config)| *config == oid).map(|(name, _)| name.to_owned()),
         Type::RegDictionary if oid == unaccent::DICTIONARY_OID => Some("unaccent".to_owned()),
         Type::RegDictionary => {
-            CONFIGS.iter().find(|config| config.dictionary_oid == oid).map(Config::dictionary_name)
+            configs.find(|(_, config)| dictionary_oid(*config) == oid).map(|(name, _)| dictionary_name(name))
         }
         _ => None,
     }
@@ -142,14 +200,7 @@ impl Config {
     /// # Errors
     /// 42704; 0A000 if only PostgreSQL has it.
     pub fn named(name: &str) -> Result<&'static Config> {
-        let name = plain_name(name);
-        CONFIGS.iter().find(|config| config.name == name).ok_or_else(|| {
-            let what = format!("text search configuration \"{name}\"");
-            match MISSING.contains(&name.as_str()) {
-                true => Error::unsupported(what),
-                false => Error::new(sqlstate::UNDEFINED_OBJECT, format!("{what} does not exist")),
-            }
-        })
+        Config::with_oid(config_oid(name)?)
     }
 
     /// The configuration with this OID.
@@ -165,7 +216,7 @@ impl Config {
 
     /// The name of its dictionary.
     pub fn dictionary_name(&self) -> String {
-        if self.algorithm.is_some() { format!("{}_stem", self.name) } else { self.name.to_owned() }
+        dictionary_name(self.name)
     }
 
     /// Whether its dictionary has stop words.
@@ -215,6 +266,18 @@ impl Config {
                 listed.filter(|word| !word.contains('\'') && !removed.split(' ').any(|other| other == *word));
             kept.chain(added.split_whitespace()).collect()
         })
+    }
+
+    /// The tsvector of a text: to_tsvector.
+    pub(crate) fn vector_of(&self, text: &str) -> Result<TsVector> {
+        let mut builder = Builder::default();
+        self.add_text(&mut builder, text)?;
+        Ok(builder.done())
+    }
+
+    /// Adds the words of a text to a tsvector.
+    pub(crate) fn add_text(&self, builder: &mut Builder, text: &str) -> Result<()> {
+        builder.add_words(self.analyze(text).map(|word| (word.position, word.lexeme)))
     }
 
     /// All tokens of a text, with their positions and lexemes.

@@ -25,7 +25,7 @@ scalars! {
     current_config[ctx]() => default_config(ctx).map(|config| Datum::Oid(config.oid));
     match_vector(v: any, q: any) => Ok(matches(&vector(v)?, &query(q)?));
     match_query(q: any, v: any) => Ok(matches(&vector(v)?, &query(q)?));
-    match_text[ctx](text: txt, q: any) => Ok(matches(&TsVector::of_text(default_config(ctx)?, text)?, &query(q)?));
+    match_text[ctx](text: txt, q: any) => Ok(matches(&default_config(ctx)?.vector_of(text)?, &query(q)?));
     match_texts[ctx](text: txt, q: txt) => texts_match(default_config(ctx)?, text, q);
     length(v: any) => Ok(vector(v)?.lexemes.len() as i32);
     concat(a: any, b: any) => vector(a)?.concat(&vector(b)?);
@@ -63,7 +63,7 @@ fn configured<'a>(args: &'a [Datum], ctx: &EvalContext<'_>) -> Result<(&'static 
 
 pub(crate) fn to_tsvector(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
     match configured(args, ctx)? {
-        (config, [Datum::Text(text)]) => TsVector::of_text(config, text).answer(),
+        (config, [Datum::Text(text)]) => config.vector_of(text).answer(),
         (config, [document]) => json::vector(config, document, &[Part::String]).answer(),
         (config, [document, filter]) => {
             json::vector(config, document, &json::wanted(get::jsonb(filter)?)?).answer()
@@ -82,7 +82,7 @@ fn to_query(
 }
 
 pub(crate) fn to_tsquery(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
-    to_query(args, ctx, |text, config| query_parser::parse(text, Some(config)))
+    to_query(args, ctx, query_parser::with_operators)
 }
 
 pub(crate) fn plainto_tsquery(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
@@ -145,7 +145,7 @@ fn weights(given: &[Datum]) -> Result<Weights> {
 }
 
 fn texts_match(config: &Config, text: &str, q: &str) -> Result<bool> {
-    Ok(matches(&TsVector::of_text(config, text)?, &query_parser::plain(q, config, Operator::And)?))
+    Ok(matches(&config.vector_of(text)?, &query_parser::plain(q, config, Operator::And)?))
 }
 
 fn stripped(mut vector: TsVector) -> TsVector {

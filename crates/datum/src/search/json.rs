@@ -50,8 +50,8 @@ pub(crate) fn vector(config: &Config, document: &Datum, wanted: &[Part]) -> Resu
     let mut builder = Builder::default();
     for (part, token) in tokens(&text(document)?).filter(|(part, _)| wanted.contains(part)) {
         match part {
-            Part::Key | Part::String => builder.add_text(config, &unescape(token)?)?,
-            _ => builder.add_text(config, token)?,
+            Part::Key | Part::String => config.add_text(&mut builder, &unescape(token)?)?,
+            _ => config.add_text(&mut builder, token)?,
         }
     }
     Ok(builder.done())

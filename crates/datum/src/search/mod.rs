@@ -46,7 +46,7 @@ pub enum Terms {
 /// # Errors
 /// 54000 if it is too large.
 pub fn to_tsvector(config: &config::Config, text: &str) -> crate::Result<Datum> {
-    crate::functions::Answer::answer(vector::TsVector::of_text(config, text))
+    crate::functions::Answer::answer(config.vector_of(text))
 }
 
 /// The lexemes of a tsvector. NULL has none.
@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn negated_parts_require_no_terms() {
-        let terms = |text| required(&query_parser::parse(text, None).unwrap().nodes, 0);
+        let terms = |text| required(&query_parser::parse(text).unwrap().nodes, 0);
         let term = |text: &str| Terms::Term(text.into());
         assert_eq!(
             terms("a & !b <-> c:*"),

@@ -10,8 +10,24 @@ use crate::error::{Error, Result, sqlstate};
 /// The operators and parentheses that may be open at once.
 const PENDING_MAX: usize = 10_000;
 
-/// Reads the syntax of the type. With a configuration, the operands become lexemes: to_tsquery.
-pub(crate) fn parse(text: &str, config: Option<&Config>) -> Result<TsQuery> {
+/// Reads the syntax of the type. Each operand is a lexeme as it is written.
+pub(crate) fn parse(text: &str) -> Result<TsQuery> {
+    parse_with(text, &|builder, word| {
+        if word.text.len() > LEXEME_BYTES_MAX {
+            let message = format!("word is too long in tsquery: \"{text}\"");
+            return Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        builder.word(word)
+    })
+}
+
+/// to_tsquery: reads the syntax of the type, and turns each operand into its lexemes.
+pub(crate) fn with_operators(text: &str, config: &Config) -> Result<TsQuery> {
+    parse_with(text, &|builder, word| add_lexemes(builder, config, &word, Operator::Phrase(1)))
+}
+
+/// Reads the syntax of the type. `add_operand` must add one subtree for each operand.
+fn parse_with(text: &str, add_operand: &dyn Fn(&mut Builder, Word) -> Result<()>) -> Result<TsQuery> {
     let (mut scanner, mut parser) = (Scanner::new(text, Syntax::Query), Parser::default());
     if scanner.skip_spaces().is_none() {
         return Ok(TsQuery::default());
@@ -29,15 +45,7 @@ pub(crate) fn parse(text: &str, config: Option<&Config>) -> Result<TsQuery> {
             }
             Some(_) => {}
         }
-        let word = operand(&mut scanner)?;
-        match config {
-            Some(config) => add_lexemes(&mut parser.builder, config, &word, Operator::Phrase(1))?,
-            None if word.text.len() > LEXEME_BYTES_MAX => {
-                let message = format!("word is too long in tsquery: \"{text}\"");
-                return Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message));
-            }
-            None => parser.builder.word(word)?,
-        }
+        add_operand(&mut parser.builder, operand(&mut scanner)?)?;
         while scanner.skip_spaces() == Some(')') {
             scanner.eat(')');
             parser.reduce(0)?;

@@ -41,7 +41,7 @@ pub(crate) static TSQUERY: Definition = Definition {
             'U',
             ["tsqueryin", "tsqueryout", "tsqueryrecv", "tsquerysend"],
         ),
-        |text, _| query_parser::parse(text, None).map(|query| query_bytes(&query)),
+        |text, _| query_parser::parse(text).map(|query| query_bytes(&query)),
         |bytes, _, out| show(TsQuery::read(bytes), out),
         |bytes| Ok(query_bytes(&TsQuery::read(bytes).ok_or_else(|| malformed("tsquery"))?)),
         send_as_stored,
@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn cut_or_changed_bytes_are_refused_or_read_without_a_panic() {
-        let query = query_bytes(&query_parser::parse("!a:*B <2> (b | c) & d", None).unwrap());
+        let query = query_bytes(&query_parser::parse("!a:*B <2> (b | c) & d").unwrap());
         let vector = vector_bytes(&TsVector::parse("a:1A,2 b").unwrap());
         for bytes in [query, vector] {
             for at in 0..bytes.len() {

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
-use super::config::Config;
 use super::scanner::{Scanner, Syntax, write_quoted};
 use crate::error::{Error, Result, sqlstate};
 
@@ -87,12 +86,13 @@ impl Builder {
         Ok(())
     }
 
-    /// Adds the words of a text. One position stays free after it, so that no phrase continues in the next text.
-    pub fn add_text(&mut self, config: &Config, text: &str) -> Result<()> {
+    /// Adds the words of a text, each with its position and its lexeme, which a stop word lacks.
+    /// One position stays free after the text, so that no phrase continues in the next text.
+    pub fn add_words(&mut self, words: impl Iterator<Item = (u16, Option<String>)>) -> Result<()> {
         let (mut last, mut has_lexemes) = (self.offset, false);
-        for word in config.analyze(text) {
-            last = (self.offset + word.position).min(POSITION_MAX);
-            let Some(lexeme) = word.lexeme else { continue };
+        for (position, lexeme) in words {
+            last = (self.offset + position).min(POSITION_MAX);
+            let Some(lexeme) = lexeme else { continue };
             has_lexemes = true;
             // PostgreSQL keeps one position less for a parsed text than for a literal.
             if self.lexemes.get(&lexeme).is_none_or(|known| known.len() < POSITIONS_MAX - 1) {
@@ -119,13 +119,6 @@ impl TsVector {
             let positions = if scanner.eat(':') { positions(&mut scanner)? } else { Vec::new() };
             builder.add(word, positions)?;
         }
-        Ok(builder.done())
-    }
-
-    /// to_tsvector
-    pub(crate) fn of_text(config: &Config, text: &str) -> Result<TsVector> {
-        let mut builder = Builder::default();
-        builder.add_text(config, text)?;
         Ok(builder.done())
     }
 
