@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use backup_files::{Collection, Keyring, LayerName, Manifest, Segment};
 use base::Timestamp;
 use catalog::backup::PartKind;
-use datum::deparse::quote_name;
 use datum::error::sqlstate;
 use exec::backups::{self, BackedUpObject, FullBackup, HistoryEvent, Secret};
 use futures::{StreamExt as _, stream};
 use jobs::{Result, decode};
+use sql_eval::deparse::quote_name;
 
 use crate::backing_up::name_of;
 use crate::error::{OrJobError as _, failed};

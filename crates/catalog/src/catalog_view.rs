@@ -56,7 +56,7 @@ pub trait CatalogView: Send + Sync {
     }
     /// The type of values of such a type.
     fn type_of(&self, descriptor: &TypeDescriptor) -> datum::Type {
-        descriptor.ty(datum::deparse::quote_name(&descriptor.name))
+        descriptor.ty(sql_eval::deparse::quote_name(&descriptor.name))
     }
     /// A type made by CREATE TYPE or CREATE DOMAIN, by id.
     fn type_by_id(&self, _id: DescriptorId) -> Option<Arc<TypeDescriptor>> {
@@ -64,7 +64,7 @@ pub trait CatalogView: Send + Sync {
     }
     /// The row type of a table or view.
     fn row_type(&self, table: &TableDescriptor) -> datum::Type {
-        crate::user_types::row_definition(table, datum::deparse::quote_name(&table.name)).intern()
+        crate::user_types::row_definition(table, sql_eval::deparse::quote_name(&table.name)).intern()
     }
     /// What SQL calls a type, without a length or a precision. A domain has its own name.
     fn type_name(&self, ty: datum::ColumnType) -> String {
@@ -84,7 +84,7 @@ pub trait CatalogView: Send + Sync {
     }
     /// The name of a collation, with its schema unless the search path finds it.
     fn collation_name(&self, id: DescriptorId) -> Option<String> {
-        let (own, quote) = (self.collation_by_id(id)?, datum::deparse::quote_name);
+        let (own, quote) = (self.collation_by_id(id)?, sql_eval::deparse::quote_name);
         let first = self.search_path().into_iter().find_map(|schema| self.collation(schema.id, &own.name));
         if first.is_some_and(|first| first.id == id) {
             return Some(quote(&own.name));

@@ -9,8 +9,9 @@ use std::sync::Arc;
 
 use base::{Key, Span};
 use datum::error::sqlstate;
-use datum::inverted::TermClass;
-use datum::{Datum, Error, EvalContext, Expr, Result, RowLayout};
+use datum::{Datum, Error, Result, RowLayout};
+use sql_eval::inverted::TermClass;
+use sql_eval::{EvalContext, Expr};
 
 use crate::{IndexDescriptor, IndexExprs, IndexId, IndexKeyKind, TableDescriptor, corrupt, layout};
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use datum::Type;
-use datum::deparse::quote_name;
+use sql_eval::deparse::quote_name;
 
 use crate::access::{Privileges, Rights};
 use crate::descriptor::*;

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use base::Key;
-use datum::{Datum, Expr, Result, RowLayout};
+use datum::{Datum, Result, RowLayout};
+use sql_eval::Expr;
 
 use crate::{IndexDescriptor, IndexId, IndexState, TableDescriptor, corrupt, layout};
 

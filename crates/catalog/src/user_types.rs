@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use datum::composite::{CompositeDefinition, Field, ROW_ARRAY_BITS, ROW_TYPE_BIT};
-use datum::deparse::quote_name;
 use datum::{ColumnType, Datum, Type, codec};
+use sql_eval::deparse::quote_name;
 
 use crate::Snapshot;
 use crate::catalog_index::Entry;

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use base::Key;
 use catalog::{IndexLayout, SessionCatalog, Snapshot, TableDescriptor, TableLayout};
+use datum::Result;
 use datum::row::Decoder;
-use datum::{EvalContext, Expr, Result};
+use sql_eval::{EvalContext, Expr};
 
 use crate::event::Row;
 

@@ -12,9 +12,9 @@ use crate::value_limit::value_bytes_max;
 use crate::{Datum, Type};
 
 /// Most dimensions of an array, as in PostgreSQL.
-pub const DIMENSIONS_MAX: usize = 6;
+pub(crate) const DIMENSIONS_MAX: usize = 6;
 /// Most elements of an array, as in PostgreSQL.
-pub const ITEMS_MAX: usize = 134_217_727;
+pub(crate) const ITEMS_MAX: usize = 134_217_727;
 
 /// The subscripts of one dimension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,12 +69,12 @@ pub fn item_count(dimensions: &[Dimension]) -> Result<usize> {
 }
 
 /// The error 2202E.
-pub(crate) fn subscript_error(message: &str) -> Error {
+pub fn subscript_error(message: &str) -> Error {
     Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, message.to_owned())
 }
 
 /// The positions in the flat list of the elements of a slice, in order. The slice is within the dimensions.
-pub(crate) fn slice_offsets(dimensions: &[Dimension], slice: &[Dimension]) -> Vec<usize> {
+pub fn slice_offsets(dimensions: &[Dimension], slice: &[Dimension]) -> Vec<usize> {
     dimensions.iter().zip(slice).fold(vec![0], |outer, (whole, part)| {
         let first = whole.offset(part.lower.into()).unwrap_or(0);
         outer.iter().flat_map(|at| (first..first + part.len).map(move |own| at * whole.len + own)).collect()
@@ -127,7 +127,7 @@ impl Array {
     }
 
     /// The position of an element in the flat list, by one subscript for each dimension.
-    pub(crate) fn offset(&self, subscripts: &[Datum]) -> Option<usize> {
+    pub fn offset(&self, subscripts: &[Datum]) -> Option<usize> {
         let dimensions = self.dimensions();
         let mut pairs = dimensions.iter().zip(subscripts);
         let at = pairs.try_fold(0, |at, (d, subscript)| Some(at * d.len + d.offset(subscript.as_i64()?)?));
@@ -135,7 +135,7 @@ impl Array {
     }
 
     /// A slice, by the first and last subscripts of the first dimensions. Its lower bounds are 1.
-    pub(crate) fn slice(&self, bounds: &[(i32, i32)]) -> Array {
+    pub fn slice(&self, bounds: &[(i32, i32)]) -> Array {
         let dimensions = self.dimensions();
         let mut slice = dimensions.clone();
         for (part, (lower, upper)) in slice.iter_mut().zip(bounds) {
@@ -151,7 +151,7 @@ impl Array {
     }
 
     /// `ARRAY[a, b]` of arrays: an array with one more dimension. NULL counts as an empty array.
-    pub(crate) fn stacked(element: Type, members: &[Datum]) -> Result<Array> {
+    pub fn stacked(element: Type, members: &[Datum]) -> Result<Array> {
         let shape = |member: &Datum| member.as_array().map_or_else(Vec::new, Array::dimensions);
         let mut dimensions = members.first().map_or_else(Vec::new, shape);
         if members.iter().any(|member| shape(member) != dimensions) {

@@ -22,12 +22,12 @@ impl Batch {
     }
 
     /// `len` rows whose values follow each other; `None` if their number does not fit.
-    pub(crate) fn from_values(width: usize, len: usize, data: Vec<Datum>) -> Option<Batch> {
+    pub fn from_values(width: usize, len: usize, data: Vec<Datum>) -> Option<Batch> {
         (width.checked_mul(len) == Some(data.len())).then_some(Batch { width, len, data })
     }
 
     /// All values, row after row.
-    pub(crate) fn values(&self) -> &[Datum] {
+    pub fn values(&self) -> &[Datum] {
         &self.data
     }
 

@@ -7,13 +7,11 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use crate::builtin;
-use crate::datetime;
 use crate::error::{Error, Result, sqlstate};
-use crate::function::Volatility;
 use crate::settings::FormatSettings;
 use crate::value_limit::collect_values;
-use crate::{ColumnType, Datum, Interval, Jsonb, Numeric, Type, text};
+use crate::volatility::Volatility;
+use crate::{ColumnType, Datum, Interval, Jsonb, Numeric, Type, builtin, datetime, text};
 
 /// Where a cast is applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -375,7 +373,7 @@ fn float_to_int(value: f64, to: Type) -> Result<Datum> {
 }
 
 /// Double precision to real. 22003 if it overflows or underflows.
-pub fn f64_to_f32(value: f64) -> Result<f32> {
+pub(crate) fn f64_to_f32(value: f64) -> Result<f32> {
     let narrow = value as f32;
     if narrow.is_infinite() && !value.is_infinite() {
         return Err(Error::new(sqlstate::NUMERIC_VALUE_OUT_OF_RANGE, "value out of range: overflow"));

@@ -25,12 +25,12 @@ use crate::{Datum, Interval, Jsonb, Numeric, Type};
 
 type Decoded<T> = std::result::Result<T, DecodeError>;
 
-pub(crate) const NULL: u64 = 0;
-pub(crate) const VARINT: u64 = 1;
-pub(crate) const EIGHT: u64 = 2;
-pub(crate) const BYTES: u64 = 3;
-pub(crate) const SIXTEEN: u64 = 4;
-pub(crate) const DECIMAL: u64 = 5;
+pub const NULL: u64 = 0;
+pub const VARINT: u64 = 1;
+pub const EIGHT: u64 = 2;
+pub const BYTES: u64 = 3;
+pub const SIXTEEN: u64 = 4;
+pub const DECIMAL: u64 = 5;
 
 /// In eight bytes of varints, the bits that say that another byte follows.
 const CONTINUES: u64 = 0x8080_8080_8080_8080;
@@ -122,7 +122,7 @@ pub(crate) fn zigzag(value: i64) -> u64 {
 }
 
 #[inline]
-pub(crate) fn unzigzag(value: u64) -> i64 {
+pub fn unzigzag(value: u64) -> i64 {
     (value >> 1) as i64 ^ -((value & 1) as i64)
 }
 
@@ -141,7 +141,7 @@ pub fn take_datum(input: &mut &[u8], ty: Type) -> Result<Datum> {
 }
 
 /// Appends an entry with a number in its header.
-pub(crate) fn put_entry(out: &mut Vec<u8>, number: u64, datum: &Datum) {
+pub fn put_entry(out: &mut Vec<u8>, number: u64, datum: &Datum) {
     let head = |out: &mut Vec<u8>, kind: u64| put_varint(out, number << 3 | kind);
     match datum {
         Datum::Null => head(out, NULL),
@@ -257,7 +257,7 @@ fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
 }
 
 #[inline(always)]
-pub(crate) fn take_slice<'a>(input: &mut &'a [u8]) -> Decoded<&'a [u8]> {
+pub fn take_slice<'a>(input: &mut &'a [u8]) -> Decoded<&'a [u8]> {
     let len = usize::try_from(take_varint(input)?).map_err(|_| DecodeError("too long"))?;
     take(input, len)
 }
@@ -332,7 +332,7 @@ pub(crate) fn timetz(time: i64, zone: i32) -> Decoded<Datum> {
 
 /// Reads the body of an entry as a value of the type.
 #[inline]
-pub(crate) fn take_body(input: &mut &[u8], kind: u64, ty: Type, depth: usize) -> Decoded<Datum> {
+pub fn take_body(input: &mut &[u8], kind: u64, ty: Type, depth: usize) -> Decoded<Datum> {
     match kind {
         NULL => Ok(Datum::Null),
         VARINT => from_varint(take_varint(input)?, ty),
@@ -371,7 +371,7 @@ pub(crate) fn take_body(input: &mut &[u8], kind: u64, ty: Type, depth: usize) ->
 
 /// The mantissa and the scale of a small numeric.
 #[inline(always)]
-pub(crate) fn take_decimal(input: &mut &[u8]) -> Decoded<(i64, u16)> {
+pub fn take_decimal(input: &mut &[u8]) -> Decoded<(i64, u16)> {
     let scale = take_varint(input)?;
     let mantissa = unzigzag(take_varint(input)?);
     if scale > u64::from(SCALE_MAX) {
@@ -382,7 +382,7 @@ pub(crate) fn take_decimal(input: &mut &[u8]) -> Decoded<(i64, u16)> {
 
 /// An integer or a date.
 #[inline(always)]
-pub(crate) fn take_i32(input: &mut &[u8]) -> Decoded<i32> {
+pub fn take_i32(input: &mut &[u8]) -> Decoded<i32> {
     i32::try_from(unzigzag(take_varint(input)?)).or(Err(DecodeError("integer out of range")))
 }
 

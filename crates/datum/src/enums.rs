@@ -113,7 +113,7 @@ impl EnumType {
     }
 
     /// The rank of a value by its name: 22P02 if there is none.
-    pub fn rank_of(&self, name: &str) -> Result<i64> {
+    pub(crate) fn rank_of(&self, name: &str) -> Result<i64> {
         let found = self.labels().iter().find(|label| label.name == name);
         found.map(|label| label.rank).ok_or_else(|| {
             Error::new(

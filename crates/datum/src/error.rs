@@ -242,3 +242,21 @@ impl fmt::Display for Error {
 }
 
 impl std::error::Error for Error {}
+
+/// 22003 for a type, with PostgreSQL's message: `integer out of range`.
+#[cold]
+pub fn out_of_range(ty: &str) -> Error {
+    Error::new(sqlstate::NUMERIC_VALUE_OUT_OF_RANGE, format!("{ty} out of range"))
+}
+
+/// 22012
+#[cold]
+pub fn division_by_zero() -> Error {
+    Error::new(sqlstate::DIVISION_BY_ZERO, "division by zero")
+}
+
+/// 22023
+#[cold]
+pub fn invalid(message: impl Into<String>) -> Error {
+    Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
+}

@@ -1,4 +1,4 @@
-//! The hash of a key, for tables in memory. Nothing stores it, but nodes send [filters](crate::join::KeyFilter) of
+//! The hash of a key, for tables in memory. Nothing stores it, but nodes send the key filters of joins, made of
 //! hashes to each other, so it must not change within a cluster.
 
 use std::hash::Hasher;
@@ -24,7 +24,7 @@ pub fn hash_key(key: &[Datum]) -> u64 {
 
 /// Needs one multiplication for each eight bytes. A number has one hash, whichever method writes it.
 #[derive(Default)]
-pub(crate) struct KeyHasher(u64);
+pub struct KeyHasher(u64);
 
 impl KeyHasher {
     /// What [`Datum::hash_into`] writes for a text.

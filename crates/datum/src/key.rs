@@ -198,7 +198,7 @@ pub fn skip(input: &mut &[u8], ty: Type, desc: bool) -> Result<bool> {
     pass().map_err(corrupt)
 }
 
-pub(crate) fn corrupt(error: DecodeError) -> Error {
+pub fn corrupt(error: DecodeError) -> Error {
     Error::new(sqlstate::DATA_CORRUPTED, error.to_string())
 }
 

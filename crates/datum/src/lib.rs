@@ -1,7 +1,14 @@
-//! SQL values: types, comparison, text and binary formats, order-preserving keys, row layouts, and the compiled
-//! expressions and partial aggregates that a leaseholder can evaluate. Knows no catalog, no names, no I/O.
+//! SQL values and their types: comparison, hashing, casts, and all encodings of a value.
+//!
+//! | encoding | module |
+//! |---|---|
+//! | for clients | [`text`], [`binary`] |
+//! | in stored keys and rows | [`key`], [`codec`], [`row`] |
+//! | between nodes | [`wire`] |
+//!
+//! Expressions and SQL functions are in the crate `sql-eval`. This crate has no catalog and does no I/O.
 
-pub mod aggregate;
+pub mod answer;
 pub mod arrays;
 pub mod batch;
 pub mod binary;
@@ -12,54 +19,39 @@ pub mod codec;
 pub mod collation;
 pub mod composite;
 pub mod datetime;
-pub mod deparse;
 pub mod domains;
 pub mod enums;
 pub mod error;
-pub mod eval;
-pub mod expr;
 pub mod extensions;
-pub mod fold;
 pub mod format;
-pub mod function;
-pub mod functions;
-pub mod grouping;
+pub mod get;
 pub mod hash;
-pub mod inverted;
-pub mod join;
 pub mod json;
-mod kernels;
 pub mod key;
-pub mod key_bound;
 pub mod numeric;
-pub mod operand;
 pub mod partition_hash;
 mod planner_settings;
-pub mod program;
-pub mod released;
-pub mod routine;
+pub mod regexp_engine;
 pub mod row;
 pub mod search;
 pub mod semantics;
 pub mod settings;
+pub mod stack;
 #[cfg(test)]
 mod testing;
 pub mod text;
 pub mod types;
 pub mod value;
 pub mod value_limit;
-pub mod variadic;
-pub mod window;
+pub mod volatility;
 pub mod wire;
 
 pub use batch::Batch;
 pub use datetime::{Interval, TimeZone};
 pub use error::{Error, Result};
-pub use expr::{EvalContext, Expr};
 pub use json::Jsonb;
 pub use numeric::Numeric;
 pub use planner_settings::PlannerSettings;
-pub use program::{Program, RowUpdate};
 pub use row::{Buckets, RowLayout};
 pub use settings::FormatSettings;
 pub use types::{ColumnType, Type};

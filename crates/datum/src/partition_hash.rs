@@ -37,7 +37,7 @@ pub fn of_key(key: &[Datum]) -> u64 {
 }
 
 /// The hash of a value of a supported type. With the seed 0, its lower half is PostgreSQL's hash of 32 bits.
-pub(crate) fn of_value(value: &Datum, seed: u64) -> Option<u64> {
+pub fn of_value(value: &Datum, seed: u64) -> Option<u64> {
     let of_bytes = |bytes: &[u8]| lookup3(bytes, seed);
     // Equal integers of different widths have the same hash.
     let integer = |value: i64| {

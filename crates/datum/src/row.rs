@@ -171,7 +171,7 @@ impl RowLayout {
     }
 
     /// Appends the key of a row.
-    pub fn encode_key_into(&self, row: &[Datum], out: &mut Vec<u8>) -> Result<()> {
+    pub(crate) fn encode_key_into(&self, row: &[Datum], out: &mut Vec<u8>) -> Result<()> {
         let start = out.len();
         out.extend_from_slice(&self.prefix);
         let columns = &self.key[..self.columns_in_key(row)];
@@ -281,7 +281,7 @@ impl RowLayout {
     }
 
     /// A decoder for rows of another width. `place` gives the position of each needed column in them.
-    pub(crate) fn decoder_into(&self, width: usize, place: impl Fn(u32) -> Option<u32>) -> Decoder {
+    pub fn decoder_into(&self, width: usize, place: impl Fn(u32) -> Option<u32>) -> Decoder {
         let step = |column: &KeyColumn| match place(column.ordinal) {
             Some(ordinal) => KeyStep { column: KeyColumn { ordinal, ..*column }, needed: true },
             None => KeyStep { column: column.clone(), needed: false },
@@ -437,7 +437,7 @@ impl Decoder {
     }
 
     /// Overwrites the needed columns in a row of [`Decoder::width`] columns. The others stay as they are.
-    pub(crate) fn decode_over(&self, key: &[u8], value: &[u8], row: &mut [Datum]) -> Result<()> {
+    pub fn decode_over(&self, key: &[u8], value: &[u8], row: &mut [Datum]) -> Result<()> {
         if self.needs_key() {
             self.decode_key(key, row).map_err(with_repair_hint)?;
         }
@@ -446,7 +446,7 @@ impl Decoder {
 
     /// Whether it reads the key of a row.
     #[inline]
-    pub(crate) fn needs_key(&self) -> bool {
+    pub fn needs_key(&self) -> bool {
         self.last_key > 0
     }
 
@@ -527,7 +527,7 @@ impl Decoder {
 
 /// A position among the entries of the value columns of one row. The row is a part of some bytes.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct EntryCursor {
+pub struct EntryCursor {
     /// The next entry.
     at: usize,
     end: usize,

@@ -84,3 +84,9 @@ impl Default for FormatSettings {
         }
     }
 }
+
+/// The settings of a fresh session: UTC, ISO dates.
+pub fn default_settings() -> &'static FormatSettings {
+    static DEFAULT: std::sync::LazyLock<FormatSettings> = std::sync::LazyLock::new(FormatSettings::default);
+    &DEFAULT
+}

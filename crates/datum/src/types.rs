@@ -335,7 +335,7 @@ impl Type {
     }
 
     /// Whether it is one of the types held as [`crate::Datum::Oid`].
-    pub fn is_oid(self) -> bool {
+    pub(crate) fn is_oid(self) -> bool {
         use Type::*;
         matches!(self, Oid | Xid) || self.is_object()
     }

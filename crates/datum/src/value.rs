@@ -15,9 +15,8 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use crate::error::{Error, Result, sqlstate};
-
 pub use crate::datetime::Interval;
+use crate::error::{Error, Result, sqlstate};
 pub use crate::json::Jsonb;
 pub use crate::numeric::Numeric;
 
@@ -233,7 +232,7 @@ impl Datum {
 
     /// An assignment for loops over rows. It saves the call of the destructor where the old value owns nothing.
     #[inline(always)]
-    pub(crate) fn set(&mut self, value: Datum) {
+    pub fn set(&mut self, value: Datum) {
         match self {
             Datum::Null
             | Datum::Int4(_)
@@ -453,8 +452,8 @@ impl Datum {
         if deep {
             return Err(Error::new(sqlstate::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
         }
-        if self.memory_size() > crate::functions::value_bytes_max() {
-            return Err(crate::functions::too_large());
+        if self.memory_size() > crate::value_limit::value_bytes_max() {
+            return Err(crate::value_limit::too_large());
         }
         Ok(self)
     }
@@ -525,7 +524,7 @@ fn compare_arrays(a: &Array, b: &Array) -> Ordering {
 }
 
 /// Element by element, then the shorter first: how arrays, records and keys of several columns compare.
-pub fn compare_slices(a: &[Datum], b: &[Datum]) -> Ordering {
+pub(crate) fn compare_slices(a: &[Datum], b: &[Datum]) -> Ordering {
     for (x, y) in a.iter().zip(b) {
         match x.compare(y) {
             Ordering::Equal => {}

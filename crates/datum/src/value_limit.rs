@@ -56,7 +56,7 @@ pub fn value_bytes_max() -> usize {
 
 /// The error for a result beyond the limit: 54000, or 53200 if the limit was lowered.
 #[cold]
-pub(crate) fn too_large() -> Error {
+pub fn too_large() -> Error {
     match lowered() {
         None => Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, "requested length too large"),
         Some(bytes) => {
@@ -67,7 +67,7 @@ pub(crate) fn too_large() -> Error {
 
 /// Fails if a value cannot have so many bytes.
 #[inline]
-pub(crate) fn check_bytes(bytes: usize) -> Result<()> {
+pub fn check_bytes(bytes: usize) -> Result<()> {
     if bytes > value_bytes_max() { Err(too_large()) } else { Ok(()) }
 }
 
@@ -105,7 +105,7 @@ fn quotes_in_text(value: &Datum) -> usize {
 
 /// The memory of a value, or of the rows of a function, while it is being built.
 #[derive(Default)]
-pub(crate) struct BuildMemory {
+pub struct BuildMemory {
     unreserved_bytes: usize,
     reservation: Option<Reservation>,
 }
@@ -134,13 +134,13 @@ impl BuildMemory {
 }
 
 /// Collects values, and counts their memory meanwhile.
-pub(crate) fn collect_values(values: impl Iterator<Item = Result<Datum>>) -> Result<Vec<Datum>> {
+pub fn collect_values(values: impl Iterator<Item = Result<Datum>>) -> Result<Vec<Datum>> {
     let mut memory = BuildMemory::default();
     values.map(|value| memory.counted(value?)).collect()
 }
 
 /// The same for the rows of a set-returning function.
-pub(crate) fn collect_rows(rows: impl Iterator<Item = Result<Vec<Datum>>>) -> Result<Vec<Vec<Datum>>> {
+pub fn collect_rows(rows: impl Iterator<Item = Result<Vec<Datum>>>) -> Result<Vec<Vec<Datum>>> {
     let mut memory = BuildMemory::default();
     let mut all = Vec::new();
     for row in rows {

@@ -1,15 +1,12 @@
-//! The encoding of values, expressions and programs that nodes send to each other.
+//! The encoding of the values, types and row layouts that nodes send to each other.
 //!
 //! Unlike rows on disk, the encoding describes itself, because the receiver does not know the types: a value includes
-//! its kind, an enum type its definition, a function its name and parameters. Two nodes of different versions
-//! understand each other if both have the function.
+//! its kind, and an enum type its definition. The crate `sql-eval` implements [`Wire`] for expressions and programs.
 //!
 //! Decoding never panics: any bytes give a value or an error.
 
 mod composite;
-mod expr;
-mod joins;
-mod program;
+mod row;
 mod value;
 
 use std::sync::Arc;
@@ -50,11 +47,11 @@ pub trait Wire: Sized {
 }
 
 /// The capacity to reserve for so many items: at most as many as the remaining bytes can hold.
-fn room(count: u64, input: &[u8]) -> usize {
+pub fn room(count: u64, input: &[u8]) -> usize {
     count.min(input.len() as u64) as usize
 }
 
-fn put_slice(out: &mut Vec<u8>, bytes: &[u8]) {
+pub fn put_slice(out: &mut Vec<u8>, bytes: &[u8]) {
     put_varint(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
 }
@@ -64,11 +61,11 @@ fn take_slice<'a>(input: &mut &'a [u8]) -> Decoded<&'a [u8]> {
     take(input, len)
 }
 
-fn take_str<'a>(input: &mut &'a [u8]) -> Decoded<&'a str> {
+pub fn take_str<'a>(input: &mut &'a [u8]) -> Decoded<&'a str> {
     std::str::from_utf8(take_slice(input)?).map_err(|_| DecodeError("text is not valid UTF-8"))
 }
 
-fn put_list<T: Wire>(items: &[T], out: &mut Vec<u8>) {
+pub fn put_list<T: Wire>(items: &[T], out: &mut Vec<u8>) {
     put_varint(out, items.len() as u64);
     items.iter().for_each(|item| item.put(out));
 }

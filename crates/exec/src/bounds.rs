@@ -6,10 +6,11 @@
 use std::borrow::Cow;
 
 use base::{Key, Span};
-use datum::function::Volatility;
-use datum::key_bound::{self, End};
-use datum::{Datum, EvalContext, Expr, Result, RowLayout};
+use datum::volatility::Volatility;
+use datum::{Datum, Result, RowLayout};
 use sql::plan::KeyBounds;
+use sql_eval::key_bound::{self, End};
+use sql_eval::{EvalContext, Expr};
 
 /// The conditions that need no row of the index. If one is not true, nothing matches, and no bound is computed.
 #[derive(Default)]

@@ -70,7 +70,7 @@ mod tests {
     use base::Timestamp;
     use catalog::Snapshot;
     use catalog::testing::table;
-    use datum::expr::default_settings;
+    use datum::settings::default_settings;
 
     use super::*;
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use base::map::HashMap;
 use catalog::{DescriptorId, Snapshot, TypeDescriptor};
 use datum::error::sqlstate;
-use datum::{ColumnType, Datum, Error, EvalContext, Expr, Result, cast};
+use datum::{ColumnType, Datum, Error, Result, cast};
 use parking_lot::Mutex;
+use sql_eval::{EvalContext, Expr};
 
 use crate::state::StatementSession;
 
@@ -85,7 +86,7 @@ impl Rules {
     fn check(&self, session: &StatementSession, value: Datum, explicit: bool) -> Result<Datum> {
         let eval = EvalContext::of(session);
         let value = cast::apply_typmod(value, self.base, explicit)?;
-        let value = datum::domains::checked(value, self.base, explicit, &eval)?;
+        let value = sql_eval::domains::checked(value, self.base, explicit, &eval)?;
         let violation = |code, message: &dyn Fn(&str) -> String| {
             let name = system_views::type_name(&session.catalog, self.ty.id.0).unwrap_or_default();
             let mut error = Error::new(code, message(&name));

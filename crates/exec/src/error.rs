@@ -69,7 +69,7 @@ pub(crate) fn from_kv(error: &KvError) -> Error {
 fn snapshot_too_old(since: Timestamp) -> Error {
     // Rounded up to the next microsecond, so that this timestamp can be read.
     let since = datum::Datum::TimestampTz(crate::time::to_postgres(since.wall.saturating_add(999)));
-    let since = datum::text::to_string(&since, datum::Type::TimestampTz, datum::expr::default_settings());
+    let since = datum::text::to_string(&since, datum::Type::TimestampTz, datum::settings::default_settings());
     Error::new(code::SNAPSHOT_TOO_OLD, "snapshot too old")
         .detail(format!("Versions from before {since} have been removed."))
         .hint("The option --gc-ttl of the nodes sets how long old versions are kept.")

@@ -3,7 +3,8 @@
 
 use catalog::{SessionCatalog, TableDescriptor};
 use datum::semantics::Semantics;
-use datum::{ColumnType, Expr, Result};
+use datum::{ColumnType, Result};
+use sql_eval::Expr;
 
 /// Binds an expression over a table's row.
 pub(crate) fn over_table(text: &str, table: &TableDescriptor, catalog: &SessionCatalog) -> Result<Expr> {

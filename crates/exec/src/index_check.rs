@@ -16,8 +16,9 @@ use catalog::{
     DescriptorId, IndexId, IndexLayout, IndexState, SessionCatalog, TableDescriptor, TableLayout, keys,
 };
 use datum::row::Decoder;
-use datum::{Datum, EvalContext, Result};
+use datum::{Datum, Result};
 use proto::{BoxFuture, ScanRows};
+use sql_eval::EvalContext;
 use txn::{ScanOptions, ScanStream};
 
 use crate::dml::RowWriter;
@@ -324,11 +325,14 @@ impl<'a> StoredIndex<'a> {
     fn calls_routine(self) -> bool {
         match self {
             StoredIndex::Ordered(index) => {
-                index.exprs.iter().chain(&index.predicate).any(datum::Expr::calls_routine)
+                index.exprs.iter().chain(&index.predicate).any(sql_eval::Expr::calls_routine)
             }
-            StoredIndex::Inverted(index) => {
-                index.keys.iter().map(|(key, _)| key).chain(&index.predicate).any(datum::Expr::calls_routine)
-            }
+            StoredIndex::Inverted(index) => index
+                .keys
+                .iter()
+                .map(|(key, _)| key)
+                .chain(&index.predicate)
+                .any(sql_eval::Expr::calls_routine),
         }
     }
 

@@ -85,7 +85,7 @@ impl Node {
     fn has_expired(&self, role: &RoleDescriptor) -> bool {
         role.valid_until.as_deref().is_some_and(|until| {
             let until =
-                datum::text::from_text(until, Type::TimestampTz.into(), datum::expr::default_settings());
+                datum::text::from_text(until, Type::TimestampTz.into(), datum::settings::default_settings());
             !matches!(until, Ok(Datum::TimestampTz(until)) if until >= self.now())
         })
     }

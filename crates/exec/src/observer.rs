@@ -166,7 +166,7 @@ impl KeyNames {
     pub fn key(&self, key: &Key) -> String {
         let at = self.tables.partition_point(|(table, ..)| table.end <= *key);
         let database = self.tables.get(at).map_or(0, |(.., database)| *database);
-        let format = datum::expr::default_settings();
+        let format = datum::settings::default_settings();
         self.catalogs
             .get(database)
             .map_or_else(String::new, |catalog| crate::table_key::pretty(key, catalog, format))

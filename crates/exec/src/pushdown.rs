@@ -4,10 +4,12 @@
 use std::sync::Arc;
 
 use base::version::Version;
-use datum::aggregate::AggregateCall;
-use datum::expr::InList;
-use datum::function::{Comparison, Function, Volatility};
-use datum::{Datum, EvalContext, Expr, Result, Type, released};
+use datum::volatility::Volatility;
+use datum::{Datum, Result, Type};
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::expr::InList;
+use sql_eval::function::{Comparison, Function};
+use sql_eval::{EvalContext, Expr, released};
 
 use crate::node::Node;
 

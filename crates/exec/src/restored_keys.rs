@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use catalog::backup::TableName;
 use catalog::{Descriptor, Snapshot, system};
-use datum::deparse::quote_name;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use proto::BoxFuture;
+use sql_eval::deparse::quote_name;
 use txn::TxnOptions;
 
 use crate::api::Startup;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::access::Privileges;
 use catalog::{DescriptorId, Subset};
 use datum::Result;
-use datum::expr::Session as _;
+use sql_eval::expr::Session as _;
 use system_views::{
     ClusterReport, Connection, Cursor, JobStatus, PreparedStatement, SessionState, Setting,
     StatementStatistics, StoredJob, Topic,

@@ -2,11 +2,11 @@
 
 use catalog::zone::{self, Filter, Zone, ZoneConfig, ZoneMap};
 use catalog::{DescriptorId, Snapshot};
-use datum::deparse::quote_name;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
 use proto::BoxFuture;
 use sql::statement::ZoneOf;
+use sql_eval::deparse::quote_name;
 
 use crate::node::Node;
 

@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use base::{Key, RangeId, Span};
 use bytes::Bytes;
-use datum::program::Output;
-use datum::{Batch, Program, RowLayout};
+use datum::{Batch, RowLayout};
 use serde::{Deserialize, Serialize};
+use sql_eval::Program;
+use sql_eval::program::Output;
 
 use crate::kv::{ReadOptions, ScanResponse, ScanRows};
 

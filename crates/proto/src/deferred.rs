@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use base::{Key, Span, Timestamp};
-use datum::RowUpdate;
 use serde::{Deserialize, Serialize};
+use sql_eval::RowUpdate;
 
 use crate::kv::CommitRequest;
 

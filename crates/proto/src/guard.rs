@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use base::{Span, Timestamp};
-use datum::Program;
 use serde::{Deserialize, Serialize};
+use sql_eval::Program;
 
 /// A condition on some keys, from a timestamp of its own up to that of the validation.
 #[derive(Clone, Debug, Serialize, Deserialize)]

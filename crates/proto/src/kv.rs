@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
 use bytes::Bytes;
-use datum::{Batch, Program, RowUpdate};
+use datum::Batch;
 use hybrid_clock::ClockId;
 use serde::{Deserialize, Serialize};
+use sql_eval::{Program, RowUpdate};
 
 use crate::batch::{BatchRequest, BatchResponse};
 use crate::deferred::DeferredCommitRequest;

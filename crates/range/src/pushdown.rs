@@ -1,9 +1,10 @@
 //! Runs the updates of `datum` on a row of a range.
 
 use bytes::Bytes;
-use datum::program::RowOutcome;
-use datum::{Batch, RowUpdate};
+use datum::Batch;
 use proto::KvError;
+use sql_eval::RowUpdate;
+use sql_eval::program::RowOutcome;
 
 /// The result of an update of one row.
 pub(crate) struct Changed {

@@ -15,7 +15,6 @@ use base::trace::{self, Kind};
 use base::{Key, NodeId, RangeId, Span, Timestamp};
 use bytes::Bytes;
 use datum::Batch;
-use datum::program::Output;
 use futures::StreamExt as _;
 use futures::stream;
 use proto::{
@@ -24,6 +23,7 @@ use proto::{
     ResolveRequest, Response, ScanRequest, ScanResponse, ScanRows, UnlockNumbersRequest, UnlockRequest,
     ValidateRequest,
 };
+use sql_eval::program::Output;
 
 use crate::cache::DescriptorCache;
 use crate::search::{GivenUp, Search};

@@ -334,9 +334,9 @@ proptest! {
             let layout = datum::RowLayout {
                 prefix: Bytes::new(), buckets: None, key: vec![], unique_prefix: None, value: vec![], width: 1,
             };
-            let group_by = vec![datum::Expr::Column(0, datum::Type::Int4); group_columns];
-            let output = datum::program::Output::Partial { group_by, aggregates: vec![] };
-            let program = Some(Arc::new(datum::Program { layout: Arc::new(layout), filter: None, output }));
+            let group_by = vec![sql_eval::Expr::Column(0, datum::Type::Int4); group_columns];
+            let output = sql_eval::program::Output::Partial { group_by, aggregates: vec![] };
+            let program = Some(Arc::new(sql_eval::Program { layout: Arc::new(layout), filter: None, output }));
             let mut left = Some(Span::new(key(a.min(b)), key(a.max(b))));
             let mut found = Vec::new();
             while let Some(span) = left.take() {

@@ -151,7 +151,7 @@ impl Service {
 }
 
 fn poll_interval(ttl: &RowTtl) -> Option<Duration> {
-    let settings = datum::expr::default_settings();
+    let settings = datum::settings::default_settings();
     let parsed = datum::text::from_text(ttl.get(TTL_POLL_INTERVAL)?, Type::Interval.into(), settings);
     let Ok(Datum::Interval(interval)) = parsed else { return None };
     let days = u64::try_from(i64::from(interval.months) * 30 + i64::from(interval.days)).ok()?;

@@ -7,8 +7,9 @@
 use std::sync::Arc;
 
 use catalog::{IndexState, TableLayout};
-use datum::{Datum, EvalContext, Expr, RowLayout, Type};
+use datum::{Datum, RowLayout, Type};
 use sql::same_expr;
+use sql_eval::{EvalContext, Expr};
 
 /// In microseconds.
 const DAY: i64 = 86_400_000_000;

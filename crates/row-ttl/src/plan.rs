@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use base::{Key, Span};
 use catalog::{DescriptorId, SessionCatalog, Snapshot, TTL_SELECT_BATCH_SIZE, TableDescriptor, TableLayout};
-use datum::program::Output;
-use datum::{Datum, Error, EvalContext, Expr, Program, Result, RowLayout};
+use datum::{Datum, Error, Result, RowLayout};
 use proto::ScanRows;
 use serde::{Deserialize, Serialize};
+use sql_eval::program::Output;
+use sql_eval::{EvalContext, Expr, Program};
 use txn::{ScanOptions, TxnOptions};
 
 use crate::order::ordered_index;

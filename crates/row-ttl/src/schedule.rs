@@ -38,7 +38,7 @@ impl State {
     pub fn store(&self, schedule: &mut Schedule, now: Timestamp) {
         let late = self.oldest.filter(|_| self.overdue(schedule, now) > OVERDUE_SHOWN).map(|oldest| {
             let time = Datum::TimestampTz(exec::to_postgres(oldest.wall));
-            let time = datum::text::to_string(&time, Type::TimestampTz, datum::expr::default_settings());
+            let time = datum::text::to_string(&time, Type::TimestampTz, datum::settings::default_settings());
             format!("a row that expired at {time} is not deleted yet")
         });
         schedule.last_error = self.problem.clone().or(late);

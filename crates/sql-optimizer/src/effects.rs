@@ -7,8 +7,9 @@
 //! | evaluate something twice, once for many rows, or at another place | not [`volatile`], not [`varies`] |
 //! | skip something that nobody reads, or evaluate it for rows that nobody reads | not [`has_effect`] |
 
-use datum::function::Volatility;
-use datum::{Expr, Type, routine};
+use datum::Type;
+use datum::volatility::Volatility;
+use sql_eval::{Expr, routine};
 use sql_parser::stack::with_stack;
 
 use crate::logical::Rel;

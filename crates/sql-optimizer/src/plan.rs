@@ -12,9 +12,10 @@ mod window_flow;
 use std::sync::Arc;
 
 use catalog::{DescriptorId, IndexId, TableDescriptor, TriggerEvent};
-use datum::aggregate::AggregateCall;
-pub use datum::window::{FrameExclude, FrameUnit};
-use datum::{ColumnType, Datum, Expr, Type};
+use datum::{ColumnType, Datum, Type};
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
+pub use sql_eval::window::{FrameExclude, FrameUnit};
 pub use sql_parser::clause::{LockWaitPolicy, RowLock};
 
 pub use self::key_search::{KeySearch, KeySource};
@@ -170,7 +171,7 @@ pub struct KeyBound {
 }
 
 /// Which part of an index: `eq` for its first columns, then an array or a range on the next one. The values may have
-/// other types than the columns ([`datum::key_bound`]).
+/// other types than the columns ([`sql_eval::key_bound`]).
 #[derive(Clone, Debug, Default)]
 pub struct KeyBounds {
     /// Equal to these, column by column. An IN list gives several alternatives instead (see `Scan::bounds`).
@@ -335,16 +336,16 @@ pub struct WindowCall {
 /// A true window function by its name, or an aggregate over the frame.
 #[derive(Clone, Debug)]
 pub enum WindowFunctionKind {
-    /// row_number, rank, lag … as in `datum::window`.
+    /// row_number, rank, lag … as in `sql_eval::window`.
     Window(&'static str),
     /// An aggregate.
     Aggregate(AggregateCall),
 }
 
 /// One end of a frame. Its offset is an expression without columns.
-pub type FrameBound = datum::window::FrameBound<Expr>;
+pub type FrameBound = sql_eval::window::FrameBound<Expr>;
 /// A window frame.
-pub type Frame = datum::window::Frame<Expr>;
+pub type Frame = sql_eval::window::Frame<Expr>;
 
 /// ON CONFLICT.
 #[derive(Clone, Debug)]

@@ -3,10 +3,11 @@
 //! The optimiser uses it to decide whether the index helps. The scan derives it again from its filter, when the values
 //! of parameters are known, and checks the whole filter for each row that the index finds.
 
+use datum::Type;
 use datum::builtin::{Builtin, range};
-use datum::function::Volatility;
-use datum::inverted::{TermClass, TermOperator};
-use datum::{Expr, Type};
+use datum::volatility::Volatility;
+use sql_eval::Expr;
+use sql_eval::inverted::{TermClass, TermOperator};
 use sql_parser::stack::with_stack;
 
 use crate::logical::{plain, same_expr, strip};
@@ -50,31 +51,32 @@ impl TermSearch {
         reads_row: &dyn Fn(u32) -> bool,
     ) -> Option<TermSearch> {
         let part = |part: &Expr| with_stack(|| TermSearch::of(part, keys, reads_row));
-        let test =
-            |function: &datum::function::Function, value: &Expr, operand: &Expr, is_left: bool, any: bool| {
-                if operand.volatility() == Volatility::Volatile
-                    || operand.columns().into_iter().any(reads_row)
-                {
-                    return None;
-                }
-                let value = plain(as_network(value));
-                keys.iter().enumerate().find_map(|(key, (expr, class))| {
-                    let is_key = || same_expr(&plain(as_network(expr)), &value);
-                    let operator = class.operator(function, is_left).filter(|_| is_key())?;
-                    let operand = match class {
-                        TermClass::Ranges => {
-                            let ty = if any { operand.ty().element()? } else { operand.ty() };
-                            fits_range(expr.ty(), operator, ty).then(|| operand.clone())?
-                        }
-                        TermClass::Scalar if any => (operand.ty().element() == Some(expr.ty())
-                            && expr.ty() != Type::Bpchar)
-                            .then(|| operand.clone())?,
-                        TermClass::Scalar => crate::optimize::as_key(operand, expr.ty())?,
-                        _ => strip(operand).clone(),
-                    };
-                    Some(TermSearch::Test { key, operator, operand, any })
-                })
-            };
+        let test = |function: &sql_eval::function::Function,
+                    value: &Expr,
+                    operand: &Expr,
+                    is_left: bool,
+                    any: bool| {
+            if operand.volatility() == Volatility::Volatile || operand.columns().into_iter().any(reads_row) {
+                return None;
+            }
+            let value = plain(as_network(value));
+            keys.iter().enumerate().find_map(|(key, (expr, class))| {
+                let is_key = || same_expr(&plain(as_network(expr)), &value);
+                let operator = class.operator(function, is_left).filter(|_| is_key())?;
+                let operand = match class {
+                    TermClass::Ranges => {
+                        let ty = if any { operand.ty().element()? } else { operand.ty() };
+                        fits_range(expr.ty(), operator, ty).then(|| operand.clone())?
+                    }
+                    TermClass::Scalar if any => (operand.ty().element() == Some(expr.ty())
+                        && expr.ty() != Type::Bpchar)
+                        .then(|| operand.clone())?,
+                    TermClass::Scalar => crate::optimize::as_key(operand, expr.ty())?,
+                    _ => strip(operand).clone(),
+                };
+                Some(TermSearch::Test { key, operator, operand, any })
+            })
+        };
         match condition {
             Expr::And(parts) => {
                 let parts: Vec<TermSearch> = parts.iter().filter_map(part).collect();

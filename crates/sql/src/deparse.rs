@@ -19,9 +19,9 @@ use catalog::{
 
 use crate::parse::ast;
 
-pub use datum::deparse::quote_string;
-pub use datum::functions::text::quote_identifier;
 pub use expression::{Names, explained, expression};
+pub use sql_eval::deparse::quote_string;
+pub use sql_eval::functions::text::quote_identifier;
 
 /// `schema.name`, each quoted where it needs to be.
 pub fn qualified(schema: &str, name: &str) -> String {

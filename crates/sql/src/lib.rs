@@ -29,8 +29,9 @@ use std::sync::Arc;
 
 use catalog::CatalogView;
 use datum::error::sqlstate;
-use datum::expr::Session;
-use datum::{Error, Expr, FormatSettings, Result, Type};
+use datum::{Error, FormatSettings, Result, Type};
+use sql_eval::Expr;
+use sql_eval::expr::Session;
 pub use sql_optimizer::{TermSearch, effects, plan};
 use sql_optimizer::{logical, optimize};
 pub use sql_parser as parse;

@@ -7,10 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use catalog::streams::Lsn;
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
-use datum::deparse::quote_string;
 use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings, Result, Type};
 use exec::Node;
+use sql_eval::deparse::quote_string;
 
 use crate::client::{self, Connection, Row, SILENCE_MAX, violation};
 use crate::records::Subscription;

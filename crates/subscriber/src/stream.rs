@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use bytes::{BufMut as _, BytesMut};
 use catalog::streams::Lsn;
-use datum::deparse::quote_string;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec::Node;
 use postgres_protocol::message::frontend::CopyData;
+use sql_eval::deparse::quote_string;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::client::{Connection, Message, Reader, SILENCE_MAX, violation};

@@ -2,10 +2,10 @@
 //! does not find them.
 
 use catalog::*;
-use datum::expr::Session;
 use sql::deparse::{self, ShownNames, Style, quote_identifier};
 use sql::parse::ast::Name;
 use sql::{BindContext, ViewText};
+use sql_eval::expr::Session;
 
 /// The name of a relation, with its schema unless the search path finds it.
 pub fn relation_name(catalog: &SessionCatalog, schema: DescriptorId, name: &str) -> String {
@@ -30,7 +30,7 @@ pub fn qualified_name(catalog: &SessionCatalog, schema: DescriptorId, name: &str
 
 /// What pg_get_expr says of a stored expression.
 pub fn expression_text(catalog: &SessionCatalog, stored: &str) -> String {
-    let reader = Reader { catalog, session: &datum::expr::NoSession, user: "" };
+    let reader = Reader { catalog, session: &sql_eval::expr::NoSession, user: "" };
     deparse::reprint(datum::semantics::unmarked(stored), reader.style(false))
 }
 

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use catalog::system_tables::pg_catalog::PG_DEPEND;
 use catalog::*;
 use datum::composite::{ROW_ARRAY_BITS, ROW_TYPE_BIT};
-use datum::{Batch, Datum, Expr, Result, Type};
+use datum::{Batch, Datum, Result, Type};
+use sql_eval::Expr;
 
 use super::collations::COLLATION_CLASS;
 use super::publications::{MEMBER_CLASS, PUBLICATION_CLASS, SCHEMA_MEMBER_CLASS};
@@ -189,13 +190,13 @@ impl Edges<'_> {
                 Expr::Const(Datum::Oid(id), Type::RegClass) => needed.insert((CLASS, *id)),
                 Expr::Const(_, ty) => needed.insert((TYPE, ty.oid())),
                 Expr::Cast { to, .. } => needed.insert((TYPE, to.ty.oid())),
-                call if let Some(own) = datum::collation::calls::as_collated(call) => {
+                call if let Some(own) = sql_eval::collation::calls::as_collated(call) => {
                     needed.insert((COLLATION_CLASS, own.collation.oid()))
                 }
-                call if datum::routine::called(call).is_some() => {
-                    datum::routine::called(call).is_some_and(|id| needed.insert((PROC, id)))
+                call if sql_eval::routine::called(call).is_some() => {
+                    sql_eval::routine::called(call).is_some_and(|id| needed.insert((PROC, id)))
                 }
-                other => datum::domains::as_check_call(other)
+                other => sql_eval::domains::as_check_call(other)
                     .is_some_and(|call| needed.insert((TYPE, self.catalog.snapshot.type_oid(call.to)))),
             };
             pending.extend(part.children());
@@ -240,7 +241,7 @@ impl Edges<'_> {
         let bound = sql::bind_index(table, index, &self.catalog).ok();
         let mut called = BTreeSet::new();
         for expr in bound.iter().flat_map(|bound| bound.keys.iter().chain(&bound.predicate)) {
-            expr.walk(&mut |part| called.extend(datum::routine::called(part)));
+            expr.walk(&mut |part| called.extend(sql_eval::routine::called(part)));
         }
         for id in called {
             self.push(from, Object(PROC, DescriptorId(id), 0), NORMAL);

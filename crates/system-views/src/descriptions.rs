@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use datum::function::all_operators;
+use sql_eval::function::all_operators;
 
 use super::procs::proc_by_oid;
 

@@ -75,7 +75,7 @@ pub(super) fn is_visible(catalog: &SessionCatalog, oid: u32) -> Option<bool> {
 /// The name of a member as SQL, with its schema unless the search path finds it. `None` for other OIDs.
 pub(super) fn member_name(catalog: &SessionCatalog, oid: u32) -> Option<String> {
     let schema = schema_to_show(catalog, extensions::of_member(oid)?);
-    if let Some(operator) = datum::function::all_operators().iter().find(|operator| operator.oid == oid) {
+    if let Some(operator) = sql_eval::function::all_operators().iter().find(|operator| operator.oid == oid) {
         return Some(
             schema.map_or(operator.symbol.to_owned(), |s| format!(" OPERATOR({s}.{}) ", operator.symbol)),
         );
@@ -130,10 +130,10 @@ pub(super) fn procedure(catalog: &SessionCatalog, text: &str) -> Option<u32> {
 /// The members of an extension: the OID of their catalog, and their own.
 pub(super) fn members(extension: &Extension) -> impl Iterator<Item = (u32, u32)> {
     let functions = super::procs::PROCS.iter().map(|function| (1255, function.oid));
-    let operators = datum::function::all_operators().iter().map(|operator| (2617, operator.oid));
+    let operators = sql_eval::function::all_operators().iter().map(|operator| (2617, operator.oid));
     let types = extensions::type_named(extension.name).into_iter().flat_map(|ty| [Some(ty), ty.array_of()]);
     let types = types.flatten().map(|ty| (1247, ty.oid()));
-    let dictionary = [(3600, extensions::unaccent::DICTIONARY_OID)];
+    let dictionary = [(3600, datum::search::names::DICTIONARY_OID)];
     functions.chain(operators).chain(types).chain(dictionary).filter(|(_, oid)| extension.has(*oid))
 }
 

@@ -569,7 +569,7 @@ fn routines(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("routine_definition", optional(viewer.rights.user.has_role(system::ROOT).then_some(p.name))),
             ("external_language", text("INTERNAL")),
             ("parameter_style", text("GENERAL")),
-            ("is_deterministic", yes(p.volatility == datum::function::Volatility::Immutable)),
+            ("is_deterministic", yes(p.volatility == datum::volatility::Volatility::Immutable)),
             ("sql_data_access", text("MODIFIES")),
             ("is_null_call", yes(p.strict)),
             ("schema_level_routine", yes(true)),

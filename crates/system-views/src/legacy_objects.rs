@@ -2,9 +2,10 @@
 //! that give them today's.
 
 use catalog::{CheckDescriptor, Generated, IndexKeyKind, SessionCatalog, TableDescriptor, TypeDescriptor};
-use datum::expr::NoSession;
-use datum::{ColumnType, Expr, Result};
+use datum::{ColumnType, Result};
 use sql::deparse::{self, quote_identifier};
+use sql_eval::Expr;
+use sql_eval::expr::NoSession;
 
 use crate::definitions::{Reader, qualified_name};
 

@@ -7,10 +7,12 @@ use catalog::access::Object;
 use catalog::system;
 use catalog::system_tables::pg_catalog::*;
 use datum::cast::{CASTS, CastContext};
-use datum::function::{ArgType, ReturnType, Volatility, all_functions, all_operators, functions};
-use datum::function::{all_aggregates, all_set_functions};
-use datum::functions::registry::WINDOW_FUNCTIONS;
+use datum::volatility::Volatility;
 use datum::{Batch, Datum, Result, Type};
+use sql_eval::function::{
+    ArgType, ReturnType, all_aggregates, all_functions, all_operators, all_set_functions, functions,
+};
+use sql_eval::functions::registry::WINDOW_FUNCTIONS;
 
 use super::rows::{Rows, oid, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
@@ -368,7 +370,7 @@ fn aggregate(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn operator(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_OPERATOR);
-    let sides = |o: &datum::function::Operator| (o.left.map_or(0, argument), argument(o.right));
+    let sides = |o: &sql_eval::function::Operator| (o.left.map_or(0, argument), argument(o.right));
     let by_sides: HashMap<(&str, u32, u32), u32> = all_operators()
         .iter()
         .map(|o| {
@@ -382,7 +384,7 @@ fn operator(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let find = |symbol: Option<&'static str>, left: u32, right: u32| {
             symbol.and_then(|symbol| by_sides.get(&(symbol, left, right))).copied().unwrap_or(0)
         };
-        let equality = o.function.comparison == Some(datum::function::Comparison::Eq);
+        let equality = o.function.comparison == Some(sql_eval::function::Comparison::Eq);
         rows.push([
             ("oid", Datum::Oid(o.oid)),
             ("oprname", text(o.symbol)),

@@ -536,7 +536,7 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
             push(table.id, CLASS_OID, *column, comment);
         }
     }
-    for config in datum::search::config::CONFIGS.iter().filter(|config| is_wanted(config.oid)) {
+    for config in sql_eval::search::config::CONFIGS.iter().filter(|config| is_wanted(config.oid)) {
         push(catalog::DescriptorId(config.oid), 3602, 0, &super::text_search::description(config));
     }
     for found in super::extensions::installed(ctx.catalog) {

@@ -7,7 +7,7 @@ use catalog::{
     CatalogView, DescriptorId, Mode, Parameter, RoutineDescriptor, RoutineKind, RoutineType, SessionCatalog,
     system,
 };
-use datum::function::Volatility;
+use datum::volatility::Volatility;
 use sql::deparse::{self, quote_identifier, quote_string};
 
 use super::definitions::Reader;

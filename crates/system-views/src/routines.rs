@@ -3,7 +3,7 @@
 use catalog::system_tables::SystemTable;
 use catalog::system_tables::information_schema::{IS_PARAMETERS, IS_ROUTINES};
 use catalog::{Language, Mode, Polymorphic, RoutineDescriptor, RoutineKind, RoutineType};
-use datum::function::Volatility;
+use datum::volatility::Volatility;
 use datum::{Batch, Datum, Result, Type};
 
 use super::VirtualContext;

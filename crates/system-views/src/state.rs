@@ -12,7 +12,7 @@ use proto::SessionStatus;
 use crate::{CounterReport, IndexBuild};
 
 /// The session that reads a table, and its node. Only the tables that show a list ask for it.
-pub trait SessionState: datum::expr::Session {
+pub trait SessionState: sql_eval::expr::Session {
     /// The session's settings, by name.
     fn settings(&self) -> Vec<Setting>;
     /// The session's cursors and portals.

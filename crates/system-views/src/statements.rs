@@ -41,7 +41,7 @@ fn statements(ctx: &VirtualContext<'_>) -> Result<Batch> {
     // As in PostgreSQL, what is not measured is 0.
     let mut zeros = vec![(
         "wal_bytes",
-        datum::text::from_text("0", Type::Numeric.into(), datum::expr::default_settings())?,
+        datum::text::from_text("0", Type::Numeric.into(), datum::settings::default_settings())?,
     )];
     let times = PG_STAT_STATEMENTS.columns.iter().filter(|(_, ty)| ty.ty == Type::Float8);
     zeros.extend(times.map(|(name, _)| (*name, Datum::Float8(0.0))));

@@ -203,7 +203,7 @@ fn conflicts(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn single(ctx: &VirtualContext<'_>, columns: &SystemTable) -> Result<Batch> {
     let mut row = vec![("stats_reset", Datum::TimestampTz(ctx.session.node_started()))];
     for (name, ty) in columns.columns.iter().filter(|(_, ty)| matches!(ty.ty, Type::Float8 | Type::Numeric)) {
-        row.push((*name, datum::text::from_text("0", *ty, datum::expr::default_settings())?));
+        row.push((*name, datum::text::from_text("0", *ty, datum::settings::default_settings())?));
     }
     let mut rows = Rows::new(columns);
     rows.push(row);

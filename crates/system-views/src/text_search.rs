@@ -2,10 +2,9 @@
 
 use catalog::system;
 use catalog::system_tables::pg_catalog::*;
-use datum::extensions::unaccent;
-use datum::search::PARSER_OID;
-use datum::search::config::{CONFIGS, Config};
 use datum::{Batch, Datum, Result};
+use sql_eval::search::PARSER_OID;
+use sql_eval::search::config::{CONFIGS, Config};
 
 use super::rows::{Rows, oid, optional, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
@@ -74,9 +73,9 @@ fn dictionaries(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("dictinitoption", optional(stems.then(|| format!("language = '{name}'{stop_words}")))),
         ]);
     }
-    if let Some(schema) = super::extensions::schema_of(ctx.catalog, unaccent::DICTIONARY_OID) {
+    if let Some(schema) = super::extensions::schema_of(ctx.catalog, datum::search::names::DICTIONARY_OID) {
         rows.push([
-            ("oid", Datum::Oid(unaccent::DICTIONARY_OID)),
+            ("oid", Datum::Oid(datum::search::names::DICTIONARY_OID)),
             ("dictname", text("unaccent")),
             ("dictnamespace", oid(schema)),
             ("dictowner", oid(system::ROOT)),

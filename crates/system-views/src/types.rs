@@ -291,7 +291,7 @@ fn amop(_: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_AMOP);
     for class in operator_classes() {
         for (strategy, symbol) in (1..).zip(["<", "<=", "=", ">=", ">"]) {
-            let Some(operator) = datum::function::operator(symbol, Some(class.ty), class.ty) else {
+            let Some(operator) = sql_eval::function::operator(symbol, Some(class.ty), class.ty) else {
                 continue;
             };
             rows.push([

@@ -112,7 +112,7 @@ fn stats(ctx: &VirtualContext<'_>) -> Result<Batch> {
             let (common, bounds) = values.map_or((&[][..], &[][..]), |known| (&known.common, &known.bounds));
             let shown = |items: Vec<Datum>| match ty.array_of().filter(|_| !items.is_empty()) {
                 Some(array) => {
-                    let (settings, mut out) = (datum::expr::default_settings(), Vec::new());
+                    let (settings, mut out) = (datum::settings::default_settings(), Vec::new());
                     datum::text::to_text(&Datum::array(ty, items), array, settings, &mut out);
                     text(String::from_utf8_lossy(&out))
                 }

@@ -15,8 +15,8 @@ use std::sync::Arc;
 use base::version::Version;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
-use datum::RowUpdate;
 use proto::{BoxFuture, DeferredUpdate, LockOptions, LockStrength, LockWait};
+use sql_eval::RowUpdate;
 
 use crate::ahead::end_of_dry_run;
 use crate::buffer::{self, OwnWrites, Savepoint, Sequence};

@@ -13,10 +13,11 @@ use base::map::{HashMap, HashSet};
 use base::memory::{Account, Reservation};
 use base::{Key, Span};
 use bytes::Bytes;
+use datum::Datum;
 use datum::wire::Wire as _;
-use datum::{Datum, Program};
 use proto::{BatchPage, LockOptions, LockPurpose, LockStrength, ScanRows};
 use smallvec::SmallVec;
+use sql_eval::Program;
 
 use crate::read_set::ReadSet;
 use crate::scan::{PageRead, examined};

@@ -8,9 +8,10 @@ use std::sync::Arc;
 
 use base::{Key, Span};
 use bytes::Bytes;
-use datum::program::{Output, ProgramRunner};
-use datum::{Batch, Program, RowLayout};
+use datum::{Batch, RowLayout};
 use proto::{GuardKind, LockOptions, ScanRows};
+use sql_eval::Program;
+use sql_eval::program::{Output, ProgramRunner};
 
 use crate::buffer::{OwnWrites, Sequence};
 use crate::error::Error;

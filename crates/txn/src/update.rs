@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use base::trace::{self, Kind};
 use base::{Key, Span, Timestamp, TxnId, round_trips};
-use datum::RowUpdate;
 use proto::{KvError, Request, Response, UpdateRequest, UpdateResponse, ValidateRequest, Validation};
+use sql_eval::RowUpdate;
 
 use crate::commit::machine::{AtMostOnce, Judgement, why_unknown};
 use crate::coordinator::Coordinator;

@@ -17,7 +17,7 @@ use crate::shell::{cargo, output, root, run as run_command};
 const TARGETS: &[(&str, &str, &str)] = &[
     ("wire", "gateway", "a client's bytes: TLS, login, both protocols, COPY, cancel requests"),
     ("sql", "exec", "text: parser, printer, binder, planner, execution"),
-    ("functions", "datum", "built-in functions and operators with odd arguments"),
+    ("functions", "sql-eval", "built-in functions and operators with odd arguments"),
     ("decode", "exec", "what lies on disk, comes from another node or stands for a value"),
 ];
 

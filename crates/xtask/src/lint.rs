@@ -22,7 +22,7 @@ fn python() -> Result<()> {
         command
     };
     run_command(module("ruff").args(["check", "--quiet", "--no-cache"]))?;
-    let generators = ["../deploy/monitoring/generate.py", "../crates/datum/testdata/builtin_types.py"];
+    let generators = ["../deploy/monitoring/generate.py", "../crates/sql-eval/testdata/builtin_types.py"];
     let ruff = ["check", "--quiet", "--no-cache", "--config", "pyproject.toml"];
     run_command(module("ruff").args(ruff).args(generators))?;
     run_command(module("mypy").args(generators).env("MYPY_CACHE_DIR", cache_dir()?.join("mypy")))?;

@@ -11,10 +11,11 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use datum::builtin::range::FAMILIES;
-use datum::expr::TestSession;
-use datum::function::{self, ArgType, Function, SetFunction};
-use datum::functions::registry::SET_FUNCTIONS;
-use datum::{Datum, Error, EvalContext, Result, Type, text};
+use datum::{Datum, Error, Result, Type, text};
+use sql_eval::EvalContext;
+use sql_eval::expr::TestSession;
+use sql_eval::function::{self, ArgType, Function, SetFunction};
+use sql_eval::functions::registry::SET_FUNCTIONS;
 
 use super::check::{comes_back, judge, text_of};
 

@@ -17,10 +17,10 @@ use std::sync::Arc;
 
 use base::{Key, Span};
 use bytes::Bytes;
-use datum::deparse::quote_name;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use serde::{Deserialize, Serialize};
+use sql_eval::deparse::quote_name;
 
 pub use mentions::{Mention, Named, mentions};
 pub use needs::Tie;

@@ -1,6 +1,7 @@
 //! What belongs to an object, and what it needs of other objects.
 
-use datum::{ColumnType, extensions, function};
+use datum::{ColumnType, extensions};
+use sql_eval::function;
 
 use super::mentions::{Named, mentions};
 use crate::access::{Access, Acl, PUBLIC};

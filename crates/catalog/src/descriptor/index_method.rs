@@ -1,7 +1,7 @@
 //! [`IndexMethod`]: the access method and the operator classes of an index, and the entries that it stores.
 
 use datum::Type;
-use datum::inverted::TermClass;
+use sql_eval::inverted::TermClass;
 
 use super::{IndexDescriptor, IndexKeyKind, TableDescriptor};
 
@@ -26,7 +26,7 @@ pub enum IndexEntries {
     /// One entry for each row, in the order of the keys.
     #[default]
     Ordered,
-    /// One entry for each term of each row ([`datum::inverted`]).
+    /// One entry for each term of each row ([`sql_eval::inverted`]).
     Inverted,
     /// One entry for each row, in the order that the checks of an exclusion constraint need.
     Exclusion,

@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 
-use datum::{Expr, Type};
+use datum::Type;
+use sql_eval::Expr;
 
 use super::*;
 

@@ -3,8 +3,9 @@
 use std::cmp::Ordering;
 
 use datum::collation::Collation;
-use datum::collation::calls::KeyOrder;
-use datum::{ColumnType, Datum, Expr, Result, Type};
+use datum::{ColumnType, Datum, Result, Type};
+use sql_eval::Expr;
+use sql_eval::collation::calls::KeyOrder;
 
 use super::{IndexKeyKind, TableDescriptor};
 

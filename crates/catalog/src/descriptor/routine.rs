@@ -1,7 +1,7 @@
 //! [`RoutineDescriptor`]: a function or procedure that a user has created.
 
 use datum::builtin::range;
-use datum::function::Volatility;
+use datum::volatility::Volatility;
 use datum::{ColumnType, Type};
 
 use super::DescriptorId;
@@ -234,7 +234,7 @@ impl RoutineDescriptor {
     /// Its name and input types, as messages show them: `f(integer,text)`.
     pub fn signature(&self) -> String {
         let types: Vec<String> = self.inputs().map(|param| param.ty.to_string()).collect();
-        format!("{}({})", datum::deparse::quote_name(&self.name), types.join(","))
+        format!("{}({})", sql_eval::deparse::quote_name(&self.name), types.join(","))
     }
 }
 

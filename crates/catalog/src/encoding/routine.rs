@@ -1,7 +1,7 @@
 //! The stored format of functions and procedures.
 
 use datum::Result;
-use datum::function::Volatility;
+use datum::volatility::Volatility;
 
 use super::reader::Reader;
 use super::writer::Writer;

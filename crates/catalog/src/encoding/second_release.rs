@@ -2,7 +2,8 @@
 //!
 //! The lists name what is old. So a new kind of descriptor, a new section or a new type needs no change here.
 
-use datum::{Result, released};
+use datum::Result;
+use sql_eval::released;
 
 use super::first_release::types_of;
 use super::reader::Reader;

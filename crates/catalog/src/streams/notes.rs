@@ -10,7 +10,8 @@
 use base::encoding::{put_u32, put_u64, take, take_u8, take_u32, take_u64};
 use base::{Key, Span, TxnId};
 use datum::error::sqlstate;
-use datum::{Datum, Error, Expr, Result};
+use datum::{Datum, Error, Result};
+use sql_eval::Expr;
 
 use crate::{DescriptorId, corrupt, keys};
 

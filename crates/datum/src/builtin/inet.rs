@@ -10,13 +10,13 @@ use std::fmt::Write;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use super::{Builtin, Cast, Definition, Order, at_end, bad_binary, damaged, facts, take, too_short};
+use crate::answer::Answer;
 use crate::cast::CastContext::{Assignment, Implicit};
-use crate::error::{Error, Result, sqlstate};
-use crate::functions::{Answer, get, invalid, scalars};
+use crate::error::{Error, Result, invalid, sqlstate};
 use crate::settings::FormatSettings;
 use crate::text::invalid_syntax;
 use crate::types::TypeFacts;
-use crate::{ColumnType, Datum, Type};
+use crate::{ColumnType, Datum, Type, get};
 
 const INET_TYPE: Type = Type::Builtin(Builtin::Inet);
 const CIDR_TYPE: Type = Type::Builtin(Builtin::Cidr);
@@ -63,43 +63,13 @@ pub(super) static CIDR: Definition = Definition {
     )
 };
 
-scalars! {
-    network_sub(a: net, b: net) => a.prefix > b.prefix && b.contains(a);
-    network_subeq(a: net, b: net) => b.contains(a);
-    network_sup(a: net, b: net) => a.prefix < b.prefix && a.contains(b);
-    network_supeq(a: net, b: net) => a.contains(b);
-    network_overlap(a: net, b: net) => a.contains(b) || b.contains(a);
-    network_host(a: net) => a.host();
-    network_show(a: net) => a.with_length();
-    inet_abbrev(a: net) => a.shown(false);
-    cidr_abbrev(a: net) => a.abbreviated();
-    network_masklen(a: net) => i32::from(a.prefix);
-    network_family(a: net) => if a.width == 32 { 4i32 } else { 6 };
-    network_broadcast(a: net) => Network { address: a.address | a.host_mask(), ..a };
-    network_network(a: net) => a.cidr();
-    inet_to_cidr(a: net) => a.cidr();
-    network_netmask(a: net) => Network { address: a.all() & !a.host_mask(), prefix: a.width, ..a };
-    network_hostmask(a: net) => Network { address: a.host_mask(), prefix: a.width, ..a };
-    inet_set_masklen(a: net, length: i4) => a.with_prefix(length);
-    cidr_set_masklen(a: net, length: i4) => a.with_prefix(length).map(Network::cidr);
-    inet_same_family(a: net, b: net) => a.width == b.width;
-    inet_merge(a: net, b: net) => merge(a, b);
-    inetnot(a: net) => Network { address: a.all() & !a.address, ..a };
-    inetand(a: net, b: net) => combine(a, b, "AND", a.address & b.address);
-    inetor(a: net, b: net) => combine(a, b, "OR", a.address | b.address);
-    inetpl(a: net, n: i8) => a.plus(n.into());
-    int8pl_inet_int8_inet(n: i8, a: net) => a.plus(n.into());
-    inetmi_int8(a: net, n: i8) => a.plus(-i128::from(n));
-    inetmi(a: net, b: net) => difference(a, b);
-}
-
 /// An address with a prefix length.
 #[derive(Clone, Copy)]
-pub(crate) struct Network {
+pub struct Network {
     /// 32 or 128.
-    width: u8,
-    prefix: u8,
-    address: u128,
+    pub width: u8,
+    pub prefix: u8,
+    pub address: u128,
 }
 
 impl Answer for Network {
@@ -109,7 +79,7 @@ impl Answer for Network {
 }
 
 /// The value of an argument.
-pub(crate) fn net(value: &Datum) -> Result<Network> {
+pub fn net(value: &Datum) -> Result<Network> {
     Network::read(get::packed(value)?)
 }
 
@@ -144,7 +114,7 @@ impl Network {
     }
 
     /// Its stored bytes up to the prefix length.
-    pub(crate) fn without_host(self) -> Vec<u8> {
+    pub fn without_host(self) -> Vec<u8> {
         let mut out = vec![if self.width == 32 { 4 } else { 6 }];
         self.put(self.address & !self.host_mask(), &mut out);
         out.push(self.prefix);
@@ -152,12 +122,12 @@ impl Network {
     }
 
     /// The greatest value in its network.
-    pub(crate) fn last_address(self) -> Network {
+    pub fn last_address(self) -> Network {
         Network { address: self.address | self.host_mask(), prefix: self.width, ..self }
     }
 
     /// The networks that contain or equal it, the largest first.
-    pub(crate) fn prefixes(self) -> impl Iterator<Item = Network> {
+    pub fn prefixes(self) -> impl Iterator<Item = Network> {
         (0..=self.prefix).map(move |prefix| Network { prefix, ..self })
     }
 
@@ -166,27 +136,27 @@ impl Network {
     }
 
     /// The address with all bits set.
-    fn all(self) -> u128 {
+    pub fn all(self) -> u128 {
         u128::MAX >> (128 - self.width)
     }
 
-    fn host_mask(self) -> u128 {
+    pub fn host_mask(self) -> u128 {
         self.all().checked_shr(self.prefix.into()).unwrap_or(0)
     }
 
     /// Its network, as a value of cidr.
-    fn cidr(self) -> Datum {
+    pub fn cidr(self) -> Datum {
         Builtin::Cidr.value(Network { address: self.address & !self.host_mask(), ..self }.bytes())
     }
 
     /// Whether its network contains the other one, or equals it.
-    fn contains(self, other: Network) -> bool {
+    pub fn contains(self, other: Network) -> bool {
         self.width == other.width
             && self.prefix <= other.prefix
             && (self.address ^ other.address) & !self.host_mask() == 0
     }
 
-    fn with_prefix(self, length: i32) -> Result<Network> {
+    pub fn with_prefix(self, length: i32) -> Result<Network> {
         match u8::try_from(length) {
             _ if length == -1 => Ok(Network { prefix: self.width, ..self }),
             Ok(prefix) if prefix <= self.width => Ok(Network { prefix, ..self }),
@@ -194,12 +164,12 @@ impl Network {
         }
     }
 
-    fn plus(self, n: i128) -> Result<Network> {
+    pub fn plus(self, n: i128) -> Result<Network> {
         let address = self.address.checked_add_signed(n).filter(|sum| *sum <= self.all());
         Ok(Network { address: address.ok_or_else(out_of_range)?, ..self })
     }
 
-    fn host(self) -> String {
+    pub fn host(self) -> String {
         if self.width == 32 {
             return Ipv4Addr::from(self.address as u32).to_string();
         }
@@ -210,16 +180,16 @@ impl Network {
         Ipv6Addr::from(self.address).to_string()
     }
 
-    fn with_length(self) -> String {
+    pub fn with_length(self) -> String {
         format!("{}/{}", self.host(), self.prefix)
     }
 
-    fn shown(self, cidr: bool) -> String {
+    pub fn shown(self, cidr: bool) -> String {
         if cidr || self.prefix != self.width { self.with_length() } else { self.host() }
     }
 
     /// The network without the parts that lie after its prefix: `10.1/16`.
-    fn abbreviated(self) -> String {
+    pub fn abbreviated(self) -> String {
         let mut text = String::new();
         if self.width == 32 {
             let octets = (self.address as u32).to_be_bytes();
@@ -252,30 +222,8 @@ fn number(bytes: &[u8]) -> u128 {
     bytes.iter().fold(0, |sum, byte| sum << 8 | u128::from(*byte))
 }
 
-fn out_of_range() -> Error {
+pub fn out_of_range() -> Error {
     Error::new(sqlstate::NUMERIC_VALUE_OUT_OF_RANGE, "result is out of range")
-}
-
-fn merge(a: Network, b: Network) -> Result<Datum> {
-    if a.width != b.width {
-        return Err(invalid("cannot merge addresses from different families"));
-    }
-    let common = (a.address ^ b.address).leading_zeros() as u8 - (128 - a.width);
-    Ok(Network { prefix: common.min(a.prefix).min(b.prefix), ..a }.cidr())
-}
-
-fn combine(a: Network, b: Network, operation: &str, address: u128) -> Result<Network> {
-    if a.width != b.width {
-        return Err(invalid(format!("cannot {operation} inet values of different sizes")));
-    }
-    Ok(Network { address, prefix: a.prefix.max(b.prefix), ..a })
-}
-
-fn difference(a: Network, b: Network) -> Result<i64> {
-    if a.width != b.width {
-        return Err(invalid("cannot subtract inet values of different sizes"));
-    }
-    i64::try_from(a.address.wrapping_sub(b.address) as i128).map_err(|_| out_of_range())
 }
 
 fn write(bytes: &[u8], cidr: bool, out: &mut Vec<u8>) -> Result<()> {

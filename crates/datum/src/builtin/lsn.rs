@@ -1,12 +1,11 @@
 //! pg_lsn: a position in PostgreSQL's log. The stored bytes are the number: 8 bytes, big endian.
 
 use super::{Builtin, Definition, Order, at_end, damaged, facts, send_as_stored, take};
-use crate::error::{Error, Result, sqlstate};
-use crate::functions::{get, invalid, scalars};
+use crate::error::Result;
 use crate::settings::FormatSettings;
 use crate::text::invalid_syntax;
 use crate::types::TypeFacts;
-use crate::{Datum, Numeric};
+use crate::{Datum, Numeric, get};
 
 const FUNCTIONS: [&str; 4] = ["pg_lsn_in", "pg_lsn_out", "pg_lsn_recv", "pg_lsn_send"];
 
@@ -28,32 +27,13 @@ pub(super) static LSN: Definition = Definition {
     )
 };
 
-scalars! {
-    pg_lsn_mi(a: lsn, b: lsn) => a.sub(&b);
-    pg_wal_lsn_diff(a: lsn, b: lsn) => a.sub(&b);
-    pg_lsn_pli(a: lsn, n: num) => position(a.add(n), "add NaN to");
-    numeric_pl_pg_lsn_numeric_pg_lsn(n: num, a: lsn) => position(a.add(n), "add NaN to");
-    pg_lsn_mii(a: lsn, n: num) => position(a.sub(n), "subtract NaN from");
-    numeric_pg_lsn(n: num) => position(Ok(n.clone()), "convert NaN to");
-}
-
 /// The value of an argument, as a number.
-pub(crate) fn lsn(value: &Datum) -> Result<Numeric> {
+pub fn lsn(value: &Datum) -> Result<Numeric> {
     Ok(Numeric::from_i128(number(get::packed(value)?)?.into()))
 }
 
 fn number(bytes: &[u8]) -> Result<u64> {
     bytes.try_into().map(u64::from_be_bytes).map_err(|_| damaged())
-}
-
-fn position(value: Result<Numeric>, if_nan: &str) -> Result<Datum> {
-    let value = value?.round(0);
-    let Some((whole, _)) = value.parts() else {
-        let what = if value.is_nan() { if_nan } else { "convert infinity to" };
-        return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, format!("cannot {what} pg_lsn")));
-    };
-    let number = u64::try_from(&*whole).map_err(|_| invalid("pg_lsn out of range"))?;
-    Ok(Builtin::Lsn.value(number.to_be_bytes()))
 }
 
 fn parse(text: &str) -> Option<Vec<u8>> {

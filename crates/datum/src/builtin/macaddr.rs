@@ -3,11 +3,10 @@
 use super::{Builtin, Cast, Definition, Order, at_end, damaged, facts, is_space, send_as_stored, take};
 use crate::cast::CastContext::Implicit;
 use crate::error::{Error, Result, sqlstate};
-use crate::functions::{get, scalars};
 use crate::settings::FormatSettings;
 use crate::text::invalid_syntax;
 use crate::types::TypeFacts;
-use crate::{Datum, Type};
+use crate::{Datum, Type, get};
 
 const SHORT: Type = Type::Builtin(Builtin::Macaddr);
 const LONG: Type = Type::Builtin(Builtin::Macaddr8);
@@ -60,15 +59,7 @@ pub(super) static MACADDR8: Definition = Definition {
     )
 };
 
-scalars! {
-    macaddr_not(a: packed) => address(a.iter().map(|byte| !byte));
-    macaddr_and(a: packed, b: packed) => address(a.iter().zip(b).map(|(a, b)| a & b));
-    macaddr_or(a: packed, b: packed) => address(a.iter().zip(b).map(|(a, b)| a | b));
-    macaddr_trunc(a: packed) => address(a.iter().enumerate().map(|(i, byte)| if i < 3 { *byte } else { 0 }));
-    macaddr_set7bit(a: packed) => address(a.iter().enumerate().map(|(i, byte)| if i == 0 { byte | 2 } else { *byte }));
-}
-
-fn address(bytes: impl Iterator<Item = u8>) -> Datum {
+pub fn address(bytes: impl Iterator<Item = u8>) -> Datum {
     let bytes: Vec<u8> = bytes.collect();
     if bytes.len() == 6 { Builtin::Macaddr } else { Builtin::Macaddr8 }.value(bytes)
 }

@@ -8,9 +8,8 @@
 //! Rows, keys, messages and temporary files store the bytes as they store bytea. So the bytes of each type are a
 //! durable format, which its file documents. Code that reads them must not trust them: damaged bytes are XX001.
 //!
-//! The functions and operators of these types are in [`registry`].
+//! The functions and operators of these types are in `sql_eval::builtin`.
 
-pub(crate) mod aggregate;
 pub mod bit;
 pub mod geometry;
 pub mod inet;
@@ -19,7 +18,6 @@ pub mod lsn;
 pub mod macaddr;
 pub mod money;
 pub mod range;
-pub mod registry;
 pub mod tid;
 pub mod xid8;
 pub mod xml;
@@ -27,11 +25,8 @@ pub mod xml;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use crate::aggregate::AggregateFunction;
 use crate::cast::CastContext;
 use crate::error::{Error, Result, sqlstate};
-use crate::function::{Function, SetFunction};
-use crate::functions::registry::OperatorRow;
 use crate::settings::FormatSettings;
 use crate::types::TypeFacts;
 use crate::{ColumnType, Datum, Type};
@@ -96,28 +91,6 @@ builtins! {
     Citext => crate::extensions::citext::CITEXT,
     Hstore => crate::extensions::hstore::HSTORE,
     Xid8 => xid8::XID8,
-}
-
-/// The tables that [`crate::function`] merges into the registry.
-pub(crate) static PARTS: &[&Part] = &[
-    &registry::PART,
-    &tid::PART,
-    &xid8::PART,
-    &range::user::PART,
-    &crate::aggregate::HYPOTHETICAL,
-    &crate::functions::internal::PART,
-    &crate::functions::record_image::PART,
-    &crate::functions::large_objects::PART,
-    &crate::search::registry::PART,
-    &crate::extensions::registry::PART,
-];
-
-/// A table of functions, in any order.
-pub(crate) struct Part {
-    pub(crate) functions: &'static [Function],
-    pub(crate) operators: &'static [OperatorRow],
-    pub(crate) sets: &'static [SetFunction],
-    pub(crate) aggregates: &'static [AggregateFunction],
 }
 
 /// An input function: from text to the bytes of a value.
@@ -286,7 +259,7 @@ impl Builtin {
 }
 
 /// The rows of pg_type for all these types.
-pub fn all_facts() -> impl Iterator<Item = &'static TypeFacts> {
+pub(crate) fn all_facts() -> impl Iterator<Item = &'static TypeFacts> {
     Builtin::ALL.iter().filter(|ty| !ty.is_shared()).map(|ty| &ty.definition().facts)
 }
 
@@ -312,7 +285,7 @@ pub fn keyed(key: &[u8], rest: &[u8]) -> Vec<u8> {
 }
 
 /// The inverse of [`keyed`]. The rest is empty in a value that was read from a key.
-pub fn split_keyed(bytes: &[u8]) -> Result<(&[u8], &[u8])> {
+pub(crate) fn split_keyed(bytes: &[u8]) -> Result<(&[u8], &[u8])> {
     let (length, both) = bytes.split_first_chunk::<4>().ok_or_else(damaged)?;
     both.split_at_checked(u32::from_be_bytes(*length) as usize).ok_or_else(damaged)
 }

@@ -4,14 +4,13 @@
 
 use super::{Builtin, Cast, Definition, Order, at_end, damaged, facts, is_space, take};
 use crate::cast::CastContext::Assignment;
-use crate::error::{Error, Result, sqlstate};
-use crate::functions::{division_by_zero, get, out_of_range, scalars};
+use crate::error::{Error, Result, out_of_range, sqlstate};
 use crate::settings::FormatSettings;
 use crate::text::invalid_syntax;
 use crate::types::TypeFacts;
-use crate::{ColumnType, Datum, Numeric, Type};
+use crate::{ColumnType, Datum, Numeric, Type, get};
 
-const TYPE: Type = Type::Builtin(Builtin::Money);
+pub const TYPE: Type = Type::Builtin(Builtin::Money);
 
 pub(super) static MONEY: Definition = Definition {
     order: Order::Bytes,
@@ -45,31 +44,9 @@ pub(super) static MONEY: Definition = Definition {
     )
 };
 
-scalars! {
-    cash_pl(a: cents, b: cents) => money(a.checked_add(b));
-    cash_mi(a: cents, b: cents) => money(a.checked_sub(b));
-    cash_mul_int(a: cents, n: int) => money(a.checked_mul(n));
-    int_mul_cash(n: int, a: cents) => money(a.checked_mul(n));
-    cash_div_int(a: cents, n: int) => if n == 0 { Err(division_by_zero()) } else { money(a.checked_div(n)) };
-    cash_mul_flt(a: cents, x: f8) => rounded(a as f64 * x);
-    flt_mul_cash(x: f8, a: cents) => rounded(a as f64 * x);
-    cash_div_flt(a: cents, x: f8) => if x == 0.0 { Err(division_by_zero()) } else { rounded(a as f64 / x) };
-    cash_div_cash(a: cents, b: cents) => if b == 0 { Err(division_by_zero()) } else { Ok(a as f64 / b as f64) };
-    int4_cash[ctx](n: any) => from_number(n, TYPE.into(), ctx.settings());
-    int8_cash[ctx](n: any) => from_number(n, TYPE.into(), ctx.settings());
-    numeric_cash[ctx](n: any) => from_number(n, TYPE.into(), ctx.settings());
-    cash_numeric(a: cents) => Numeric::from_i128_scaled(a.into(), 2);
-    cash_words(a: cents) => in_words(a);
-}
-
 /// The value of an argument.
-pub(crate) fn cents(value: &Datum) -> Result<i64> {
+pub fn cents(value: &Datum) -> Result<i64> {
     read(get::packed(value)?)
-}
-
-/// One step of `sum`.
-pub(crate) fn sum(a: &Datum, b: &Datum) -> Result<Datum> {
-    money(cents(a)?.checked_add(cents(b)?))
 }
 
 fn stored(cents: i64) -> [u8; 8] {
@@ -80,16 +57,11 @@ fn read(bytes: &[u8]) -> Result<i64> {
     Ok(i64::from_be_bytes(bytes.try_into().map_err(|_| damaged())?) ^ i64::MIN)
 }
 
-fn money(cents: Option<i64>) -> Result<Datum> {
+pub fn money(cents: Option<i64>) -> Result<Datum> {
     Ok(Builtin::Money.value(stored(cents.ok_or_else(|| out_of_range("money"))?)))
 }
 
-fn rounded(cents: f64) -> Result<Datum> {
-    let whole = cents.round_ties_even();
-    money((i64::MIN as f64..-(i64::MIN as f64)).contains(&whole).then_some(whole as i64))
-}
-
-fn from_number(value: &Datum, _: ColumnType, _: &FormatSettings) -> Result<Datum> {
+pub fn from_number(value: &Datum, _: ColumnType, _: &FormatSettings) -> Result<Datum> {
     let amount = match value {
         Datum::Numeric(amount) => amount.clone(),
         integer => Numeric::from_i64(get::int(integer)?),
@@ -132,39 +104,4 @@ fn output(bytes: &[u8], _: &FormatSettings, out: &mut Vec<u8>) -> Result<()> {
     out.extend(whole.as_bytes().rchunks(3).rev().collect::<Vec<_>>().join(&b','));
     out.extend_from_slice(format!(".{:02}", cents.unsigned_abs() % 100).as_bytes());
     Ok(())
-}
-
-fn in_words(cents: i64) -> String {
-    let (dollars, rest) = (cents.unsigned_abs() / 100, cents.unsigned_abs() % 100);
-    let mut text = String::from(if cents < 0 { "minus " } else { "" });
-    for (power, name) in
-        [(5, "quadrillion"), (4, "trillion"), (3, "billion"), (2, "million"), (1, "thousand")]
-    {
-        match dollars / 1000u64.pow(power) % 1000 {
-            0 => {}
-            group => text += &format!("{} {name} ", below_thousand(group)),
-        }
-    }
-    if dollars % 1000 != 0 || dollars == 0 {
-        text += &below_thousand(dollars % 1000);
-    }
-    let plural = |n: u64| if n == 1 { "" } else { "s" };
-    text += &format!(" dollar{} and {} cent{}", plural(dollars), below_thousand(rest), plural(rest));
-    text[..1].make_ascii_uppercase();
-    text
-}
-
-fn below_thousand(n: u64) -> String {
-    const SMALL: &str = "zero one two three four five six seven eight nine ten eleven twelve thirteen fourteen \
-                         fifteen sixteen seventeen eighteen nineteen";
-    const TENS: &str = "twenty thirty forty fifty sixty seventy eighty ninety";
-    let word = |list: &str, at: u64| list.split(' ').nth(at as usize).unwrap_or_default().to_owned();
-    match (n / 100, n % 100) {
-        (0, ..20) => word(SMALL, n),
-        (0, _) if n.is_multiple_of(10) => word(TENS, n / 10 - 2),
-        (0, _) => format!("{} {}", word(TENS, n / 10 - 2), word(SMALL, n % 10)),
-        (hundreds, 0) => format!("{} hundred", word(SMALL, hundreds)),
-        (hundreds, rest @ ..20) => format!("{} hundred and {}", word(SMALL, hundreds), word(SMALL, rest)),
-        (hundreds, rest) => format!("{} hundred {}", word(SMALL, hundreds), below_thousand(rest)),
-    }
 }

@@ -1,33 +1,15 @@
-//! xid8: the id of a transaction, and the functions that return such ids. The stored bytes are the number: 8 bytes,
-//! big endian.
+//! xid8: the id of a transaction. The stored bytes are the number: 8 bytes, big endian.
 
-use super::{Builtin, Cast, Definition, Order, Part, at_end, damaged, facts, send_as_stored, take};
-use crate::aggregate::{AggregateFunction, AggregateKind};
+use super::{Builtin, Cast, Definition, Order, at_end, damaged, facts, send_as_stored, take};
 use crate::cast::CastContext;
 use crate::error::Result;
-use crate::function::ArgType::{self, Exact};
-use crate::function::Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
-use crate::function::Volatility::{Immutable, Stable};
-use crate::functions::declare::{INT, comparison, f, returns};
-use crate::functions::registry::o;
-use crate::functions::{arity, compare, get, misc, session};
-use crate::inverted::{FNV_START, fnv};
 use crate::settings::FormatSettings;
 use crate::text::invalid_syntax;
 use crate::types::TypeFacts;
-use crate::{Datum, EvalContext, Type, codec};
-
-/// The name of the function that gives the xmin of the rows that the statement writes.
-pub const WRITTEN_XMIN: &str = "holdfast_written_xmin";
-
-/// The name of the function that gives the xmin of a row of a system table: a hash of a record of its columns.
-pub const CATALOG_XMIN: &str = "holdfast_catalog_xmin";
+use crate::{Datum, Type, get};
 
 const FUNCTIONS: [&str; 4] = ["xid8in", "xid8out", "xid8recv", "xid8send"];
-const TYPE: Type = Type::Builtin(Builtin::Xid8);
-const ONE: ArgType = Exact(TYPE);
-const TWO: &[ArgType] = &[ONE, ONE];
-const XID: ArgType = Exact(Type::Xid);
+pub const TYPE: Type = Type::Builtin(Builtin::Xid8);
 
 pub(super) static XID8: Definition = Definition {
     order: Order::Bytes,
@@ -53,39 +35,6 @@ pub(super) static XID8: Definition = Definition {
     )
 };
 
-#[rustfmt::skip]
-pub(super) static PART: Part = Part {
-    functions: &[
-        comparison("xid8eq", 5084, TWO, Eq, compare::eq),
-        comparison("xid8ne", 5085, TWO, Ne, compare::ne),
-        comparison("xid8lt", 5034, TWO, Lt, compare::lt),
-        comparison("xid8gt", 5035, TWO, Gt, compare::gt),
-        comparison("xid8le", 5036, TWO, Le, compare::le),
-        comparison("xid8ge", 5037, TWO, Ge, compare::ge),
-        f("xid8cmp", 5096, TWO, INT, Immutable, misc::cmp),
-        f("xid8_larger", 5097, TWO, ONE, Immutable, misc::larger),
-        f("xid8_smaller", 5098, TWO, ONE, Immutable, misc::smaller),
-        f("xid", 5071, &[ONE], XID, Immutable, xid),
-        f("pg_current_xact_id", 5059, &[], ONE, Stable, session::pg_current_xact_id),
-        f("pg_current_xact_id_if_assigned", 5060, &[], ONE, Stable, session::pg_current_xact_id_if_assigned),
-        f(WRITTEN_XMIN, 12_950, &[], XID, Stable, session::holdfast_written_xmin),
-        f(CATALOG_XMIN, 12_951, &[Exact(Type::Record)], XID, Immutable, catalog_xmin),
-    ],
-    operators: &[
-        o("=", 5068, 5084, "=", "<>"),
-        o("<>", 5072, 5085, "<>", "="),
-        o("<", 5073, 5034, ">", ">="),
-        o(">", 5074, 5035, "<", "<="),
-        o("<=", 5075, 5036, ">=", ">"),
-        o(">=", 5076, 5037, "<=", "<"),
-    ],
-    sets: &[],
-    aggregates: &[
-        AggregateFunction { name: "max", oid: 5099, args: &[ONE], ret: returns(ONE), partial: true, kind: AggregateKind::Max },
-        AggregateFunction { name: "min", oid: 5100, args: &[ONE], ret: returns(ONE), partial: true, kind: AggregateKind::Min },
-    ],
-};
-
 /// A value of the type.
 pub fn value(id: u64) -> Datum {
     Builtin::Xid8.value(id.to_be_bytes())
@@ -95,20 +44,8 @@ fn number(bytes: &[u8]) -> Result<u64> {
     bytes.try_into().map(u64::from_be_bytes).map_err(|_| damaged())
 }
 
-fn low_half(value: &Datum) -> Result<Datum> {
+pub fn low_half(value: &Datum) -> Result<Datum> {
     Ok(Datum::Oid(number(get::packed(value)?)? as u32))
-}
-
-fn xid(args: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
-    low_half(args.first().ok_or_else(|| arity("xid"))?)
-}
-
-fn catalog_xmin(args: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
-    let mut bytes = Vec::new();
-    codec::put_entry(&mut bytes, 0, args.first().ok_or_else(|| arity(CATALOG_XMIN))?);
-    let hash = fnv(FNV_START, 0, &bytes);
-    // Like any xmin it fits an integer. The ids below 3 have special meanings.
-    Ok(Datum::Oid((((hash ^ (hash >> 32)) % (1 << 31)) as u32).max(3)))
 }
 
 fn input(text: &str, _: &FormatSettings) -> Result<Vec<u8>> {

@@ -7,9 +7,8 @@ use super::{Builtin, Cast, Definition, damaged, facts};
 use crate::binary::check_text;
 use crate::cast::CastContext::{Assignment, Explicit};
 use crate::error::{Error, Result, sqlstate};
-use crate::functions::{get, scalars};
 use crate::settings::FormatSettings;
-use crate::{ColumnType, Datum, Type};
+use crate::{ColumnType, Datum, Type, get};
 
 const TYPE: Type = Type::Builtin(Builtin::Xml);
 
@@ -30,24 +29,7 @@ pub(super) static XML: Definition = Definition {
     )
 };
 
-scalars! {
-    xml_is_well_formed(text: txt) => check(text, false).is_ok();
-    xml_is_well_formed_content(text: txt) => check(text, false).is_ok();
-    xml_is_well_formed_document(text: txt) => check(text, true).is_ok();
-    xmlcomment(text: txt) => comment(text);
-    xmlconcat2(a: any, b: any) => concatenated(&[a.clone(), b.clone()]);
-}
-
-/// `xmlagg`: the values one after the other, without their declarations. NULLs are left out.
-pub(crate) fn concatenated(values: &[Datum]) -> Result<Datum> {
-    let mut out = Vec::new();
-    for value in values.iter().filter(|value| !value.is_null()) {
-        out.extend_from_slice(split_declaration(stored(get::packed(value)?)?).1.as_bytes());
-    }
-    Ok(if values.iter().all(Datum::is_null) { Datum::Null } else { Builtin::Xml.value(out) })
-}
-
-fn stored(bytes: &[u8]) -> Result<&str> {
+pub fn stored(bytes: &[u8]) -> Result<&str> {
     std::str::from_utf8(bytes).map_err(|_| damaged())
 }
 
@@ -59,15 +41,8 @@ fn parse(text: &str, document: bool) -> Result<Datum> {
     checked(text, document).map(|bytes| Builtin::Xml.value(bytes))
 }
 
-fn comment(text: &str) -> Result<Datum> {
-    if text.contains("--") || text.ends_with('-') {
-        return Err(Error::new(sqlstate::INVALID_XML_COMMENT, "invalid XML comment"));
-    }
-    Ok(Builtin::Xml.value(format!("<!--{text}-->")))
-}
-
 /// The XML declaration, which may be empty, and the rest.
-fn split_declaration(text: &str) -> (&str, &str) {
+pub fn split_declaration(text: &str) -> (&str, &str) {
     let is_declared = text.strip_prefix("<?xml").is_some_and(|rest| rest.starts_with(super::is_space));
     text.split_at(text.find("?>").filter(|_| is_declared).map_or(0, |at| at + 2))
 }
@@ -98,7 +73,7 @@ fn checked(text: &str, document: bool) -> Result<Vec<u8>> {
 }
 
 /// Checks that text is well-formed. Content with a DOCTYPE must be a document. Entities are never expanded or fetched.
-fn check(text: &str, document: bool) -> std::result::Result<(), String> {
+pub fn check(text: &str, document: bool) -> std::result::Result<(), String> {
     let mut prolog = Tokenizer::from(text).map_while(|token| token.ok());
     let first = prolog.find(|token| {
         !matches!(

@@ -31,7 +31,7 @@ pub fn type_for(ty: Type) -> Type {
 }
 
 /// The bytes that a key is compared by, if the value is the key of a text.
-pub fn compared_bytes(value: &Datum) -> Option<&[u8]> {
+pub(crate) fn compared_bytes(value: &Datum) -> Option<&[u8]> {
     let Datum::Packed(Builtin::Citext, bytes) = value else { return None };
     split_keyed(bytes).ok()?.0.strip_prefix(&[MARK])
 }
@@ -65,7 +65,7 @@ pub fn of(value: &Datum, ty: Type, rules: &Rules) -> Result<Datum> {
 
 /// The key of a value in the collations that a constant names: the [tag](Rules::tag) of one collation for all texts, a
 /// row with a constant for each field, or NULL for the order of the bytes.
-pub(super) fn in_collations(value: &Datum, ty: Type, collations: &Datum) -> Result<Datum> {
+pub fn in_collations(value: &Datum, ty: Type, collations: &Datum) -> Result<Datum> {
     match collations {
         Datum::Text(tag) => of(value, ty, rules_of(tag)?),
         Datum::Record(fields) => of_parts(value, ty, &|at, part, ty| match at {
@@ -76,7 +76,7 @@ pub(super) fn in_collations(value: &Datum, ty: Type, collations: &Datum) -> Resu
     }
 }
 
-pub(super) fn rules_of(tag: &str) -> Result<&'static Rules> {
+pub fn rules_of(tag: &str) -> Result<&'static Rules> {
     Rules::from_tag(tag).ok_or_else(|| Error::internal(format!("unknown collation {tag}")))
 }
 
@@ -97,7 +97,7 @@ fn of_parts(
         Datum::Record(row) => {
             let fields = row.fields.iter().zip(&row.types).enumerate();
             let fields =
-                fields.map(|(at, (field, ty))| crate::expr::with_stack(|| key(Some(at), field, *ty)));
+                fields.map(|(at, (field, ty))| crate::stack::with_stack(|| key(Some(at), field, *ty)));
             let types = row.types.iter().map(|ty| type_for(*ty)).collect();
             Datum::named_record(fields.collect::<Result<_>>()?, types, row.names.clone())
         }
@@ -127,7 +127,7 @@ pub fn value(key: &Datum, ty: Type) -> Datum {
                 Some(composite) => composite.fields().iter().map(|field| field.ty.ty).collect(),
                 None => row.types.iter().map(plain).collect(),
             };
-            let field = |(field, ty): (&Datum, &Type)| crate::expr::with_stack(|| value(field, *ty));
+            let field = |(field, ty): (&Datum, &Type)| crate::stack::with_stack(|| value(field, *ty));
             let fields = row.fields.iter().zip(&types).map(field).collect();
             match ty.composite() {
                 Some(composite) => composite.value(fields),

@@ -1,9 +1,8 @@
 //! Collations: the order and the equality of text.
 //!
 //! Operators, sorts and hash tables compare bytes, and know nothing of collations. Where another order applies, the
-//! binder makes them compare [collation keys](key) instead of the values, with the calls of [`calls`].
+//! binder makes them compare [collation keys](key) instead of the values (`sql_eval::collation`).
 
-pub mod calls;
 pub mod key;
 
 use std::collections::BTreeMap;
@@ -12,10 +11,10 @@ use std::hash::{Hash, Hasher};
 use std::sync::{LazyLock, Mutex, PoisonError};
 
 use ::collation::LocaleError;
-pub use ::collation::{Case, Definition, Rules, VERSION, icu_locales, libc_locales};
 
 use crate::error::{Error, Result, sqlstate};
 use crate::{ColumnType, Type};
+pub use ::collation::{Case, Definition, Rules, VERSION, icu_locales, libc_locales};
 
 /// The OID of the collation `default`, which has the rules of the database.
 pub const DEFAULT_OID: u32 = 100;

@@ -74,15 +74,8 @@ pub fn utc_to_local(utc: i64, zone: &TimeZone) -> Result<i64> {
 }
 
 /// Seconds east of UTC that the session's zone has now.
-pub fn zone_today(settings: &FormatSettings) -> i32 {
+pub(crate) fn zone_today(settings: &FormatSettings) -> i32 {
     settings.timezone.offset_at(settings.now)
-}
-
-/// `time with time zone AT TIME ZONE zone`: the time and seconds west of UTC there, at the moment `now`.
-pub fn timetz_at_zone(time: i64, west: i32, zone: &TimeZone, now: i64) -> (i64, i32) {
-    let target = -zone.offset_at(now);
-    let moved = time + i64::from(west - target) * MICROS_PER_SECOND;
-    (moved.rem_euclid(MICROS_PER_DAY), target)
 }
 
 /// Adds months to local time; the day is cut to the month's length.
@@ -232,13 +225,4 @@ pub fn timestamptz_from_epoch(seconds: f64) -> Result<i64> {
         return Err(overflow(format!("timestamp out of range: \"{}\"", String::from_utf8_lossy(&text))));
     }
     Ok(micros as i64)
-}
-
-/// Year, month and day of a date, with the time 0; infinities have none.
-pub fn civil_of_date(date: i32) -> Option<Civil> {
-    if date == DATE_INFINITY || date == DATE_NEG_INFINITY {
-        return None;
-    }
-    let (year, month, day) = civil_from_days(date);
-    Some(Civil { year, month, day, ..Civil::default() })
 }

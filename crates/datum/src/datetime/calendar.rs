@@ -7,17 +7,17 @@ pub const MICROS_PER_SECOND: i64 = 1_000_000;
 /// Microseconds of a day.
 pub const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
 /// Seconds from 1970-01-01 to 2000-01-01.
-pub const UNIX_TO_PG_SECONDS: i64 = 946_684_800;
+pub(crate) const UNIX_TO_PG_SECONDS: i64 = 946_684_800;
 /// The Julian day number of 2000-01-01.
-pub const JULIAN_2000: i32 = 2_451_545;
+pub(crate) const JULIAN_2000: i32 = 2_451_545;
 /// -infinity
 pub const DATE_NEG_INFINITY: i32 = i32::MIN;
 /// infinity
 pub const DATE_INFINITY: i32 = i32::MAX;
 /// -infinity
-pub const TIMESTAMP_NEG_INFINITY: i64 = i64::MIN;
+pub(crate) const TIMESTAMP_NEG_INFINITY: i64 = i64::MIN;
 /// infinity
-pub const TIMESTAMP_INFINITY: i64 = i64::MAX;
+pub(crate) const TIMESTAMP_INFINITY: i64 = i64::MAX;
 /// The first date: Julian day 0.
 pub const DATE_MIN: i32 = -JULIAN_2000;
 /// One past the last date: 5874898-01-01.
@@ -47,7 +47,7 @@ pub struct Civil {
 }
 
 /// Days since 2000-01-01. Month and day may be out of their bounds.
-pub fn days_from_civil(year: i32, month: i32, day: i32) -> i32 {
+pub(crate) fn days_from_civil(year: i32, month: i32, day: i32) -> i32 {
     let months = i64::from(year) * 12 + i64::from(month) - 1;
     let (year, month) = (months.div_euclid(12), months.rem_euclid(12) + 1);
     // Years begin in March here, so that the leap day is the last.
@@ -60,7 +60,7 @@ pub fn days_from_civil(year: i32, month: i32, day: i32) -> i32 {
 }
 
 /// Year, month and day of days since 2000-01-01.
-pub fn civil_from_days(days: i32) -> (i32, i32, i32) {
+pub(crate) fn civil_from_days(days: i32) -> (i32, i32, i32) {
     let z = i64::from(days) + 730_425;
     let era = z.div_euclid(146_097);
     let day_of_era = z - era * 146_097;
@@ -74,7 +74,7 @@ pub fn civil_from_days(days: i32) -> (i32, i32, i32) {
 }
 
 /// Days of a month.
-pub fn days_in_month(year: i32, month: i32) -> i32 {
+pub(crate) fn days_in_month(year: i32, month: i32) -> i32 {
     match month {
         4 | 6 | 9 | 11 => 30,
         2 if year.rem_euclid(4) == 0 && (year.rem_euclid(100) != 0 || year.rem_euclid(400) == 0) => 29,
@@ -84,18 +84,18 @@ pub fn days_in_month(year: i32, month: i32) -> i32 {
 }
 
 /// 0 is Sunday.
-pub fn day_of_week(days: i32) -> i32 {
+pub(crate) fn day_of_week(days: i32) -> i32 {
     (i64::from(days) + 6).rem_euclid(7) as i32
 }
 
 /// From 1.
-pub fn day_of_year(days: i32) -> i32 {
+pub(crate) fn day_of_year(days: i32) -> i32 {
     let (year, _, _) = civil_from_days(days);
     days - days_from_civil(year, 1, 1) + 1
 }
 
 /// ISO 8601 year and week.
-pub fn iso_week(days: i32) -> (i32, i32) {
+pub(crate) fn iso_week(days: i32) -> (i32, i32) {
     // The week belongs to the year of its Thursday.
     let thursday = days - (day_of_week(days) + 6) % 7 + 3;
     let (year, _, _) = civil_from_days(thursday);
@@ -103,7 +103,7 @@ pub fn iso_week(days: i32) -> (i32, i32) {
 }
 
 /// The Monday of an ISO week.
-pub fn iso_week_start(year: i32, week: i32) -> i32 {
+pub(crate) fn iso_week_start(year: i32, week: i32) -> i32 {
     let fourth = days_from_civil(year, 1, 4);
     fourth - (day_of_week(fourth) + 6) % 7 + (week - 1) * 7
 }
@@ -119,7 +119,7 @@ pub fn civil_from_timestamp(ts: i64) -> Civil {
 
 impl Civil {
     /// Sets the time of day from microseconds since midnight.
-    pub fn set_time(&mut self, micros: i64) {
+    pub(crate) fn set_time(&mut self, micros: i64) {
         let seconds = micros / MICROS_PER_SECOND;
         self.hour = (seconds / 3600) as i32;
         self.minute = (seconds / 60 % 60) as i32;
@@ -147,7 +147,7 @@ impl Civil {
 }
 
 /// Whether it is a finite timestamp in range.
-pub fn is_timestamp(ts: i64) -> bool {
+pub(crate) fn is_timestamp(ts: i64) -> bool {
     (TIMESTAMP_MIN..TIMESTAMP_END).contains(&ts)
 }
 
@@ -176,7 +176,7 @@ pub(crate) fn check_timestamp(ts: i64) -> Result<i64> {
 }
 
 /// Rounds to a number of decimals of a second, half away from zero; -1 and 6 change nothing.
-pub fn round_micros(micros: i64, precision: i32) -> i64 {
+pub(crate) fn round_micros(micros: i64, precision: i32) -> i64 {
     if !(0..6).contains(&precision) || is_infinite(micros) {
         return micros;
     }
@@ -189,6 +189,6 @@ pub fn round_micros(micros: i64, precision: i32) -> i64 {
 }
 
 /// [`round_micros`] of a time of day.
-pub fn round_time(micros: i64, precision: i32) -> i64 {
+pub(crate) fn round_time(micros: i64, precision: i32) -> i64 {
     round_micros(micros, precision)
 }

@@ -139,7 +139,7 @@ fn infinite_field(field: Field, negative: bool) -> Option<Numeric> {
 
 /// A field that depends on the day alone, such as the year: `extract` for many values.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct DayField(Field);
+pub struct DayField(Field);
 
 impl DayField {
     pub fn named(name: &str) -> Option<DayField> {

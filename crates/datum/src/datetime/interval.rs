@@ -75,7 +75,7 @@ impl Interval {
     }
 
     /// An interval of this length: as many months as there are whole ones, then days, then time.
-    pub fn from_span(span: i128) -> Interval {
+    pub(crate) fn from_span(span: i128) -> Interval {
         let day = i128::from(MICROS_PER_DAY);
         // Truncation gives all parts one sign.
         let days = span / day;

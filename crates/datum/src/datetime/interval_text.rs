@@ -497,7 +497,7 @@ fn push_seconds(seconds: i64, micros: i64, width: usize, out: &mut Vec<u8>) {
 
 impl Civil {
     /// Whole hours, which may be beyond a day, and the rest: for to_char of intervals.
-    pub fn from_interval(interval: Interval) -> Civil {
+    pub(crate) fn from_interval(interval: Interval) -> Civil {
         let ([years, months], [hours, minutes, seconds, micros]) = interval.parts();
         Civil {
             year: years as i32,

@@ -124,7 +124,7 @@ impl TimeZone {
     }
 
     /// An abbreviation like `MSK`, whose offset depends on the date.
-    pub fn changing_abbreviation(name: &str) -> Option<TimeZone> {
+    pub(crate) fn changing_abbreviation(name: &str) -> Option<TimeZone> {
         static HISTORIES: [OnceLock<Option<History>>; CHANGING.len()] =
             [const { OnceLock::new() }; CHANGING.len()];
         let at = CHANGING.iter().position(|(known, _)| known.eq_ignore_ascii_case(name))?;
@@ -265,7 +265,7 @@ impl TimeZone {
 
     /// Seconds east of UTC that a local time means (microseconds since 2000-01-01 local). In a gap the offset before
     /// it holds, in a fold the one after.
-    pub fn offset_of_local(&self, local: i64) -> i32 {
+    pub(crate) fn offset_of_local(&self, local: i64) -> i32 {
         use jiff::tz::AmbiguousOffset;
         match &self.rules {
             Rules::Fixed(east) => *east,

@@ -3,12 +3,9 @@
 use crate::builtin::{Builtin, Cast, Definition, Order, damaged, facts, keyed, split_keyed};
 use crate::cast::CastContext::{self, Assignment, Implicit};
 use crate::error::Result;
-use crate::expr::EvalContext;
-use crate::function::ScalarFn;
-use crate::functions::{arity, get, regexp, scalars, sets, text};
-use crate::search::config::lower;
-use crate::semantics::Semantics;
+use crate::get;
 use crate::settings::FormatSettings;
+use crate::text::lower;
 use crate::types::{ColumnType, Type, TypeFacts};
 use crate::value::Datum;
 
@@ -71,12 +68,12 @@ const fn from(from: Type) -> Cast {
     }
 }
 
-pub(crate) fn pack(text: &str) -> Vec<u8> {
+pub fn pack(text: &str) -> Vec<u8> {
     keyed(lower(text).as_bytes(), text.as_bytes())
 }
 
 /// The text of a value, as it was written.
-pub(crate) fn spelling(bytes: &[u8]) -> Result<String> {
+pub fn spelling(bytes: &[u8]) -> Result<String> {
     let (key, rest) = split_keyed(bytes)?;
     String::from_utf8(if rest.is_empty() { key } else { rest }.to_vec()).map_err(|_| damaged())
 }
@@ -84,77 +81,4 @@ pub(crate) fn spelling(bytes: &[u8]) -> Result<String> {
 fn write(bytes: &[u8], out: &mut Vec<u8>) -> Result<()> {
     out.extend_from_slice(spelling(bytes)?.as_bytes());
     Ok(())
-}
-
-/// The arguments, with text in place of citext.
-fn as_text(args: &[Datum]) -> Result<Vec<Datum>> {
-    let convert = |arg: &Datum| match arg {
-        Datum::Text(_) => Ok(arg.clone()),
-        other => spelling(get::packed(other)?).map(Datum::text),
-    };
-    args.iter().map(convert).collect()
-}
-
-/// The arguments for a function of regular expressions with so many parameters. The last one, the flags, gets `i`.
-fn insensitive(args: &[Datum], count: usize) -> Result<Vec<Datum>> {
-    let mut args = as_text(args)?;
-    let flags = if args.len() == count { args.pop() } else { None };
-    // A later `c` overrides it.
-    args.push(Datum::text(format!("i{}", flags.as_ref().map_or(Ok(""), get::txt)?)));
-    Ok(args)
-}
-
-macro_rules! as_for_text {
-    ($($name:ident -> $result:ty = $function:path, $convert:expr;)*) => { $(
-        pub(crate) fn $name(args: &[Datum], ctx: &EvalContext<'_>) -> Result<$result> {
-            $function(&$convert(args)?, ctx)
-        }
-    )* };
-}
-
-as_for_text! {
-    like -> Datum = crate::functions::pattern::texticlike, as_text;
-    not_like -> Datum = crate::functions::pattern::texticnlike, as_text;
-    matches -> Datum = regexp::texticregexeq, as_text;
-    not_matches -> Datum = regexp::texticregexne, as_text;
-    regexp_match -> Datum = regexp::regexp_match, |args| insensitive(args, 3);
-    regexp_replace -> Datum = regexp::textregexreplace, |args| insensitive(args, 4);
-    regexp_split_to_array -> Datum = regexp::regexp_split_to_array, |args| insensitive(args, 3);
-    regexp_matches -> Vec<Vec<Datum>> = sets::regexp_matches, |args| insensitive(args, 3);
-    regexp_split_to_table -> Vec<Vec<Datum>> = sets::regexp_split_to_table, |args| insensitive(args, 3);
-}
-
-scalars! {
-    of_text(text: txt) => Builtin::Citext.value(pack(text));
-    strpos[ctx](s: packed, part: packed) => call(text::textpos, [lower(&spelling(s)?), lower(&spelling(part)?)], ctx);
-    replace[ctx](s: packed, part: packed, with: packed) => replaced(spelling(s)?, &spelling(part)?, spelling(with)?, ctx);
-    split_part(s: packed, separator: packed, n: i4) => part(&spelling(s)?, &spelling(separator)?, n);
-    translate[ctx](s: packed, from: packed, to: txt) => translated(spelling(s)?, &spelling(from)?, to, ctx);
-}
-
-fn call<const N: usize>(function: ScalarFn, args: [String; N], ctx: &EvalContext<'_>) -> Result<Datum> {
-    function(&args.map(Datum::text), ctx)
-}
-
-/// A regular expression that matches this text. It needs no choice of a match, so it stays with the legacy engine, on
-/// whose folding of case stored data may depend.
-fn literal(text: &str) -> String {
-    format!("***={text}")
-}
-
-fn replaced(s: String, part: &str, with: String, ctx: &EvalContext<'_>) -> Result<Datum> {
-    Semantics::Legacy.scope(|| call(regexp::textregexreplace, [s, literal(part), with, "gi".to_owned()], ctx))
-}
-
-fn part(s: &str, separator: &str, n: i32) -> Result<Option<Datum>> {
-    let parts = Semantics::Legacy.scope(|| regexp::split(s, &literal(separator), "i", "split_part"))?;
-    Ok(usize::try_from(n).ok().and_then(|n| parts.into_iter().nth(n.checked_sub(1)?)))
-}
-
-fn translated(s: String, from: &str, to: &str, ctx: &EvalContext<'_>) -> Result<Datum> {
-    let Datum::Text(once) = call(text::translate, [s, lower(from), to.to_owned()], ctx)? else {
-        return Err(arity("translate"));
-    };
-    let upper = from.chars().map(|c| c.to_uppercase().next().unwrap_or(c)).collect();
-    call(text::translate, [once.to_string(), upper, to.to_owned()], ctx)
 }

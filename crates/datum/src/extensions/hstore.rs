@@ -1,20 +1,19 @@
 //! hstore: a set of keys with values, which are text. A value is stored in PostgreSQL's binary format.
 
-use std::cmp::Ordering;
 use std::iter::Peekable;
 use std::str::Chars;
 
+use crate::answer::Answer;
 use crate::builtin::{Builtin, Cast, Definition, Order, facts, send_as_stored};
 use crate::cast::CastContext::Explicit;
 use crate::error::{Error, Result, sqlstate};
-use crate::expr::EvalContext;
-use crate::functions::{Answer, arity, cast_value, gather, get, scalars, to_text};
+use crate::get;
 use crate::json::{Jsonb, compare_keys, write_string};
 use crate::search::types::malformed;
 use crate::search::vector::take;
 use crate::types::Type;
 use crate::value::{Array, Datum};
-use crate::value_limit::{BuildMemory, collect_rows};
+use crate::value_limit::BuildMemory;
 
 const TYPE: Type = Type::Builtin(Builtin::Hstore);
 
@@ -50,97 +49,14 @@ pub(crate) static HSTORE: Definition = Definition {
 };
 
 /// A key and its value, which may be NULL.
-type Pair<'a> = (&'a str, Option<&'a str>);
-
-scalars! {
-    fetch(h: any, key: txt) => find(&pairs(h)?, key).flatten();
-    fetch_all(h: any, keys: arr) => values_of(&pairs(h)?, keys);
-    slice(h: any, keys: arr) => filtered(h, among(keys));
-    exists(h: any, key: txt) => find(&pairs(h)?, key).is_some();
-    exists_any(h: any, keys: arr) => pairs(h)?.iter().any(among(keys));
-    exists_all(h: any, keys: arr) => pairs(h).map(|pairs| texts(keys).flatten().all(|key| find(&pairs, key).is_some()));
-    is_defined(h: any, key: txt) => find(&pairs(h)?, key).flatten().is_some();
-    delete_key(h: any, key: txt) => filtered(h, |pair| pair.0 != key);
-    delete_keys(h: any, keys: arr) => filtered(h, not(among(keys)));
-    delete_pairs(h: any, other: any) => filtered(h, not(within(pairs(other)?)));
-    concat(a: any, b: any) => value([pairs(b)?, pairs(a)?].concat());
-    contains(a: any, b: any) => pairs(b)?.iter().all(within(pairs(a)?));
-    is_contained(a: any, b: any) => pairs(a)?.iter().all(within(pairs(b)?));
-    of_pair(key: any, text: any) => key.as_str().map(|key| value(vec![(key, text.as_str())]));
-    of_arrays(keys: any, values: any) => zipped(keys, values);
-    of_array(list: arr) => of_list(list);
-    keys(h: any) => array(pairs(h)?.into_iter().map(|pair| Some(pair.0)));
-    values(h: any) => array(pairs(h)?.into_iter().map(|pair| pair.1));
-    to_array(h: any) => array(pairs(h)?.into_iter().flat_map(|(key, value)| [Some(key), value]));
-    to_matrix(h: any) => matrix(&pairs(h)?);
-    to_json(h: any) => json(&pairs(h)?, false);
-    to_json_loose(h: any) => json(&pairs(h)?, true);
-    to_jsonb(h: any) => jsonb(&pairs(h)?, false);
-    to_jsonb_loose(h: any) => jsonb(&pairs(h)?, true);
-}
-
-/// The keys of an hstore, for an inverted index. NULL has none.
-pub(crate) fn key_terms(h: &Datum) -> Vec<String> {
-    pairs(h).unwrap_or_default().into_iter().map(|(key, _)| key.to_owned()).collect()
-}
+pub type Pair<'a> = (&'a str, Option<&'a str>);
 
 /// An hstore as a JSON object, which is what to_json makes of it.
-pub(crate) fn object_text(h: &Datum) -> Result<String> {
+pub fn object_text(h: &Datum) -> Result<String> {
     Ok(json_text(&pairs(h)?, false))
 }
 
-/// hstore(record)
-pub(crate) fn of_record(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
-    let [Datum::Record(record)] = args else { return Ok(Datum::Null) };
-    let mut fields = Vec::with_capacity(record.fields.len());
-    for (i, (field, ty)) in record.fields.iter().zip(&record.types).enumerate() {
-        let text = if field.is_null() { None } else { Some(to_text(field, *ty, ctx)?) };
-        let name = record.names.as_ref().and_then(|names| names.get(i));
-        fields.push((name.map_or_else(|| format!("f{}", i + 1), ToString::to_string), text));
-    }
-    Ok(value(fields.iter().map(|(name, text)| (name.as_str(), text.as_deref())).collect()))
-}
-
-/// populate_record and `#=`: a row in which the fields that the hstore has are replaced.
-pub(crate) fn populate_record(args: &[Datum], types: &[Type], ctx: &EvalContext<'_>) -> Result<Datum> {
-    let [row, h] = args else { return Err(arity("populate_record")) };
-    let ty = match types.first() {
-        Some(Type::Record) => return Err(Error::unsupported("populate_record of an anonymous record")),
-        ty => ty.and_then(|ty| ty.composite()),
-    };
-    let ty = ty.ok_or_else(|| Error::new(sqlstate::DATATYPE_MISMATCH, "first argument must be a rowtype"))?;
-    if h.is_null() {
-        return Ok(row.clone());
-    }
-    let pairs = pairs(h)?;
-    let field = |(at, field): (usize, &crate::composite::Field)| {
-        let value = match (find(&pairs, &field.name), row) {
-            (None, Datum::Record(row)) => return Ok(row.fields.get(at).cloned().unwrap_or(Datum::Null)),
-            (text, _) => cast_value(nullable(text.flatten()), Type::Text, field.ty, false, ctx)?,
-        };
-        crate::domains::checked(value, field.ty, false, ctx)
-    };
-    Ok(ty.value(ty.fields().iter().enumerate().map(field).collect::<Result<_>>()?))
-}
-
-fn rows(args: &[Datum], row: fn(Pair<'_>) -> Vec<Datum>) -> Result<Vec<Vec<Datum>>> {
-    let [h] = args else { return Err(arity("each")) };
-    collect_rows(pairs(h)?.into_iter().map(row).map(Ok))
-}
-
-pub(crate) fn each(args: &[Datum], _: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
-    rows(args, |(key, value)| vec![Datum::text(key), nullable(value)])
-}
-
-pub(crate) fn each_key(args: &[Datum], _: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
-    rows(args, |(key, _)| vec![Datum::text(key)])
-}
-
-pub(crate) fn each_value(args: &[Datum], _: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
-    rows(args, |(_, value)| vec![nullable(value)])
-}
-
-fn pairs(h: &Datum) -> Result<Vec<Pair<'_>>> {
+pub fn pairs(h: &Datum) -> Result<Vec<Pair<'_>>> {
     read(get::packed(h)?)
 }
 
@@ -168,63 +84,21 @@ fn pack(mut pairs: Vec<Pair<'_>>) -> Vec<u8> {
     out
 }
 
-fn value(pairs: Vec<Pair<'_>>) -> Datum {
+pub fn value(pairs: Vec<Pair<'_>>) -> Datum {
     Builtin::Hstore.value(pack(pairs))
 }
 
-fn find<'a>(pairs: &[Pair<'a>], key: &str) -> Option<Option<&'a str>> {
-    let at = pairs.partition_point(|pair| compare_keys(pair.0, key) == Ordering::Less);
-    pairs.get(at).filter(|pair| pair.0 == key).map(|pair| pair.1)
-}
-
-fn filtered(h: &Datum, keep: impl Fn(&Pair<'_>) -> bool) -> Result<Datum> {
-    Ok(value(pairs(h)?.into_iter().filter(keep).collect()))
-}
-
-fn among(keys: &Array) -> impl Fn(&Pair<'_>) -> bool {
-    let keys: std::collections::BTreeSet<&str> = texts(keys).flatten().collect();
-    move |pair| keys.contains(pair.0)
-}
-
-fn within(pairs: Vec<Pair<'_>>) -> impl Fn(&Pair<'_>) -> bool {
-    move |pair| find(&pairs, pair.0) == Some(pair.1)
-}
-
-fn not(test: impl Fn(&Pair<'_>) -> bool) -> impl Fn(&Pair<'_>) -> bool {
-    move |pair| !test(pair)
-}
-
-fn texts(array: &Array) -> impl Iterator<Item = Option<&str>> {
+pub fn texts(array: &Array) -> impl Iterator<Item = Option<&str>> {
     array.items.iter().map(Datum::as_str)
 }
 
-fn nullable(text: Option<&str>) -> Datum {
-    text.map_or(Datum::Null, Datum::text)
-}
-
-fn array<'a>(texts: impl Iterator<Item = Option<&'a str>>) -> Result<Datum> {
-    Ok(Datum::array(Type::Text, gather(texts.map(nullable))?))
-}
-
-/// One row for each pair.
-fn matrix(pairs: &[Pair<'_>]) -> Result<Datum> {
-    let items = gather(pairs.iter().flat_map(|(key, value)| [Datum::text(key), nullable(*value)]))?;
-    let inner =
-        if items.is_empty() { Vec::new() } else { vec![crate::arrays::Dimension { lower: 1, len: 2 }] };
-    Ok(Datum::Array(Array { inner, ..Array::new(Type::Text, items) }.into()))
-}
-
-fn values_of(pairs: &[Pair<'_>], keys: &Array) -> Result<Datum> {
-    array(texts(keys).map(|key| find(pairs, key?)?))
-}
-
-fn pair<'a>(key: &'a Datum, value: &'a Datum) -> Result<Pair<'a>> {
+pub fn pair<'a>(key: &'a Datum, value: &'a Datum) -> Result<Pair<'a>> {
     let null = || Error::new(sqlstate::NULL_VALUE_NOT_ALLOWED, "null value not allowed for hstore key");
     Ok((key.as_str().ok_or_else(null)?, value.as_str()))
 }
 
 /// Keys and values in turns, or in two columns.
-fn of_list(list: &Array) -> Result<Datum> {
+pub fn of_list(list: &Array) -> Result<Datum> {
     if !matches!(list.inner.as_slice(), [] | [crate::arrays::Dimension { len: 2, .. }]) {
         return Err(Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, "array must have two columns"));
     }
@@ -232,17 +106,6 @@ fn of_list(list: &Array) -> Result<Datum> {
         return Err(Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, "array must have even number of elements"));
     }
     list.items.chunks_exact(2).map(|two| pair(&two[0], &two[1])).collect::<Result<_>>().map(value)
-}
-
-fn zipped(keys: &Datum, values: &Datum) -> Result<Datum> {
-    let Some(keys) = keys.as_array() else { return Ok(Datum::Null) };
-    if values.as_array().is_some_and(|values| values.items.len() != keys.items.len()) {
-        return Err(Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, "arrays must have same bounds"));
-    }
-    let null = Datum::Null;
-    let values =
-        values.as_array().into_iter().flat_map(|values| &values.items).chain(std::iter::repeat(&null));
-    keys.items.iter().zip(values).map(|(key, value)| pair(key, value)).collect::<Result<_>>().map(value)
 }
 
 /// With `is_loose`, values that look like numbers or booleans become these.
@@ -269,11 +132,11 @@ fn json_text(pairs: &[Pair<'_>], is_loose: bool) -> String {
     String::from_utf8_lossy(&out).into_owned()
 }
 
-fn json(pairs: &[Pair<'_>], is_loose: bool) -> Result<Datum> {
+pub fn json(pairs: &[Pair<'_>], is_loose: bool) -> Result<Datum> {
     Datum::Json(json_text(pairs, is_loose).as_str().into()).answer()
 }
 
-fn jsonb(pairs: &[Pair<'_>], is_loose: bool) -> Result<Datum> {
+pub fn jsonb(pairs: &[Pair<'_>], is_loose: bool) -> Result<Datum> {
     Ok(Datum::Jsonb(Jsonb::parse(&json_text(pairs, is_loose))?.into()))
 }
 

@@ -4,21 +4,11 @@
 //! them. Each extension has a block of OIDs, by which the binder and the catalog tables recognize its members.
 //! Descriptors and rows contain the OIDs of types, and GRANT stores those of functions: never change one.
 
-pub(crate) mod citext;
-mod crypto;
-pub(crate) mod hstore;
-mod password;
-mod pgp;
-pub(crate) mod registry;
-pub mod trigram;
-pub mod unaccent;
-mod uuid;
+pub mod citext;
+pub mod hstore;
 
 use crate::builtin::Builtin;
-use crate::error::{Error, Result};
-use crate::expr::EvalContext;
 use crate::types::Type;
-use crate::value::Datum;
 
 /// An extension that is built in.
 #[derive(Debug)]
@@ -98,15 +88,5 @@ pub fn type_named(name: &str) -> Option<Type> {
         "hstore" => Some(Type::Builtin(Builtin::Hstore)),
         "_citext" | "_hstore" => type_named(&name[1..])?.array_of(),
         _ => None,
-    }
-}
-
-/// The name under which a session is asked for 16 bytes that cannot be predicted, as a uuid.
-pub const SECRET_BYTES: &str = "secret bytes";
-
-fn secret_bytes(ctx: &EvalContext<'_>) -> Result<[u8; 16]> {
-    match ctx.session.call(SECRET_BYTES, &[])? {
-        Datum::Uuid(bytes) => Ok(bytes),
-        _ => Err(Error::internal("the session gave no random bytes")),
     }
 }

@@ -9,7 +9,7 @@ mod read;
 
 pub use datetime::{interval_to_char, timestamp_to_char, timestamptz_to_char};
 pub use number::{float_to_char, int_to_char, numeric_to_char, real_to_char, to_number};
-pub(crate) use read::standard::read_standard;
+pub use read::standard::read_standard;
 pub use read::{to_date, to_timestamp};
 
 /// Calls `push` with each character of the quoted text at the start of a format. A backslash quotes the character after

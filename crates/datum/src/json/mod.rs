@@ -10,15 +10,14 @@ use std::hash::{Hash, Hasher};
 
 use smol_str::SmolStr;
 
-pub use parse::validate;
-
 use crate::error::Result;
 use crate::numeric::Numeric;
+pub use parse::validate;
 
 /// Most levels of a document. They are limited because the parser and all code that walks the tree recurse.
-pub(crate) const DEPTH_MAX: usize = 1000;
+pub const DEPTH_MAX: usize = 1000;
 /// What is parsed from a longer text may be so large that its memory matters more than the speed.
-pub(crate) const LONG_TEXT_BYTES: usize = 64 << 10;
+pub const LONG_TEXT_BYTES: usize = 64 << 10;
 
 /// jsonb: a JSON document in normal form.
 #[derive(Clone, Debug)]
@@ -149,7 +148,7 @@ impl Jsonb {
     }
 
     /// The blanks that [`Jsonb::write_pretty`] puts before the members of a value at this depth.
-    pub(crate) fn indentation_bytes(&self, depth: usize) -> usize {
+    pub fn indentation_bytes(&self, depth: usize) -> usize {
         let of_member = |member: &Jsonb| 4 * (depth + 1) + member.indentation_bytes(depth + 1);
         match self {
             Jsonb::Array(items) => items.iter().map(of_member).sum(),

@@ -5,9 +5,8 @@ use smol_str::SmolStr;
 
 use super::{DEPTH_MAX, Jsonb, LONG_TEXT_BYTES};
 use crate::error::{Error, Result, sqlstate};
-use crate::functions::{too_large, value_bytes_max};
 use crate::numeric::Numeric;
-use crate::value_limit::BuildMemory;
+use crate::value_limit::{BuildMemory, too_large, value_bytes_max};
 
 /// Most members of a document. A member needs more memory than its text, so the limit follows from the largest size of
 /// a value.

@@ -42,12 +42,12 @@ impl Numeric {
     }
 
     /// From real, as the cast does: 6 significant digits.
-    pub fn from_f32(value: f32) -> Numeric {
+    pub(crate) fn from_f32(value: f32) -> Numeric {
         from_float(f64::from(value), 6)
     }
 
     /// To smallint, half away from zero. 22003 `smallint out of range`.
-    pub fn to_i16(&self) -> Result<i16> {
+    pub(crate) fn to_i16(&self) -> Result<i16> {
         self.to_integer("smallint")?.to_i16().ok_or_else(|| out_of_range("smallint"))
     }
 
@@ -93,7 +93,7 @@ impl Numeric {
     }
 
     /// To real, correctly rounded. 22003 if it is too great or too small.
-    pub fn to_f32(&self) -> Result<f32> {
+    pub(crate) fn to_f32(&self) -> Result<f32> {
         match self {
             Numeric::NaN => Ok(f32::NAN),
             Numeric::Infinity => Ok(f32::INFINITY),
@@ -116,7 +116,7 @@ impl Numeric {
     }
 
     /// The binary format's view.
-    pub fn to_groups(&self) -> Groups {
+    pub(crate) fn to_groups(&self) -> Groups {
         let special = |sign| Groups { weight: 0, sign, scale: 0, groups: Vec::new() };
         match self {
             Numeric::NaN => return special(SIGN_NAN),
@@ -152,7 +152,7 @@ impl Numeric {
 
     /// The inverse of [`Numeric::to_groups`]; digits below the scale are cut off. Zero groups may be anywhere;
     /// `None` if sign, scale or a group is impossible.
-    pub fn from_groups(from: &Groups) -> Option<Numeric> {
+    pub(crate) fn from_groups(from: &Groups) -> Option<Numeric> {
         match from.sign {
             SIGN_NAN => return Some(Numeric::NaN),
             SIGN_INFINITY => return Some(Numeric::Infinity),

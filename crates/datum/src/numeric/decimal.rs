@@ -11,7 +11,7 @@ use crate::error::Result;
 
 /// mantissa / 10^scale
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Decimal {
+pub struct Decimal {
     pub mantissa: i128,
     pub scale: u16,
 }
@@ -96,7 +96,7 @@ fn product(a: i128, b: i128) -> Option<i128> {
 
 /// A sum of numerics. It needs no allocation until it leaves 128 bits.
 #[derive(Clone, Debug)]
-pub(crate) enum Sum {
+pub enum Sum {
     Short(Decimal),
     Long(Numeric),
 }

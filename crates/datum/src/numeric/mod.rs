@@ -18,7 +18,7 @@ mod decimal;
 mod functions;
 mod parse;
 pub use convert::Groups;
-pub(crate) use decimal::{Decimal, Sum};
+pub use decimal::{Decimal, Sum};
 pub(crate) use parse::write_u64;
 #[cfg(test)]
 mod tests;
@@ -34,9 +34,9 @@ use num_traits::{Signed, ToPrimitive, Zero};
 use crate::error::{Error, Result, sqlstate};
 
 /// Most digits after the point.
-pub const SCALE_MAX: u32 = 16383;
+pub(crate) const SCALE_MAX: u32 = 16383;
 /// Most digits before the point.
-pub const INTEGER_DIGITS_MAX: i64 = 131_072;
+pub(crate) const INTEGER_DIGITS_MAX: i64 = 131_072;
 /// Most digits a modifier may ask for; also the highest scale a division or root chooses by itself.
 pub const PRECISION_MAX: i32 = 1000;
 

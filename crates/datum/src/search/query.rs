@@ -8,7 +8,7 @@ use std::fmt::{self, Write};
 use super::scanner::write_quoted;
 use super::vector::{take, take_lexeme, weight_letter};
 use crate::error::{Error, Result, sqlstate};
-use crate::expr::with_stack;
+use crate::stack::with_stack;
 
 /// The nodes of one query. This bounds the depth of recursion.
 const NODES_MAX: usize = 32_767;
@@ -18,12 +18,12 @@ pub(crate) const DISTANCE_MAX: u32 = 16_384;
 /// A value of the type tsquery. It may be empty, and then matches nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TsQuery {
-    pub(crate) nodes: Vec<Node>,
+    pub nodes: Vec<Node>,
 }
 
 /// A node of a query.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Node {
+pub struct Node {
     item: Item,
     /// The number of nodes in its subtree.
     size: usize,
@@ -38,7 +38,7 @@ enum Item {
 
 /// An operand.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Word {
+pub struct Word {
     pub text: String,
     /// One bit for each weight that matches; without a bit, all match.
     pub weights: u8,
@@ -57,7 +57,7 @@ impl Word {
 
 /// An operator with two operands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Operator {
+pub enum Operator {
     Or,
     And,
     /// The right operand follows the left one at this distance.
@@ -88,7 +88,7 @@ impl Operator {
 }
 
 /// The root of a subtree, and the subtrees of its operands.
-pub(crate) enum Tree<'q> {
+pub enum Tree<'q> {
     Empty,
     Word(&'q Word),
     Not(&'q [Node]),
@@ -96,7 +96,7 @@ pub(crate) enum Tree<'q> {
 }
 
 /// Takes a subtree apart.
-pub(crate) fn tree(nodes: &[Node]) -> Tree<'_> {
+pub fn tree(nodes: &[Node]) -> Tree<'_> {
     let Some((root, operands)) = nodes.split_last() else { return Tree::Empty };
     match &root.item {
         Item::Word(word) => Tree::Word(word),
@@ -111,7 +111,7 @@ pub(crate) fn tree(nodes: &[Node]) -> Tree<'_> {
 
 /// Builds a query from its nodes in postfix order, and removes stop words from it.
 #[derive(Default)]
-pub(crate) struct Builder {
+pub struct Builder {
     nodes: Vec<Node>,
     operands: Vec<Operand>,
 }
@@ -190,12 +190,12 @@ impl Builder {
 
 impl TsQuery {
     /// Its operands, from left to right.
-    pub(crate) fn words(&self) -> impl Iterator<Item = &Word> {
+    pub fn words(&self) -> impl Iterator<Item = &Word> {
         self.nodes.iter().filter_map(|node| if let Item::Word(word) = &node.item { Some(word) } else { None })
     }
 
     /// Joins two queries. If one is empty, the result is the other.
-    pub(crate) fn join(&self, operator: Operator, right: &TsQuery) -> Result<TsQuery> {
+    pub fn join(&self, operator: Operator, right: &TsQuery) -> Result<TsQuery> {
         let mut builder = Builder::default();
         builder.subtree(&self.nodes)?;
         builder.subtree(&right.nodes)?;
@@ -204,7 +204,7 @@ impl TsQuery {
     }
 
     /// `!!`
-    pub(crate) fn negated(&self) -> Result<TsQuery> {
+    pub fn negated(&self) -> Result<TsQuery> {
         let mut builder = Builder::default();
         builder.subtree(&self.nodes)?;
         builder.not()?;
@@ -212,7 +212,7 @@ impl TsQuery {
     }
 
     /// The query without its negated parts: what an index can search for.
-    pub(crate) fn indexable(&self) -> Result<TsQuery> {
+    pub fn indexable(&self) -> Result<TsQuery> {
         fn keep(nodes: &[Node]) -> Result<TsQuery> {
             with_stack(|| match tree(nodes) {
                 Tree::Empty | Tree::Not(_) => Ok(TsQuery::default()),

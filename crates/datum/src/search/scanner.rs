@@ -5,17 +5,17 @@ use std::fmt::{self, Write};
 use crate::error::{Error, Result, sqlstate};
 
 /// The characters that begin an operator of a tsquery, and parentheses.
-pub(crate) const OPERATORS: &str = "!&|()<";
+pub const OPERATORS: &str = "!&|()<";
 
 /// Which type is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Syntax {
+pub enum Syntax {
     Vector,
     Query,
 }
 
 /// A position in a text.
-pub(crate) struct Scanner<'t> {
+pub struct Scanner<'t> {
     /// The whole text, for messages.
     pub text: &'t str,
     /// What has not been read.
@@ -38,7 +38,7 @@ impl<'t> Scanner<'t> {
     }
 
     /// Returns the next character that is not a space, without reading it.
-    pub fn skip_spaces(&mut self) -> Option<char> {
+    pub(crate) fn skip_spaces(&mut self) -> Option<char> {
         self.rest = self.rest.trim_start();
         self.peek()
     }

@@ -5,9 +5,10 @@ use std::io::Write as _;
 use super::query::TsQuery;
 use super::query_parser;
 use super::vector::TsVector;
+use crate::answer::Answer;
 use crate::builtin::{Builtin, Definition, Order, bad_binary, damaged, facts, send_as_stored};
 use crate::error::{Error, Result};
-use crate::functions::{Answer, get};
+use crate::get;
 use crate::value::Datum;
 
 pub(crate) static TSVECTOR: Definition = Definition {
@@ -70,12 +71,12 @@ fn query_bytes(query: &TsQuery) -> Vec<u8> {
 }
 
 /// The tsvector in a datum.
-pub(crate) fn vector(value: &Datum) -> Result<TsVector> {
+pub fn vector(value: &Datum) -> Result<TsVector> {
     TsVector::read(get::packed(value)?).ok_or_else(damaged)
 }
 
 /// The tsquery in a datum.
-pub(crate) fn query(value: &Datum) -> Result<TsQuery> {
+pub fn query(value: &Datum) -> Result<TsQuery> {
     TsQuery::read(get::packed(value)?).ok_or_else(damaged)
 }
 

@@ -7,9 +7,9 @@ use super::scanner::{Scanner, Syntax, write_quoted};
 use crate::error::{Error, Result, sqlstate};
 
 /// The length of a lexeme.
-pub(crate) const LEXEME_BYTES_MAX: usize = 2046;
+pub const LEXEME_BYTES_MAX: usize = 2046;
 /// Greater positions become this one.
-pub(crate) const POSITION_MAX: u16 = 16383;
+pub const POSITION_MAX: u16 = 16383;
 /// The positions that are kept for one lexeme.
 const POSITIONS_MAX: usize = 256;
 /// The size of all lexemes and positions.
@@ -17,7 +17,7 @@ const BYTES_MAX: usize = (1 << 20) - 1;
 
 /// One occurrence of a lexeme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Position {
+pub struct Position {
     /// From 1.
     pub at: u16,
     /// 0 for D, up to 3 for A.
@@ -25,18 +25,18 @@ pub(crate) struct Position {
 }
 
 /// The weight for its letter.
-pub(crate) fn weight(letter: char) -> Option<u8> {
+pub fn weight(letter: char) -> Option<u8> {
     "DCBA".find(letter.to_ascii_uppercase()).map(|at| at as u8)
 }
 
 /// The letter of a weight.
-pub(crate) fn weight_letter(weight: u8) -> char {
+pub fn weight_letter(weight: u8) -> char {
     char::from(b'D' - (weight & 3))
 }
 
 /// A lexeme with its positions in ascending order. It may have none.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Lexeme {
+pub struct Lexeme {
     pub text: String,
     pub positions: Vec<Position>,
 }
@@ -45,12 +45,12 @@ pub(crate) struct Lexeme {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TsVector {
     /// Sorted by their bytes, without duplicates.
-    pub(crate) lexemes: Vec<Lexeme>,
+    pub lexemes: Vec<Lexeme>,
 }
 
 /// Collects lexemes in any order.
 #[derive(Default)]
-pub(crate) struct Builder {
+pub struct Builder {
     lexemes: BTreeMap<String, Vec<Position>>,
     bytes: usize,
     /// The position after which the next text begins.
@@ -123,7 +123,7 @@ impl TsVector {
     }
 
     /// The lexemes that equal a word, or that begin with it.
-    pub(crate) fn find(&self, word: &str, is_prefix: bool) -> &[Lexeme] {
+    pub fn find(&self, word: &str, is_prefix: bool) -> &[Lexeme] {
         let rest = &self.lexemes[self.lexemes.partition_point(|lexeme| lexeme.text.as_str() < word)..];
         let matches =
             |lexeme: &Lexeme| if is_prefix { lexeme.text.starts_with(word) } else { lexeme.text == word };
@@ -131,7 +131,7 @@ impl TsVector {
     }
 
     /// `||`: the positions of the other vector continue after the last one of this vector.
-    pub(crate) fn concat(&self, other: &TsVector) -> Result<TsVector> {
+    pub fn concat(&self, other: &TsVector) -> Result<TsVector> {
         let last = self.lexemes.iter().filter_map(|lexeme| lexeme.positions.last()).map(|p| p.at).max();
         let mut builder = Builder::default();
         for (vector, offset) in [(self, 0), (other, last.unwrap_or(0))] {

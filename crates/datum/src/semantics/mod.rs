@@ -8,10 +8,7 @@
 //!           "substring"(a, 'x|xy')  ── bind ──►  Call { its twin }  ── eval ──►  Legacy.scope(substring)
 //! ```
 //! A text that is written at cluster version 6 begins with a mark if its meaning may depend on that. All others have
-//! the legacy meaning. [`corrections`] has the table of corrected functions, and [`legacy`] their twins.
-
-pub mod corrections;
-pub mod legacy;
+//! the legacy meaning. `sql_eval::semantics` has the table of corrected functions, and their twins.
 
 use std::cell::Cell;
 

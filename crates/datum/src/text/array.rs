@@ -262,7 +262,7 @@ fn as_str(bytes: &[u8]) -> Result<&str> {
 }
 
 /// int2vector and oidvector: numbers with blanks between.
-pub fn parse_vector(text: &str, ty: Type) -> Result<Datum> {
+pub(crate) fn parse_vector(text: &str, ty: Type) -> Result<Datum> {
     let mut items = Vec::new();
     for word in trim(text).split(|c: char| c.is_ascii() && is_space(c as u8)).filter(|word| !word.is_empty())
     {

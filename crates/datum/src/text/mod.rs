@@ -13,17 +13,14 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
+use crate::error::{Error, Result, sqlstate};
+use crate::settings::FormatSettings;
+use crate::{ColumnType, Datum, Interval, Jsonb, Numeric, Type, datetime, json};
 pub use float::{parse_f32, parse_f64, write_f32, write_f64};
 pub use scalar::{
     apply_length, parse_bool, parse_bytea, parse_i16, parse_i32, parse_i64, parse_oid, parse_uuid,
     truncate_name, write_bytea, write_i64, write_uuid,
 };
-
-use crate::datetime;
-use crate::error::{Error, Result, sqlstate};
-use crate::json;
-use crate::settings::FormatSettings;
-use crate::{ColumnType, Datum, Interval, Jsonb, Numeric, Type};
 
 /// The input function of a type, with the modifier applied as an assignment does (what is too long is an error).
 pub fn from_text(text: &str, ty: ColumnType, settings: &FormatSettings) -> Result<Datum> {
@@ -131,7 +128,7 @@ pub fn to_text(datum: &Datum, ty: Type, settings: &FormatSettings, out: &mut Vec
         Datum::Uuid(u) => write_uuid(u, out),
         Datum::Jsonb(j) => j.write(out),
         Datum::Oid(oid) => match (ty, *oid) {
-            (_, oid) if let Some(name) = crate::search::config::object_name(ty, oid) => {
+            (_, oid) if let Some(name) = crate::search::names::object_name(ty, oid) => {
                 out.extend(name.bytes())
             }
             (object, 0) if object.is_object() => out.push(b'-'),
@@ -185,9 +182,17 @@ fn parse_reg(text: &str, ty: Type) -> Result<u32> {
         Type::RegOper | Type::RegOperator => (sqlstate::UNDEFINED_FUNCTION, "operator"),
         Type::RegRole => (sqlstate::UNDEFINED_OBJECT, "role"),
         Type::RegCollation => (sqlstate::UNDEFINED_OBJECT, "collation"),
-        _ if let Some(found) = crate::search::config::object_oid(ty, text) => return found,
+        _ if let Some(found) = crate::search::names::object_oid(ty, text) => return found,
         Type::RegNamespace => (sqlstate::INVALID_SCHEMA_NAME, "schema"),
         _ => (sqlstate::UNDEFINED_TABLE, "relation"),
     };
     Err(Error::new(code, format!("{what} \"{text}\" does not exist")))
+}
+
+/// A text in lower case. Each character is mapped by itself, to one character.
+pub fn lower(text: &str) -> String {
+    if text.is_ascii() {
+        return text.to_ascii_lowercase();
+    }
+    text.chars().map(|c| c.to_lowercase().next().unwrap_or(c)).collect()
 }

@@ -93,7 +93,7 @@ impl Node {
         let time = crate::table_key::show(
             &Datum::Timestamp(self.now()),
             Type::Timestamp,
-            datum::expr::default_settings(),
+            datum::settings::default_settings(),
         );
         let line = serde_json::json!({
             "time": format!("{}Z", time.replace(' ', "T")),

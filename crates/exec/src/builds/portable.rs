@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use catalog::{Descriptor, Snapshot, TableDescriptor, encoding};
-use datum::function::{Function, Volatility};
+use datum::Result;
+use datum::volatility::Volatility;
 use datum::wire::Wire as _;
-use datum::{Expr, Result, routine};
+use sql_eval::function::Function;
+use sql_eval::{Expr, routine};
 
 use crate::error::corrupt;
 use crate::node::Node;
@@ -19,7 +21,7 @@ fn session_functions() -> Vec<&'static Function> {
         _ => None,
     };
     let routines = [Volatility::Immutable, Volatility::Stable, Volatility::Volatile].map(of_routine);
-    routines.into_iter().flatten().chain([&datum::domains::CHECK]).collect()
+    routines.into_iter().flatten().chain([&sql_eval::domains::CHECK]).collect()
 }
 
 /// A table without its version, which differs in each run of a statement.

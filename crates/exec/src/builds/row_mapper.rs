@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use catalog::TableDescriptor;
-use datum::{Datum, Expr, Result};
+use datum::{Datum, Result};
+use sql_eval::Expr;
 
 use crate::dml::existing_rows::contains_nulls;
 use crate::operators::{AsOwner, Cx, eval_rows};

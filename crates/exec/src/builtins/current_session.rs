@@ -33,8 +33,8 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("session_user", |call| Ok(Datum::text(call.session.shared.session_user()))),
     function("txid_current", |call| Ok(txid(call.session.transaction_id()))),
     function("txid_current_if_assigned", |call| if_assigned(call, txid)),
-    function(xid8::WRITTEN_XMIN, |call| Ok(Datum::Oid(call.session.written_xmin()))),
-    function(datum::domains::SESSION_FUNCTION, domain_value),
+    function(sql_eval::builtin::xid8::WRITTEN_XMIN, |call| Ok(Datum::Oid(call.session.written_xmin()))),
+    function(sql_eval::domains::SESSION_FUNCTION, domain_value),
     function(sql::CURRENT_OF, |call| call.session.current_of(call.text(0), call.oid(1), call.oid(2).0)),
 ];
 

@@ -1,7 +1,7 @@
 //! The table of the built-in functions that need the session or the catalog: current_user, nextval, to_regclass …
 //!
 //! `datum` and the binder declare these functions, and expressions call them by name through
-//! [`datum::expr::Session`]. Those that need only the catalog have their code in `system_views`. The others are in the
+//! [`sql_eval::expr::Session`]. Those that need only the catalog have their code in `system_views`. The others are in the
 //! files of this module, by topic. A test checks that the table and the declarations have the same names.
 
 mod compatibility;
@@ -51,7 +51,7 @@ const WITHOUT_EFFECT: &[&str] = &[
     "getpgusername",
     "pg_backend_pid",
     "session_user",
-    datum::domains::SESSION_FUNCTION,
+    sql_eval::domains::SESSION_FUNCTION,
 ];
 
 /// An entry of the table.
@@ -143,7 +143,7 @@ fn unsupported(name: &str) -> Error {
     Error::unsupported(format!("function {name}()"))
 }
 
-impl datum::expr::Session for StatementSession {
+impl sql_eval::expr::Session for StatementSession {
     fn transaction_timestamp(&self) -> i64 {
         self.transaction_ts
     }
@@ -245,7 +245,7 @@ mod tests {
     /// The names that `datum` and the binder pass to a session.
     fn declared() -> BTreeSet<&'static str> {
         let counters = sql::COUNTER_FUNCTIONS.iter().map(|function| function.name);
-        datum::functions::session::names()
+        sql_eval::functions::session::names()
             .chain(sql::SESSION_FUNCTIONS.iter().copied())
             .chain(counters)
             .collect()

@@ -19,7 +19,7 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_settings_get_flags", pg_settings_get_flags),
     function("pg_terminate_backend", |call| signal(call, SessionSignal::Terminate)),
     function("version", |_| Ok(Datum::text(version()))),
-    function(datum::extensions::SECRET_BYTES, secret_bytes),
+    function(sql_eval::extensions::SECRET_BYTES, secret_bytes),
     function(sql::MAY_RESET_STATEMENTS, may_reset_statements),
     function(sql::PUBLISHER_CALL, |call| call.session.publisher_call(call.args)),
     function(sql::RESET_STATEMENTS, |call| call.session.reset_statements(call.args)),

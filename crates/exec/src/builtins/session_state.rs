@@ -44,7 +44,7 @@ fn setseed(call: &Call<'_>) -> Result<Datum> {
 /// The result of a function on which PostgreSQL builds a view: those columns of the view that the function has.
 fn rows_of(call: &Call<'_>, view: &SystemTable) -> Result<Datum> {
     let session = call.session;
-    let function = datum::function::set_functions(call.name).first();
+    let function = sql_eval::function::set_functions(call.name).first();
     let (function, table) =
         function.zip(system_views::by_id(DescriptorId(view.oid))).ok_or_else(|| unsupported(call.name))?;
     let position = |name: &str| view.columns.iter().position(|column| column.0 == name);

@@ -80,7 +80,7 @@ fn millis(text: &str) -> Option<u64> {
 
 /// An SQL interval arrives as text, such as `00:05:00`. A number without a unit is refused, because it is ambiguous.
 fn interval_nanos(text: &str) -> Option<u128> {
-    match datum::text::from_text(text, Type::Interval.into(), datum::expr::default_settings()) {
+    match datum::text::from_text(text, Type::Interval.into(), datum::settings::default_settings()) {
         Ok(Datum::Interval(interval)) if text.parse::<f64>().is_err() => {
             let days = i128::from(interval.months) * 30 + i128::from(interval.days);
             u128::try_from((days * 86_400_000_000 + i128::from(interval.micros)) * 1_000).ok()

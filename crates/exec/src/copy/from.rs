@@ -309,7 +309,7 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mu
     let first_line = last_line.saturating_sub(batch.len() as u64 - 1);
     // A volatile function sees the rows before its own.
     let mut exprs = row.iter().chain(checks.iter().map(|(_, check)| check)).chain(filter);
-    if triggered(copy, cx).is_some() || exprs.any(datum::Expr::may_write) {
+    if triggered(copy, cx).is_some() || exprs.any(sql_eval::Expr::may_write) {
         return erased(write_lines(copy, &batch, texts, first_line, cx)).await;
     }
     let at_line = |error: Error, i: usize| {

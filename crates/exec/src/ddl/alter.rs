@@ -7,9 +7,10 @@ use std::sync::Arc;
 use catalog::access::Access;
 use catalog::*;
 use datum::error::sqlstate;
-use datum::function::Volatility;
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::volatility::Volatility;
+use datum::{Datum, Error, Result, Type};
 use sql::statement::*;
+use sql_eval::Expr;
 
 use super::Ddl;
 use super::create::check_audit_option;
@@ -230,7 +231,7 @@ impl Ddl<'_> {
             (GeneratedSpec::Serial | GeneratedSpec::Identity { .. }, _) => {
                 let sequence = new.columns[at].owned_sequence.unwrap_or(DescriptorId(0));
                 let arg = Expr::Const(Datum::Oid(sequence.0), Type::RegClass);
-                let nextval = datum::function::function("nextval", &[Type::RegClass])
+                let nextval = sql_eval::function::function("nextval", &[Type::RegClass])
                     .ok_or_else(|| Error::internal("the function nextval does not exist"))?;
                 let value = Expr::call(nextval, vec![arg]);
                 Some(Expr::Cast { expr: Box::new(value), to: spec.ty, explicit: false })

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
-use datum::function::Volatility;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::volatility::Volatility;
+use datum::{ColumnType, Error, Result, Type};
 use sql::Renaming;
 use sql::statement::SequenceOptions;
+use sql_eval::Expr;
 
 use super::Ddl;
 use super::alter::ordinal;

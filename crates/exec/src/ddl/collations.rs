@@ -7,8 +7,9 @@ use base::version::Version;
 use catalog::*;
 use datum::collation::{Collation, DEFAULT_OID, Definition};
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
 use sql::statement::{CreateCollation, CreateView, NameChange};
+use sql_eval::Expr;
 
 use super::Ddl;
 use super::routine_dependencies::{Caller, domain_parts_with, parts_with};

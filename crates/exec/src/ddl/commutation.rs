@@ -5,10 +5,11 @@
 //! ADD COLUMN does. SET DEFAULT does not: the writer would store the old default.
 
 use catalog::TableDescriptor;
-use datum::function::Volatility;
-use datum::{ColumnType, Expr, Type};
+use datum::volatility::Volatility;
+use datum::{ColumnType, Type};
 use sql::Statement;
 use sql::statement::*;
+use sql_eval::Expr;
 
 use crate::planted::{self, Bug};
 use crate::state::Tx;

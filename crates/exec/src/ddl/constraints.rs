@@ -110,7 +110,7 @@ impl Ddl<'_> {
         &mut self,
         table: &Arc<TableDescriptor>,
         name: &str,
-        expr: &datum::Expr,
+        expr: &sql_eval::Expr,
     ) -> Result<()> {
         if self
             .defer_check(table, || Ok(Work::Check { name: name.to_owned(), condition: expr_bytes(expr)? }))?

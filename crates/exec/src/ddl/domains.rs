@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use catalog::*;
 use datum::error::sqlstate;
-use datum::{ColumnType, Datum, Error, Expr, Result};
+use datum::{ColumnType, Datum, Error, Result};
 use sql::statement::AlterDomain;
+use sql_eval::Expr;
 
 use super::Ddl;
 use super::names::choose;

@@ -7,8 +7,9 @@ use catalog::access::Privileges;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::extensions::{self, EXTENSIONS, Extension, PLPGSQL};
-use datum::{Error, Expr, Result};
+use datum::{Error, Result};
 use sql::statement::ExtensionChange;
+use sql_eval::Expr;
 
 use super::Ddl;
 use crate::error::denied;

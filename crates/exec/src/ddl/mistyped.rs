@@ -6,7 +6,8 @@
 
 use catalog::TableDescriptor;
 use datum::error::sqlstate;
-use datum::{ColumnType, Datum, Error, EvalContext, Expr, Result, RowLayout, Type, cast};
+use datum::{ColumnType, Datum, Error, Result, RowLayout, Type, cast};
+use sql_eval::{EvalContext, Expr};
 
 use crate::operators::Cx;
 

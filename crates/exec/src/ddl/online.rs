@@ -9,10 +9,11 @@ use catalog::{
     ColumnDescriptor, DescriptorId, ForeignKeyDescriptor, Generated, IndexDescriptor, IndexId, KeyRules,
     Snapshot, TableDescriptor, keys, layout,
 };
-use datum::function::Volatility;
-use datum::{Datum, Expr, Result};
+use datum::volatility::Volatility;
+use datum::{Datum, Result};
 use sql::Statement;
 use sql::statement::*;
+use sql_eval::Expr;
 
 use super::Ddl;
 use crate::builds::portable::{expr_bytes, table_bytes};

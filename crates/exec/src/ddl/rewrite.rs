@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use catalog::streams::notes::TableEvent;
 use catalog::*;
-use datum::{Batch, ColumnType, Datum, Expr, Result};
+use datum::{Batch, ColumnType, Datum, Result};
 use proto::ScanRows;
+use sql_eval::Expr;
 use txn::{OwnWrites, ScanOptions, ScanStream};
 
 use super::Ddl;

@@ -179,7 +179,7 @@ impl Ddl<'_> {
             let moment = datum::text::from_text(until, Type::TimestampTz.into(), &self.state.session.format);
             role.valid_until = Some(match moment {
                 Ok(moment) => {
-                    crate::table_key::show(&moment, Type::TimestampTz, datum::expr::default_settings())
+                    crate::table_key::show(&moment, Type::TimestampTz, datum::settings::default_settings())
                 }
                 // A text that is no time counts as expired.
                 Err(error) => self.tolerate(error).map(|()| until.clone())?,

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use catalog::*;
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result};
+use datum::{Error, Result};
 use sql::statement::{self, TriggerAction, TriggerChange};
+use sql_eval::Expr;
 
 use super::Ddl;
 use super::names::has_constraint;

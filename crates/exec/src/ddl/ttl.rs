@@ -6,10 +6,11 @@ use ::jobs::Recurrence;
 use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
-use datum::function::Volatility;
 use datum::semantics::Semantics;
-use datum::{ColumnType, Datum, Error, EvalContext, Expr, Result, Type};
+use datum::volatility::Volatility;
+use datum::{ColumnType, Datum, Error, Result, Type};
 use sql::deparse::quote_string;
+use sql_eval::{EvalContext, Expr};
 
 use super::Ddl;
 use super::type_users::type_id;
@@ -273,7 +274,7 @@ fn integer(name: &str, value: &str, least: i64) -> Result<String> {
 }
 
 fn interval(name: &str, value: &str) -> Result<String> {
-    let settings = datum::expr::default_settings();
+    let settings = datum::settings::default_settings();
     match datum::text::from_text(value, Type::Interval.into(), settings) {
         Ok(Datum::Interval(it)) if it.months < 0 || it.days < 0 || it.micros < 0 => {
             Err(invalid(format!("value {value} out of bounds for option \"{name}\""))

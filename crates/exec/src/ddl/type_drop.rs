@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use catalog::*;
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
+use sql_eval::Expr;
 
 use super::Ddl;
 use super::type_users::{texts, texts_name, type_id};

@@ -10,11 +10,12 @@ use std::sync::Arc;
 use catalog::user_types::{renewed_value, values_name_type};
 use catalog::*;
 use datum::composite::{CompositeType, DEPTH_MAX};
-use datum::domains::{as_check_call, check_call};
 use datum::error::sqlstate;
-use datum::expr::InList;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
 use sql::Statement;
+use sql_eval::Expr;
+use sql_eval::domains::{as_check_call, check_call};
+use sql_eval::expr::InList;
 
 use super::Ddl;
 use crate::expressions;
@@ -295,7 +296,7 @@ pub(super) fn texts(table: &mut TableDescriptor) -> Vec<&mut String> {
 
 /// Whether a stored expression of a table may name a type. It reads no more than the text.
 pub(super) fn texts_name(table: &TableDescriptor, name: &str) -> bool {
-    let quoted = datum::deparse::quote_name(name);
+    let quoted = sql_eval::deparse::quote_name(name);
     let forms = [format!("::{quoted}"), format!(".{quoted}")];
     let names = |text: &String| forms.iter().any(|form| text.contains(form));
     let in_column = |c: &ColumnDescriptor| {

@@ -143,7 +143,8 @@ impl Ddl<'_> {
                     || snapshot.relation(s.id, name).is_some()
                     || snapshot.user_type(s.id, name).is_some()
                     || (snapshot.collation_by_id(id).is_some() && snapshot.collation(s.id, name).is_some())
-                    || (snapshot.routine_by_id(id).is_some() && !datum::function::functions(name).is_empty())
+                    || (snapshot.routine_by_id(id).is_some()
+                        && !sql_eval::function::functions(name).is_empty())
             };
             let found = catalog.path.iter().find(holds).is_some_and(|first| first.id == schema);
             let shown = if found { quote(name) } else { qualified.clone() };

@@ -3,11 +3,12 @@
 use base::Key;
 use base::map::HashSet;
 use catalog::{RelationKind, TriggerEvent};
-use datum::function::Volatility;
-use datum::{Batch, Datum, Error, EvalContext, Expr, Result};
+use datum::volatility::Volatility;
+use datum::{Batch, Datum, Error, Result};
 use sql::plan::{
     LockWaitPolicy, MergeAction, MergeStep, OnConflict, Plan, PlanKind, RowLock, RowPlan, RowStep,
 };
+use sql_eval::{EvalContext, Expr};
 
 use super::arbiters::Arbiters;
 use super::changed::{ReadAt, is_upserted_twice};

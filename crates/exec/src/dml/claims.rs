@@ -6,9 +6,10 @@ use base::{Key, Span};
 use bytes::Bytes;
 use catalog::TableLayout;
 use datum::error::sqlstate;
-use datum::{Datum, Error, EvalContext, Result};
+use datum::{Datum, Error, Result};
 use proto::{LockOptions, LockPurpose};
 use sql::plan::{LockWaitPolicy, RowLock};
+use sql_eval::EvalContext;
 
 use super::{RowWriter, erased, postponed, violation};
 use crate::operators::Cx;

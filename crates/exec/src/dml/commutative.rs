@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use base::Key;
 use catalog::{Generated, IndexKeyKind, KeyedChange, TableDescriptor, TableLayout, layout};
-use datum::program::OnRow;
-use datum::{Expr, Result, RowUpdate};
+use datum::Result;
 use sql::plan::{KeyBounds, LockWaitPolicy, Plan, PlanKind, Query, RowLock, Scan};
+use sql_eval::program::OnRow;
+use sql_eval::{Expr, RowUpdate};
 
 use super::claims::row_of_entry;
 use super::row_update::{add_xmin, assignments, pushed_filter, row_checks};

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use base::Key;
 use base::map::HashSet;
 use catalog::TableDescriptor;
-use datum::{Batch, Datum, Expr};
+use datum::{Batch, Datum};
 use sql::plan::{Plan, RowLock};
+use sql_eval::Expr;
 
 use super::changed::ReadAt;
 use super::{RowWriter, TargetRows, build_target};

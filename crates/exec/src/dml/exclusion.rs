@@ -16,9 +16,10 @@ use base::{Key, Span};
 use catalog::{IndexLayout, TableDescriptor};
 use datum::builtin::range;
 use datum::error::sqlstate;
-use datum::function::Function;
-use datum::program::Output;
-use datum::{Datum, Error, Expr, Program, Result, Type};
+use datum::{Datum, Error, Result, Type};
+use sql_eval::function::Function;
+use sql_eval::program::Output;
+use sql_eval::{Expr, Program};
 use txn::{OwnWrites, ScanOptions};
 
 use super::{RowWriter, violation};

@@ -3,7 +3,8 @@
 //! A batch passes each stage as a whole: values, NOT NULL and CHECK, unique keys. So if a row fails, the rows before it
 //! still go through the later stages, where one of them may fail too. The failure of the statement undoes their writes.
 
-use datum::{Batch, Error, Expr, Result};
+use datum::{Batch, Error, Result};
+use sql_eval::Expr;
 
 use super::RowWriter;
 use crate::operators::Cx;

@@ -638,7 +638,7 @@ fn has_expressions(table: &TableDescriptor, sets_columns: bool, cx: &Cx<'_>) -> 
                 .inverted
                 .iter()
                 .flat_map(|index| index.keys.iter().map(|(key, _)| key).chain(&index.predicate));
-            if ordered.chain(inverted).any(datum::Expr::calls_routine) {
+            if ordered.chain(inverted).any(sql_eval::Expr::calls_routine) {
                 return Ok(true);
             }
         }
@@ -718,8 +718,8 @@ async fn checked_columns(
 ) -> Result<Vec<Datum>> {
     for (id, value) in columns.iter().zip(&mut values) {
         if let Some(column) = table.columns.iter().find(|c| c.id == *id && c.ty.has_domains()) {
-            *value =
-                eval_rows(cx, |eval| datum::domains::checked(value.clone(), column.ty, false, eval)).await?;
+            *value = eval_rows(cx, |eval| sql_eval::domains::checked(value.clone(), column.ty, false, eval))
+                .await?;
         }
     }
     Ok(values)

@@ -6,9 +6,10 @@ use base::Key;
 use base::map::HashSet;
 use catalog::{IndexId, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{Batch, Datum, Error, Expr, Result};
+use datum::{Batch, Datum, Error, Result};
 use proto::LockPurpose;
 use sql::plan::{OnConflict, Plan, RowLock};
+use sql_eval::Expr;
 
 use super::arbiters::Arbiters;
 use super::first_error::FirstError;

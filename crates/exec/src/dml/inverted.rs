@@ -3,7 +3,8 @@
 use base::Key;
 use bytes::Bytes;
 use catalog::{InvertedLayout, TableLayout};
-use datum::{Datum, EvalContext, Result};
+use datum::{Datum, Result};
+use sql_eval::EvalContext;
 
 use crate::operators::Cx;
 

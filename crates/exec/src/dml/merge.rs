@@ -6,9 +6,10 @@ use base::Key;
 use base::map::HashSet;
 use catalog::TableDescriptor;
 use datum::error::sqlstate;
-use datum::expr::EvalContext;
-use datum::{Batch, Datum, Error, Expr, Result};
+use datum::{Batch, Datum, Error, Result};
 use sql::plan::{LockWaitPolicy, MergeAction, MergeStep, RowLock};
+use sql_eval::Expr;
+use sql_eval::expr::EvalContext;
 
 use super::{RowWriter, foreign_keys};
 use crate::operators::{BoxOperator, Cx, Next, OneByOne, Operator, eval_rows, scan::lock_options};

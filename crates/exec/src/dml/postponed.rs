@@ -6,8 +6,9 @@ use std::sync::Arc;
 use base::Key;
 use bytes::Bytes;
 use catalog::TableLayout;
-use datum::{Datum, Error, Expr, Result};
+use datum::{Datum, Error, Result};
 use sql::plan::{Plan, PlanKind, RowLock};
+use sql_eval::Expr;
 use txn::CheckKind;
 
 use super::claims::{self, KeySource};
@@ -67,7 +68,7 @@ pub(super) async fn unique_keys(
     cx: &mut Cx<'_>,
 ) -> Result<bool> {
     // The error shows the values of an index's expressions, and only the statement can call a routine for them.
-    let calls_routine = |expr: &Expr| expr.any(&|part| datum::routine::called(part).is_some());
+    let calls_routine = |expr: &Expr| expr.any(&|part| sql_eval::routine::called(part).is_some());
     if layout.secondary.iter().any(|index| index.unique && index.exprs.iter().any(calls_routine)) {
         return Ok(false);
     }

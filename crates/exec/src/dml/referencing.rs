@@ -11,13 +11,14 @@ use catalog::{
 };
 use datum::cast::CastContext;
 use datum::collation::Collation;
-use datum::collation::calls::KeyOrder;
 use datum::error::sqlstate;
-use datum::function::Comparison;
-use datum::program::Output;
-use datum::{ColumnType, Datum, Expr, Program, Result, Type};
+use datum::{ColumnType, Datum, Result, Type};
 use proto::ScanRows;
 use sql::plan::{KeyBound, KeyBounds, LockWaitPolicy, RowLock};
+use sql_eval::collation::calls::KeyOrder;
+use sql_eval::function::Comparison;
+use sql_eval::program::Output;
+use sql_eval::{Expr, Program};
 use txn::{OwnWrites, ScanOptions};
 
 use super::tree_writer::TreeWriter;
@@ -315,7 +316,7 @@ fn search(
             .column_ordinal(column.id)
             .ok_or_else(|| corrupt("a foreign key refers to a column that does not exist"))?;
         let ty = if column.is_padded { Type::Bpchar } else { ty(ordinal) };
-        let equal = datum::function::comparison(Comparison::Eq, ty)
+        let equal = sql_eval::function::comparison(Comparison::Eq, ty)
             .ok_or_else(|| corrupt("a foreign key's columns cannot be compared"))?;
         let test =
             Expr::call(equal, vec![Expr::Column(ordinal as u32, ty), Expr::Const(column.value.clone(), ty)]);

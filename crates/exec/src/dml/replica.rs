@@ -7,9 +7,10 @@ use base::Key;
 use base::map::{HashMap, HashSet};
 use catalog::{DescriptorId, Snapshot};
 use datum::row::Decoder;
-use datum::{Batch, Datum, Error, Expr, Result};
+use datum::{Batch, Datum, Error, Result};
 use sql::plan::{LockWaitPolicy, RowLock, RowStep};
 use sql::statement::CopyWhat;
+use sql_eval::Expr;
 
 use super::changed::ReadAt;
 use super::insert::make_rows;

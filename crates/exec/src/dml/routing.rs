@@ -5,11 +5,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use base::map::HashMap;
 use catalog::{ColumnId, DescriptorId, IndexKeyKind, SessionCatalog, TableDescriptor};
-use datum::collation::{calls, key};
+use datum::collation::key;
 use datum::error::sqlstate;
-use datum::{Datum, Error, EvalContext, Expr, Result};
+use datum::{Datum, Error, Result};
 use parking_lot::Mutex;
 use sql::deparse::{self, Style};
+use sql_eval::collation::calls;
+use sql_eval::{EvalContext, Expr};
 
 use super::violation;
 use crate::error::corrupt;

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use catalog::TableDescriptor;
 use datum::error::sqlstate;
-use datum::program::{OnRow, RowCheck};
-use datum::{Datum, Error, Expr, Result, RowLayout, RowUpdate, Type};
+use datum::{Datum, Error, Result, RowLayout, Type};
+use sql_eval::program::{OnRow, RowCheck};
+use sql_eval::{Expr, RowUpdate};
 
 use crate::operators::Cx;
 use crate::pushdown::{can_send, fold};

@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use catalog::TriggerEvent::{self, Delete, Insert, Update};
 use catalog::{ColumnId, RelationKind, TableDescriptor, TriggerTiming};
-use datum::function::Volatility;
-use datum::{Datum, Error, EvalContext, Expr, Result};
+use datum::volatility::Volatility;
+use datum::{Datum, Error, Result};
 use sql::plan::{PlanKind, RowPlan, RowStep};
+use sql_eval::{EvalContext, Expr};
 
 use super::changed::{ReadAt, require_same_layout};
 use super::tree_triggers::TreeTriggers;

@@ -10,9 +10,10 @@ use base::Key;
 use base::map::HashMap;
 use catalog::{DescriptorId, IndexId, TREE_COLUMNS, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{Datum, Error, Expr, Result};
+use datum::{Datum, Error, Result};
 use parking_lot::Mutex;
 use sql::plan::OnConflict;
+use sql_eval::Expr;
 
 use super::routing::{self, PartitionConstraint, Router};
 use super::{RowWriter, foreign_keys};

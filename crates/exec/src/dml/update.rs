@@ -5,8 +5,9 @@ use std::sync::Arc;
 use base::Key;
 use base::map::HashSet;
 use catalog::TableDescriptor;
-use datum::{Batch, Datum, Expr, Result};
+use datum::{Batch, Datum, Result};
 use sql::plan::{LockWaitPolicy, Plan, RowLock};
+use sql_eval::Expr;
 
 use super::changed::{ReadAt, without_own_changes};
 use super::first_error::FirstError;

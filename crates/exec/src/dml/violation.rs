@@ -2,7 +2,8 @@
 
 use catalog::{ColumnId, IndexDescriptor, IndexKeyKind, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{Datum, Error, EvalContext, FormatSettings};
+use datum::{Datum, Error, FormatSettings};
+use sql_eval::EvalContext;
 
 use crate::operators::Cx;
 use crate::state::StatementSession;

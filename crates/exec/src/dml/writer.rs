@@ -8,8 +8,9 @@ use base::map::HashSet;
 use base::version::Version;
 use bytes::Bytes;
 use catalog::{IndexLayout, IndexState, KeyedChange, TableDescriptor, TableLayout};
-use datum::{Datum, EvalContext, Expr, Result};
+use datum::{Datum, Result};
 use parking_lot::Mutex;
+use sql_eval::{EvalContext, Expr};
 
 use super::claims::{self, KeySource};
 use super::routing::PartitionConstraint;

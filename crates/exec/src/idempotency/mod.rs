@@ -183,7 +183,7 @@ async fn read_now(node: &Node, key: &Key) -> txn::Result<Option<bytes::Bytes>> {
 /// A `uuid` is the same key as its text.
 fn text_of(argument: &Datum) -> Result<String> {
     if let Datum::Uuid(_) = argument {
-        return Ok(datum::text::to_string(argument, Type::Uuid, datum::expr::default_settings()));
+        return Ok(datum::text::to_string(argument, Type::Uuid, datum::settings::default_settings()));
     }
     match argument.as_str() {
         None => Err(Error::new(sqlstate::NULL_VALUE_NOT_ALLOWED, "idempotency key must not be null")),

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use base::Key;
-use datum::{Result, RowUpdate};
+use datum::Result;
 use proto::LockWait;
+use sql_eval::RowUpdate;
 
 use super::Txn;
 

@@ -3,8 +3,9 @@
 use base::Key;
 use base::version::Version;
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
-use datum::function::Comparison;
-use datum::{Batch, Datum, Expr, Result};
+use datum::{Batch, Datum, Result};
+use sql_eval::Expr;
+use sql_eval::function::Comparison;
 use txn::{ScanOptions, ScanStream};
 
 use crate::error::out_of_memory;

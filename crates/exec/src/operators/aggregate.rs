@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
-use datum::aggregate::AggregateCall;
-use datum::join::ColumnFilter;
-use datum::program::Output;
-use datum::{Batch, Datum, Expr, Program, Result};
+use datum::{Batch, Datum, Result};
 use proto::ScanRows;
 use sql::effects::has_effect;
 use sql::plan::{KeyBounds, Plan, PlanKind, Scan, SortKey};
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::join::ColumnFilter;
+use sql_eval::program::Output;
+use sql_eval::{Expr, Program};
 use txn::ScanOptions;
 
 use super::ahead::{Window, want_spans};

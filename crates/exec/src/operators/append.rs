@@ -1,7 +1,7 @@
 //! UNION ALL: returns the rows of one input after the other.
 
-use datum::join::ColumnFilter;
 use sql::plan::Plan;
+use sql_eval::join::ColumnFilter;
 
 use super::ahead::Scout;
 use super::dry_run::Tasks;

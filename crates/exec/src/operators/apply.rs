@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use base::memory::Reservation;
 use datum::error::sqlstate;
-use datum::function::Comparison;
-use datum::{Batch, Datum, Error, EvalContext, Expr, Result};
+use datum::{Batch, Datum, Error, Result};
 use sql::effects::volatile;
 use sql::plan::{ApplyKind, Pace, Plan, PlanKind};
+use sql_eval::function::Comparison;
+use sql_eval::{EvalContext, Expr};
 
 use super::ahead::{Scout, is_limited};
 use super::context::Monitor;

@@ -3,9 +3,10 @@
 //! An aggregate changes its state while it evaluates a row, so it cannot evaluate the row again after a wait. The
 //! values become further columns of the row, and the aggregates read these.
 
-use datum::aggregate::AggregateCall;
-use datum::function::Volatility;
-use datum::{Datum, Expr, Result};
+use datum::volatility::Volatility;
+use datum::{Datum, Result};
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
 
 use super::{Cx, eval_row};
 

@@ -5,9 +5,11 @@
 use std::sync::Arc;
 
 use catalog::system_tables::{KeyColumn, TableKeys};
-use datum::function::{Comparison, Volatility};
-use datum::{ColumnType, Datum, Expr, Result, Type};
+use datum::volatility::Volatility;
+use datum::{ColumnType, Datum, Result, Type};
 use sql::plan::{Plan, PlanKind};
+use sql_eval::Expr;
+use sql_eval::function::Comparison;
 use system_views::{KeyValues, ScanKeys};
 
 use super::{Cx, node_id};

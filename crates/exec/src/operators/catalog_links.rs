@@ -12,10 +12,10 @@
 use std::ops::Range;
 
 use catalog::system_tables::{Key, KeyColumn, TableKeys};
-use datum::Expr;
-use datum::function::Volatility;
+use datum::volatility::Volatility;
 use sql::plan::{ApplyKind, JoinKind, Plan, PlanKind};
 use sql::with_stack;
+use sql_eval::Expr;
 use system_views::best_key;
 
 use super::catalog_keys::{Source, conjuncts, is_repeatable, key_column, scan_keys, sources};

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use base::map::HashMap;
 use base::memory::{Account, Reservation};
-use datum::join::ColumnFilter;
-use datum::{Batch, Datum, EvalContext, Result};
+use datum::{Batch, Datum, Result};
 use sql::explain::ReadCounts;
 use sql::plan::{ApplyKind, Plan, PlanKind};
+use sql_eval::EvalContext;
+use sql_eval::join::ColumnFilter;
 
 use super::dry_run::{self, DryRun, STEP_WORK};
 use super::pipeline::Offer;

@@ -1,6 +1,7 @@
 //! DISTINCT ON: returns the first row of each group of sorted input.
 
-use datum::{Batch, Datum, Expr};
+use datum::{Batch, Datum};
+use sql_eval::Expr;
 
 use super::{BoxOperator, Cx, Next, Operator, eval_into, eval_row};
 

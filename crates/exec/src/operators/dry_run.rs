@@ -7,8 +7,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use datum::{Batch, Datum, Error, Expr, Result};
+use datum::{Batch, Datum, Error, Result};
 use sql::plan::{ApplyKind, Plan, PlanKind};
+use sql_eval::Expr;
 
 use super::{Calls, Cx, StatementState, build};
 use crate::counters::SessionCounters;

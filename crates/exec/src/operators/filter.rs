@@ -1,8 +1,9 @@
 //! Returns the rows for which a condition is true.
 
-use datum::join::ColumnFilter;
-use datum::{Batch, Expr};
+use datum::Batch;
 use sql::plan::Pace;
+use sql_eval::Expr;
+use sql_eval::join::ColumnFilter;
 
 use super::held_error::HeldError;
 use super::key_filters::have_no_effect;

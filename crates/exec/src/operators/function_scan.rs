@@ -2,8 +2,9 @@
 
 use base::memory::Reservation;
 use datum::error::sqlstate;
-use datum::functions::series::SetRows;
-use datum::{Batch, Datum, Error, Expr, Result, Type};
+use datum::{Batch, Datum, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::functions::series::SetRows;
 
 use super::{BATCH_ROWS, Cx, Next, Operator, eval_rows};
 use crate::error::out_of_memory;
@@ -29,7 +30,7 @@ pub(super) fn call(
     name: &str,
     args: &[Expr],
     input: &[Datum],
-    eval: &datum::EvalContext<'_>,
+    eval: &sql_eval::EvalContext<'_>,
 ) -> Result<SetRows> {
     let types: Vec<Type> = args.iter().map(Expr::ty).collect();
     let values = args.iter().map(|arg| arg.eval(input, eval)).collect::<Result<Vec<Datum>>>()?;
@@ -37,16 +38,16 @@ pub(super) fn call(
         // A scalar expression in FROM.
         return Ok(SetRows::made(vec![values]));
     }
-    if name == datum::routine::NAME {
+    if name == sql_eval::routine::NAME {
         let rows = eval.session.call_routine(&values, &types)?;
         return Ok(SetRows::made(rows.iter().map(|value| vec![value.clone()]).collect()));
     }
     if let Some(function) =
-        datum::function::set_function(name, &types).or_else(|| sql::declared_set_function(name))
+        sql_eval::function::set_function(name, &types).or_else(|| sql::declared_set_function(name))
     {
         return function.rows(&values, eval);
     }
-    match datum::function::function(name, &types) {
+    match sql_eval::function::function(name, &types) {
         Some(function) => Ok(SetRows::made(vec![vec![function.call(&values, &types, eval)?]])),
         None => Err(datum::Error::internal(format!("set-returning function {name} does not exist"))),
     }
@@ -114,7 +115,7 @@ impl Operator for FunctionScan<'_> {
                         Some(values) => {
                             any = true;
                             match values.as_slice() {
-                                [Datum::Record(record)] if datum::routine::returns_row(name, args) => {
+                                [Datum::Record(record)] if sql_eval::routine::returns_row(name, args) => {
                                     row.extend(fields(record.fields.clone(), types)?);
                                 }
                                 _ => row.extend(fields(values, types)?),

@@ -4,9 +4,9 @@
 //! aggregated when the groups in memory have been returned.
 //! The rows that aggregates keep for sorting go to [`SortedStates`] first, so a single group may have any number of them.
 
-use datum::aggregate::AggregateCall;
-use datum::grouping::Grouping;
 use datum::{Batch, Datum, Result};
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::grouping::Grouping;
 
 use super::partitions::{Budget, Partition, Partitions};
 use super::sorted_states::{Results, SortedStates};

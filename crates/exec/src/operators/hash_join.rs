@@ -6,10 +6,11 @@
 //! A large left side gets [filters](super::key_filters) of the table's keys. If it is a [`Pipeline`], the whole join may
 //! become a step of it.
 
-use datum::join::{ColumnFilter, JoinTable};
-use datum::program::ProbeKind;
-use datum::{Batch, Datum, EvalContext, Expr, Result};
+use datum::{Batch, Datum, Result};
 use sql::plan::{JoinKind, Pace, Plan};
+use sql_eval::join::{ColumnFilter, JoinTable};
+use sql_eval::program::ProbeKind;
+use sql_eval::{EvalContext, Expr};
 
 use super::catalog_join::Join;
 use super::catalog_links::JoinSide;

@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use base::Span;
 use base::memory::Reservation;
-use datum::join::{ColumnFilter, KeyCollector};
-use datum::{Datum, EvalContext, Expr, Result, RowLayout, Type};
+use datum::{Datum, Result, RowLayout, Type};
 use sql::effects::volatile;
 use sql::plan::{KeyBound, KeyBounds};
+use sql_eval::join::{ColumnFilter, KeyCollector};
+use sql_eval::{EvalContext, Expr};
 
 use super::{Cx, Operator};
 use crate::bounds;

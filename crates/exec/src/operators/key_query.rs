@@ -8,10 +8,11 @@ use std::sync::Arc;
 use base::{Key, Span};
 use catalog::{IndexId, InvertedLayout, TableLayout};
 use datum::builtin::{range, tid};
-use datum::inverted::{TermOperator, TermQuery};
-use datum::{Datum, EvalContext, Expr, Result, RowLayout, Type};
+use datum::{Datum, Result, RowLayout, Type};
 use sql::TermSearch;
 use sql::plan::{KeyBound, KeyBounds, KeySource, Scan};
+use sql_eval::inverted::{TermOperator, TermQuery};
+use sql_eval::{EvalContext, Expr};
 
 use super::Cx;
 use crate::bounds;
@@ -188,7 +189,7 @@ impl Builder<'_, '_> {
             TermSearch::And(parts) => KeyQuery::And(each(parts)?),
             TermSearch::Or(parts) => KeyQuery::any_of(each(parts)?),
             TermSearch::Test { operator: TermOperator::Similar, .. }
-                if !datum::extensions::trigram::has_thresholds(&self.cx.eval()) =>
+                if !sql_eval::extensions::trigram::has_thresholds(&self.cx.eval()) =>
             {
                 KeyQuery::ALL
             }

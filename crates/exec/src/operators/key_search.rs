@@ -11,9 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::memory::Reservation;
 use base::{Key, Span};
 use catalog::{IndexId, TableLayout};
-use datum::{Expr, Result};
+use datum::Result;
 use proto::{BoxFuture, ScanRows};
 use sql::plan::Scan;
+use sql_eval::Expr;
 use txn::ScanOptions;
 
 use super::key_query::{Entries, KeyQuery};

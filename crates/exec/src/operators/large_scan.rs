@@ -1,7 +1,7 @@
 //! [`LargeScan`]: the operator of a scan that takes key filters, and may become the start of a [`Pipeline`].
 
-use datum::join::ColumnFilter;
 use sql::plan::{self, Plan};
+use sql_eval::join::ColumnFilter;
 
 use super::pipeline::{Offer, Pipeline, is_serial};
 use super::scan::Scan;

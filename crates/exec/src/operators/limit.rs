@@ -1,8 +1,9 @@
 //! LIMIT, OFFSET, and FETCH FIRST … WITH TIES.
 
 use datum::error::sqlstate;
-use datum::{Batch, Datum, Expr, Result};
+use datum::{Batch, Datum, Result};
 use sql::plan::SortKey;
+use sql_eval::Expr;
 
 use super::{BoxOperator, Cx, Next, Operator, eval_count};
 

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use base::map::HashMap;
 use base::{Key, Span};
 use catalog::TableLayout;
-use datum::join::ColumnFilter;
-use datum::{Batch, Datum, Expr, Result, RowLayout};
+use datum::{Batch, Datum, Result, RowLayout};
 use sql::plan::{JoinKind, Pace, Plan, Scan};
+use sql_eval::Expr;
+use sql_eval::join::ColumnFilter;
 use txn::ScanOptions;
 
 use super::ahead::{Window, is_limited};

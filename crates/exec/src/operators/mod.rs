@@ -60,10 +60,11 @@ mod virtual_scan;
 mod way_out;
 mod window;
 
-use datum::join::ColumnFilter;
-use datum::{Batch, Datum, EvalContext, Expr, Result};
+use datum::{Batch, Datum, Result};
 use proto::BoxFuture;
 use sql::plan::{Pace, Plan, PlanKind};
+use sql_eval::join::ColumnFilter;
+use sql_eval::{EvalContext, Expr};
 
 pub(crate) use as_owner::AsOwner;
 pub(crate) use context::{Cx, Profile, StatementState, eval_row, eval_rows, node_id};

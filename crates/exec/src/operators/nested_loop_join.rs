@@ -1,8 +1,9 @@
 //! Joins on any condition: the right side is kept in memory and compared with each left row.
 
 use base::memory::Reservation;
-use datum::{Batch, Datum, EvalContext, Expr, Result};
+use datum::{Batch, Datum, Result};
 use sql::plan::{JoinKind, Pace, Plan};
+use sql_eval::{EvalContext, Expr};
 
 use super::catalog_join::{Ended, Join};
 use super::catalog_links::JoinSide;

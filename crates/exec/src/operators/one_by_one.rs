@@ -6,7 +6,7 @@
 
 use catalog::Snapshot;
 use datum::Batch;
-use datum::function::Volatility;
+use datum::volatility::Volatility;
 use sql::plan::Query;
 
 use super::{BoxOperator, Cx, Next, Operator};

@@ -1,7 +1,8 @@
 //! Operators around the nodes that have effects, or have such inputs. See [`Pace`] and docs/internals/effects.md.
 
-use datum::{Batch, Expr};
+use datum::Batch;
 use sql::plan::{JoinKind, Pace, Plan, PlanKind};
+use sql_eval::Expr;
 
 use super::catalog_join::{Ended, Join, Replay, with_catalog_keys};
 use super::catalog_links::JoinSide;

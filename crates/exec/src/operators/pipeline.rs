@@ -12,12 +12,13 @@ use std::sync::Arc;
 
 use base::Span;
 use base::version::Version;
-use datum::aggregate::AggregateCall;
-use datum::join::{ColumnFilter, JoinTable, KeyFilter};
-use datum::program::{FAN_OUT_MAX, Output, Probe, ProbeKind, STEPS_MAX, Step};
-use datum::{Expr, Result, RowLayout, Type};
+use datum::{Result, RowLayout, Type};
 use proto::BoxFuture;
 use sql::plan::{Plan, Scan};
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::join::{ColumnFilter, JoinTable, KeyFilter};
+use sql_eval::program::{FAN_OUT_MAX, Output, Probe, ProbeKind, STEPS_MAX, Step};
 
 use self::pages::Pages;
 use super::key_filters::{key_column, narrow_spans};

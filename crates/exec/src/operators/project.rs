@@ -3,10 +3,11 @@
 use std::ops::Range;
 
 use base::memory::Reservation;
-use datum::join::ColumnFilter;
-use datum::{Batch, Datum, EvalContext, Expr, Result};
+use datum::{Batch, Datum, Result};
 use sql::effects::volatile;
 use sql::plan::Pace;
+use sql_eval::join::ColumnFilter;
+use sql_eval::{EvalContext, Expr};
 
 use super::held_error::HeldError;
 use super::key_filters::key_column;

@@ -1,10 +1,11 @@
 //! Set-returning functions in a select list: returns each input row as often as its longest set has rows.
 
 use base::memory::Reservation;
-use datum::function::return_type;
-use datum::functions::series::SetRows;
-use datum::{Batch, Datum, Expr, Result, Type};
+use datum::{Batch, Datum, Result, Type};
 use sql::plan::Pace;
+use sql_eval::Expr;
+use sql_eval::function::return_type;
+use sql_eval::functions::series::SetRows;
 
 use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_rows, function_scan, row_bytes};
 

@@ -13,11 +13,12 @@ use std::time::Duration;
 
 use base::{Key, Span};
 use catalog::TableLayout;
-use datum::program::Output;
 use datum::row::Decoder;
-use datum::{Batch, Expr, Program, Result};
+use datum::{Batch, Result};
 use proto::{LockOptions, LockStrength, LockWait, ScanRows};
 use sql::plan::{self, LockWaitPolicy, RowLock};
+use sql_eval::program::Output;
+use sql_eval::{Expr, Program};
 use txn::{PartSize, ScanOptions, ScanStream};
 
 use super::ahead::{Window, gathers, want_spans};

@@ -6,8 +6,9 @@ use std::cmp::Ordering;
 
 use base::memory::Reservation;
 use datum::error::sqlstate;
-use datum::{Batch, Datum, EvalContext, Expr, Result};
+use datum::{Batch, Datum, Result};
 use sql::plan::SortKey;
+use sql_eval::{EvalContext, Expr};
 
 use super::chunks::Chunks;
 use super::runs::{Merge, Order, Run, Runs};

@@ -5,9 +5,9 @@
 
 use std::cmp::Ordering;
 
-use datum::aggregate::AggregateCall;
-use datum::grouping::Grouping;
 use datum::{Batch, Datum, Result};
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::grouping::Grouping;
 
 use super::partitions::Budget;
 use super::runs::{Merge, Run, Runs};

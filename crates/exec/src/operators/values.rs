@@ -1,7 +1,8 @@
 //! Rows of expressions: VALUES, or the single row of a SELECT without FROM.
 
-use datum::{Batch, Expr};
+use datum::Batch;
 use sql::plan::Pace;
+use sql_eval::Expr;
 
 use super::project::project_row;
 use super::{BATCH_BYTES, BATCH_ROWS, Cx, Next, Operator, eval_rows};

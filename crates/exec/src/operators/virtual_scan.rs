@@ -4,8 +4,9 @@ use base::map::HashMap;
 use base::memory::Reservation;
 use catalog::system_tables::TableKeys;
 use catalog::{DescriptorId, TableDescriptor};
-use datum::{Batch, Expr};
+use datum::Batch;
 use sql::plan::Plan;
+use sql_eval::Expr;
 use system_views::{ClusterReport, ScanKeys, VirtualContext};
 
 use super::catalog_keys::{JoinKey, scan_keys};

@@ -5,9 +5,10 @@
 
 use std::sync::Arc;
 
-use datum::program::Output;
-use datum::{Batch, Datum, Error, Expr, Program, Result, Type};
+use datum::{Batch, Datum, Error, Result, Type};
 use sql::plan::{self, Plan, Scan};
+use sql_eval::program::Output;
+use sql_eval::{Expr, Program};
 
 use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes, build};
 

@@ -7,11 +7,12 @@ mod partition;
 mod source;
 mod values;
 
-use datum::window::WindowKind;
-use datum::{Batch, Datum, Expr, Result};
+use datum::{Batch, Datum, Result};
 use partition::{ADDED_COLUMNS, Partition};
 use source::Source;
 use sql::plan::{FrameBound, Lookahead, Plan, SortKey, WindowCall, WindowFlow, WindowFunctionKind};
+use sql_eval::Expr;
+use sql_eval::window::WindowKind;
 use values::Values;
 
 use super::arguments::Arguments;
@@ -50,7 +51,7 @@ impl Ranks {
     fn new(calls: &[WindowCall]) -> Option<Ranks> {
         let kind = |call: &WindowCall| {
             let WindowFunctionKind::Window(name) = &call.function else { return None };
-            let kind = datum::function::window_function(name, &[])?.kind;
+            let kind = sql_eval::function::window_function(name, &[])?.kind;
             // An offset of the frame must be evaluated, because it may be invalid.
             let has_offset = |bound: &FrameBound| bound.offset().is_some();
             let counts = matches!(kind, WindowKind::RowNumber | WindowKind::Rank | WindowKind::DenseRank);

@@ -5,8 +5,9 @@ use datum::cast::{self, CastContext};
 use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::value::FieldNames;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
 use sql::plpgsql::{Target, Targets, VariableId};
+use sql_eval::Expr;
 
 use super::variables::{find_field, takes_any_type};
 use super::{Interpreter, Value};
@@ -158,7 +159,7 @@ impl Interpreter<'_, '_> {
         let base = ColumnType::with_typmod(to.ty, to.typmod.max(-1));
         let mut converted = Expr::Cast { expr: Box::new(source), to: base, explicit: false };
         if to.named_domain().is_some() {
-            converted = datum::domains::check_call(converted, to, false, "");
+            converted = sql_eval::domains::check_call(converted, to, false, "");
         }
         self.frame.eval(&converted, &[]).await
     }

@@ -1,8 +1,8 @@
 //! The optional checks of `plpgsql.extra_warnings` and `plpgsql.extra_errors`.
 
 use datum::error::sqlstate;
-use datum::expr::Session;
 use datum::{Error, Result};
+use sql_eval::expr::Session;
 
 use super::Interpreter;
 use crate::api::Severity;

@@ -1,11 +1,11 @@
 //! EXCEPTION, RAISE, ASSERT and GET DIAGNOSTICS.
 
 use datum::error::{Fields, sqlstate};
-use datum::expr::Session;
 use datum::{Datum, Error, Result, Type};
 use sql::plpgsql::{
     Condition, Diagnostic, Exceptions, Level, Raise, RaiseOption, Sql, Statement, Target, conditions,
 };
+use sql_eval::expr::Session;
 
 use super::statements::Flow;
 use super::{Interpreter, Value};

@@ -123,7 +123,7 @@ impl Interpreter<'_, '_> {
         let planned = self.frame.prepare(&sql.parsed, &[], Some(&lookup)).await;
         let planned = planned.map_err(|error| in_sql(error, sql.form, &sql.parsed))?;
         let calls =
-            planned.expression().is_some_and(|expr| expr.any(&|e| datum::routine::called(e).is_some()));
+            planned.expression().is_some_and(|expr| expr.any(&|e| sql_eval::routine::called(e).is_some()));
         let inputs = lookup.inputs.into_inner();
         let too_many_rows = match sql.form {
             Form::Statement => Check::named("too_many_rows", &self.frame.session()),

@@ -3,13 +3,15 @@
 //! A `record` variable can have other fields each time that a statement runs. So a plan remembers the [`Shape`] of such
 //! variables, and the statement is bound again when one differs.
 
-use datum::collation::{Collation, calls};
+use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::value::FieldNames;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
 use parking_lot::Mutex;
 use sql::plpgsql::{Program, Scope, VariableId};
 use sql::{VariableConflict, Variables};
+use sql_eval::Expr;
+use sql_eval::collation::calls;
 
 use super::Value;
 

@@ -10,7 +10,7 @@ use catalog::backup::Named;
 use catalog::*;
 use datum::Result;
 use datum::composite::Field;
-use datum::deparse::quote_string;
+use sql_eval::deparse::quote_string;
 
 use super::id_map::{IdMap, edited};
 use super::roles::RoleMap;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use catalog::backup::TableName;
 use catalog::*;
 use datum::Error;
-use datum::deparse::quote_name;
+use sql_eval::deparse::quote_name;
 
 use super::id_map::IdMap;
 use super::{Restore, Restored, describe, warning};

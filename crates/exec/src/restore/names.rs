@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use catalog::backup::with_members;
 use catalog::{Descriptor, DescriptorId, FIRST_USER_ID};
-use datum::deparse::quote_name;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use sql_eval::deparse::quote_name;
 
 use super::id_map::IdMap;
 use super::{Restore, Restored, warning};

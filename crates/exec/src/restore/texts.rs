@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use catalog::*;
 use datum::error::sqlstate;
-use datum::expr::{NoSession, default_settings};
+use datum::settings::default_settings;
 use datum::{Error, Result};
 use sql::{BindContext, PolicyText, Renaming, ViewText};
+use sql_eval::expr::NoSession;
 
 use super::id_map::IdMap;
 use super::{Failure, Restore, Restored, describe, warning};

@@ -1,6 +1,7 @@
 //! Computes a user's aggregate from the rows of one group.
 
-use datum::{Datum, Expr, Result};
+use datum::{Datum, Result};
+use sql_eval::Expr;
 
 use crate::session::Frame;
 use crate::state::Invocation;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use catalog::access::Privileges;
 use catalog::{DescriptorId, Language, RoutineDescriptor, RoutineType};
 use datum::error::sqlstate;
-use datum::routine::HEADER;
 use datum::{ColumnType, Datum, Error, Result, Type};
+use sql_eval::routine::HEADER;
 
 use crate::operators::{Cx, Deep};
 use crate::session::{Frame, NestedSession, Session};
@@ -84,8 +84,9 @@ async fn dispatch(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Da
 
 /// Checks results against their domain. The row of the caller is under way, so the checks run in the nested session.
 async fn within_domain(rows: Vec<Datum>, domain: ColumnType, cx: &mut Cx<'_>) -> Result<Vec<Datum>> {
-    let check = |value| datum::domains::check_call(datum::Expr::Const(value, domain.ty), domain, false, "");
-    let checks: Vec<datum::Expr> = rows.into_iter().map(check).collect();
+    let check =
+        |value| sql_eval::domains::check_call(sql_eval::Expr::Const(value, domain.ty), domain, false, "");
+    let checks: Vec<sql_eval::Expr> = rows.into_iter().map(check).collect();
     NestedSession::enter(cx)?.session().evaluate(&checks, Arc::from([])).await
 }
 
@@ -150,14 +151,14 @@ fn find(session: &StatementSession, id: DescriptorId) -> Result<Arc<RoutineDescr
     })
 }
 
-/// The call that these arguments describe (see [`datum::routine`]). Returns 42501 without the privilege EXECUTE.
+/// The call that these arguments describe (see [`sql_eval::routine`]). Returns 42501 without the privilege EXECUTE.
 pub(crate) fn invocation(
     session: &StatementSession,
     args: &[Datum],
     types: &[Type],
 ) -> Result<Invocation<'static>> {
-    let semantics = datum::routine::semantics(types);
-    let collation = datum::routine::collation(args)
+    let semantics = sql_eval::routine::semantics(types);
+    let collation = sql_eval::routine::collation(args)
         .and_then(|oid| session.catalog.snapshot.collation_by_id(DescriptorId(oid)));
     let collation = collation.map(|own| own.collation()).transpose()?;
     let ([Datum::Oid(id), _, expected, values @ ..], Some([result, types @ ..])) =

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use catalog::RoutineDescriptor;
 use datum::error::sqlstate;
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
 use parking_lot::Mutex;
 use sql::{ExpectedResult, Parsed, RoutineParameters, Statement, StatementKind};
+use sql_eval::Expr;
 
 use crate::session::{Frame, PlannedStatement};
 use crate::state::{Invocation, StatementSession};

@@ -10,10 +10,11 @@
 use base::{Span, Timestamp};
 use catalog::keys;
 use datum::error::sqlstate;
-use datum::{Datum, Error, EvalContext, Expr, FormatSettings, Result, Type, function};
+use datum::{Datum, Error, FormatSettings, Result, Type};
 use sql::plan::Query;
 use sql::statement::TransactionModes;
 use sql::{SystemTime, TimeBound};
+use sql_eval::{EvalContext, Expr, function};
 
 use super::portal::{Portal, Prepared, Progress};
 use super::{Block, Session};

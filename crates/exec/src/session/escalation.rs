@@ -12,9 +12,10 @@ use std::time::Duration;
 
 use base::version::Version;
 use catalog::{DescriptorId, TableDescriptor, keys};
-use datum::{Expr, Result};
+use datum::Result;
 use sql::plan::{KeyBounds, PlanKind, Query};
 use sql::{Statement, StatementKind};
+use sql_eval::Expr;
 use txn::ScanOptions;
 
 use super::Session;

@@ -11,11 +11,12 @@ use base::TxnId;
 use base::memory::Account;
 use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
-use datum::function::Volatility;
-use datum::{Batch, Datum, Error, EvalContext, Expr, Result, Type};
+use datum::volatility::Volatility;
+use datum::{Batch, Datum, Error, Result, Type};
 use sql::plan::PlanKind;
 use sql::statement::FetchDirection;
 use sql::{Parsed, Statement, StatementKind, Variables};
+use sql_eval::{EvalContext, Expr};
 use txn::StatementMark;
 
 use super::Session;
@@ -383,7 +384,7 @@ impl<'a> Frame<'a> {
     ) -> Result<Datum> {
         let may_read = |catalog: &Snapshot| {
             expr.any(&|part| {
-                datum::routine::called(part).is_some_and(|id| shares_snapshot(DescriptorId(id), catalog))
+                sql_eval::routine::called(part).is_some_and(|id| shares_snapshot(DescriptorId(id), catalog))
             })
         };
         if self.checks_before_snapshot(may_read) {

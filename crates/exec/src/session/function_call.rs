@@ -3,8 +3,8 @@
 use catalog::DescriptorId;
 use catalog::names::quote;
 use datum::error::sqlstate;
-use datum::function::{ArgType, function_by_oid};
 use datum::{Error, Result};
+use sql_eval::function::{ArgType, function_by_oid};
 
 use super::Session;
 

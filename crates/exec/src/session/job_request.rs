@@ -7,10 +7,11 @@ use ::jobs::{Action, JobId, JobStatus, ScheduleId, ScheduleRef};
 use base::Timestamp;
 use catalog::DescriptorId;
 use datum::error::sqlstate;
-use datum::{Datum, Error, EvalContext, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
 use sql::deparse::quote_string;
 use sql::statement::{Argument, Control, IfExists, JobCommand, JobStatement, Operand, Targets};
 use sql::{Parsed, TimeBound};
+use sql_eval::{EvalContext, Expr};
 
 use super::as_of::to_timestamp;
 use super::backup_names::{restore_options, scope};

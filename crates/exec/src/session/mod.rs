@@ -73,9 +73,10 @@ use bytes::Bytes;
 use catalog::access::Rights;
 use catalog::{SessionCatalog, is_users};
 use datum::error::sqlstate;
-use datum::{Datum, Error, EvalContext, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
 use proto::BoxFuture;
 use sql::{Parsed, StatementKind};
+use sql_eval::{EvalContext, Expr};
 use txn::FirstAttempt;
 
 pub(crate) use self::replay::NullSink;

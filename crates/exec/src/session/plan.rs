@@ -181,7 +181,10 @@ impl Session {
         };
         if stores_text {
             if uses.tables.iter().any(names_new_column) {
-                datum::expr::Session::note_new_feature(&*session, "columns of stored jobs in holdfast_jobs");
+                sql_eval::expr::Session::note_new_feature(
+                    &*session,
+                    "columns of stored jobs in holdfast_jobs",
+                );
             }
             session.check_storable()?;
         }

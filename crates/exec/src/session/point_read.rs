@@ -6,10 +6,11 @@
 use std::sync::Arc;
 
 use catalog::TableLayout;
-use datum::function::Volatility;
 use datum::row::{Decoder, KeyColumn};
-use datum::{Batch, Datum, Error, EvalContext, Expr, Result, key_bound};
+use datum::volatility::Volatility;
+use datum::{Batch, Datum, Error, Result};
 use sql::plan::{KeyBounds, PlanKind, Query, Scan};
+use sql_eval::{EvalContext, Expr, key_bound};
 
 use super::Session;
 use super::output::Output;

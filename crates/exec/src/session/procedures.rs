@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use catalog::{Language, RoutineDescriptor};
-use datum::{Batch, Datum, Error, Expr, Result, Type};
+use datum::{Batch, Datum, Error, Result, Type};
 use sql::statement::Call;
+use sql_eval::Expr;
 
 use super::{Block, Session};
 use crate::operators::{Cx, TxHandle, eval_rows};

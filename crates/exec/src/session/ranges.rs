@@ -8,10 +8,11 @@ use std::sync::Arc;
 use base::version::Version;
 use base::{Key, Span};
 use catalog::keys;
-use datum::{Batch, Datum, EvalContext, Expr, Result, Type};
+use datum::{Batch, Datum, Result, Type};
 use proto::{RangeLoad, RangeStatus};
 use sql::Statement;
 use sql::statement::RangesOf;
+use sql_eval::{EvalContext, Expr};
 
 use super::Session;
 use crate::api::Field;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use base::version::Version;
 use catalog::access::Rights;
 use catalog::{RelationKind, SessionCatalog};
-use datum::function::Volatility;
+use datum::volatility::Volatility;
 use datum::{Datum, Error, Result};
 use sql::statement::Refresh;
 use sql::{Statement, Uses};

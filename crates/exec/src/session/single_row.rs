@@ -8,10 +8,11 @@ use base::{Key, Span};
 use catalog::streams::notes::may_write_or_emit;
 use catalog::{OnCommit, TableDescriptor};
 use datum::error::sqlstate;
-use datum::program::OnRow;
-use datum::{Batch, Datum, Error, Expr, Result, RowUpdate};
+use datum::{Batch, Datum, Error, Result};
 use sql::StatementKind;
 use sql::plan::{OnConflict, Plan, PlanKind, Query};
+use sql_eval::program::OnRow;
+use sql_eval::{Expr, RowUpdate};
 use txn::UpdateOptions;
 
 use super::output::Output;

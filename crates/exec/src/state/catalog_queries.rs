@@ -6,7 +6,8 @@
 use std::sync::Arc;
 
 use catalog::{Descriptor, SessionCatalog, Snapshot};
-use datum::{Datum, EvalContext, Expr};
+use datum::Datum;
+use sql_eval::{EvalContext, Expr};
 use system_views::{CatalogCall, CatalogFunction, ClusterReport, ScanKeys, VirtualContext, VirtualTable};
 
 use super::StatementSession;

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::Span;
 use catalog::{ColumnId, DescriptorId, Generated, ReferentialAction, Snapshot, TableDescriptor};
-use datum::Expr;
 use sql::plan::{OnConflict, PlanKind, Query};
+use sql_eval::Expr;
 use table_locks::{Mode, Owner};
 
 use super::barriers::guard_spans;

@@ -17,7 +17,8 @@ mod tsvector;
 use std::sync::Arc;
 
 use catalog::{ColumnId, TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
-use datum::{Datum, Expr, Result};
+use datum::{Datum, Result};
+use sql_eval::Expr;
 
 use crate::operators::{AsOwner, Cx, eval_rows};
 

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use base::map::HashMap;
 use base::memory::Reservation;
 use catalog::{DescriptorId, TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
-use datum::{Batch, Datum, Expr, Result};
+use datum::{Batch, Datum, Result};
+use sql_eval::Expr;
 
 use super::{Operation, call, lookups};
 use crate::dml::{erased, foreign_keys, references};

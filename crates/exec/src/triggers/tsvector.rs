@@ -3,8 +3,8 @@
 use catalog::{TableDescriptor, TriggerDescriptor, TriggerTiming};
 use datum::builtin::Builtin;
 use datum::error::sqlstate;
-use datum::search::config::Config;
 use datum::{Datum, Error, Result, Type};
+use sql_eval::search::config::Config;
 
 /// The OID of the trigger whose second argument is a configuration.
 pub(super) const BY_NAME: u32 = 3752;
@@ -57,7 +57,7 @@ pub(super) fn updated(
             row[column(source, "", "a character", &[Type::Text, Type::Varchar, Type::Bpchar])?].as_str(),
         );
     }
-    let vector = datum::search::to_tsvector(config, &texts.join(" "))?;
+    let vector = sql_eval::search::to_tsvector(config, &texts.join(" "))?;
     row[target] = vector;
     Ok(row)
 }

@@ -67,7 +67,7 @@ where
         let values: Vec<Datum> = row.into_iter().map(|(_, _, value)| value).collect();
         self.sink.out.fields(Some(&fields), &[])?;
         let mut rows = std::iter::once(values.as_slice());
-        self.sink.out.rows(&mut rows, usize::MAX, &types, &[], datum::expr::default_settings())
+        self.sink.out.rows(&mut rows, usize::MAX, &types, &[], datum::settings::default_settings())
     }
 
     /// Reads and writes at the same time: a client that does not read may still send its status. The inner result is

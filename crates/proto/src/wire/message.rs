@@ -63,8 +63,9 @@ mod tests {
 
     use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
     use bytes::Bytes;
-    use datum::program::Output;
-    use datum::{Batch, Datum, Program, RowLayout};
+    use datum::{Batch, Datum, RowLayout};
+    use sql_eval::Program;
+    use sql_eval::program::Output;
 
     use super::*;
     use crate::{

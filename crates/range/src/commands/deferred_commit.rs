@@ -8,9 +8,9 @@ use std::sync::Arc;
 use admission::Cost;
 use base::{Key, Span, Timestamp, TxnId};
 use bytes::Bytes;
-use datum::RowUpdate;
-use datum::program::OnRow;
 use proto::{CommitRecord, Decision, DeferredCommitRequest, KvError, Response, TxnRecord};
+use sql_eval::RowUpdate;
+use sql_eval::program::OnRow;
 use storage::mvcc::write;
 
 use super::{Evaluation, WaitPolicy, WantedLocks, Write};

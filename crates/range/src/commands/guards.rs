@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use base::{Key, Span, Timestamp, TxnId};
-use datum::program::ProgramRunner;
 use proto::{Guard, GuardKind, KvError};
+use sql_eval::program::ProgramRunner;
 use storage::mvcc::ValidationConflict;
 use storage::{ReadAt, Reader};
 

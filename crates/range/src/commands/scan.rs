@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use base::{Key, RangeId, Span};
 use bytes::Bytes;
-use datum::program::{BatchRunner, Limits};
 use proto::{KvError, Response, ScanRequest, ScanResponse, ScanRows};
+use sql_eval::program::{BatchRunner, Limits};
 use storage::keys::decode_mvcc_prefix;
 use storage::{Engine, ReadAt, Reader, Scanner};
 

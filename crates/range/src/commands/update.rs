@@ -33,7 +33,7 @@ impl Write for UpdateRequest {
 
     fn wanted_locks(&self) -> Option<WantedLocks<'_>> {
         let strength = match &self.update.on_row {
-            datum::program::OnRow::Delete { .. } => LockStrength::Update,
+            sql_eval::program::OnRow::Delete { .. } => LockStrength::Update,
             _ => LockStrength::NoKeyUpdate,
         };
         let keys = [(&self.key, strength)].into_iter().collect();

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use admission::Admission;
 use base::env::{Blocking, Env, Rng, os::OsClock};
 use base::{Span, TxnId};
-use datum::aggregate::AggregateCall;
-use datum::grouping::Grouping;
-use datum::program::Output;
 use datum::row::{KeyColumn, ValueColumn};
-use datum::{Datum, EvalContext, Expr, Program, RowLayout, Type, function};
+use datum::{Datum, RowLayout, Type};
 use proto::{Decision, Intent, KvError, Request, Response, ScanRequest, ScanRows};
 use range::{ScanHelpers, Settings};
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::grouping::Grouping;
+use sql_eval::program::Output;
+use sql_eval::{EvalContext, Expr, Program, function};
 use storage::mvcc::write;
 use storage::{Reader, WriteBatch};
 

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use base::{Key, Span, Timestamp};
-use datum::aggregate::AggregateCall;
-use datum::expr::Expr;
-use datum::function;
-use datum::program::{OnRow, Output};
 use datum::row::{KeyColumn, RowLayout, ValueColumn};
-use datum::{Datum, Error, Program, RowUpdate, Type};
+use datum::{Datum, Error, Type};
 use proto::{
     KvError, KvSender as _, LockStrength, LockWait, Request, Response, ScanRequest, ScanRows, UpdateRequest,
     UpdateResponse,
 };
 use range::planted::{Bug, plant};
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::expr::Expr;
+use sql_eval::program::{OnRow, Output};
+use sql_eval::{Program, RowUpdate, function};
 
 use crate::support::*;
 

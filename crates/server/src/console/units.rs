@@ -47,7 +47,7 @@ pub fn between(from: i64, to: i64) -> String {
 /// A moment in microseconds since 2000, to the second, in UTC.
 pub fn time(micros: i64) -> String {
     let whole = Datum::Timestamp(micros - micros % 1_000_000);
-    datum::text::to_string(&whole, Type::Timestamp, datum::expr::default_settings())
+    datum::text::to_string(&whole, Type::Timestamp, datum::settings::default_settings())
 }
 
 #[cfg(test)]

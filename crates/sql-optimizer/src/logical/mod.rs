@@ -17,9 +17,10 @@ pub use same::{same_aggregate, same_subquery, same_window_call};
 use std::sync::Arc;
 
 use catalog::{CatalogView, ColumnId, DescriptorId, IndexDescriptor, IndexExprs, IndexId, TableDescriptor};
-use datum::aggregate::AggregateCall;
-use datum::{ColumnType, Expr, Result, Type};
+use datum::{ColumnType, Result, Type};
 use smol_str::SmolStr;
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
 use sql_parser::stack::with_stack;
 
 use crate::plan::{

@@ -3,8 +3,8 @@
 use std::mem::discriminant;
 
 use base::map::HashSet;
-use datum::Expr;
-use datum::aggregate::AggregateCall;
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
 use sql_parser::stack::with_stack;
 
 use super::{ApplyUse, ColId, LazyUse, Rel, SameColumn, same_expr_with};

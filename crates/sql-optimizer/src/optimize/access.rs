@@ -4,7 +4,8 @@
 //! primary key, so its columns count as further keys.
 
 use catalog::{IndexDescriptor, IndexId, IndexKeyKind, IndexState, TableDescriptor, layout};
-use datum::{ColumnType, Expr, Type};
+use datum::{ColumnType, Type};
+use sql_eval::Expr;
 
 use super::cost::penalty;
 use super::estimate::sort_cost;

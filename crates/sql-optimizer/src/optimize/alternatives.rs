@@ -6,7 +6,8 @@
 //!   a = 1 OR b = 2   ──►   rows with a = 1,  then rows with b = 2 AND (a = 1) IS NOT TRUE
 //! ```
 
-use datum::{Expr, Result};
+use datum::Result;
+use sql_eval::Expr;
 
 use super::access::{self, ScanRequest};
 use super::lower::{ColumnSet, Lowering, Subplan};

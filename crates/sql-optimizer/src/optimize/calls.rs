@@ -1,7 +1,7 @@
 //! What the planner adds to [`Effect`]: the effects behind WITH queries, and the order of conditions that have effects.
 
 use catalog::DescriptorId;
-use datum::{Expr, routine};
+use sql_eval::{Expr, routine};
 use sql_parser::stack::with_stack;
 
 use super::Planner;

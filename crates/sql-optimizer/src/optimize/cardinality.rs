@@ -2,7 +2,8 @@
 //!
 //! Estimates pass up from the scans. Only the columns that a join or a grouping above asks for are followed.
 
-use datum::{Datum, Expr, Type};
+use datum::{Datum, Type};
+use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::Planner;

@@ -6,8 +6,9 @@
 use std::sync::Arc;
 
 use catalog::CatalogView;
-use datum::expr::Session;
-use datum::{Datum, Expr, Result};
+use datum::{Datum, Result};
+use sql_eval::Expr;
+use sql_eval::expr::Session;
 
 use crate::logical::{BoundQuery, Rel};
 use crate::plan::{KeyBounds, Plan, PlanKind, Query, Scan};

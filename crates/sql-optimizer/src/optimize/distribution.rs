@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use catalog::{Distribution, TableStatistics};
-use datum::function::Comparison;
-use datum::key_bound::{self, End};
-use datum::{Datum, EvalContext, Expr, Type};
+use datum::{Datum, Type};
+use sql_eval::function::Comparison;
+use sql_eval::key_bound::{self, End};
+use sql_eval::{EvalContext, Expr};
 
 use super::Planner;
 use super::sargs::narrow;

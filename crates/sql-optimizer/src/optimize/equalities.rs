@@ -1,7 +1,8 @@
 //! `a.id = b.id AND a.id = 5` implies `b.id = 5`. That can bound a scan of `b`, also below a GROUP BY or a UNION.
 
-use datum::function::{self, Comparison};
-use datum::{Expr, Type};
+use datum::Type;
+use sql_eval::Expr;
+use sql_eval::function::{self, Comparison};
 
 use super::sargs::{Cast, fit, is_alike};
 use crate::logical::{ColId, expr_cols, strip, volatile};

@@ -4,8 +4,9 @@
 //! the statistics of their column, if it has some ([`super::distribution`]), and so do patterns ([`super::sampling`]).
 
 use catalog::{ColumnId, DescriptorId, TableDescriptor};
-use datum::function::Comparison;
-use datum::{Datum, Expr};
+use datum::Datum;
+use sql_eval::Expr;
+use sql_eval::function::Comparison;
 use sql_parser::stack::with_stack;
 
 use super::Planner;

@@ -4,8 +4,9 @@
 //! computed in advance.
 
 use catalog::layout::primary_key_ordinals;
-use datum::aggregate::AggregateCall;
-use datum::{Datum, Expr, Type};
+use datum::{Datum, Type};
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
 
 use super::cardinality::parts;
 use super::equalities::sides;

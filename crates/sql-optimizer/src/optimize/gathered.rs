@@ -8,8 +8,9 @@
 //!   FROM o LEFT JOIN (SELECT k, array_agg(ROW(n)) AS rows FROM t GROUP BY k) g ON g.k = o.k
 //! ```
 
-use datum::aggregate::AggregateCall;
-use datum::{Expr, Type, function};
+use datum::Type;
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::{Expr, function};
 
 use super::failures::can_fail;
 use super::rewrite::Columns;

@@ -14,9 +14,9 @@
 //! below its reader. The parts of a WHERE need none: each is moved below the subqueries that it does not read.
 
 use base::map::HashMap;
-use datum::Expr;
-use datum::aggregate::AggregateCall;
-use datum::operand::OperandCase;
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::operand::OperandCase;
 use sql_parser::stack::with_stack;
 
 use super::failures::{can_fail, subquery_can_fail};
@@ -425,7 +425,7 @@ fn is_not(condition: &Expr, truth: bool) -> Expr {
     Expr::Not(Box::new(is(condition, truth)))
 }
 
-/// Replaces the placeholder of [`datum::operand`]. Those in another CASE belong to that one.
+/// Replaces the placeholder of [`sql_eval::operand`]. Those in another CASE belong to that one.
 fn with_operand(expr: &Expr, operand: &Expr) -> Expr {
     match expr {
         Expr::Call { function, .. } if function.name == "case_value" => operand.clone(),

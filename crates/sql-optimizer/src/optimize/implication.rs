@@ -3,8 +3,10 @@
 //! The proofs are about comparisons of one expression with constants. Both sides are in the form of
 //! [`plain`](crate::logical::plain).
 
-use datum::function::{Comparison, Volatility};
-use datum::{Datum, EvalContext, Expr, Type};
+use datum::volatility::Volatility;
+use datum::{Datum, Type};
+use sql_eval::function::Comparison;
+use sql_eval::{EvalContext, Expr};
 
 use super::sargs::is_alike;
 use crate::logical::same_expr;
@@ -92,7 +94,7 @@ fn by_values(cond: &Expr, goal: &Expr) -> bool {
     let holds = |value: &Datum| {
         let none = EvalContext::none();
         // A value that the subject cannot have selects no row.
-        datum::key_bound::equal(value.clone(), ty, &none.settings().timezone).is_none_or(|value| {
+        sql_eval::key_bound::equal(value.clone(), ty, &none.settings().timezone).is_none_or(|value| {
             matches!(test.eval(&[], &EvalContext { params: &[value], ..none }), Ok(Datum::Bool(true)))
         })
     };

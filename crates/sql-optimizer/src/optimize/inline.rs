@@ -2,7 +2,8 @@
 //! once for the statement, or by a [`Rel::With`] if they depend on an outer row.
 
 use base::map::HashMap;
-use datum::{Expr, Result};
+use datum::Result;
+use sql_eval::Expr;
 use sql_parser::stack::{too_deep, with_stack};
 
 use super::Planner;

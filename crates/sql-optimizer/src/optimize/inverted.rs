@@ -65,7 +65,7 @@ fn search(
     let exprs = special.map_or(&[][..], |special| &special.exprs.keys);
     let mut keys = catalog::inverted_keys(wanted.table, index, exprs).ok()?;
     for (key, _) in &mut keys {
-        let folded = key.fold(&datum::EvalContext::none());
+        let folded = key.fold(&sql_eval::EvalContext::none());
         *key = folded.remap_columns(&|at| wanted.cols.get(at as usize).copied().unwrap_or(at));
     }
     let mut found = InvertedSearch { index: index.id, used: Vec::new(), is_correlated: false };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use catalog::{IndexKeyKind, IndexState, TableDescriptor, layout};
-use datum::Expr;
+use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::Planner;

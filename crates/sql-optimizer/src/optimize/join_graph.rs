@@ -9,7 +9,7 @@
 //! Other conditions on its columns apply after that join. A full join or a barrier is a leaf, whatever it contains.
 
 use base::map::HashMap;
-use datum::Expr;
+use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::equalities::{equation, sides};

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use base::map::HashMap;
 use catalog::{IndexKeyKind, TableDescriptor};
-use datum::Expr;
+use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::Planner;

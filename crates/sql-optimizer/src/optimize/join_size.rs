@@ -8,7 +8,7 @@
 //! ```
 
 use catalog::{ColumnId, layout};
-use datum::Expr;
+use sql_eval::Expr;
 
 use super::Planner;
 use super::cardinality::{ColumnEstimate, Estimate, parts};

@@ -7,7 +7,7 @@
 //!   (a, b) > (1, 5)   is   a > 1 OR (a = 1 AND b > 5)   ──►   (1, 5)…(1, end) and (2)…end
 //! ```
 
-use datum::Expr;
+use sql_eval::Expr;
 
 use super::access::ScanRequest;
 use super::sargs::{self, Sarg, Test};

@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use base::map::HashMap;
 use catalog::TableDescriptor;
-use datum::aggregate::AggregateCall;
-use datum::{Error, Expr, Result};
+use datum::{Error, Result};
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
 use sql_parser::stack::with_stack;
 
 use super::access::{self, ScanRequest};

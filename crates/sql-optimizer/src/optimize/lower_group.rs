@@ -1,8 +1,9 @@
 //! Aggregates: over all rows, over the ends of indexes for `min` and `max`, or group by group over sorted rows.
 
-use datum::aggregate::AggregateCall;
-use datum::collation::calls::as_key;
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::collation::calls::as_key;
 
 use super::filtered;
 use super::lower::{ColumnSet, Lowering, Subplan, positions};

@@ -1,8 +1,9 @@
 //! The join algorithm for two inputs: index lookup, hash join, or nested loops.
 
 use catalog::{IndexDescriptor, IndexKeyKind, IndexState};
-use datum::function::Comparison;
-use datum::{Error, Expr, Result, Type, key_bound};
+use datum::{Error, Result, Type};
+use sql_eval::function::Comparison;
+use sql_eval::{Expr, key_bound};
 
 use super::join_cost::{Input, Lookup, LookupCost, TableUse};
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};

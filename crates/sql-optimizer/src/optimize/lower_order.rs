@@ -4,7 +4,8 @@
 //! rows come back sorted by only the first keys, a sort orders each run of equal rows.
 
 use base::map::HashMap;
-use datum::{Datum, Expr, Result, Type};
+use datum::{Datum, Result, Type};
+use sql_eval::Expr;
 
 use super::cost::penalty;
 use super::estimate::sort_cost;

@@ -4,8 +4,9 @@
 //! as `rn <= 20`, it reads about 20 rows.
 
 use base::map::HashMap;
-use datum::function::{self, Comparison};
-use datum::{Error, Expr, Result, Type};
+use datum::{Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::function::{self, Comparison};
 
 use super::cost::penalty;
 use super::estimate::sort_cost;

@@ -66,8 +66,9 @@ use std::sync::Arc;
 
 use base::map::{HashMap, HashSet};
 use catalog::CatalogView;
-use datum::expr::Session;
-use datum::{EvalContext, Expr, PlannerSettings, Result, Type};
+use datum::{PlannerSettings, Result, Type};
+use sql_eval::expr::Session;
+use sql_eval::{EvalContext, Expr};
 use sql_parser::stack::with_stack;
 
 pub use self::implication::implies;

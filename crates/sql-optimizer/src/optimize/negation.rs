@@ -2,8 +2,9 @@
 //!
 //! The laws hold for NULL too, and the parts are evaluated in the same order and up to the same one.
 
-use datum::function::Function;
-use datum::{Expr, Type};
+use datum::Type;
+use sql_eval::Expr;
+use sql_eval::function::Function;
 use sql_parser::stack::with_stack;
 
 use crate::logical::Rel;

@@ -1,6 +1,6 @@
 //! Conditions that follow from an OR: those that all its branches share, and those on single tables.
 
-use datum::Expr;
+use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::equalities::sides;

@@ -5,7 +5,8 @@
 //!   (a LEFT JOIN b ON …) JOIN c ON c.id = b.c             ──►   (a JOIN b) JOIN c
 //! ```
 
-use datum::{Datum, Expr};
+use datum::Datum;
+use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::rewrite::Columns;

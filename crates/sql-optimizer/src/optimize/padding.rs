@@ -4,8 +4,9 @@
 //! of two lengths has no length, and may hold both `'a'` and `'a '`. Such a key is cast to `text`, which trims it.
 //! The operators for DISTINCT and set operations trim their keys themselves.
 
-use datum::aggregate::AggregateCall;
-use datum::{Expr, Type, function};
+use datum::Type;
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::{Expr, function};
 use sql_parser::stack::with_stack;
 
 use super::Planner;

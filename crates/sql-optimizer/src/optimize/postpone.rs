@@ -4,7 +4,7 @@
 //! - The join reads the rows of a recursive query. It runs again in each iteration, and usually keeps few rows of the
 //!   derived table. Below the join, the subqueries would run for all of its rows each time.
 
-use datum::Expr;
+use sql_eval::Expr;
 
 use super::failures::subquery_can_fail;
 use super::{Planner, filtered};

@@ -1,6 +1,6 @@
 //! The text with which all matches of a pattern begin.
 
-use datum::Expr;
+use sql_eval::Expr;
 
 /// The tested text and its prefix, for LIKE, `~` and `^@` with a constant. The prefix may be empty.
 pub(super) fn of(cond: &Expr) -> Option<(&Expr, String)> {

@@ -9,9 +9,11 @@
 use std::sync::Arc;
 
 use catalog::{CatalogView, IndexKeyKind, PartitionValues, RangeEnd, TableDescriptor};
-use datum::collation::calls::{self, KeyOrder};
-use datum::function::{self, ArgType, Comparison, Function, ReturnType, Volatility};
-use datum::{Datum, EvalContext, Expr, Type};
+use datum::volatility::Volatility;
+use datum::{Datum, Type};
+use sql_eval::collation::calls::{self, KeyOrder};
+use sql_eval::function::{self, ArgType, Comparison, Function, ReturnType};
+use sql_eval::{EvalContext, Expr};
 use sql_parser::stack::with_stack;
 
 use super::sargs::as_key;

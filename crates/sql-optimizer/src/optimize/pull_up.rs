@@ -2,7 +2,7 @@
 //!
 //! The join then has the tables themselves as inputs. It can look up their rows, and choose the order of all tables.
 
-use datum::Expr;
+use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::rewrite::Columns;

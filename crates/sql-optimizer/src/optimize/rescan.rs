@@ -2,7 +2,8 @@
 //!
 //! A lookup join needs one table as its inner input. This works for any: partitions, joins, groups, a UNION.
 
-use datum::{Expr, Result, Type};
+use datum::{Result, Type};
+use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::lower::{ColumnSet, Lowering, Subplan};

@@ -8,8 +8,8 @@
 //! that has a condition which can fail. The scans check it before they compute their bounds.
 
 use base::map::{HashMap, HashSet};
-use datum::Expr;
-use datum::function::Comparison;
+use sql_eval::Expr;
+use sql_eval::function::Comparison;
 use sql_parser::stack::with_stack;
 
 use super::or_conditions::{factor, own_branches};

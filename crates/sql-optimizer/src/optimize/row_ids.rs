@@ -1,9 +1,11 @@
 //! Conditions on ctid. It is made from the primary key ([`datum::builtin::tid`]), so they are lookups by that key.
 
 use catalog::layout::primary_key_ordinals;
-use datum::builtin::{Builtin, tid};
-use datum::function::Comparison;
-use datum::{Expr, Type};
+use datum::Type;
+use datum::builtin::Builtin;
+use sql_eval::Expr;
+use sql_eval::builtin::tid;
+use sql_eval::function::Comparison;
 
 use super::access::ScanRequest;
 

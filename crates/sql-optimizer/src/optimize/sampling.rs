@@ -4,8 +4,9 @@
 //! chosen pattern could spell out such a value. Therefore no condition is tried in a statement that has a row-level
 //! policy or a `security_barrier` view.
 
-use datum::function::Function;
-use datum::{Datum, EvalContext, Expr};
+use datum::Datum;
+use sql_eval::function::Function;
+use sql_eval::{EvalContext, Expr};
 
 use super::{Planner, nodes};
 use crate::logical::{ColId, expr_cols, same_expr};

@@ -1,8 +1,9 @@
 //! Search arguments: the bounds that a condition puts on a column of a scan.
 
-use datum::function::Comparison;
-use datum::key_bound::{self, Fit};
-use datum::{ColumnType, Datum, Expr, Type};
+use datum::{ColumnType, Datum, Type};
+use sql_eval::Expr;
+use sql_eval::function::Comparison;
+use sql_eval::key_bound::{self, Fit};
 use sql_parser::stack::with_stack;
 
 use super::access::ScanRequest;
@@ -194,11 +195,11 @@ pub(super) fn subnet_test(cond: &Expr) -> Option<(&Expr, &Expr)> {
 fn addresses_in(network: &Expr, ty: Type) -> Option<Vec<Test>> {
     let call = |name: &str, args: Vec<Expr>| {
         let types: Vec<Type> = args.iter().map(Expr::ty).collect();
-        datum::function::function(name, &types).map(|function| Expr::call(function, args))
+        sql_eval::function::function(name, &types).map(|function| Expr::call(function, args))
     };
     let bound = |value: Expr| {
         let value = if value.ty() == ty { value } else { implicit(&value, ty) };
-        KeyBound { inclusive: true, value: value.fold(&datum::EvalContext::none()) }
+        KeyBound { inclusive: true, value: value.fold(&sql_eval::EvalContext::none()) }
     };
     let first = call("network", vec![network.clone()])?;
     let (last, whole) = (call("broadcast", vec![network.clone()])?, Expr::Const(Datum::Int4(-1), Type::Int4));
@@ -237,7 +238,7 @@ fn equal_key(value: &Expr, ty: ColumnType) -> Option<(Expr, bool)> {
 fn padded(value: &Expr, column: ColumnType, to: Type) -> Option<Expr> {
     let cast =
         Expr::Cast { expr: Box::new(value.clone()), to: ColumnType { ty: to, ..column }, explicit: true };
-    (column.ty == Type::Bpchar && column.typmod >= 0).then(|| cast.fold(&datum::EvalContext::none()))
+    (column.ty == Type::Bpchar && column.typmod >= 0).then(|| cast.fold(&sql_eval::EvalContext::none()))
 }
 
 /// The column equals one of these values.

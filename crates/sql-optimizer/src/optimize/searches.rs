@@ -10,9 +10,10 @@
 //! slower.
 
 use catalog::{IndexDescriptor, IndexId};
-use datum::function::Volatility;
-use datum::inverted::{TermClass, TermOperator};
-use datum::{Expr, Type};
+use datum::Type;
+use datum::volatility::Volatility;
+use sql_eval::Expr;
+use sql_eval::inverted::{TermClass, TermOperator};
 
 use super::access::{self, Path, SEEK, ScanRequest};
 use super::inverted::{self, guessed_cost, guessed_rows};

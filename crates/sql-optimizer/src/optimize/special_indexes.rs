@@ -4,9 +4,10 @@
 //! the same or a wider condition. Differences in notation do not matter: casts that change nothing, or `x = true` for `x`.
 
 use catalog::{IndexDescriptor, IndexId, IndexKeyKind, TableDescriptor};
-use datum::collation::calls::KeyOrder;
-use datum::expr::NoSession;
-use datum::{EvalContext, Expr, Type};
+use datum::Type;
+use sql_eval::collation::calls::KeyOrder;
+use sql_eval::expr::NoSession;
+use sql_eval::{EvalContext, Expr};
 
 use super::implication::implies;
 use super::negation;

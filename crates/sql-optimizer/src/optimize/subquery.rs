@@ -3,9 +3,10 @@
 //!
 //! Other subqueries stay an Apply, which works for all of them.
 
-use datum::aggregate::AggregateCall;
-use datum::function::Comparison;
-use datum::{Datum, Expr, Type};
+use datum::{Datum, Type};
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::function::Comparison;
 use sql_parser::stack::with_stack;
 
 use super::cardinality::parts;
@@ -325,7 +326,7 @@ fn with_exact_key(cond: &Expr, key: Expr) -> Option<(Expr, Expr)> {
         return Some((cond.clone(), key));
     };
     let key = implicit(&key, Type::TimestampTz);
-    let equal = datum::function::comparison(Comparison::Eq, Type::TimestampTz)?;
+    let equal = sql_eval::function::comparison(Comparison::Eq, Type::TimestampTz)?;
     Some((Expr::call(equal, vec![key.clone(), instant.clone()]), key))
 }
 

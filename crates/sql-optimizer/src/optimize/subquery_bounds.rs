@@ -6,8 +6,8 @@
 //! ```
 
 use catalog::IndexKeyKind;
-use datum::Expr;
-use datum::function::Comparison;
+use sql_eval::Expr;
+use sql_eval::function::Comparison;
 use sql_parser::stack::with_stack;
 
 use super::rewrite::Columns;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use base::map::HashMap;
 use catalog::{DescriptorId, IndexKeyKind, TREE_COLUMNS, TableDescriptor, layout};
-use datum::{Datum, Error, EvalContext, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
+use sql_eval::{EvalContext, Expr};
 use sql_parser::stack::with_stack;
 
 use super::lower::{ColumnSet, Lowering, Subplan};

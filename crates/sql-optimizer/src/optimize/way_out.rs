@@ -7,7 +7,8 @@
 //! a guess too. Then the two take turns, with a limit that grows each time.
 
 use catalog::{IndexKeyKind, layout};
-use datum::{Expr, Result};
+use datum::Result;
+use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::Planner;

@@ -1,7 +1,7 @@
 //! [`KeySearch`]: how a scan can find the primary keys of its rows in indexes of any kind.
 
 use catalog::IndexId;
-use datum::Expr;
+use sql_eval::Expr;
 
 use super::{KeyBounds, Scan};
 

@@ -13,8 +13,8 @@
 use std::sync::Arc;
 
 use base::map::{HashMap, HashSet};
-use datum::Expr;
-use datum::function::Volatility;
+use datum::volatility::Volatility;
+use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
 use super::{ApplyKind, Cte, Plan, PlanKind, Query, WindowFunctionKind};

@@ -1,6 +1,7 @@
 //! [`WindowFlow`]: what lets a window return rows before it has read its whole input.
 
-use datum::{Datum, Expr};
+use datum::Datum;
+use sql_eval::Expr;
 
 use super::{FrameBound, FrameExclude, FrameUnit, WindowCall, WindowFunctionKind};
 

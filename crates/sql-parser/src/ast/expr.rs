@@ -1,7 +1,7 @@
 //! Expressions, calls and windows.
 
-use datum::window::{FrameExclude, FrameUnit};
 use smol_str::SmolStr;
+use sql_eval::window::{FrameExclude, FrameUnit};
 
 use super::{Name, OpName, OrderItem, Pos, QName, Query, TypeName};
 
@@ -254,7 +254,7 @@ pub struct FrameSpec {
 }
 
 /// One end of a frame.
-pub type FrameBound = datum::window::FrameBound<Box<Expr>>;
+pub type FrameBound = sql_eval::window::FrameBound<Box<Expr>>;
 
 impl FunctionCall {
     /// Whether it has only arguments by position: no names, no VARIADIC, and no clause of an aggregate or a window.

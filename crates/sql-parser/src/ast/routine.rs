@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use catalog::{Mode, RoutineKind};
-use datum::function::Volatility;
+use datum::volatility::Volatility;
 
 use super::{AlterAction, Expr, FunctionCall, Name, Pos, QName, TypeName};
 use crate::Parsed;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{Mode, RoutineKind};
 use datum::error::sqlstate;
-use datum::function::Volatility;
+use datum::volatility::Volatility;
 use datum::{Error, Result};
 
 use crate::Parsed;

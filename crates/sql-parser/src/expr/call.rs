@@ -1,8 +1,8 @@
 //! Function calls, with FILTER and OVER, and definitions of windows.
 
 use datum::error::sqlstate;
-use datum::window::{FrameExclude, FrameUnit};
 use datum::{Error, Result};
+use sql_eval::window::{FrameExclude, FrameUnit};
 
 use super::expr;
 use crate::ast::*;

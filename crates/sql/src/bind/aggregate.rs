@@ -1,8 +1,9 @@
 //! Calls of aggregate functions, and the query level that computes them.
 
-use datum::aggregate::AggregateCall;
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result, Type, function};
+use datum::{ColumnType, Error, Result, Type};
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::{Expr, function};
 
 use super::Binder;
 use super::call::{CAST_HINT, full_name, signature};

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use catalog::{ColumnDescriptor, Generated, TableDescriptor};
-use datum::domains::{as_check_call, check_call};
 use datum::error::sqlstate;
-use datum::functions::assign::{Step, assign_call};
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::domains::{as_check_call, check_call};
+use sql_eval::functions::assign::{Step, assign_call};
 
 use super::Binder;
 use super::coerce::Coercion;

@@ -3,7 +3,8 @@
 //! A BEFORE trigger can change a row after the input has computed it. So policies and CHECK OPTION cannot be filters of
 //! the input here. Each becomes a small plan that reads the final row as outer columns.
 
-use datum::{Expr, Result};
+use datum::Result;
+use sql_eval::Expr;
 
 use super::row_security::{Policies, Test, refusal};
 use super::scope::PendingSubquery;

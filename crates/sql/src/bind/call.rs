@@ -2,8 +2,9 @@
 //! of overloads and its messages.
 
 use datum::error::sqlstate;
-use datum::function::{self, Function};
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::function::{self, Function};
 
 use super::Binder;
 use super::coerce::{Candidate, Choice, Coercion, choose, resolve_polymorphic, result_type};

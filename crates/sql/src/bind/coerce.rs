@@ -5,8 +5,9 @@ use catalog::DescriptorId;
 use datum::builtin::range;
 use datum::cast::{self, CastContext};
 use datum::error::sqlstate;
-use datum::function::{ArgType, ReturnType};
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::function::{ArgType, ReturnType};
 
 use super::Binder;
 use super::scope::Clause;
@@ -276,7 +277,7 @@ pub(crate) fn resolve_polymorphic(params: &[ArgType], types: &[Type]) -> Option<
             return None;
         }
     }
-    let family = datum::function::range_family(params, types);
+    let family = sql_eval::function::range_family(params, types);
     if let Some(family) = family {
         // Unlike in PostgreSQL, an element is cast to the subtype: `numrange(1, 5) @> 2`.
         element.is_none_or(|ty| can_coerce(ty, family.element, Coercion::Implicit)).then_some(())?;
@@ -302,7 +303,7 @@ pub(crate) fn resolve_polymorphic(params: &[ArgType], types: &[Type]) -> Option<
 
 /// The result type for resolved parameter types.
 pub(crate) fn result_type(ret: ReturnType, params: &[ArgType], types: &[Type]) -> Type {
-    datum::function::return_type(ret, params, types).unwrap_or(Type::Text)
+    sql_eval::function::return_type(ret, params, types).unwrap_or(Type::Text)
 }
 
 /// The common type of several values (UNION, CASE, VALUES …), or `None`. Unknown types do not count. If all are
@@ -390,10 +391,10 @@ impl Binder<'_> {
                 let field = row.ty().composite().and_then(|found| found.fields().get(*at as usize));
                 field.map_or(-1, |field| field.ty.typmod)
             }
-            other if let Some(collated) = datum::collation::calls::as_collated(other) => {
+            other if let Some(collated) = sql_eval::collation::calls::as_collated(other) => {
                 self.typmod(collated.value)
             }
-            other => datum::domains::as_check_call(other).map_or(-1, |call| call.to.typmod),
+            other => sql_eval::domains::as_check_call(other).map_or(-1, |call| call.to.typmod),
         }
     }
 
@@ -498,7 +499,7 @@ impl Binder<'_> {
                     return Ok(Expr::Const(Datum::Oid(oid), to.ty));
                 }
                 // These are built in. As constants they can be used in indexes.
-                if let Some(oid) = datum::search::config::object_oid(to.ty, text) {
+                if let Some(oid) = datum::search::names::object_oid(to.ty, text) {
                     return Ok(Expr::Const(Datum::Oid(oid?), to.ty));
                 }
                 // A default holds OIDs: they stay the same when objects are renamed.

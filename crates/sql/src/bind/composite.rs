@@ -1,9 +1,10 @@
 //! Rows as values: their fields, and their conversion to composite types and domains.
 
 use datum::composite::CompositeType;
-use datum::domains::{as_check_call, check_call};
 use datum::error::sqlstate;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::domains::{as_check_call, check_call};
 
 use super::Binder;
 use super::coerce::Coercion;

@@ -4,8 +4,9 @@
 //! A subquery runs before the expression that contains it. A subquery in a branch therefore gets a condition, made of
 //! the conditions of the CASE. If the subquery cannot fail, has no side effects and can become a join, it gets none.
 
-use datum::function::Volatility;
-use datum::{Datum, Expr, Type};
+use datum::volatility::Volatility;
+use datum::{Datum, Type};
+use sql_eval::Expr;
 
 use super::scope::PendingSubquery;
 use crate::logical::{ApplyUse, Rel, volatile};

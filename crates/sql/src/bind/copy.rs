@@ -4,7 +4,8 @@ use catalog::RelationKind;
 use catalog::access::Privileges;
 use datum::charset::Encoding;
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result};
+use datum::{Error, Result};
+use sql_eval::Expr;
 
 use super::collation::column_types;
 use super::errors::{duplicate_column, missing_column};
@@ -128,7 +129,7 @@ impl Binder<'_> {
             row.push(match columns.iter().position(|c| *c == i) {
                 Some(at) if column.ty.has_domains() => {
                     let value = Expr::Column(at as u32, column.ty.ty);
-                    datum::domains::check_call(value, column.ty, false, &self.catalog.type_name(column.ty))
+                    sql_eval::domains::check_call(value, column.ty, false, &self.catalog.type_name(column.ty))
                 }
                 Some(at) => Expr::Column(at as u32, column.ty.ty),
                 None if generated(i) || (column.hidden && column.default.is_none()) => {

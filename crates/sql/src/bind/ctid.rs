@@ -2,8 +2,9 @@
 //! that a subquery has chosen. Here it is computed from the primary key: see [`datum::builtin::tid`].
 
 use catalog::{IndexKeyKind, RelationKind};
-use datum::builtin::tid::FROM_KEY;
-use datum::{Error, Expr, Result, Type, function};
+use datum::{Error, Result, Type};
+use sql_eval::builtin::tid::FROM_KEY;
+use sql_eval::{Expr, function};
 
 use super::Binder;
 use super::scope::ScopeItem;

@@ -5,8 +5,10 @@
 
 use catalog::system_tables::pg_catalog::PG_CURSORS;
 use catalog::{DescriptorId, RelationKind, layout};
-use datum::function::{self, ArgType, Comparison, Function, ReturnType, Volatility};
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::volatility::Volatility;
+use datum::{Datum, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::function::{self, ArgType, Comparison, Function, ReturnType};
 
 use super::Binder;
 use super::writable::WriteTarget;

@@ -1,8 +1,8 @@
 //! Errors that several statements report in the same words.
 
 use datum::error::sqlstate;
-use datum::function::{self, Comparison};
 use datum::{Error, Result, Type};
+use sql_eval::function::{self, Comparison};
 
 use crate::parse::ast::Pos;
 

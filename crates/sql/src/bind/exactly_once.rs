@@ -2,7 +2,8 @@
 
 use catalog::idempotency::{ONCE, OUTCOME};
 use datum::Type;
-use datum::function::{ArgType, Function, ReturnType, Volatility};
+use datum::volatility::Volatility;
+use sql_eval::function::{ArgType, Function, ReturnType};
 
 /// The function that settles an unknown commit.
 pub const COMMIT_STATUS: &str = "holdfast_commit_status";

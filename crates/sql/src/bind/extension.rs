@@ -1,7 +1,8 @@
 //! The function of the extension pg_stat_statements, which is built in.
 
-use datum::function::{ArgType, Function, ReturnType, Volatility};
+use datum::volatility::Volatility;
 use datum::{Result, Type};
+use sql_eval::function::{ArgType, Function, ReturnType};
 
 use super::Binder;
 

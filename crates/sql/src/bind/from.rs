@@ -5,8 +5,9 @@ use std::sync::Arc;
 use catalog::access::Privileges;
 use catalog::{RelationKind, SECURITY_BARRIER, SequenceDescriptor, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
 use smol_str::SmolStr;
+use sql_eval::Expr;
 
 use super::coerce::result_type;
 use super::join::join;

@@ -1,8 +1,8 @@
 //! Hypothetical-set aggregates: `rank(…) WITHIN GROUP (ORDER BY …)`, `dense_rank`, `percent_rank` and `cume_dist`.
 
-use datum::aggregate::{AggregateCall, AggregateFunction};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use sql_eval::aggregate::{AggregateCall, AggregateFunction};
 
 use super::Binder;
 use super::call::{full_name, signature};
@@ -31,7 +31,7 @@ impl Binder<'_> {
         let values = call.args.iter().map(|arg| self.expr(&arg.value)).collect::<Result<Vec<_>>>()?;
         let keys = items.iter().map(|item| self.expr(&item.expr)).collect::<Result<Vec<_>>>()?;
         if values.len() != keys.len() {
-            let types: Vec<_> = values.iter().chain(&keys).map(datum::Expr::ty).collect();
+            let types: Vec<_> = values.iter().chain(&keys).map(sql_eval::Expr::ty).collect();
             let hint = format!(
                 "To use the hypothetical-set aggregate {name}, the number of hypothetical direct arguments (here {}) must match the number of ordering columns (here {}).",
                 values.len(),

@@ -17,7 +17,8 @@ use std::sync::Arc;
 use catalog::access::Privileges;
 use catalog::{DescriptorId, IndexKeyKind, Language, RoutineDescriptor, RoutineKind};
 use datum::semantics::Semantics;
-use datum::{ColumnType, Expr, Type, routine};
+use datum::{ColumnType, Type};
+use sql_eval::{Expr, routine};
 
 use super::Binder;
 use super::routine_body::{RoutineParameters, parse_body};
@@ -95,7 +96,7 @@ impl Binder<'_> {
         texts
     }
 
-    /// `args` begin with the header of [`datum::routine`].
+    /// `args` begin with the header of [`sql_eval::routine`].
     fn inlinable_call(&self, args: &[Expr], state: &mut Inlining) -> Option<Call> {
         let (id, _, own) = routine::parts(args)?;
         let function = self.catalog.routine_by_id(DescriptorId(id))?;

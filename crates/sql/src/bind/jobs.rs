@@ -3,7 +3,8 @@
 use catalog::DescriptorId;
 use catalog::access::Privileges;
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
+use sql_eval::Expr;
 
 use super::Binder;
 use super::coerce::Coercion;

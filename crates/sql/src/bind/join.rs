@@ -1,8 +1,9 @@
 //! Joins: ON, USING and NATURAL, and which columns of both sides can be seen.
 
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result, Type};
+use datum::{Error, Result, Type};
 use smol_str::SmolStr;
+use sql_eval::Expr;
 
 use super::Binder;
 use super::coerce::common;

@@ -10,8 +10,9 @@ use catalog::ExtensionDescriptor;
 use catalog::access::Privileges;
 use datum::builtin::Builtin;
 use datum::extensions::{self, Extension};
-use datum::function::{self, ArgType, Function, Operator};
-use datum::{Expr, Result, Type};
+use datum::{Result, Type};
+use sql_eval::Expr;
+use sql_eval::function::{self, ArgType, Function, Operator};
 
 use super::Binder;
 use super::coerce::{Candidate, Choice, choose, resolve_polymorphic, result_type};

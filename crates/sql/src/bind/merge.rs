@@ -3,7 +3,8 @@
 use catalog::access::Privileges;
 use catalog::{Generated, RelationKind, TriggerEvent};
 use datum::error::sqlstate;
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
+use sql_eval::Expr;
 
 use super::row_security::{Policies, Test, refusal};
 use super::scope::{Clause, ScopeItem};

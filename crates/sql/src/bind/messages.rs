@@ -3,8 +3,9 @@
 use catalog::streams::notes::EMIT_MESSAGE;
 use datum::Type;
 use datum::builtin::Builtin;
-use datum::function::ArgType::Exact;
-use datum::function::{ArgType, Function, ReturnType, Volatility};
+use datum::volatility::Volatility;
+use sql_eval::function::ArgType::{self, Exact};
+use sql_eval::function::{Function, ReturnType};
 
 const TEXT: &[ArgType] = &[Exact(Type::Bool), Exact(Type::Text), Exact(Type::Text), Exact(Type::Bool)];
 const BYTES: &[ArgType] = &[Exact(Type::Bool), Exact(Type::Text), Exact(Type::Bytea), Exact(Type::Bool)];

@@ -83,9 +83,10 @@ use catalog::{CatalogView, DescriptorId, SchemaDescriptor, TableDescriptor};
 use coerce::Coercion;
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
 use scope::{Clause, Level, PendingSubquery};
 use smol_str::SmolStr;
+use sql_eval::Expr;
 
 use self::errors::missing_schema;
 use crate::logical::{ApplyUse, ColId, ColMeta, CteRel, Rel};
@@ -326,7 +327,7 @@ impl<'a> Binder<'a> {
     }
 
     pub(crate) fn depend(&mut self, table: &TableDescriptor) {
-        if table.id.0 < catalog::FIRST_USER_ID && !datum::released::has_relation(table.id.0) {
+        if table.id.0 < catalog::FIRST_USER_ID && !sql_eval::released::has_relation(table.id.0) {
             self.ctx.session.note_new_feature(&format!("relation {}", table.name));
         }
         if !self.depends.iter().any(|(id, _)| *id == table.id) {

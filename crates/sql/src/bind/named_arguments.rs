@@ -1,8 +1,9 @@
 //! Arguments by name for built-in functions, and VARIADIC with any array.
 
 use datum::error::sqlstate;
-use datum::function::{self, ArgType};
-use datum::{Error, Expr, Result, Type};
+use datum::{Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::function::{self, ArgType};
 
 use super::Binder;
 use super::errors::no_function;
@@ -159,6 +160,6 @@ impl Binder<'_> {
                 _ => self.resolve_unknown(arg)?,
             });
         }
-        Ok(datum::variadic::call(found, out))
+        Ok(sql_eval::variadic::call(found, out))
     }
 }

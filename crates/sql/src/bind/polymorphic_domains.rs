@@ -2,7 +2,8 @@
 //! domain, so its constraints apply to the result.
 
 use catalog::{RoutineDescriptor, RoutineType};
-use datum::{ColumnType, Expr, Type};
+use datum::{ColumnType, Type};
+use sql_eval::Expr;
 
 use super::Binder;
 
@@ -39,7 +40,7 @@ impl Binder<'_> {
     /// A result with the check of its domain, if it has one.
     pub(super) fn as_domain(&self, value: Expr, domain: Option<ColumnType>) -> Expr {
         match domain {
-            Some(to) => datum::domains::check_result(value, to, &self.catalog.type_name(to)),
+            Some(to) => sql_eval::domains::check_result(value, to, &self.catalog.type_name(to)),
             None => value,
         }
     }

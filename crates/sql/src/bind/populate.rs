@@ -2,9 +2,10 @@
 //! functions in FROM that return a composite type.
 
 use datum::error::sqlstate;
-use datum::function::{ArgType, ReturnType};
-use datum::functions::populate;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::function::{ArgType, ReturnType};
+use sql_eval::functions::populate;
 
 use super::Binder;
 use super::call::signature;
@@ -19,7 +20,7 @@ impl Binder<'_> {
     pub(super) fn populate_value(&mut self, call: &FunctionCall, pos: Pos) -> Result<Option<Expr>> {
         let Some(rows) = self.populate_call(call, &[], pos)? else { return Ok(None) };
         let ty = rows.ty();
-        match datum::function::set_function("unnest", &[ty]) {
+        match sql_eval::function::set_function("unnest", &[ty]) {
             Some(unnest) => self.set_call(unnest, vec![(rows, pos)], vec![ty], pos).map(Some),
             None => Ok(Some(rows)),
         }
@@ -103,7 +104,7 @@ impl Binder<'_> {
             return Ok(Some(call));
         }
         let to = ColumnType { ty, ..declared };
-        Ok(Some(datum::domains::check_call(call, to, false, &self.catalog.type_name(to))))
+        Ok(Some(sql_eval::domains::check_call(call, to, false, &self.catalog.type_name(to))))
     }
 
     /// A row with the columns of a definition list and the values of `base`, and the modifiers of the columns.

@@ -2,7 +2,8 @@
 
 use catalog::{IndexKeyKind, zone};
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result};
+use datum::{ColumnType, Error, Result};
+use sql_eval::Expr;
 
 use super::scope::Clause;
 use super::{Binder, missing_relation};

@@ -3,7 +3,7 @@
 //! Each subquery becomes a column of its own. Where SQL asks whether two expressions are the same, such columns must
 //! count as one.
 
-use datum::Expr;
+use sql_eval::Expr;
 
 use super::apply_out;
 use super::scope::PendingSubquery;

@@ -1,8 +1,10 @@
 //! Functions on replication slots and on positions in change streams. The session passes most of them to the publisher.
 
 use catalog::streams::Lsn;
-use datum::function::{ArgType, Function, ReturnType, ScalarFn, SetFunction, Volatility};
-use datum::{Datum, EvalContext, Result, Type};
+use datum::volatility::Volatility;
+use datum::{Datum, Result, Type};
+use sql_eval::EvalContext;
+use sql_eval::function::{ArgType, Function, ReturnType, ScalarFn, SetFunction};
 
 /// The name under which the session gets these calls. The first argument is the name of the function. The result of a
 /// set-returning one is an array of rows.

@@ -1,7 +1,8 @@
 //! The modifiers of result columns where the bound expression does not show them.
 
-use datum::functions::populate;
-use datum::{ColumnType, Datum, Expr, Result, Type, routine};
+use datum::{ColumnType, Datum, Result, Type};
+use sql_eval::functions::populate;
+use sql_eval::{Expr, routine};
 
 use super::Binder;
 use crate::logical::ColId;

@@ -4,9 +4,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use catalog::{CatalogView, RoutineDescriptor, RoutineKind};
-use datum::collation::{Collation, calls};
+use datum::collation::Collation;
 use datum::error::sqlstate;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::collation::calls;
 
 use super::Binder;
 use super::coerce::Coercion;

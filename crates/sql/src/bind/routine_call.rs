@@ -5,7 +5,8 @@ use std::sync::Arc;
 use catalog::{DescriptorId, RoutineDescriptor, RoutineKind, RoutineType, system};
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type, function, routine};
+use datum::{ColumnType, Datum, Error, Result, Type};
+use sql_eval::{Expr, function, routine};
 
 use super::Binder;
 use super::call::{CAST_HINT, full_name};
@@ -46,7 +47,7 @@ enum Callee {
 }
 
 impl RoutineApplication {
-    /// The arguments with the header of [`datum::routine`].
+    /// The arguments with the header of [`sql_eval::routine`].
     fn arguments(self) -> Vec<Expr> {
         let expected = self.columns.map_or(Datum::Null, |columns| {
             let (names, types) =

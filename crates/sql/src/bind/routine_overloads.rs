@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::{Mode, Parameter, Polymorphic, RoutineDescriptor, RoutineType};
 use datum::Type;
 use datum::builtin::range::{self, Family};
-use datum::function::ArgType;
+use sql_eval::function::ArgType;
 
 use super::coerce::common;
 use crate::parse::ast::FunctionCall;

@@ -13,8 +13,10 @@ use std::sync::Arc;
 use catalog::access::{Policy, Privileges};
 use catalog::{DescriptorId, TableDescriptor};
 use datum::error::sqlstate;
-use datum::function::{ArgType, Function, ReturnType, Volatility};
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::volatility::Volatility;
+use datum::{Datum, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::function::{ArgType, Function, ReturnType};
 
 use super::from::without_position;
 use super::scope::{Clause, Level, PendingSubquery};

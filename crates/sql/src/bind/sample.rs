@@ -7,8 +7,10 @@ use std::hash::Hasher;
 
 use catalog::RelationKind;
 use datum::error::sqlstate;
-use datum::function::{Function, ReturnType, ScalarFn, Volatility};
-use datum::{Datum, Error, EvalContext, Expr, Result, Type};
+use datum::volatility::Volatility;
+use datum::{Datum, Error, Result, Type};
+use sql_eval::function::{Function, ReturnType, ScalarFn};
+use sql_eval::{EvalContext, Expr};
 
 use super::Binder;
 use super::join::join;
@@ -81,7 +83,7 @@ const fn internal(name: &'static str, result: Type, eval: ScalarFn) -> Function 
     Function {
         name,
         oid: 0,
-        args: &[datum::function::ArgType::Any],
+        args: &[sql_eval::function::ArgType::Any],
         variadic: true,
         ret: ReturnType::Exact(result),
         strict: false,

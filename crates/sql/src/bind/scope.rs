@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use catalog::{DescriptorId, IndexKeyKind, RelationKind};
 use datum::error::sqlstate;
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
 use smol_str::SmolStr;
+use sql_eval::Expr;
 
 use super::Binder;
 use crate::logical::{ApplyUse, ColId, Rel};
@@ -227,7 +228,7 @@ pub(crate) type SetCall = (ColId, &'static str, Vec<Expr>, Type);
 /// Aggregates of a query level, collected while its expressions are bound.
 #[derive(Debug, Default)]
 pub(crate) struct Aggregates {
-    pub(crate) calls: Vec<(ColId, datum::aggregate::AggregateCall, Pos)>,
+    pub(crate) calls: Vec<(ColId, sql_eval::aggregate::AggregateCall, Pos)>,
     pub(crate) grouping: Vec<(ColId, Vec<Expr>, Pos)>,
     /// Subqueries in arguments and GROUP BY.
     pub(crate) pending: Vec<PendingSubquery>,
@@ -652,7 +653,7 @@ impl Binder<'_> {
             Expr::Row(items, Some(names)) => {
                 Some(names.iter().cloned().zip(items.iter().map(Expr::ty)).collect())
             }
-            Expr::Call { function, args, .. } if function.name == datum::routine::NAME => {
+            Expr::Call { function, args, .. } if function.name == sql_eval::routine::NAME => {
                 super::routine_call::result_fields(args)
             }
             Expr::Case { otherwise: Some(row), ty: Type::Record, .. } => self.fields_of(row),

@@ -1,8 +1,10 @@
 //! Binding in the legacy meaning ([`datum::semantics`]), and the marks of stored texts.
 
 use catalog::{CatalogView, IndexDescriptor, IndexEntries, RoutineDescriptor, TableDescriptor};
-use datum::semantics::{Semantics, corrections, legacy};
-use datum::{Expr, Result, Type, function, released};
+use datum::semantics::Semantics;
+use datum::{Result, Type};
+use sql_eval::semantics::{corrections, legacy};
+use sql_eval::{Expr, function, released};
 
 use super::Binder;
 use super::table::bind_table_expr;

@@ -1,8 +1,10 @@
 //! Set-returning functions that the binder declares, and the lookup among them and those of `datum`.
 
 use datum::error::sqlstate;
-use datum::function::{self, ArgType, ReturnType, SetFunction, Volatility};
-use datum::{Datum, Error, EvalContext, Result, Type};
+use datum::volatility::Volatility;
+use datum::{Datum, Error, Result, Type};
+use sql_eval::EvalContext;
+use sql_eval::function::{self, ArgType, ReturnType, SetFunction};
 
 use super::replication::REPLICATION_SET_FUNCTIONS;
 

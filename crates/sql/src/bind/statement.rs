@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use catalog::OnCommit;
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result, Type};
+use datum::{Error, Result, Type};
+use sql_eval::Expr;
 
 use super::table::{bind_index, bind_table_expr};
 use super::{Binder, Bound};

@@ -1,8 +1,8 @@
 //! Functions on the counters of databases and transactions, and on waits. The session evaluates them.
 
 use datum::Type;
-use datum::function::Volatility::{Stable, Volatile};
-use datum::function::{ArgType, Function, ReturnType};
+use datum::volatility::Volatility::{Stable, Volatile};
+use sql_eval::function::{ArgType, Function, ReturnType};
 
 const OID: &[ArgType] = &[ArgType::Exact(Type::Oid)];
 const PID_AND_PIDS: &[ArgType] = &[ArgType::Exact(Type::Int4), ArgType::Exact(Type::Array(&Type::Int4))];

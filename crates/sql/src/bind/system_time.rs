@@ -2,8 +2,10 @@
 
 use catalog::CatalogView;
 use datum::error::sqlstate;
-use datum::function::{ArgType, Function, ReturnType, ScalarFn, Volatility};
-use datum::{ColumnType, Datum, Error, EvalContext, Expr, Result, Type};
+use datum::volatility::Volatility;
+use datum::{ColumnType, Datum, Error, Result, Type};
+use sql_eval::function::{ArgType, Function, ReturnType, ScalarFn};
+use sql_eval::{EvalContext, Expr};
 
 use super::Binder;
 use super::coerce::Coercion;

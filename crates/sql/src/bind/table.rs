@@ -7,11 +7,12 @@ use catalog::{
     CatalogView, ColumnDescriptor, Generated, IndexDescriptor, IndexExprs, IndexKeyKind, TableDescriptor,
 };
 use datum::error::sqlstate;
-use datum::expr::NoSession;
-use datum::function::Volatility;
 use datum::semantics::Semantics;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::volatility::Volatility;
+use datum::{ColumnType, Datum, Error, Result, Type};
 use smol_str::SmolStr;
+use sql_eval::Expr;
+use sql_eval::expr::NoSession;
 
 use super::Binder;
 use super::collation::column_types;
@@ -26,8 +27,12 @@ use crate::statement::BoundText;
 
 /// Runs `f` with a new binder, for stored text.
 pub(super) fn alone<T>(catalog: &dyn CatalogView, f: impl FnOnce(&mut Binder<'_>) -> Result<T>) -> Result<T> {
-    let ctx =
-        BindContext { params: &[], settings: datum::expr::default_settings(), session: &NoSession, user: "" };
+    let ctx = BindContext {
+        params: &[],
+        settings: datum::settings::default_settings(),
+        session: &NoSession,
+        user: "",
+    };
     let mut binder = Binder::new(catalog, &ctx, Arc::from(""));
     binder.stored_text = true;
     f(&mut binder).map_err(without_position)

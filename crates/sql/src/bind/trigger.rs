@@ -4,7 +4,8 @@
 //! text has `old.*`, not a list of columns, and also covers columns that are added later.
 
 use catalog::{CatalogView, Generated, TableDescriptor};
-use datum::{ColumnType, Expr, Result, Type};
+use datum::{ColumnType, Result, Type};
+use sql_eval::Expr;
 
 use super::Binder;
 use super::collation::column_types;

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use catalog::{DescriptorId, TypeDescriptor};
-use datum::builtin::range::user::{constructor_call, constructor_parameters};
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::builtin::range::user::{constructor_call, constructor_parameters};
 
 use super::Binder;
 use super::coerce::{Coercion, can_coerce};

@@ -11,8 +11,9 @@ use catalog::{
     RoutineType, SupportFunction,
 };
 use datum::error::sqlstate;
-use datum::function::Volatility;
-use datum::{Datum, Error, Expr, Result, Type, routine};
+use datum::volatility::Volatility;
+use datum::{Datum, Error, Result, Type};
+use sql_eval::{Expr, routine};
 
 use super::Binder;
 use super::coerce::{Candidate, Choice, choose};

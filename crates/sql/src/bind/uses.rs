@@ -4,8 +4,10 @@
 
 use catalog::access::{Privileges, Rights};
 use catalog::{ColumnId, DescriptorId, SECURITY_INVOKER, TableDescriptor};
-use datum::function::{ArgType, Function, ReturnType, Volatility};
-use datum::{Expr, Result, Type};
+use datum::volatility::Volatility;
+use datum::{Result, Type};
+use sql_eval::Expr;
+use sql_eval::function::{ArgType, Function, ReturnType};
 
 use super::Binder;
 use super::set_functions::set_functions;
@@ -156,7 +158,7 @@ fn functions_in(expr: &Expr, out: &mut Vec<(u32, &'static str)>) {
     expr.walk(&mut |part| {
         // The privilege on a user's function is checked at each call.
         if let Expr::Call { function, .. } | Expr::AnyAll { function, .. } = part
-            && function.name != datum::routine::NAME
+            && function.name != sql_eval::routine::NAME
         {
             out.push((function.oid, function.name));
         }

@@ -6,7 +6,8 @@
 use std::borrow::Cow;
 
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
+use sql_eval::Expr;
 
 use super::Binder;
 use super::coerce::{Coercion, can_coerce};

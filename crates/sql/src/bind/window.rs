@@ -1,8 +1,8 @@
 //! Calls of window functions, and definitions of windows and frames.
 
 use datum::error::sqlstate;
-use datum::function;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
+use sql_eval::{Expr, function};
 
 use super::Binder;
 use super::call::signature;

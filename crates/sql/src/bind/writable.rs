@@ -12,8 +12,9 @@ use catalog::{
     TableDescriptor, TriggerEvent, TriggerMode, TriggerTiming,
 };
 use datum::error::sqlstate;
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
 use smol_str::SmolStr;
+use sql_eval::Expr;
 
 use super::errors::system_catalog;
 use super::row_security::Policies;

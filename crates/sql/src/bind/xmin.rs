@@ -7,9 +7,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use catalog::{RelationKind, TableDescriptor, XMIN};
-use datum::builtin::xid8::{CATALOG_XMIN, WRITTEN_XMIN};
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result, Type, function};
+use datum::{Error, Result, Type};
+use sql_eval::builtin::xid8::{CATALOG_XMIN, WRITTEN_XMIN};
+use sql_eval::{Expr, function};
 
 use super::Binder;
 use super::scope::{ScopeItem, ambiguous};

@@ -1,9 +1,10 @@
 //! Bound expressions as text that binds to the same again: every cast is written, every operator in parentheses.
 
-use datum::collation::calls;
-use datum::deparse::constant;
-use datum::operand::OperandCase;
-use datum::{Datum, Expr, Type};
+use datum::{Datum, Type};
+use sql_eval::Expr;
+use sql_eval::collation::calls;
+use sql_eval::deparse::constant;
+use sql_eval::operand::OperandCase;
 
 use super::{quote_identifier, quote_string};
 use crate::stack::with_stack;
@@ -30,8 +31,8 @@ pub fn expression(expr: &Expr, names: Names<'_>) -> String {
 pub fn explained(expr: &Expr, names: Names<'_>) -> String {
     let mut text = expression(expr, names);
     expr.walk(&mut |part| {
-        if let (Some(id), Expr::Call { function, args, .. }) = (datum::routine::called(part), part) {
-            let name = quote_identifier(datum::routine::shown(function.name, args).0);
+        if let (Some(id), Expr::Call { function, args, .. }) = (sql_eval::routine::called(part), part) {
+            let name = quote_identifier(sql_eval::routine::shown(function.name, args).0);
             text = text.replace(&crate::stored_routine_name(catalog::DescriptorId(id)), &name);
         }
     });
@@ -87,7 +88,7 @@ impl Show<'_> {
         let text = match (value, ty) {
             (Datum::Oid(oid), object) if object.is_object() => {
                 let name =
-                    (self.names.object)(ty, *oid).or_else(|| datum::search::config::object_name(ty, *oid));
+                    (self.names.object)(ty, *oid).or_else(|| datum::search::names::object_name(ty, *oid));
                 let name = name.unwrap_or_else(|| oid.to_string());
                 format!("{}::{ty}", quote_string(&name))
             }
@@ -129,7 +130,7 @@ impl Show<'_> {
     }
 
     fn show_here(&mut self, expr: &Expr, implicit: bool) {
-        if let Some(cast) = datum::semantics::legacy::written_cast(expr) {
+        if let Some(cast) = sql_eval::semantics::legacy::written_cast(expr) {
             return self.show(&cast, implicit);
         }
         if let Some(written) = calls::as_written(expr) {
@@ -149,7 +150,7 @@ impl Show<'_> {
             self.show(operand, implicit);
             return self.push(&after);
         }
-        if let Some(check) = datum::domains::as_check_call(expr) {
+        if let Some(check) = sql_eval::domains::as_check_call(expr) {
             if check.to.named_domain().is_none() || !(check.explicit || implicit) {
                 return self.show(check.value, implicit);
             }
@@ -165,12 +166,12 @@ impl Show<'_> {
             }
             Expr::Param(i, _) => self.push(&format!("${}", i + 1)),
             Expr::Register(i, _) => self.push(&format!("${i}")),
-            Expr::Call { function, args, .. } if function.name == datum::routine::NAME => {
-                let (id, _, args) = datum::routine::parts(args).unwrap_or_default();
+            Expr::Call { function, args, .. } if function.name == sql_eval::routine::NAME => {
+                let (id, _, args) = sql_eval::routine::parts(args).unwrap_or_default();
                 self.call(&crate::stored_routine_name(catalog::DescriptorId(id)), args);
             }
-            Expr::Call { .. } if datum::variadic::parts(expr).is_some() => {
-                let Some((name, first, array)) = datum::variadic::parts(expr) else { return };
+            Expr::Call { .. } if sql_eval::variadic::parts(expr).is_some() => {
+                let Some((name, first, array)) = sql_eval::variadic::parts(expr) else { return };
                 self.push(&format!("{}(", quote_identifier(name)));
                 self.list(first);
                 self.push(if first.is_empty() { "VARIADIC " } else { ", VARIADIC " });

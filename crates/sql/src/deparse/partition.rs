@@ -1,7 +1,8 @@
 //! The key of a partitioned table, and the bound of a partition, as PostgreSQL shows them.
 
 use catalog::{IndexKey, IndexKeyKind, PartitionBound, PartitionValues, RangeEnd, TableDescriptor};
-use datum::{ColumnType, Datum, Expr, FormatSettings, Type};
+use datum::{ColumnType, Datum, FormatSettings, Type};
+use sql_eval::Expr;
 
 use super::{Names, Style, collate_clause, expression, index_key, quote_string};
 

@@ -634,7 +634,7 @@ impl<'a> Printer<'a> {
                     return self.push(")");
                 }
             }
-            (datum::builtin::range::user::CONSTRUCTOR, [first, rest @ ..]) => {
+            (sql_eval::builtin::range::user::CONSTRUCTOR, [first, rest @ ..]) => {
                 if let ExprKind::Cast(_, ty) = &first.value.kind {
                     self.type_name(ty);
                     self.push("(");

@@ -6,8 +6,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use catalog::{DescriptorId, IndexKeyKind, TableDescriptor};
-use datum::aggregate::AggregateCall;
-use datum::{Expr, Type};
+use datum::Type;
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
 
 use crate::deparse::{Names, direction, explained, quote_identifier};
 use crate::plan::*;
@@ -407,12 +408,12 @@ impl<'p> Shape<'p> {
     ) -> ExplainNode<'p> {
         let mut shown = self.shown(plan, "Function Scan");
         let names: Vec<&str> =
-            calls.iter().map(|(name, args, _)| datum::routine::shown(name, args).0).collect();
+            calls.iter().map(|(name, args, _)| sql_eval::routine::shown(name, args).0).collect();
         shown.title = format!("Function Scan on {}", names.join(", "));
         shown.facts.push(("Function Name", names.join(", ")));
         if self.verbose {
             let calls = calls.iter().map(|(name, args, _)| {
-                let (name, args) = datum::routine::shown(name, args);
+                let (name, args) = sql_eval::routine::shown(name, args);
                 format!(
                     "{name}({})",
                     args.iter().map(|arg| self.over(arg, &[])).collect::<Vec<_>>().join(", ")

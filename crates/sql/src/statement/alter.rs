@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use catalog::TableDescriptor;
-use datum::{ColumnType, Expr};
+use datum::ColumnType;
+use sql_eval::Expr;
 
 use super::{BoundText, ColumnSpec, ConstraintSpec, NameChange, SequenceOptions};
 

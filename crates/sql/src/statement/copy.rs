@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use catalog::TableDescriptor;
-use datum::Expr;
+use sql_eval::Expr;
 
 use crate::plan::Query;
 

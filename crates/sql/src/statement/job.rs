@@ -3,7 +3,8 @@
 use std::ops::Range;
 
 use catalog::DescriptorId;
-use datum::{Expr, Type};
+use datum::Type;
+use sql_eval::Expr;
 pub use sql_parser::clause::{Argument, Control, IfExists, JobCommand, TableTarget, Targets};
 
 /// One of these statements. It runs outside of any transaction, so the names of backups are looked up when it runs.

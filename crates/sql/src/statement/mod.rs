@@ -37,7 +37,8 @@ pub use trigger::*;
 use std::sync::Arc;
 
 use catalog::{DescriptorId, IndexId, SequenceDescriptor, TableDescriptor, TypeDescriptor};
-use datum::{Expr, Type};
+use datum::Type;
+use sql_eval::Expr;
 
 use crate::plan::{LockWaitPolicy, Query};
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use catalog::RoutineDescriptor;
-use datum::{ColumnType, Expr, Type};
+use datum::{ColumnType, Type};
+use sql_eval::Expr;
 
 use super::NewName;
 
@@ -25,7 +26,7 @@ pub struct CreateRoutine {
 pub struct Call {
     /// The procedure.
     pub routine: Arc<RoutineDescriptor>,
-    /// One argument for each parameter, after the header of [`datum::routine`].
+    /// One argument for each parameter, after the header of [`sql_eval::routine`].
     pub args: Vec<Expr>,
     /// Its OUT and INOUT parameters, if it has any.
     pub columns: Option<Vec<(String, ColumnType)>>,

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use catalog::*;
-use datum::expr::TestSession;
 use datum::{Datum, Error, FormatSettings, Result, Type};
 use sql::statement::*;
 use sql::{BindContext, Statement, SystemTime, compile, parse};
+use sql_eval::expr::TestSession;
 
 /// Tables, sequences and schemas in memory.
 pub struct TestCatalog {

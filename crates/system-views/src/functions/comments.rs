@@ -45,7 +45,7 @@ fn col_description(call: &CatalogCall<'_>) -> Result<Datum> {
 fn obj_description(call: &CatalogCall<'_>) -> Result<Datum> {
     Ok(match call.args.get(1).and_then(Datum::as_str) {
         Some("pg_ts_config") => optional(
-            datum::search::config::Config::with_oid(call.id().0).ok().map(crate::text_search::description),
+            sql_eval::search::config::Config::with_oid(call.id().0).ok().map(crate::text_search::description),
         ),
         class => optional(description(call.snapshot(), call.id(), class)),
     })

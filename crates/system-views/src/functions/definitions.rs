@@ -144,11 +144,11 @@ fn function_arguments(proc: &Proc) -> String {
     let mut out = argument_list(proc);
     for (name, ret) in proc.columns {
         let ty = match ret {
-            datum::function::ReturnType::Exact(ty) => ty.to_string(),
-            datum::function::ReturnType::AnyElement => "anyelement".to_owned(),
-            datum::function::ReturnType::AnyArray => "anyarray".to_owned(),
-            datum::function::ReturnType::AnyRange => "anyrange".to_owned(),
-            datum::function::ReturnType::AnyMultirange => "anymultirange".to_owned(),
+            sql_eval::function::ReturnType::Exact(ty) => ty.to_string(),
+            sql_eval::function::ReturnType::AnyElement => "anyelement".to_owned(),
+            sql_eval::function::ReturnType::AnyArray => "anyarray".to_owned(),
+            sql_eval::function::ReturnType::AnyRange => "anyrange".to_owned(),
+            sql_eval::function::ReturnType::AnyMultirange => "anymultirange".to_owned(),
         };
         if !out.is_empty() {
             out.push_str(", ");

@@ -57,7 +57,7 @@ pub struct CatalogCall<'a> {
     /// The name of the current user.
     pub user: &'a str,
     /// The session, for settings and times.
-    pub session: &'a dyn datum::expr::Session,
+    pub session: &'a dyn sql_eval::expr::Session,
 }
 
 impl<'a> CatalogCall<'a> {

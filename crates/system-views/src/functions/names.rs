@@ -160,7 +160,7 @@ fn database_version(call: &CatalogCall<'_>, id: DescriptorId) -> Datum {
 
 fn text_search_object(call: &CatalogCall<'_>, ty: Type) -> Result<Datum> {
     let [text] = call.args()?;
-    let found = text.as_str().and_then(|text| datum::search::config::object_oid(ty, text));
+    let found = text.as_str().and_then(|text| datum::search::names::object_oid(ty, text));
     Ok(found.transpose()?.map_or(Datum::Null, Datum::Oid))
 }
 
@@ -421,9 +421,9 @@ fn operator(text: &str) -> Option<u32> {
         Some((symbol, args)) => {
             let [left, right] = *types_of(args)?.as_slice() else { return None };
             let (left, right) = (Type::from_oid(left), Type::from_oid(right)?);
-            datum::function::operator(symbol, left, right).map(|o| o.oid)
+            sql_eval::function::operator(symbol, left, right).map(|o| o.oid)
         }
-        None => match datum::function::operators(text) {
+        None => match sql_eval::function::operators(text) {
             [only] => Some(only.oid),
             _ => None,
         },
@@ -476,7 +476,7 @@ pub(super) fn object_name(catalog: &SessionCatalog, ty: Type, id: DescriptorId) 
         Type::RegProcedure => proc_by_oid(id.0)
             .map(|p| format!("{}({})", quote_identifier(p.name), argument_list(p).replace(", ", ","))),
         Type::RegOper | Type::RegOperator => {
-            let found = datum::function::all_operators().iter().find(|o| o.oid == id.0);
+            let found = sql_eval::function::all_operators().iter().find(|o| o.oid == id.0);
             found.map(|o| {
                 if ty == Type::RegOper {
                     return format!("pg_catalog.{}", o.symbol);
@@ -491,7 +491,7 @@ pub(super) fn object_name(catalog: &SessionCatalog, ty: Type, id: DescriptorId) 
                 }
             })
         }
-        Type::RegConfig | Type::RegDictionary => datum::search::config::object_name(ty, id.0),
+        Type::RegConfig | Type::RegDictionary => datum::search::names::object_name(ty, id.0),
         Type::RegCollation => catalog.collation_name(id),
         _ => None,
     };

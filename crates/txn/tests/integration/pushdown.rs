@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use base::{Key, Span};
 use bytes::Bytes;
-use datum::expr::Expr;
-use datum::program::{OnRow, Output};
 use datum::row::{KeyColumn, RowLayout, ValueColumn};
-use datum::{Datum, Program, RowUpdate, Type, function};
+use datum::{Datum, Type};
 use proto::{BoxFuture, KvError, KvSender, Request, Response, ScanRows};
 use range::{LocalKv, ManualClock};
+use sql_eval::expr::Expr;
+use sql_eval::program::{OnRow, Output};
+use sql_eval::{Program, RowUpdate, function};
 use txn::{Coordinator, Error, ScanOptions, Settings, TxnOptions, UpdateOptions};
 
 use crate::support;

@@ -8,14 +8,14 @@
 //!   polygon  count (4 bytes) · points          path  closed (1 byte) · count · points
 //! ```
 
-pub mod functions;
+pub mod measures;
 mod text;
 
-use self::functions::convert;
+use self::measures::convert;
 use super::{Builtin, Cast, Definition, at_end, bad_binary, damaged, facts, send_as_stored, take};
+use crate::answer::Answer;
 use crate::cast::CastContext::{self, Assignment, Explicit};
 use crate::error::{Error, Result};
-use crate::functions::Answer;
 use crate::types::TypeFacts;
 use crate::{Datum, Type};
 
@@ -66,14 +66,14 @@ const fn cast(from: Builtin, to: Builtin, context: CastContext) -> Cast {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) struct Point {
-    x: f64,
-    y: f64,
+pub struct Point {
+    pub x: f64,
+    pub y: f64,
 }
 
 /// A value of any of the types.
 #[derive(Clone)]
-pub(crate) enum Shape {
+pub enum Shape {
     Point(Point),
     Segment(Point, Point),
     /// The upper right and the lower left corner.
@@ -93,7 +93,7 @@ impl Answer for Shape {
 }
 
 /// The value of an argument.
-pub(crate) fn shape(value: &Datum) -> Result<Shape> {
+pub fn shape(value: &Datum) -> Result<Shape> {
     match value {
         Datum::Packed(ty, bytes) => Shape::read(*ty, bytes).map_err(|_| damaged()),
         _ => Err(Error::internal("an argument is not of a geometric type")),
@@ -101,10 +101,10 @@ pub(crate) fn shape(value: &Datum) -> Result<Shape> {
 }
 
 /// Numbers that differ by at most this much count as equal.
-const EPSILON: f64 = 1e-6;
+pub const EPSILON: f64 = 1e-6;
 
 /// The box with two opposite corners. NaN is greater than all numbers.
-fn box_of(a: Point, b: Point) -> Shape {
+pub fn box_of(a: Point, b: Point) -> Shape {
     let sorted = |a: f64, b: f64| if crate::value::compare_f64(a, b).is_lt() { (b, a) } else { (a, b) };
     let (x, y) = (sorted(a.x, b.x), sorted(a.y, b.y));
     Shape::Box(Point { x: x.0, y: y.0 }, Point { x: x.1, y: y.1 })

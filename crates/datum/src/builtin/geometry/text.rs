@@ -88,7 +88,7 @@ impl Reader<'_> {
     fn line(&mut self) -> Result<Shape> {
         if !self.eat('{') {
             let (a, b) = self.pair()?;
-            return super::functions::line_through(a, b, sqlstate::INVALID_TEXT_REPRESENTATION);
+            return super::measures::line_through(a, b, sqlstate::INVALID_TEXT_REPRESENTATION);
         }
         let mut factors = [0.0; 3];
         for (factor, after) in factors.iter_mut().zip([',', ',', '}']) {

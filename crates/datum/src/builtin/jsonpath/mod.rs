@@ -1,14 +1,10 @@
-//! jsonpath: the SQL/JSON path language, and the functions that apply it to jsonb.
+//! jsonpath: the SQL/JSON path language.
 //!
 //! The stored bytes are the text in its normal form, as the output function shows it.
 
-mod compare;
-mod eval;
-pub mod functions;
 mod lexer;
 mod parse;
 mod print;
-pub(crate) mod terms;
 
 use smol_str::SmolStr;
 
@@ -40,18 +36,18 @@ fn normal_form(text: &str) -> Result<Vec<u8>> {
     Ok(print::print(&parse::parse(text)?))
 }
 
-fn read(bytes: &[u8]) -> Result<Path> {
+pub fn read(bytes: &[u8]) -> Result<Path> {
     parse::parse(std::str::from_utf8(bytes).map_err(|_| damaged())?)
 }
 
 /// A parsed path.
-struct Path {
-    strict: bool,
-    root: Node,
+pub struct Path {
+    pub strict: bool,
+    pub root: Node,
 }
 
 /// An expression, which gives a sequence of items, or a predicate.
-enum Node {
+pub enum Node {
     Literal(Jsonb),
     /// `$`
     Root,
@@ -72,7 +68,7 @@ enum Node {
     LikeRegex(Box<Node>, SmolStr, String),
 }
 
-enum Step {
+pub enum Step {
     Key(SmolStr),
     /// `.*`
     AnyKey,
@@ -87,10 +83,10 @@ enum Step {
     Method(&'static str, Option<SmolStr>),
 }
 
-const LAST_LEVEL: u32 = u32::MAX;
+pub const LAST_LEVEL: u32 = u32::MAX;
 
 /// How strongly an operator binds.
-fn priority(symbol: &str) -> u8 {
+pub fn priority(symbol: &str) -> u8 {
     match symbol {
         "||" => 0,
         "&&" => 1,
@@ -100,7 +96,7 @@ fn priority(symbol: &str) -> u8 {
     }
 }
 
-const COMPARISON: u8 = 2;
+pub const COMPARISON: u8 = 2;
 
 impl Node {
     fn is_predicate(&self) -> bool {
@@ -113,7 +109,7 @@ impl Node {
 }
 
 /// The flags of `like_regex`, which are XQuery's, as those of PostgreSQL's regular expressions.
-fn regex_flags(flags: &str) -> String {
+pub fn regex_flags(flags: &str) -> String {
     let mode = match (flags.contains('s'), flags.contains('m')) {
         _ if flags.contains('q') => 'q',
         (true, true) => 'w',

@@ -5,9 +5,9 @@ use smol_str::SmolStr;
 use super::lexer::{self, Token, syntax_error};
 use super::{COMPARISON, LAST_LEVEL, Node, Path, Step, priority, regex_flags};
 use crate::error::{Error, Result, sqlstate};
-use crate::expr::with_stack;
-use crate::functions::regexp_engine;
 use crate::json::Jsonb;
+use crate::regexp_engine;
+use crate::stack::with_stack;
 use crate::text::invalid_syntax;
 
 /// Most operators and steps in a path. All code that walks a path recurses, `drop` included.

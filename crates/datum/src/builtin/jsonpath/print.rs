@@ -1,8 +1,8 @@
 //! The normal form of a path. Parsing it gives the same path.
 
 use super::{LAST_LEVEL, Node, Path, Step, priority};
-use crate::expr::with_stack;
 use crate::json::{Jsonb, write_string};
+use crate::stack::with_stack;
 
 /// The text of a path.
 pub(super) fn print(path: &Path) -> Vec<u8> {

@@ -12,14 +12,13 @@
 //! The values of [`user`] types are always [`Order::Keyed`]. Their key begins with the OID of the subtype (4 bytes, big
 //! endian). They have a rest only if keys lose a part of the subtype's values.
 
-pub mod functions;
 mod text;
 pub mod user;
 
 use super::{Builtin, Cast, Definition, Order, damaged, facts, keyed, split_keyed, take};
+use crate::answer::Answer;
 use crate::cast::CastContext;
-use crate::error::{Error, Result, sqlstate};
-use crate::functions::{Answer, out_of_range};
+use crate::error::{Error, Result, out_of_range, sqlstate};
 use crate::types::TypeFacts;
 use crate::{Datum, Type, codec, datetime, key};
 
@@ -135,33 +134,33 @@ pub fn is_multirange(ty: Type) -> bool {
 
 /// What a value knows of its type.
 #[derive(Clone, Copy)]
-struct Shape {
+pub struct Shape {
     tag: Builtin,
     element: Type,
 }
 
 impl Shape {
-    fn built_in(tag: Builtin) -> Result<Shape> {
+    pub fn built_in(tag: Builtin) -> Result<Shape> {
         let family = family(Type::Builtin(tag)).ok_or_else(|| Error::internal("a value is no range"))?;
         Ok(Shape { tag, element: family.element })
     }
 
-    fn is_range(self) -> bool {
+    pub fn is_range(self) -> bool {
         TAGS.iter().any(|(range, _)| *range == self.tag)
     }
 
-    fn range(self) -> Shape {
+    pub fn range(self) -> Shape {
         TAGS.iter().find(|tags| tags.1 == self.tag).map_or(self, |tags| Shape { tag: tags.0, ..self })
     }
 
-    fn multirange(self) -> Shape {
+    pub fn multirange(self) -> Shape {
         TAGS.iter().find(|tags| tags.0 == self.tag).map_or(self, |tags| Shape { tag: tags.1, ..self })
     }
 }
 
 /// A position between values. `[1` and `1)` are the cut before 1; `(1` and `1]` are the cut after it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Cut {
+pub enum Cut {
     First,
     /// A value, and whether the cut is after it.
     At(Datum, bool),
@@ -170,15 +169,15 @@ enum Cut {
 
 /// The values between two cuts. It is not empty.
 #[derive(Clone)]
-struct Span {
-    lower: Cut,
-    upper: Cut,
+pub struct Span {
+    pub lower: Cut,
+    pub upper: Cut,
 }
 
 /// A range or a multirange.
-pub(crate) struct Spans {
-    shape: Shape,
-    list: Vec<Span>,
+pub struct Spans {
+    pub shape: Shape,
+    pub list: Vec<Span>,
 }
 
 impl Answer for Spans {
@@ -188,7 +187,7 @@ impl Answer for Spans {
 }
 
 /// The value of an argument.
-pub(crate) fn spans(value: &Datum) -> Result<Spans> {
+pub fn spans(value: &Datum) -> Result<Spans> {
     match value {
         Datum::Packed(ty, bytes) => Spans::read(*ty, bytes),
         _ => Err(Error::internal("an argument is no range")),
@@ -196,7 +195,7 @@ pub(crate) fn spans(value: &Datum) -> Result<Spans> {
 }
 
 /// The values of the lowest and the highest bound of a range or multirange, where it has them. `None` if it is empty.
-pub(crate) fn bounds(value: &Datum) -> Result<Option<(Option<Datum>, Option<Datum>)>> {
+pub fn bounds(value: &Datum) -> Result<Option<(Option<Datum>, Option<Datum>)>> {
     let all = spans(value)?;
     Ok(all.lower().zip(all.upper()).map(|(lower, upper)| (lower.value().cloned(), upper.value().cloned())))
 }
@@ -222,7 +221,7 @@ pub fn keys_within(tag: Builtin, operand: &Datum, is_element: bool) -> Result<Op
 }
 
 impl Cut {
-    fn value(&self) -> Option<&Datum> {
+    pub fn value(&self) -> Option<&Datum> {
         if let Cut::At(value, _) = self { Some(value) } else { None }
     }
 
@@ -246,7 +245,7 @@ impl Cut {
 
 impl Span {
     /// The span between two bounds, each with whether it is inclusive. NULL is no bound. `None` if it is empty.
-    fn new(shape: Shape, lower: (Datum, bool), upper: (Datum, bool)) -> Result<Option<Span>> {
+    pub fn new(shape: Shape, lower: (Datum, bool), upper: (Datum, bool)) -> Result<Option<Span>> {
         if !lower.0.is_null() && !upper.0.is_null() && lower.0 > upper.0 {
             return Err(data_exception("range lower bound must be less than or equal to range upper bound"));
         }
@@ -259,14 +258,14 @@ impl Span {
         Ok(Span::between(&lower.canonical()?, &upper.canonical()?))
     }
 
-    fn between(lower: &Cut, upper: &Cut) -> Option<Span> {
+    pub fn between(lower: &Cut, upper: &Cut) -> Option<Span> {
         (lower < upper).then(|| Span { lower: lower.clone(), upper: upper.clone() })
     }
 }
 
 impl Spans {
     /// The union of spans in any order.
-    fn new(shape: Shape, mut spans: Vec<Span>) -> Spans {
+    pub fn new(shape: Shape, mut spans: Vec<Span>) -> Spans {
         spans.sort_by(|a, b| a.lower.cmp(&b.lower));
         let mut list: Vec<Span> = Vec::with_capacity(spans.len());
         for span in spans {
@@ -282,15 +281,15 @@ impl Spans {
         Spans { shape, list }
     }
 
-    fn as_multirange(self) -> Spans {
+    pub fn as_multirange(self) -> Spans {
         Spans { shape: self.shape.multirange(), ..self }
     }
 
-    fn lower(&self) -> Option<&Cut> {
+    pub fn lower(&self) -> Option<&Cut> {
         self.list.first().map(|span| &span.lower)
     }
 
-    fn upper(&self) -> Option<&Cut> {
+    pub fn upper(&self) -> Option<&Cut> {
         self.list.last().map(|span| &span.upper)
     }
 
@@ -347,6 +346,6 @@ impl Spans {
     }
 }
 
-fn data_exception(message: &str) -> Error {
+pub fn data_exception(message: &str) -> Error {
     Error::new(sqlstate::DATA_EXCEPTION, message)
 }

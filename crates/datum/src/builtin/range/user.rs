@@ -9,16 +9,10 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
 
-use super::{Shape, functions, text};
-use crate::builtin::{Builtin, Part};
-use crate::error::{Error, Result};
-use crate::expr::{EvalContext, Expr};
-use crate::function::ArgType::{AnyElement, AnyMultirange, AnyRange, Exact};
-use crate::function::Volatility::Immutable;
-use crate::function::{self, ReturnType};
-use crate::functions::registry::Code::Typed;
-use crate::functions::registry::f;
-use crate::functions::{Answer, arity};
+use super::{Shape, text};
+use crate::answer::Answer;
+use crate::builtin::Builtin;
+use crate::error::Result;
 use crate::settings::FormatSettings;
 use crate::types::TypeFacts;
 use crate::{Datum, Type, extensions, key};
@@ -51,7 +45,7 @@ pub struct RangeDefinition {
 
 /// A user's range or multirange type. It lives as long as the process, and equals other versions of the same type.
 pub struct RangeType {
-    definition: RangeDefinition,
+    pub definition: RangeDefinition,
     partner: OnceLock<Type>,
     facts: OnceLock<TypeFacts>,
 }
@@ -95,7 +89,7 @@ impl RangeType {
         if self.definition.is_multirange { Builtin::UserMultirange } else { Builtin::UserRange }
     }
 
-    fn shape(&self) -> Shape {
+    pub fn shape(&self) -> Shape {
         Shape { tag: self.tag(), element: self.definition.subtype }
     }
 
@@ -122,52 +116,6 @@ impl RangeType {
             ..self.tag().definition().facts
         })
     }
-}
-
-/// The function behind the constructors. Its first argument is a NULL of the type that it makes. Stored expressions
-/// have this form, which no other function can hide.
-pub const CONSTRUCTOR: &str = "range_of_type";
-
-#[rustfmt::skip]
-pub(in crate::builtin) static PART: Part = Part {
-    functions: &[
-        f(CONSTRUCTOR, 12_902, &[AnyRange, AnyElement, AnyElement], false, ReturnType::AnyRange, false, Immutable, Typed(construct), None, None),
-        f(CONSTRUCTOR, 12_903, &[AnyRange, AnyElement, AnyElement, Exact(Type::Text)], false, ReturnType::AnyRange, false, Immutable, Typed(construct), None, None),
-        f(CONSTRUCTOR, 12_904, &[AnyMultirange, AnyRange], true, ReturnType::AnyMultirange, false, Immutable, Typed(construct), None, None),
-    ],
-    operators: &[],
-    sets: &[],
-    aggregates: &[],
-};
-
-fn construct(args: &[Datum], types: &[Type], _: &EvalContext<'_>) -> Result<Datum> {
-    let (Some((_, args)), Some(ty)) = (args.split_first(), types.first()) else {
-        return Err(arity(CONSTRUCTOR));
-    };
-    let shape = match ty {
-        Type::Range(found) => found.shape(),
-        Type::Builtin(tag) => Shape::built_in(*tag)?,
-        _ => return Err(Error::internal("a constructor has no range type")),
-    };
-    functions::make(shape, args)
-}
-
-/// The types of the parameters of a type's constructor with so many arguments, if there is one.
-pub fn constructor_parameters(ty: &RangeType, count: usize) -> Option<Vec<Type>> {
-    let subtype = ty.definition.subtype;
-    match count {
-        _ if ty.definition.is_multirange => Some(vec![ty.partner(); count]),
-        2 => Some(vec![subtype, subtype]),
-        3 => Some(vec![subtype, subtype, Type::Text]),
-        _ => None,
-    }
-}
-
-/// The call of a type's constructor. The arguments have the types of [`constructor_parameters`].
-pub fn constructor_call(ty: Type, mut args: Vec<Expr>) -> Option<Expr> {
-    args.insert(0, Expr::Const(Datum::Null, ty));
-    let types: Vec<Type> = args.iter().map(Expr::ty).collect();
-    Some(Expr::Call { function: function::function(CONSTRUCTOR, &types)?, args, ty })
 }
 
 impl fmt::Debug for RangeType {

@@ -12,7 +12,7 @@ fn bad(message: impl Into<String>) -> Error {
 }
 
 /// The value, and its offset in seconds east of UTC if the template has one.
-pub(crate) fn read_standard(text: &str, template: &str) -> Result<(Datum, Option<i32>)> {
+pub fn read_standard(text: &str, template: &str) -> Result<(Datum, Option<i32>)> {
     for node in template.split('"').step_by(2).flat_map(parse_format) {
         match node {
             Node::Text(c) | Node::Separator(c) if !"-./,':;".contains(c) => {

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use base::{Key, Span};
 use bytes::Bytes;
-use datum::program::ProgramRunner;
-use datum::{Batch, Program, Result};
+use datum::{Batch, Result};
+use sql_eval::Program;
+use sql_eval::program::ProgramRunner;
 use txn::ScanOptions;
 
 use crate::operators::{BATCH_ROWS, Cx};

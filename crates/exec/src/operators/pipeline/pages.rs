@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use base::Span;
 use base::memory::Reservation;
-use datum::program::{JoinCounts, Joins, Output};
-use datum::{Batch, Program, Result};
+use datum::{Batch, Result};
 use proto::ScanRows;
+use sql_eval::Program;
+use sql_eval::program::{JoinCounts, Joins, Output};
 use txn::{ScanOptions, ScanStream};
 
 use super::heavy::{GatewayRun, is_near};

@@ -1,10 +1,13 @@
 //! [`Strategy`]: what a statement does with a row that has changed since its snapshot. That depends on its plan.
 
-use datum::builtin::{Builtin, tid};
-use datum::function::{Comparison, Volatility};
-use datum::{Expr, Type};
+use datum::Type;
+use datum::builtin::Builtin;
+use datum::volatility::Volatility;
 use proto::LockStrength;
 use sql::plan::{ApplyKind, JoinKind, Plan, PlanKind, Scan};
+use sql_eval::Expr;
+use sql_eval::builtin::tid;
+use sql_eval::function::Comparison;
 
 use super::{LockedTable, Purpose};
 
@@ -211,8 +214,8 @@ fn equated(condition: &Expr) -> Vec<&Expr> {
 /// Whether a node may give other rows if it runs again at the same snapshot.
 fn may_vary(node: &Plan) -> bool {
     let has_unstable_source = match &node.kind {
-        PlanKind::FunctionScan { calls, .. } => calls.iter().any(|call| call.0 == datum::routine::NAME),
-        PlanKind::ProjectSet { calls, .. } => calls.iter().any(|call| call.0 == datum::routine::NAME),
+        PlanKind::FunctionScan { calls, .. } => calls.iter().any(|call| call.0 == sql_eval::routine::NAME),
+        PlanKind::ProjectSet { calls, .. } => calls.iter().any(|call| call.0 == sql_eval::routine::NAME),
         other => matches!(other, PlanKind::VirtualScan(..)),
     };
     has_unstable_source || expressions(node).iter().any(|expr| expr.volatility() == Volatility::Volatile)

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use base::Key;
 use base::map::HashMap;
 use bytes::Bytes;
-use datum::{Batch, Datum, Expr, Result};
+use datum::{Batch, Datum, Result};
 use sql::plan::Scan;
+use sql_eval::Expr;
 
 use crate::dml::RowWriter;
 use crate::operators::filter::filter_batch;

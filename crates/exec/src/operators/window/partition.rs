@@ -9,9 +9,9 @@
 
 use std::ops::Range;
 
-use datum::window::{Frame, FrameBound, FrameExclude, FrameUnit, RangeLimit, row_offset};
 use datum::{Datum, Error, Result};
 use sql::plan::SortKey;
+use sql_eval::window::{Frame, FrameBound, FrameExclude, FrameUnit, RangeLimit, row_offset};
 
 use crate::operators::Cx;
 use crate::operators::kept_rows::{KeptRows, PageCache};

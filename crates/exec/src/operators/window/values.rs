@@ -2,10 +2,11 @@
 
 use std::ops::Range;
 
-use datum::aggregate::{Accumulator, AggregateCall};
-use datum::window::{WindowKind, ntile};
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
 use sql::plan::{WindowCall, WindowFunctionKind};
+use sql_eval::Expr;
+use sql_eval::aggregate::{Accumulator, AggregateCall};
+use sql_eval::window::{WindowKind, ntile};
 
 use super::partition::{MovingFrame, Partition};
 use crate::operators::{Cx, eval_row};
@@ -31,7 +32,7 @@ impl Values {
             }
             WindowFunctionKind::Window(name) => {
                 let types: Vec<Type> = call.args.iter().map(Expr::ty).collect();
-                let function = datum::function::window_function(name, &types)
+                let function = sql_eval::function::window_function(name, &types)
                     .ok_or_else(|| Error::internal(format!("window function {name} does not exist")))?;
                 State::Function(function.kind, Datum::Null)
             }

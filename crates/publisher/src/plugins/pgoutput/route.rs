@@ -7,7 +7,8 @@ use catalog::{ColumnDescriptor, DescriptorId, Generated, ReplicaIdentity, TableD
 use change_streams::{Cause, RowChange, Table};
 use datum::charset::Encoding;
 use datum::error::sqlstate;
-use datum::{Datum, Error, EvalContext, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
+use sql_eval::{EvalContext, Expr};
 
 use super::options::Options;
 use super::relation::Relation;

@@ -13,9 +13,9 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use base::env::Env;
 use base::{RangeId, Span};
-use datum::program::Output;
-use datum::{Expr, Program};
 use proto::{KvError, ScanRequest, ScanResponse, ScanRows};
+use sql_eval::program::Output;
+use sql_eval::{Expr, Program};
 use storage::keys::mvcc_span;
 use storage::split_key::divide;
 use storage::{Engine, ReadAt, Space};

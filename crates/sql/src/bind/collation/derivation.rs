@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use catalog::DescriptorId;
 use datum::collation::Collation;
-use datum::collation::calls::KeyOrder;
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
+use sql_eval::collation::calls::KeyOrder;
 
 use super::{Lowering, indeterminate};
 use crate::logical::ColId;

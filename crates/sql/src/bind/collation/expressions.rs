@@ -1,12 +1,13 @@
 //! Applies collations to expressions: comparisons, functions that compare, and functions that change case.
 
 use catalog::DescriptorId;
-use datum::aggregate::{AggregateCall, AggregateKind};
-use datum::collation::calls::{self, KeyOrder};
 use datum::collation::{Collation, key};
 use datum::error::sqlstate;
-use datum::function::{self, Comparison, Function};
-use datum::{Datum, Error, Expr, Result, Type, routine};
+use datum::{Datum, Error, Result, Type};
+use sql_eval::aggregate::{AggregateCall, AggregateKind};
+use sql_eval::collation::calls::{self, KeyOrder};
+use sql_eval::function::{self, Comparison, Function};
+use sql_eval::{Expr, routine};
 
 use super::derivation::{Derivation, Purpose};
 use super::{Lowering, domain_collation, indeterminate};

@@ -13,10 +13,12 @@ use std::sync::Arc;
 
 use base::map::HashMap;
 use catalog::{CatalogView, CollationDescriptor, DescriptorId, TableDescriptor, system};
-use datum::collation::{Collation, DEFAULT_OID, calls};
+use datum::collation::{Collation, DEFAULT_OID};
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::collation::calls;
 
 use self::derivation::Derivation;
 use super::Binder;
@@ -124,7 +126,7 @@ impl Binder<'_> {
         if !value.ty().is_collatable() {
             return Err(not_collatable(value.ty()).at(pos as usize));
         }
-        if let Some(last) = name.last().filter(|last| !datum::released::has_collation(&last.text)) {
+        if let Some(last) = name.last().filter(|last| !sql_eval::released::has_collation(&last.text)) {
             self.ctx.session.note_new_feature(&format!("collation {}", last.text));
         }
         Ok(match self.used_collation(name).map_err(|error| error.at(pos as usize))? {
@@ -332,7 +334,7 @@ fn columns(row: impl IntoIterator<Item = ColumnType>) -> Vec<ColMeta> {
 
 /// The collation of the domain that a value is cast to.
 fn domain_collation(cast: &Expr, catalog: &dyn CatalogView) -> Option<Collation> {
-    let domain = datum::domains::as_check_call(cast)?.to.named_domain()?;
+    let domain = sql_eval::domains::as_check_call(cast)?.to.named_domain()?;
     catalog.type_by_id(DescriptorId(domain))?.domain()?.base.collation
 }
 

@@ -6,11 +6,12 @@
 //!   SELECT max(name)    ──►    Project: value(m)  ◄──  Aggregate: m = max(key(name))
 //! ```
 
-use datum::aggregate::AggregateCall;
-use datum::collation::calls::{self, KeyOrder};
 use datum::collation::key;
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result, Type};
+use datum::{Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::aggregate::AggregateCall;
+use sql_eval::collation::calls::{self, KeyOrder};
 
 use super::Lowering;
 use super::derivation::{Derivation, Purpose, no_comparison};

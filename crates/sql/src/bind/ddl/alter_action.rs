@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use catalog::{Generated, RelationKind, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result};
+use datum::{ColumnType, Error, Result};
 use smol_str::SmolStr;
+use sql_eval::Expr;
 
 use super::Columns;
 use super::column::{
@@ -277,7 +278,7 @@ impl Binder<'_> {
     fn assignment_cast(&self, old: Expr, from: ColumnType, to: ColumnType) -> Option<Expr> {
         if to.typmod < -1 {
             let value = self.assignment_cast(old, from, to.ty.into())?;
-            return Some(datum::domains::check_call(value, to, false, &self.catalog.type_name(to)));
+            return Some(sql_eval::domains::check_call(value, to, false, &self.catalog.type_name(to)));
         }
         if from.ty == to.ty {
             if from.typmod == to.typmod || to.typmod < 0 {

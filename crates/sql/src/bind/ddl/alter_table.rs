@@ -2,8 +2,9 @@
 
 use catalog::{RelationKind, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result};
+use datum::{Error, Result};
 use smol_str::SmolStr;
+use sql_eval::Expr;
 
 use super::Columns;
 use super::alter_action::AlterState;

@@ -3,8 +3,8 @@
 use catalog::{IndexEntries, KeyRules};
 use datum::builtin::{Builtin, range};
 use datum::error::sqlstate;
-use datum::function::{self, Comparison, Function};
 use datum::{ColumnType, Error, Result, Type};
+use sql_eval::function::{self, Comparison, Function};
 
 use super::Columns;
 use super::collation::without_collate;

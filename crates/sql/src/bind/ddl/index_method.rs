@@ -2,9 +2,9 @@
 
 use catalog::{INDEX_METHODS, IndexEntries, IndexMethod, OperatorClass, is_scalar_key};
 use datum::error::sqlstate;
-use datum::inverted::TermClass;
 use datum::semantics::Semantics;
 use datum::{Error, Result, Type};
+use sql_eval::inverted::TermClass;
 
 use crate::bind::Binder;
 use crate::parse::ast;

@@ -4,7 +4,8 @@ use catalog::{
     IndexKeyKind, PartitionBound, PartitionKey, PartitionStrategy, PartitionValues, RangeEnd, TableDescriptor,
 };
 use datum::error::sqlstate;
-use datum::{ColumnType, Datum, Error, EvalContext, Expr, Result};
+use datum::{ColumnType, Datum, Error, Result};
+use sql_eval::{EvalContext, Expr};
 
 use super::Columns;
 use super::collation::without_collate;
@@ -28,7 +29,7 @@ fn malformed(message: impl Into<String>) -> Error {
 /// Whether a part of a key needs the definition of a user's type. Stored keys and bounds do not follow its changes.
 fn needs_user_type(part: &Expr) -> bool {
     let is_enum_column = matches!(part, Expr::Column(_, datum::Type::Enum(_)));
-    datum::domains::as_check_call(part).is_some()
+    sql_eval::domains::as_check_call(part).is_some()
         || (!is_enum_column && catalog::user_type_id(part.ty().into()).is_some())
 }
 

@@ -8,9 +8,10 @@ use catalog::{
     SchemaDescriptor, TableDescriptor, system, user_type_id,
 };
 use datum::error::sqlstate;
-use datum::function::Volatility;
-use datum::{Error, Expr, Result, extensions};
+use datum::volatility::Volatility;
+use datum::{Error, Result, extensions};
 use smol_str::SmolStr;
+use sql_eval::Expr;
 
 use super::Columns;
 use super::column::system_column;
@@ -171,14 +172,14 @@ fn user_object(part: &Expr, columns: &[&ColumnDescriptor]) -> Option<&'static st
     let ty = match part {
         Expr::Column(at, _) => columns.get(*at as usize)?.ty,
         Expr::Cast { to, .. } => *to,
-        other => datum::domains::as_check_call(other).map_or_else(|| other.ty().into(), |call| call.to),
+        other => sql_eval::domains::as_check_call(other).map_or_else(|| other.ty().into(), |call| call.to),
     };
-    let collation = datum::collation::calls::as_collated(part).map(|own| own.collation).or(ty.collation);
+    let collation = sql_eval::collation::calls::as_collated(part).map(|own| own.collation).or(ty.collation);
     match part {
         _ if user_type_id(ty).is_some() || extensions::of_member(ty.ty.innermost().oid()).is_some() => {
             Some(NO_TYPES)
         }
-        _ if datum::routine::called(part).is_some() => Some(NO_FUNCTIONS),
+        _ if sql_eval::routine::called(part).is_some() => Some(NO_FUNCTIONS),
         Expr::Call { function, .. } | Expr::AnyAll { function, .. }
             if extensions::of_member(function.oid).is_some() =>
         {

@@ -3,8 +3,8 @@
 use catalog::SESSION_SCHEMA;
 use datum::builtin::range::user::can_be_subtype;
 use datum::error::sqlstate;
-use datum::function::{self, Comparison};
 use datum::{Error, Result};
+use sql_eval::function::{self, Comparison};
 
 use super::names::full;
 use crate::bind::Binder;

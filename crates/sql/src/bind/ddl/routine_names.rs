@@ -159,8 +159,8 @@ pub fn routine_of_text(
     use crate::parse::{keywords::K, lexer::Tok, parser::Parser};
     let Ok(mut parser) = Parser::new(text) else { return Ok(None) };
     let name = parser.routine_name(K::ROUTINE).ok().filter(|_| parser.peek().tok == Tok::End);
-    let settings = datum::expr::default_settings();
-    let context = crate::BindContext { params: &[], settings, session: &datum::expr::NoSession, user: "" };
+    let settings = datum::settings::default_settings();
+    let context = crate::BindContext { params: &[], settings, session: &sql_eval::expr::NoSession, user: "" };
     match name.map(|name| Binder::new(catalog, &context, text.into()).routine(&name)) {
         Some(Err(error)) if error.code() == sqlstate::AMBIGUOUS_FUNCTION => {
             Err(Error::new(error.code(), format!("more than one function named \"{text}\"")))

@@ -4,8 +4,8 @@ use std::mem::discriminant;
 
 use catalog::{Language, RoutineDescriptor, RoutineKind};
 use datum::error::sqlstate;
-use datum::expr::Session;
 use datum::{Error, Result};
+use sql_eval::expr::Session;
 
 use super::routine::invalid_definition;
 use crate::parse::ast::{Pos, RoutineOption};

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use catalog::access::Privileges;
 use catalog::{Generated, TableDescriptor, TriggerEvent};
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
+use sql_eval::Expr;
 
 use super::finish_returning;
 use crate::bind::errors::duplicate_column;

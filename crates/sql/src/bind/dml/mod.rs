@@ -8,8 +8,9 @@ mod xmax;
 use catalog::access::Privileges;
 use catalog::{ColumnDescriptor, RelationKind, TableDescriptor, TriggerEvent};
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result};
+use datum::{Error, Result};
 use smol_str::SmolStr;
+use sql_eval::Expr;
 
 use super::errors::missing_column;
 use super::join::join;

@@ -2,11 +2,12 @@
 
 use catalog::access::Privileges;
 use catalog::{Generated, IndexId, IndexKeyKind, TableDescriptor};
-use datum::collation::calls::{self, Collated};
 use datum::error::sqlstate;
-use datum::function::{self, Comparison};
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
 use smol_str::SmolStr;
+use sql_eval::Expr;
+use sql_eval::collation::calls::{self, Collated};
+use sql_eval::function::{self, Comparison};
 
 use crate::bind::by_row::RowPlans;
 use crate::bind::call::null_of;

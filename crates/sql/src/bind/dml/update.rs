@@ -3,7 +3,8 @@
 use catalog::access::Privileges;
 use catalog::{Generated, TableDescriptor, TriggerEvent};
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result};
+use datum::{Error, Result};
+use sql_eval::Expr;
 
 use super::finish_returning;
 use crate::bind::Binder;
@@ -248,7 +249,7 @@ impl Binder<'_> {
         let column = &table.columns[ordinal];
         let whole = match out
             .iter()
-            .position(|(at, value)| *at == ordinal && datum::functions::assign::is_assign_call(value))
+            .position(|(at, value)| *at == ordinal && sql_eval::functions::assign::is_assign_call(value))
         {
             Some(earlier) => out.remove(earlier).1,
             None => self.column(old[ordinal]),

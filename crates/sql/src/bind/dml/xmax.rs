@@ -2,7 +2,8 @@
 //! inserted or updated. It is 0 for an inserted row, and the same as xmin for an updated row.
 
 use catalog::{IndexKeyKind, TableDescriptor};
-use datum::{ColumnType, Datum, Expr, Type};
+use datum::{ColumnType, Datum, Type};
+use sql_eval::Expr;
 
 use crate::bind::Binder;
 use crate::bind::scope::ScopeCol;

@@ -1,7 +1,8 @@
 //! Arrays: ARRAY[…], subscripts, and ANY and ALL over them.
 
 use datum::error::sqlstate;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
+use sql_eval::Expr;
 
 use crate::bind::Binder;
 use crate::bind::coerce::Coercion;
@@ -93,7 +94,7 @@ impl Binder<'_> {
             },
         };
         let (function, types) = self.choose_operator(op, &[l.ty(), element])?;
-        if datum::function::return_type(function.ret, function.args, &types) != Some(Type::Bool) {
+        if sql_eval::function::return_type(function.ret, function.args, &types) != Some(Type::Bool) {
             return Err(Error::new(
                 sqlstate::WRONG_OBJECT_TYPE,
                 "op ANY/ALL (array) requires operator to yield boolean",

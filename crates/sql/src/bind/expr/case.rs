@@ -1,7 +1,8 @@
 //! CASE.
 
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result};
+use datum::{Error, Result};
+use sql_eval::Expr;
 
 use crate::bind::Binder;
 use crate::parse::ast::{self, OpName, Pos};
@@ -32,7 +33,10 @@ impl Binder<'_> {
             conditions.push(match &operand {
                 Some((o, at)) => {
                     let op = OpName { symbol: "=".into(), schema: None, pos };
-                    self.operator_call(&op, vec![(datum::operand::compared(o), *at), (condition, when.pos)])?
+                    self.operator_call(
+                        &op,
+                        vec![(sql_eval::operand::compared(o), *at), (condition, when.pos)],
+                    )?
                 }
                 None => self.coerce_bool(condition, when.pos, "CASE/WHEN")?,
             });
@@ -60,7 +64,7 @@ impl Binder<'_> {
             None => None,
         };
         Ok(match operand {
-            Some((operand, _)) => datum::operand::case(operand, out, otherwise, ty),
+            Some((operand, _)) => sql_eval::operand::case(operand, out, otherwise, ty),
             None => Expr::Case { whens: out, otherwise, ty },
         })
     }

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use datum::error::sqlstate;
-use datum::expr::InList;
 use datum::semantics::Semantics;
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::expr::InList;
 
 use crate::bind::Binder;
 use crate::logical::volatile;
@@ -230,7 +231,7 @@ impl Binder<'_> {
                 // The members may be arrays, as in `x IN (a)` where both are arrays.
                 if let Some(ty) = ty
                     && (known.is_empty()
-                        || datum::function::comparison(datum::function::Comparison::Eq, ty).is_some())
+                        || sql_eval::function::comparison(sql_eval::function::Comparison::Eq, ty).is_some())
                 {
                     let l = self.coerce(l, left.pos, ty)?;
                     let mut out = Vec::with_capacity(items.len());

@@ -2,7 +2,8 @@
 
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
-use datum::{Datum, Error, Expr, Result};
+use datum::{Datum, Error, Result};
+use sql_eval::Expr;
 
 use crate::bind::Binder;
 use crate::bind::conditional_subqueries::only_where;
@@ -31,7 +32,7 @@ impl Binder<'_> {
     /// GREATEST and LEAST.
     pub(super) fn min_max(&mut self, greatest: bool, items: &[ast::Expr], pos: Pos) -> Result<Expr> {
         let (args, ty) = self.unified(items, if greatest { "GREATEST" } else { "LEAST" })?;
-        if datum::function::comparison(datum::function::Comparison::Lt, ty).is_none() {
+        if sql_eval::function::comparison(sql_eval::function::Comparison::Lt, ty).is_none() {
             return Err(Error::new(
                 sqlstate::UNDEFINED_FUNCTION,
                 format!("could not identify a comparison function for type {ty}"),
@@ -44,7 +45,7 @@ impl Binder<'_> {
     pub(super) fn null_if(&mut self, a: &ast::Expr, b: &ast::Expr, pos: Pos) -> Result<Expr> {
         let (left, right) = (self.expr(a)?, self.expr(b)?);
         let op = OpName { symbol: "=".into(), schema: None, pos };
-        let compared = datum::operand::compared(&left);
+        let compared = sql_eval::operand::compared(&left);
         let test = self.operator_call(&op, vec![(compared.clone(), a.pos), (right, b.pos)])?;
         // The result has the type that the operator takes on the left: `NULLIF(1, 2.5)` is numeric.
         let taken = match &test {
@@ -58,8 +59,12 @@ impl Binder<'_> {
         };
         let (result, value) = (taken.ty(), if crate::logical::volatile(&left) { compared } else { taken });
         let ty = value.ty();
-        let case =
-            datum::operand::case(left, vec![(test, Expr::Const(Datum::Null, ty))], Some(Box::new(value)), ty);
+        let case = sql_eval::operand::case(
+            left,
+            vec![(test, Expr::Const(Datum::Null, ty))],
+            Some(Box::new(value)),
+            ty,
+        );
         self.coerce(case, pos, result)
     }
 }

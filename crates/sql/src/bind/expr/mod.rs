@@ -9,7 +9,8 @@ mod subquery;
 mod type_name;
 
 use datum::error::sqlstate;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type};
+use datum::{ColumnType, Datum, Error, Result, Type};
+use sql_eval::Expr;
 
 use self::compare::present_row;
 use super::Binder;
@@ -259,7 +260,7 @@ impl Binder<'_> {
         if let (ExprKind::Array(items), Some(element)) = (&inner.kind, to.element()) {
             let array = self.array(items, inner.pos, Some(element))?;
             if to.typmod < -1 {
-                return Ok(datum::domains::check_call(array, to, true, &self.catalog.type_name(to)));
+                return Ok(sql_eval::domains::check_call(array, to, true, &self.catalog.type_name(to)));
             }
             return Ok(array);
         }

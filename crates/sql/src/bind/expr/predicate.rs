@@ -1,6 +1,7 @@
 //! Predicates with a syntax of their own: IS NULL, IS TRUE, BETWEEN and LIKE.
 
-use datum::{Expr, Result, Type};
+use datum::{Result, Type};
+use sql_eval::Expr;
 
 use super::compare::present_row;
 use crate::bind::Binder;

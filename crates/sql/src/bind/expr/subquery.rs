@@ -3,7 +3,8 @@
 use std::cmp::Ordering;
 
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
+use sql_eval::Expr;
 
 use crate::bind::Binder;
 use crate::bind::scope::PendingSubquery;

@@ -32,7 +32,7 @@ impl Binder<'_> {
             None => self.user_type(&ty.name)?.ok_or_else(missing)?,
         };
         let base = named.ty;
-        if !datum::released::has_type(base) {
+        if !sql_eval::released::has_type(base) {
             self.ctx.session.note_new_feature(&format!("type {base}"));
         }
         if named.named_domain().is_some() {

@@ -3,8 +3,9 @@
 //! The expression must do what the declaration promises. It is not volatile, and not stable for an IMMUTABLE function.
 //! For a STRICT function it is NULL whenever an argument is. An argument that it reads twice must be cheap.
 
-use datum::function::Volatility;
-use datum::{Expr, Type, routine};
+use datum::Type;
+use datum::volatility::Volatility;
+use sql_eval::{Expr, routine};
 
 use super::{Call, Inlining, with_arguments};
 use crate::bind::Binder;

@@ -1,8 +1,9 @@
 //! A set-returning function in FROM becomes a subquery, if its body is one query and it is neither VOLATILE nor STRICT.
 
 use catalog::DescriptorId;
-use datum::function::Volatility;
-use datum::{ColumnType, Datum, Expr, Type, routine};
+use datum::volatility::Volatility;
+use datum::{ColumnType, Datum, Type};
+use sql_eval::{Expr, routine};
 
 use super::{Inlining, with_arguments};
 use crate::bind::Binder;

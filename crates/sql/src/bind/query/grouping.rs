@@ -1,7 +1,8 @@
 //! GROUP BY and aggregation: grouping sets, and which columns can still be read above them.
 
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result};
+use datum::{Error, Result};
+use sql_eval::Expr;
 
 use super::Item;
 use super::order::position;

@@ -15,8 +15,9 @@ pub(crate) use column_name::column_name;
 pub(crate) use select::project_sets;
 
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result};
+use datum::{Error, Result};
 use smol_str::SmolStr;
+use sql_eval::Expr;
 
 use super::Binder;
 use crate::logical::Rel;

@@ -1,8 +1,9 @@
 //! ORDER BY and LIMIT.
 
 use datum::error::sqlstate;
-use datum::function::{self, Comparison};
-use datum::{Error, Expr, Result, Type};
+use datum::{Error, Result, Type};
+use sql_eval::Expr;
+use sql_eval::function::{self, Comparison};
 
 use super::Item;
 use super::column_name::column_name;

@@ -10,7 +10,8 @@
 //! A row that has the TO value gets no next rows.
 
 use datum::error::sqlstate;
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::{Datum, Error, Result, Type};
+use sql_eval::Expr;
 
 use crate::bind::Binder;
 use crate::logical::{ColId, Rel};

@@ -1,7 +1,8 @@
 //! SELECT: its clauses in the order in which PostgreSQL evaluates them, and its select list.
 
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result, Type};
+use datum::{Error, Result, Type};
+use sql_eval::Expr;
 
 use super::Item;
 use super::column_name::column_name;

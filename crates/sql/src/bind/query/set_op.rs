@@ -1,7 +1,8 @@
 //! UNION, INTERSECT and EXCEPT, and types for output columns whose type is still unknown.
 
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
+use sql_eval::Expr;
 
 use crate::bind::Binder;
 use crate::bind::coerce::Coercion;

@@ -1,7 +1,8 @@
 //! VALUES.
 
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
+use sql_eval::Expr;
 
 use crate::bind::scope::{Clause, Level};
 use crate::bind::{Binder, attach_all, take_needed};

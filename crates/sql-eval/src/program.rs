@@ -1,0 +1,197 @@
+//! Work that is pushed down to a leaseholder: [`Program`] for scans, [`RowUpdate`] for the read-modify-write of one
+//! row. All their expressions are immutable, without parameters or registers.
+
+mod batches;
+mod joins;
+mod runner;
+
+use std::sync::Arc;
+
+use datum::error::{Error, Result};
+use datum::row::RowLayout;
+use datum::value::Datum;
+
+pub use self::batches::{BatchRunner, KeyUnpacker, Limits};
+pub use self::joins::{FAN_OUT_MAX, JoinCounts, Joins, Probe, ProbeKind, STEPS_MAX, Step};
+pub use self::runner::ProgramRunner;
+use crate::aggregate::AggregateCall;
+use crate::expr::{EvalContext, Expr};
+use crate::grouping::Grouping;
+
+/// A scan's filter, perhaps joins, and then a projection or a partial aggregation.
+#[derive(Clone, Debug)]
+pub struct Program {
+    /// How keys and values become rows.
+    pub layout: Arc<RowLayout>,
+    /// The filter, over the layout's columns. Rows for which it is not true are dropped.
+    pub filter: Option<Expr>,
+    /// What comes out.
+    pub output: Output,
+}
+
+/// The output of a [`Program`].
+#[derive(Clone, Debug)]
+pub enum Output {
+    /// One row for each: these expressions over the layout's columns.
+    Rows(Vec<Expr>),
+    /// One row for each group: the group's values, then the partial state of each aggregate as
+    /// [`crate::aggregate`] encodes it. Without `group_by` always exactly one row.
+    Partial {
+        /// GROUP BY expressions.
+        group_by: Vec<Expr>,
+        /// Aggregates, without DISTINCT and ORDER BY.
+        aggregates: Vec<AggregateCall>,
+    },
+    /// Joins, and then one of the others. Since cluster version 6.
+    Joined(Arc<Joins>),
+}
+
+impl Output {
+    /// What comes out in the end: rows or partial states.
+    pub fn after_joins(&self) -> &Output {
+        if let Output::Joined(joins) = self { &joins.output } else { self }
+    }
+
+    /// Whether partial states come out.
+    pub fn is_partial(&self) -> bool {
+        matches!(self.after_joins(), Output::Partial { .. })
+    }
+
+    /// How many values, or keys and aggregates, a row has. The state of an aggregate may take several columns.
+    pub fn width(&self) -> usize {
+        match self {
+            Output::Rows(columns) => columns.len(),
+            Output::Partial { group_by, aggregates } => group_by.len() + aggregates.len(),
+            Output::Joined(joins) => joins.output.width(),
+        }
+    }
+}
+
+/// A read-modify-write of one row: UPDATE … WHERE key = …, DELETE … WHERE key = …, INSERT … ON CONFLICT.
+#[derive(Clone, Debug)]
+pub struct RowUpdate {
+    /// How key and value become a row and back.
+    pub layout: Arc<RowLayout>,
+    /// If there is no row: insert this one (in full), unless `None`.
+    pub insert: Option<Vec<datum::Datum>>,
+    /// If there is a row.
+    pub on_row: OnRow,
+    /// Checked on the row to be written: the error if the expression is false (CHECK), or if the column is NULL.
+    pub checks: Vec<RowCheck>,
+    /// Output over (the row as written, or as deleted).
+    pub returning: Vec<Expr>,
+}
+
+/// What to do with an existing row.
+#[derive(Clone, Debug)]
+pub enum OnRow {
+    /// Nothing: ON CONFLICT DO NOTHING.
+    Nothing,
+    /// This error: plain INSERT.
+    Fail(datum::Error),
+    /// Assignments where the filter is true: (column, value over the old row followed by `insert`'s row if any).
+    Update {
+        /// WHERE, over the same.
+        filter: Option<Expr>,
+        /// SET.
+        set: Vec<(u32, Expr)>,
+    },
+    /// Removed where the filter is true.
+    Delete {
+        /// WHERE.
+        filter: Option<Expr>,
+    },
+}
+
+/// A condition on a row to be written.
+#[derive(Clone, Debug)]
+pub struct RowCheck {
+    /// False is a violation; NULL and true are not.
+    pub condition: Expr,
+    /// The error to report.
+    pub error: datum::Error,
+}
+
+/// Merges the rows of [`Output::Partial`] from all leaseholders at the gateway, and returns the results of the groups.
+pub type PartialMerger = Grouping;
+
+/// The result of a [`RowUpdate`].
+#[derive(Clone, Debug, Default)]
+pub struct RowOutcome {
+    /// The row's new value under its key, `Some(None)` if it goes; `None` = nothing is written.
+    pub write: Option<Option<Vec<u8>>>,
+    /// The returning columns, if the row was written or deleted.
+    pub returned: Option<Vec<Datum>>,
+}
+
+impl RowUpdate {
+    /// Applies it to the row under this key: `old` is its newest value, `None` if there is no row.
+    pub fn apply(&self, key: &[u8], old: Option<&[u8]>) -> Result<RowOutcome> {
+        let ctx = EvalContext::none();
+        let Some(old) = old else {
+            return match &self.insert {
+                Some(row) => self.write(key, row, &ctx),
+                None => Ok(RowOutcome::default()),
+            };
+        };
+        let passes = |filter: &Option<Expr>, row: &[Datum]| match filter {
+            Some(filter) => filter.eval_bool(row, &ctx),
+            None => Ok(true),
+        };
+        match &self.on_row {
+            OnRow::Nothing => Ok(RowOutcome::default()),
+            OnRow::Fail(error) => Err(error.clone()),
+            OnRow::Update { filter, set } => {
+                let mut row = self.decode(key, old)?;
+                let width = row.len();
+                row.extend(self.insert.iter().flatten().cloned());
+                if !passes(filter, &row)? {
+                    return Ok(RowOutcome::default());
+                }
+                // All expressions read the old row, so the values are assigned after all are computed.
+                let values = set
+                    .iter()
+                    .map(|(column, value)| Ok((*column as usize, value.eval(&row, &ctx)?)))
+                    .collect::<Result<Vec<(usize, Datum)>>>()?;
+                row.truncate(width);
+                for (column, value) in values {
+                    *row.get_mut(column)
+                        .ok_or_else(|| Error::internal("assignment to an unknown column"))? = value;
+                }
+                self.write(key, &row, &ctx)
+            }
+            OnRow::Delete { filter } => {
+                let row = self.decode(key, old)?;
+                if !passes(filter, &row)? {
+                    return Ok(RowOutcome::default());
+                }
+                Ok(RowOutcome { write: Some(None), returned: Some(self.returned(&row, &ctx)?) })
+            }
+        }
+    }
+
+    fn decode(&self, key: &[u8], value: &[u8]) -> Result<Vec<Datum>> {
+        let mut row = Vec::with_capacity(self.layout.width as usize);
+        self.layout.decoder(None).decode(key, value, &mut row)?;
+        Ok(row)
+    }
+
+    fn returned(&self, row: &[Datum], ctx: &EvalContext<'_>) -> Result<Vec<Datum>> {
+        self.returning.iter().map(|e| e.eval(row, ctx)).collect()
+    }
+
+    fn write(&self, key: &[u8], row: &[Datum], ctx: &EvalContext<'_>) -> Result<RowOutcome> {
+        for check in &self.checks {
+            if let Datum::Bool(false) = check.condition.eval(row, ctx)? {
+                return Err(check.error.clone());
+            }
+        }
+        if self.layout.encode_key(row)? != key {
+            return Err(Error::internal("an update would move a row to another key"));
+        }
+        Ok(RowOutcome {
+            write: Some(Some(self.layout.encode_value(row)?)),
+            returned: Some(self.returned(row, ctx)?),
+        })
+    }
+}

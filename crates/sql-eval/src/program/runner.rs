@@ -1,0 +1,243 @@
+//! [`ProgramRunner`]: evaluates a program row by row. This defines its results; the kernels must give the same.
+
+use std::sync::Arc;
+
+use datum::batch::Batch;
+use datum::error::{Error, Result};
+use datum::row::Decoder;
+use datum::value::Datum;
+
+use super::joins::JoinRunner;
+use super::{Output, Program};
+use crate::expr::{EvalContext, Expr};
+use crate::grouping::Grouping;
+use crate::kernels::Kind;
+
+/// A program at work on the rows of one scan, in any order.
+#[derive(Debug)]
+pub struct ProgramRunner {
+    program: Arc<Program>,
+    /// Decodes the columns of the filter, if there is one.
+    for_filter: Option<Decoder>,
+    /// Decodes the other columns, for rows that pass the filter. With joins, it decodes all that these need.
+    for_output: Decoder,
+    /// Each row is decoded over the last one.
+    row: Vec<Datum>,
+    joins: Option<Box<JoinRunner>>,
+    sink: Sink,
+}
+
+/// The output so far.
+#[derive(Debug)]
+struct Sink {
+    out: Out,
+    key: Vec<Datum>,
+    /// The size of the rows of the output.
+    bytes: usize,
+}
+
+#[derive(Debug)]
+enum Out {
+    /// The output has only columns, and they are decoded right into the batch.
+    Columns(Batch),
+    Rows(Batch),
+    Groups(Grouping),
+}
+
+impl ProgramRunner {
+    /// Starts a program. XX000 if one of its aggregates has no partial state.
+    pub fn new(program: Arc<Program>) -> Result<ProgramRunner> {
+        let layout = &program.layout;
+        let filtered = program.filter.as_ref().map(Expr::columns).unwrap_or_default();
+        let decoder = |needs: &dyn Fn(u32) -> bool| {
+            layout.decoder_into(layout.width as usize, |column| needs(column).then_some(column))
+        };
+        let for_filter = program.filter.as_ref().map(|_| decoder(&|column| filtered.contains(&column)));
+        let joins = match &program.output {
+            Output::Joined(joins) => Some(Box::new(JoinRunner::new(joins.clone(), layout.width as usize))),
+            _ => None,
+        };
+        let others = |exprs: &mut dyn Iterator<Item = &Expr>| {
+            if let Some(joins) = &joins {
+                return decoder(&|column| joins.columns.contains(&column));
+            }
+            let mut columns = std::collections::BTreeSet::new();
+            exprs.for_each(|expr| expr.collect_columns(&mut columns));
+            decoder(&|column| columns.contains(&column) && !filtered.contains(&column))
+        };
+        let (out, for_output) = match program.output.after_joins() {
+            Output::Joined(_) => return Err(Error::internal("a program has nested joins")),
+            Output::Rows(exprs) if joins.is_some() => {
+                (Out::Rows(Batch::new(exprs.len())), others(&mut exprs.iter()))
+            }
+            Output::Rows(exprs) => match places(exprs, layout.width, |column| filtered.contains(&column)) {
+                Some(places) => {
+                    let place = |column: u32| places.get(column as usize).copied().flatten();
+                    (Out::Columns(Batch::new(exprs.len())), layout.decoder_into(exprs.len(), place))
+                }
+                None => (Out::Rows(Batch::new(exprs.len())), others(&mut exprs.iter())),
+            },
+            Output::Partial { group_by, aggregates } => {
+                if let Some(call) = aggregates.iter().find(|call| !call.has_partial()) {
+                    return Err(Error::internal(format!("{} cannot be pushed down", call.function.name)));
+                }
+                let mut exprs = group_by.iter().chain(aggregates.iter().flat_map(|call| call.exprs()));
+                (Out::Groups(Grouping::new(group_by.len(), aggregates.clone())), others(&mut exprs))
+            }
+        };
+        let needs_row = for_filter.is_some() || !matches!(out, Out::Columns(_));
+        let width = joins.as_ref().map_or(layout.width as usize, |joins| joins.width);
+        let row = if needs_row { vec![Datum::Null; width] } else { Vec::new() };
+        let sink = Sink { out, key: Vec::new(), bytes: 0 };
+        Ok(ProgramRunner { program, for_filter, for_output, row, joins, sink })
+    }
+
+    /// Whether [`ProgramRunner::push`] reads the key of a row.
+    #[inline]
+    pub(crate) fn needs_keys(&self) -> bool {
+        self.for_output.needs_key() || self.for_filter.as_ref().is_some_and(Decoder::needs_key)
+    }
+
+    /// Adds a row. Returns whether it passed the filter and the key filters. Without joins, it then is part of the
+    /// output or of a group.
+    pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<bool> {
+        if let (Some(filter), Some(decoder)) = (&self.program.filter, &self.for_filter) {
+            decoder.decode_over(key, value, &mut self.row)?;
+            if !filter.eval_bool(&self.row, &EvalContext::none())? {
+                return Ok(false);
+            }
+        }
+        if self.joins.is_some() {
+            return self.join(key, value, true);
+        }
+        self.output(key, value).map(|()| true)
+    }
+
+    /// Adds a row that is known to pass the filter, and need not be tested by the key filters.
+    pub(super) fn push_passed(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        if self.joins.is_some() {
+            return self.join(key, value, false).map(|_| ());
+        }
+        if let (Some(decoder), Out::Rows(_) | Out::Groups(_)) = (&self.for_filter, &self.sink.out) {
+            decoder.decode_over(key, value, &mut self.row)?;
+        }
+        self.output(key, value)
+    }
+
+    #[inline(always)]
+    fn output(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        let Out::Columns(batch) = &mut self.sink.out else { return self.evaluate_output(key, value) };
+        for value in self.for_output.push_to(key, value, batch)? {
+            self.sink.bytes += value.memory_size();
+        }
+        Ok(())
+    }
+
+    fn evaluate_output(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        self.for_output.decode_over(key, value, &mut self.row)?;
+        self.sink.add(&self.program.output, &self.row)
+    }
+
+    /// Runs the joins on a row that has passed the filter. Returns false if a key filter has dropped it.
+    fn join(&mut self, key: &[u8], value: &[u8], tests_keys: bool) -> Result<bool> {
+        let Some(joins) = &mut self.joins else { return Ok(false) };
+        self.for_output.decode_over(key, value, &mut self.row)?;
+        if tests_keys && !joins.admits(&self.row) {
+            return Ok(false);
+        }
+        let (sink, output) = (&mut self.sink, self.program.output.after_joins());
+        joins.run(&mut self.row, &mut |row: &[Datum]| sink.add(output, row))?;
+        Ok(true)
+    }
+
+    /// Counts rows that it has not seen: kernels have dropped them by key filters, or have added them to the groups.
+    pub(super) fn count_unseen(&mut self, removed: u64, grouped: u64) {
+        if let Some(joins) = &mut self.joins {
+            joins.counts.removed += removed;
+            joins.counts.rows[0] += grouped;
+        }
+    }
+
+    pub(super) fn program(&self) -> &Program {
+        &self.program
+    }
+
+    /// The groups, if the output has partial aggregates.
+    pub(super) fn groups_mut(&mut self) -> Option<&mut Grouping> {
+        if let Out::Groups(groups) = &mut self.sink.out { Some(groups) } else { None }
+    }
+
+    /// Approximate size of the output in bytes.
+    #[inline]
+    pub fn bytes(&self) -> usize {
+        if let Out::Groups(groups) = &self.sink.out { groups.memory_estimate() } else { self.sink.bytes }
+    }
+
+    /// The output.
+    pub fn finish(self) -> Result<Batch> {
+        let rows = match self.sink.out {
+            Out::Columns(batch) | Out::Rows(batch) => batch,
+            Out::Groups(groups) => groups.finish_partial()?,
+        };
+        Ok(match self.joins {
+            Some(joins) => joins.finish(rows),
+            None => rows,
+        })
+    }
+}
+
+impl Sink {
+    /// Evaluates the output over a decoded row.
+    #[inline]
+    fn add(&mut self, output: &Output, row: &[Datum]) -> Result<()> {
+        let ctx = EvalContext::none();
+        match (&mut self.out, output) {
+            (Out::Rows(batch), Output::Rows(exprs)) => {
+                self.key.clear();
+                for expr in exprs {
+                    let value = expr.eval(row, &ctx)?;
+                    self.bytes += value.memory_size();
+                    self.key.push(value);
+                }
+                if exprs.is_empty() {
+                    // Joins could otherwise make any number of such rows for one page.
+                    self.bytes += size_of::<Datum>();
+                }
+                batch.push(self.key.drain(..));
+                Ok(())
+            }
+            (Out::Groups(groups), Output::Partial { group_by, .. }) => {
+                let key = match group_by.as_slice() {
+                    [] => &[],
+                    [Expr::Column(column, _)] if (*column as usize) < row.len() => {
+                        std::slice::from_ref(&row[*column as usize])
+                    }
+                    exprs => {
+                        self.key.clear();
+                        for expr in exprs {
+                            self.key.push(expr.eval(row, &ctx)?);
+                        }
+                        self.key.as_slice()
+                    }
+                };
+                groups.update(key, row, &ctx)
+            }
+            _ => Err(Error::internal("the output of a program does not match its rows")),
+        }
+    }
+}
+
+/// For each column of the layout its position in the output, if that has only columns, and each of them once.
+///
+/// A column that the filter reads too is then decoded twice. So it must have a simple type.
+fn places(output: &[Expr], width: u32, is_filtered: impl Fn(u32) -> bool) -> Option<Vec<Option<u32>>> {
+    let mut places = vec![None; width as usize];
+    for (place, expr) in (0..).zip(output) {
+        let Expr::Column(column, ty) = *expr else { return None };
+        let is_repeated = places.get_mut(column as usize)?.replace(place).is_some();
+        if is_repeated || (Kind::of(ty).is_none() && is_filtered(column)) {
+            return None;
+        }
+    }
+    Some(places)
+}

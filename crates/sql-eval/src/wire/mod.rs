@@ -1,0 +1,8 @@
+//! How expressions and programs are sent to other nodes: their implementations of [`datum::wire::Wire`].
+//!
+//! A function is sent as its name and its parameter types. So nodes of different versions understand each other if
+//! both have the function.
+
+mod expr;
+mod joins;
+mod program;

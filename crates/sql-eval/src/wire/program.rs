@@ -1,0 +1,116 @@
+//! Row layouts, and the programs that leaseholders run.
+
+use base::encoding::{DecodeError, take_u8};
+use datum::wire::{Decoded, Wire, put_list};
+
+use crate::program::{OnRow, Output, Program, RowCheck, RowUpdate};
+
+/// The tag of [`Output::Joined`], which earlier versions refuse.
+pub(super) const JOINED: u8 = 2;
+
+impl Wire for Output {
+    fn put(&self, out: &mut Vec<u8>) {
+        match self {
+            Output::Rows(columns) => {
+                out.push(0);
+                put_list(columns, out);
+            }
+            Output::Partial { group_by, aggregates } => {
+                out.push(1);
+                put_list(group_by, out);
+                put_list(aggregates, out);
+            }
+            Output::Joined(joins) => {
+                out.push(JOINED);
+                joins.put(out);
+            }
+        }
+    }
+
+    fn take(input: &mut &[u8]) -> Decoded<Output> {
+        match take_u8(input)? {
+            0 => Ok(Output::Rows(Wire::take(input)?)),
+            1 => Ok(Output::Partial { group_by: Wire::take(input)?, aggregates: Wire::take(input)? }),
+            JOINED => Ok(Output::Joined(Wire::take(input)?)),
+            _ => Err(DecodeError("unknown kind of output")),
+        }
+    }
+}
+
+impl Wire for Program {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.layout.put(out);
+        self.filter.put(out);
+        self.output.put(out);
+    }
+
+    fn take(input: &mut &[u8]) -> Decoded<Program> {
+        Ok(Program { layout: Wire::take(input)?, filter: Wire::take(input)?, output: Wire::take(input)? })
+    }
+}
+
+impl Wire for OnRow {
+    fn put(&self, out: &mut Vec<u8>) {
+        match self {
+            OnRow::Nothing => out.push(0),
+            OnRow::Fail(error) => {
+                out.push(1);
+                error.put(out);
+            }
+            OnRow::Update { filter, set } => {
+                out.push(2);
+                filter.put(out);
+                put_list(set, out);
+            }
+            OnRow::Delete { filter } => {
+                out.push(3);
+                filter.put(out);
+            }
+        }
+    }
+
+    fn take(input: &mut &[u8]) -> Decoded<OnRow> {
+        Ok(match take_u8(input)? {
+            0 => OnRow::Nothing,
+            1 => OnRow::Fail(Wire::take(input)?),
+            2 => OnRow::Update { filter: Wire::take(input)?, set: Wire::take(input)? },
+            3 => OnRow::Delete { filter: Wire::take(input)? },
+            _ => return Err(DecodeError("unknown kind of update")),
+        })
+    }
+}
+
+impl Wire for RowCheck {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.condition.put(out);
+        self.error.put(out);
+    }
+
+    fn take(input: &mut &[u8]) -> Decoded<RowCheck> {
+        Ok(RowCheck { condition: Wire::take(input)?, error: Wire::take(input)? })
+    }
+}
+
+impl Wire for RowUpdate {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.layout.put(out);
+        self.insert.put(out);
+        self.on_row.put(out);
+        put_list(&self.checks, out);
+        put_list(&self.returning, out);
+    }
+
+    fn take(input: &mut &[u8]) -> Decoded<RowUpdate> {
+        let update = RowUpdate {
+            layout: Wire::take(input)?,
+            insert: Wire::take(input)?,
+            on_row: Wire::take(input)?,
+            checks: Wire::take(input)?,
+            returning: Wire::take(input)?,
+        };
+        if update.insert.as_ref().is_some_and(|row| row.len() != update.layout.width as usize) {
+            return Err(DecodeError("row does not match its layout"));
+        }
+        Ok(update)
+    }
+}

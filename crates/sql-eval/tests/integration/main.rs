@@ -1,0 +1,6 @@
+//! Tests of values, functions and their encodings.
+
+mod eval;
+mod functions;
+mod fuzz;
+mod released_messages;
