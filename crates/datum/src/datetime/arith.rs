@@ -1,9 +1,9 @@
 //! Sums, differences, ages and conversions.
 
 use super::calendar::{
-    Civil, DATE_INFINITY, DATE_NEG_INFINITY, MICROS_PER_DAY, MICROS_PER_SECOND, TIMESTAMP_INFINITY,
-    TIMESTAMP_NEG_INFINITY, UNIX_TO_PG_SECONDS, check_timestamp, civil_from_days, civil_from_timestamp,
-    date_out_of_range, days_from_civil, days_in_month, is_date, is_infinite, timestamp_out_of_range,
+    DATE_INFINITY, DATE_NEG_INFINITY, MICROS_PER_DAY, TIMESTAMP_INFINITY, TIMESTAMP_NEG_INFINITY,
+    UNIX_TO_PG_SECONDS, check_timestamp, civil_from_timestamp, date_out_of_range, days_from_civil,
+    days_in_month, is_date, is_infinite, timestamp_out_of_range,
 };
 use super::{Interval, TimeZone};
 use crate::error::{Error, Result, sqlstate};
