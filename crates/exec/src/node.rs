@@ -150,14 +150,11 @@ pub struct Node {
     pub(crate) advisory: Arc<Manager>,
     pub(crate) gateways: OnceLock<Arc<dyn Gateways>>,
     pub(crate) counters: Counters,
-    pub(crate) replays: ReplayCounters,
     pub(crate) statement_stats: StatementStats,
     /// The counters of tables, indexes and databases.
     pub(crate) totals: crate::counters::NodeTotals,
     pub(crate) jobs: Arc<Mutex<Jobs>>,
-    pub(crate) hot_rows: HotRows,
-    pub(crate) statement_metrics: StatementMetrics,
-    pub(crate) rmw_prediction: RmwPrediction,
+    pub(crate) contention: Contention,
     pub(crate) digest_key: DigestKey,
     /// Seals the handles of unknown commits.
     pub(crate) handle_secret: OnceLock<security::sealing::Secret>,
@@ -183,6 +180,8 @@ pub(crate) struct DigestKey(pub u128);
 
 /// Metrics of sessions.
 pub(crate) struct Counters {
+    pub replays: ReplayCounters,
+    pub statement_metrics: StatementMetrics,
     pub sessions: Gauge,
     pub logins_accepted: Counter,
     pub logins_refused: Counter,
@@ -194,6 +193,13 @@ pub(crate) struct Counters {
     pub retries: Counter,
     pub conflicts_shown: Counter,
     pub seconds: Histogram,
+}
+
+/// What a node has learnt about the rows that its transactions compete for.
+#[derive(Default)]
+pub(crate) struct Contention {
+    pub(crate) hot_rows: HotRows,
+    pub(crate) rmw_prediction: RmwPrediction,
 }
 
 impl Node {
@@ -229,9 +235,9 @@ impl Node {
                 "Serialization failures and deadlocks that were returned to clients.",
             ),
             seconds: registry.histogram("sql_statement_seconds", &[], "Duration of statements."),
+            replays: ReplayCounters::new(registry),
+            statement_metrics: StatementMetrics::new(registry),
         };
-        let replays = ReplayCounters::new(registry);
-        let statement_metrics = StatementMetrics::new(registry);
         let digest_key = DigestKey(parts.env.secret_rng().next_u128());
         let started = to_postgres(parts.env.clock().wall());
         let waits = lock_waits::Waits::new(parts.coordinator.node(), parts.env.clone(), registry);
@@ -279,13 +285,10 @@ impl Node {
             sole: AtomicBool::new(false),
             layouts: LayoutCache::default(),
             counters,
-            replays,
             statement_stats: StatementStats::new(started),
             totals: Default::default(),
             jobs: Arc::default(),
-            hot_rows: HotRows::default(),
-            statement_metrics,
-            rmw_prediction: RmwPrediction::default(),
+            contention: Contention::default(),
             digest_key,
             cluster_settings: Default::default(),
             handle_secret: OnceLock::new(),

@@ -60,7 +60,7 @@ impl Node {
                 session.cancel.terminate(Reason::Terminate);
                 // Now, because the session may be waiting for a client that does not read.
                 self.channels.unlisten_all(pid);
-                session.mailbox.keep(&[]);
+                session.notifications.mailbox.keep(&[]);
             }
         }
         true

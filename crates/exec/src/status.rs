@@ -19,7 +19,7 @@ impl Node {
             let wait = match self.waits.wait_event(session.pid, session.txn().filter(|_| is_active)) {
                 Some(event) => Some(("Lock", event)),
                 None if activity.awaits_job => Some(("IPC", "JobCompletion")),
-                None if session.is_replication => Some(system_views::WALSENDER_WAIT),
+                None if session.connection.is_replication => Some(system_views::WALSENDER_WAIT),
                 None => (!is_active).then_some(("Client", "ClientRead")),
             };
             SessionStatus {
@@ -28,7 +28,7 @@ impl Node {
                 database_name: session.database_name.clone(),
                 user: session.login.session.name.clone(),
                 application_name: session.settings().get("application_name"),
-                peer: session.peer.clone(),
+                peer: session.connection.peer.clone(),
                 started: session.started,
                 xact_start: activity.xact_start,
                 query_start: activity.query_start,

@@ -50,13 +50,13 @@ impl SessionState for StatementSession {
         let connections = self.node.sessions().into_iter().map(|session| Connection {
             pid: session.pid,
             user: session.login.session.name.clone(),
-            tls: session.tls.clone(),
+            tls: session.connection.tls.clone(),
         });
         connections.collect()
     }
 
     fn is_replication(&self) -> bool {
-        self.shared.is_replication
+        self.shared.connection.is_replication
     }
 }
 

@@ -515,7 +515,7 @@ async fn disconnected<R: AsyncRead + Unpin>(reader: &mut R, buf: &mut BytesMut, 
     let Some(interval) = interval else { return std::future::pending().await };
     loop {
         tokio::time::sleep(interval).await;
-        if session.socket.is_peer_gone() {
+        if session.connection.socket.is_peer_gone() {
             return;
         }
     }

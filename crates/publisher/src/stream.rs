@@ -82,7 +82,7 @@ pub(crate) async fn start(
         role: session.login.session.id.0,
         user: session.login.session.name.clone(),
         application: settings.get("application_name").unwrap_or_default(),
-        peer: session.peer.clone(),
+        peer: session.connection.peer.clone(),
         started: session.started,
         ..Sender::default()
     };

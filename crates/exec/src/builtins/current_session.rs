@@ -60,11 +60,17 @@ fn schemas_in_path(call: &Call<'_>, implicit: bool) -> Vec<Datum> {
 }
 
 fn inet_client_addr(call: &Call<'_>) -> Result<Datum> {
-    Ok(call.session.shared.peer.rsplit_once(':').map_or(Datum::Null, |(address, _)| Datum::text(address)))
+    Ok(call
+        .session
+        .shared
+        .connection
+        .peer
+        .rsplit_once(':')
+        .map_or(Datum::Null, |(address, _)| Datum::text(address)))
 }
 
 fn inet_client_port(call: &Call<'_>) -> Result<Datum> {
-    let port = call.session.shared.peer.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+    let port = call.session.shared.connection.peer.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
     Ok(port.map_or(Datum::Null, Datum::Int4))
 }
 
@@ -77,7 +83,7 @@ fn if_assigned(call: &Call<'_>, value: fn(u64) -> Datum) -> Result<Datum> {
 }
 
 fn pg_trigger_depth(call: &Call<'_>) -> Result<Datum> {
-    Ok(Datum::Int4(call.session.shared.trigger_depth.load(Ordering::Relaxed)))
+    Ok(Datum::Int4(call.session.shared.routines.trigger_depth.load(Ordering::Relaxed)))
 }
 
 /// Casts a value to a domain, and checks the domain's constraints.

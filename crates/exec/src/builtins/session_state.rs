@@ -23,7 +23,7 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
 ];
 
 fn pg_listening_channels(call: &Call<'_>) -> Result<Datum> {
-    let listening = call.session.shared.listening.lock();
+    let listening = call.session.shared.notifications.listening.lock();
     Ok(Datum::array(Type::Text, listening.committed.iter().map(Datum::text).collect()))
 }
 

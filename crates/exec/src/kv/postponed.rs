@@ -187,7 +187,8 @@ impl Txn {
         };
         if check.key_count() > 0 {
             let shared = &origin.session.shared;
-            let (callers, notices) = (shared.call_stack.callers_from(*routines), shared.notices.lock().len());
+            let (callers, notices) =
+                (shared.routines.call_stack.callers_from(*routines), shared.notices.lock().len());
             self.postponed.keys += check.key_count();
             let (constraint, violations) = (constraint(), Vec::new());
             self.postponed.checks.push_back(PostponedCheck {

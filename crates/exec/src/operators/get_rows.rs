@@ -33,7 +33,7 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
     let node = cx.node;
     let is_one_of_many = cx.state.reads_in_batches || cx.txn.has_guessed_keys;
     let may_queue = keys.len() == 1 && !is_one_of_many && !planted::on(Bug::TakeNoTurns);
-    let writes_back = || may_queue && node.rmw_prediction.writes_back(path);
+    let writes_back = || may_queue && node.contention.rmw_prediction.writes_back(path);
     let guard = cx.session().guard;
     if cx.state.dry_run.is_some() {
         // The real run would ask for its place in the queue, whatever is in memory.
@@ -45,9 +45,9 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
         Guard::Hot => cx.txn.seen.note(path, keys),
         Guard::All => {}
     }
-    let hot = || match node.hot_rows.is_cold() || keys.len() > KEYS_MAX {
+    let hot = || match node.contention.hot_rows.is_cold() || keys.len() > KEYS_MAX {
         true => GuardPlan::default(),
-        false => node.hot_rows.guard_plan(path, keys, node.env.clock().monotonic()),
+        false => node.contention.hot_rows.guard_plan(path, keys, node.env.clock().monotonic()),
     };
     let needs_gate = match remedies::for_read(guard, hot, writes_back) {
         ReadRemedy::None => return cx.txn.get(keys, None).await,
@@ -58,16 +58,16 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
         match cx.txn.lock_guarded(path.gate(), options(LockStrength::Update), &node.env).await {
             Err(error) if is_lock_failure(&error) => drop(cx.txn.take_conflict()),
             Err(error) => return Err(error),
-            Ok(()) => node.replays.gates.inc(),
+            Ok(()) => node.counters.replays.gates.inc(),
         }
     }
     cx.txn.seen.note_guard(path, keys);
     let before = cx.txn.read_ts();
     match cx.txn.get_guarded(keys, options(LockStrength::NoKeyUpdate), &node.env).await {
         Ok(values) => {
-            node.replays.guards.inc();
+            node.counters.replays.guards.inc();
             if cx.txn.read_ts() != before {
-                node.hot_rows.renew(path, keys, node.env.clock().monotonic());
+                node.contention.hot_rows.renew(path, keys, node.env.clock().monotonic());
             }
             Ok(values)
         }

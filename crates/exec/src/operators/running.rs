@@ -39,7 +39,8 @@ impl Running {
     pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         let session = &cx.state.session;
         let may_write = self.query.writes || session.catalog.snapshot.has_routines();
-        let scope = if may_write { cx.txn.begin_checks(|| session.shared.call_stack.depth()) } else { None };
+        let scope =
+            if may_write { cx.txn.begin_checks(|| session.shared.routines.call_stack.depth()) } else { None };
         // A caller that takes all rows counts down from the greatest number.
         cx.state.is_fetched_in_parts = cx.state.rows_wanted < u64::MAX / 2;
         let out = self.advance(cx).await;

@@ -46,7 +46,7 @@ pub(crate) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result
     let code = compiled(frame, call, &session)?;
     let mut variables: Vec<Value> = code.program.variables.iter().map(|v| Value::null(v.ty.ty)).collect();
     let mut variable_memory = VariableMemory::new(session.shared.clone());
-    let counts_arguments = session.shared.call_stack.depth() >= COUNTED_ARGUMENTS_DEPTH;
+    let counts_arguments = session.shared.routines.call_stack.depth() >= COUNTED_ARGUMENTS_DEPTH;
     for (id, (variable, arg)) in variables.iter_mut().zip(&call.args).enumerate() {
         if counts_arguments {
             variable_memory.assign(id, arg, frame.memory())?;

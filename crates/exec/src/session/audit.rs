@@ -246,7 +246,7 @@ impl Session {
             user: &shared.login.session.name,
             role: &identity.current().name,
             database: &shared.database_name,
-            peer: &shared.peer,
+            peer: &shared.connection.peer,
             application: &application,
             event,
         });

@@ -318,8 +318,8 @@ impl Session {
     }
 
     fn learn_from_commit(&self, seen: &ReadKeys, wrote: bool) {
-        self.node.hot_rows.ended(seen, wrote);
-        self.node.rmw_prediction.learn_from(seen);
+        self.node.contention.hot_rows.ended(seen, wrote);
+        self.node.contention.rmw_prediction.learn_from(seen);
     }
 
     async fn commit_tx(&mut self) -> std::result::Result<(), (Error, Option<txn::Error>)> {
@@ -381,7 +381,7 @@ impl Session {
     pub(super) fn rollback(&mut self) {
         if let Some(tx) = self.tx.take() {
             self.last = Some(tx.txn.id());
-            self.node.hot_rows.ended(&tx.txn.seen, tx.txn.has_writes());
+            self.node.contention.hot_rows.ended(&tx.txn.seen, tx.txn.has_writes());
         }
         self.leave_block(false);
     }

@@ -123,7 +123,7 @@ impl Session {
             return false;
         }
         base::sometimes!("a statement locked the tables that it scans");
-        self.node.replays.tables.inc();
+        self.node.counters.replays.tables.inc();
         let escalation = &mut self.log.escalation;
         escalation.locks.extend(more);
         escalation.locks.sort_by_key(|(table, mode)| (*table, *mode != Mode::Exclusive));

@@ -477,7 +477,7 @@ impl<'a> Frame<'a> {
     /// See [`crate::kv::Txn::begin_checks`].
     pub fn begin_checks(&mut self) -> Option<CheckScope> {
         let shared = &self.session.shared;
-        self.session.tx.as_mut()?.txn.begin_checks(|| shared.call_stack.depth())
+        self.session.tx.as_mut()?.txn.begin_checks(|| shared.routines.call_stack.depth())
     }
 
     /// See [`crate::kv::Txn::end_checks`].
@@ -621,7 +621,7 @@ impl<'a> Frame<'a> {
         call: &Invocation<'_>,
         make: impl FnOnce() -> Result<T>,
     ) -> Result<Arc<T>> {
-        self.session.shared.compiled.get(call, make)
+        self.session.shared.routines.compiled.get(call, make)
     }
 }
 

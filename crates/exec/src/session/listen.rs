@@ -8,8 +8,8 @@ use super::Session;
 impl Session {
     pub(super) fn listen(&self, name: &str) {
         let shared = &self.shared;
-        self.node.channels.listen(shared.channel(name), shared.pid, &shared.mailbox);
-        shared.listening.lock().added.push(name.to_owned());
+        self.node.channels.listen(shared.channel(name), shared.pid, &shared.notifications.mailbox);
+        shared.notifications.listening.lock().added.push(name.to_owned());
         self.change_channels(|channels| {
             if !channels.iter().any(|channel| channel == name) {
                 channels.push(name.to_owned());
@@ -24,7 +24,11 @@ impl Session {
 
     fn change_channels(&self, change: impl FnOnce(&mut Vec<String>)) {
         if let Some(frame) = &mut *self.shared.frame.lock() {
-            change(frame.channels.get_or_insert_with(|| self.shared.listening.lock().committed.clone()));
+            change(
+                frame
+                    .channels
+                    .get_or_insert_with(|| self.shared.notifications.listening.lock().committed.clone()),
+            );
         }
     }
 
@@ -33,7 +37,7 @@ impl Session {
         let shared = &self.shared;
         let changed =
             shared.frame.lock().as_mut().and_then(|frame| frame.channels.take()).filter(|_| committed);
-        let mut listening = shared.listening.lock();
+        let mut listening = shared.notifications.listening.lock();
         let mut before = std::mem::take(&mut listening.added);
         if let Some(channels) = changed {
             before.append(&mut std::mem::replace(&mut listening.committed, channels));
@@ -43,7 +47,7 @@ impl Session {
             self.node.channels.unlisten(&shared.channel(name), shared.pid);
         }
         if !before.is_empty() {
-            shared.mailbox.keep(&listening.committed);
+            shared.notifications.mailbox.keep(&listening.committed);
         }
     }
 }

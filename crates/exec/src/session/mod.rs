@@ -721,12 +721,12 @@ impl Session {
     pub fn notified(&self) -> impl Future<Output = ()> + Send + use<> {
         // Does not borrow the session, so that the session need not be `Sync`.
         let shared = self.shared.clone();
-        async move { shared.mailbox.arrived().await }
+        async move { shared.notifications.mailbox.arrived().await }
     }
 
     /// The number of notifications that wait.
     pub fn unread_notifications(&self) -> usize {
-        self.shared.mailbox.count()
+        self.shared.notifications.mailbox.count()
     }
 
     /// Passes the oldest waiting notifications to the sink, but only outside of transactions. Returns their number.
@@ -734,7 +734,7 @@ impl Session {
         if self.status() != TxnStatus::Idle {
             return 0;
         }
-        let taken = self.shared.mailbox.take();
+        let taken = self.shared.notifications.mailbox.take();
         for notification in taken.iter().map(|unread| &unread.notification) {
             sink.notification(notification.pid, &notification.channel, &notification.payload);
         }
@@ -831,7 +831,7 @@ impl Session {
         if generation != self.reported.0 {
             let settings = self.shared.settings();
             self.observer.follow(settings.fast());
-            settings.apply_to(&self.shared.socket);
+            settings.apply_to(&self.shared.connection.socket);
             let now = settings.reported();
             for ((name, value), (_, before)) in now.iter().zip(&self.reported.1) {
                 if value != before {

@@ -153,7 +153,7 @@ impl Session {
             self.observer.copy = Some((portal.prepared.clone(), began));
             return;
         }
-        self.node.statement_metrics.observe(portal.kind(), ended.saturating_sub(began));
+        self.node.counters.statement_metrics.observe(portal.kind(), ended.saturating_sub(began));
         self.end_recording(Some(&portal.prepared), result.as_ref().err());
         if self.block == Block::None {
             self.observer.end_transaction();
@@ -175,7 +175,7 @@ impl Session {
     pub(super) fn observe_copy(&mut self, error: Option<&Error>) {
         if let Some((prepared, began)) = self.observer.copy.take() {
             let took = self.node.env.clock().monotonic().saturating_sub(began);
-            self.node.statement_metrics.observe(Some(StatementKind::Copy), took);
+            self.node.counters.statement_metrics.observe(Some(StatementKind::Copy), took);
             self.end_recording(Some(&prepared), error);
         }
     }
@@ -191,7 +191,7 @@ impl Session {
         let result = trace::scope(self.observer.context(), self.commit_log()).await;
         if let Some(began) = began {
             let took = self.node.env.clock().monotonic().saturating_sub(began);
-            self.node.statement_metrics.observe(Some(StatementKind::Commit), took);
+            self.node.counters.statement_metrics.observe(Some(StatementKind::Commit), took);
             self.end_recording(None, result.as_ref().err());
         }
         result
@@ -274,10 +274,10 @@ impl Session {
             let is_secret = is_secret || custom_plan.is_some();
             let plan = query.map(|query| shorten(crate::explain::for_log(query, is_secret)));
             let trace = ids.map(|ids| ids.trace).or(parent.map(|parent| parent.trace_id));
-            node.statement_metrics.log_slow(&mut report, plan.as_deref(), trace);
+            node.counters.statement_metrics.log_slow(&mut report, plan.as_deref(), trace);
         }
         if let (Some(export), Some(ids)) = (&node.config.traces, ids) {
-            node.statement_metrics.export(export, ids, report);
+            node.counters.statement_metrics.export(export, ids, report);
         }
     }
 }

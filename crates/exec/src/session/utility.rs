@@ -442,8 +442,8 @@ impl Session {
                 self.shared.advisory.unlock_all();
                 self.statement_session().set("session_authorization", None, false)?;
                 self.statement_session().reset_all();
-                self.shared.currval.lock().clear();
-                *self.shared.lastval.lock() = None;
+                self.shared.sequences.currval.lock().clear();
+                *self.shared.sequences.lastval.lock() = None;
                 *self.shared.last_commit.lock() = None;
                 *self.shared.last_read.lock() = Default::default();
                 self.discard_temporary().await?;
@@ -451,8 +451,8 @@ impl Session {
             }
             Discard::Plans => done("DISCARD PLANS"),
             Discard::Sequences => {
-                self.shared.currval.lock().clear();
-                *self.shared.lastval.lock() = None;
+                self.shared.sequences.currval.lock().clear();
+                *self.shared.sequences.lastval.lock() = None;
                 done("DISCARD SEQUENCES")
             }
             Discard::Temp => {

@@ -48,7 +48,7 @@ pub(crate) struct StackEntry {
 impl CallStack {
     /// Puts a routine on the stack of a session.
     pub(crate) fn enter(shared: &Arc<SessionShared>, signature: &Arc<str>) -> StackEntry {
-        let mut callers = shared.call_stack.0.lock();
+        let mut callers = shared.routines.call_stack.0.lock();
         callers.push(Caller { signature: signature.clone(), place: Place::Outside, sql: None });
         StackEntry { shared: shared.clone(), signature: signature.clone(), depth: callers.len() - 1 }
     }
@@ -80,7 +80,7 @@ impl Callers {
 impl StackEntry {
     /// Tells the routines that this one is about to call where it is.
     pub fn publish(&self, place: Place, sql: Option<(Form, &Parsed)>) {
-        if let Some(caller) = self.shared.call_stack.0.lock().get_mut(self.depth) {
+        if let Some(caller) = self.shared.routines.call_stack.0.lock().get_mut(self.depth) {
             (caller.place, caller.sql) = (place, sql.map(|(form, parsed)| (form, parsed.clone())));
         }
     }
@@ -92,7 +92,7 @@ impl StackEntry {
 
     /// Adds the lines of the routines that have called this one.
     pub fn with_callers(&self, mut context: String) -> String {
-        for caller in self.shared.call_stack.0.lock().iter().take(self.depth).rev() {
+        for caller in self.shared.routines.call_stack.0.lock().iter().take(self.depth).rev() {
             let sql = caller.sql.as_ref().map(|(form, parsed)| sql_line(*form, parsed.text()));
             for line in sql.into_iter().chain([routine_line(&caller.signature, caller.place)]) {
                 context.push('\n');
@@ -105,7 +105,7 @@ impl StackEntry {
 
 impl Drop for StackEntry {
     fn drop(&mut self) {
-        self.shared.call_stack.0.lock().truncate(self.depth);
+        self.shared.routines.call_stack.0.lock().truncate(self.depth);
     }
 }
 

@@ -24,8 +24,8 @@ impl FixedRole {
     /// Keeps the current role.
     pub fn current(shared: &Arc<SessionShared>) -> FixedRole {
         let before = shared.identity();
-        if shared.fixed_roles.fetch_add(1, Ordering::Relaxed) == 0 {
-            shared.outer_role.store(before.current().id.0, Ordering::Relaxed);
+        if shared.role_scopes.fixed_roles.fetch_add(1, Ordering::Relaxed) == 0 {
+            shared.role_scopes.outer_role.store(before.current().id.0, Ordering::Relaxed);
         }
         FixedRole { shared: shared.clone(), before, restriction: None }
     }
@@ -74,9 +74,9 @@ impl StatementSession {
 impl SessionShared {
     /// The role that the client has chosen, also while code runs as its owner.
     pub(crate) fn outer_role(&self) -> DescriptorId {
-        match self.fixed_roles.load(Ordering::Relaxed) {
+        match self.role_scopes.fixed_roles.load(Ordering::Relaxed) {
             0 => self.identity().current().id,
-            _ => DescriptorId(self.outer_role.load(Ordering::Relaxed)),
+            _ => DescriptorId(self.role_scopes.outer_role.load(Ordering::Relaxed)),
         }
     }
 }
@@ -85,7 +85,7 @@ impl Drop for FixedRole {
     fn drop(&mut self) {
         // First, because the settings that it restores contain the role of the owner.
         drop(self.restriction.take());
-        self.shared.fixed_roles.fetch_sub(1, Ordering::Relaxed);
+        self.shared.role_scopes.fixed_roles.fetch_sub(1, Ordering::Relaxed);
         if !Arc::ptr_eq(&self.before, &self.shared.identity()) {
             self.shared.change_settings(|settings| settings.set_identity((*self.before).clone()));
         }

@@ -57,7 +57,9 @@ impl StatementSession {
         let (catalog, login) = (&self.catalog.snapshot, &self.shared.login);
         let session = self.shared.identity().session.clone();
         let identity = match (name.to_ascii_lowercase().as_str(), value) {
-            ("role" | "session_authorization", _) if self.shared.fixed_roles.load(Ordering::Relaxed) > 0 => {
+            ("role" | "session_authorization", _)
+                if self.shared.role_scopes.fixed_roles.load(Ordering::Relaxed) > 0 =>
+            {
                 self.shared.refuse_if_restricted(&format!("set parameter \"{name}\""))?;
                 return Err(denied(format!(
                     "cannot set parameter \"{name}\" within security-definer function"
@@ -95,7 +97,7 @@ impl StatementSession {
     /// RESET ALL.
     pub fn reset_all(&self) {
         self.shared.apply(false, |settings| settings.reset_all(self.rights.user.unrestricted));
-        if !self.rights.enforced && self.shared.fixed_roles.load(Ordering::Relaxed) == 0 {
+        if !self.rights.enforced && self.shared.role_scopes.fixed_roles.load(Ordering::Relaxed) == 0 {
             // In the first release it also ended SET ROLE.
             self.shared.apply(false, |settings| settings.set_identity((*self.shared.login).clone()));
         }

@@ -25,7 +25,7 @@ pub(super) struct Restriction {
 
 impl Restriction {
     pub fn begin(shared: &Arc<SessionShared>) -> Restriction {
-        shared.restrictions.fetch_add(1, Ordering::Relaxed);
+        shared.role_scopes.restrictions.fetch_add(1, Ordering::Relaxed);
         let at_commit = shared.frame.lock().as_ref().map(|frame| frame.at_commit.clone());
         Restriction {
             shared: shared.clone(),
@@ -39,7 +39,7 @@ impl Restriction {
 impl Drop for Restriction {
     fn drop(&mut self) {
         let shared = &self.shared;
-        shared.restrictions.fetch_sub(1, Ordering::Relaxed);
+        shared.role_scopes.restrictions.fetch_sub(1, Ordering::Relaxed);
         shared.set_read_only(self.is_read_only);
         let generation = shared.change_settings(|settings| settings.generation);
         if generation == self.settings.generation {
@@ -60,7 +60,7 @@ impl Drop for Restriction {
 impl SessionShared {
     /// Whether it is in a security-restricted operation.
     pub(crate) fn is_restricted(&self) -> bool {
-        self.restrictions.load(Ordering::Relaxed) > 0
+        self.role_scopes.restrictions.load(Ordering::Relaxed) > 0
     }
 
     /// Returns 42501 in a security-restricted operation. `action` follows "cannot" in the message.

@@ -62,14 +62,8 @@ pub struct SessionShared {
     pub database: DescriptorId,
     /// The database's name.
     pub database_name: String,
-    /// Peer address.
-    pub peer: String,
-    /// The connection of its client.
-    pub socket: base::env::Socket,
-    /// How the connection is encrypted.
-    pub tls: Option<security::Encrypted>,
-    /// It is a replication connection.
-    pub(crate) is_replication: bool,
+    /// Its connection.
+    pub connection: ClientConnection,
     /// When the session began.
     pub started: i64,
     /// Cancels its statements, or ends it.
@@ -84,13 +78,10 @@ pub struct SessionShared {
     pub(super) build: super::build_progress::ShownBuild,
     /// The settings at the start of the transaction, and those that apply if it commits.
     pub(crate) frame: Mutex<Option<SettingsFrame>>,
-    pub(crate) currval: Mutex<HashMap<DescriptorId, i64>>,
+    pub(crate) sequences: SequenceValues,
     /// The constraints of domains.
     pub(crate) domains: crate::domains::DomainCache,
-    pub(crate) lastval: Mutex<Option<DescriptorId>>,
-    pub(crate) mailbox: Arc<Mailbox>,
-    notification_memory: Mutex<Option<Reservation>>,
-    pub(crate) listening: Mutex<Listening>,
+    pub(crate) notifications: Notifications,
     /// The prepared statements, by name.
     pub(crate) prepared: Mutex<BTreeMap<String, Arc<super::ListedStatement>>>,
     /// The source of random() after setseed().
@@ -101,8 +92,7 @@ pub struct SessionShared {
     pub(crate) counters: SessionCounters,
     /// How often its statements and commits have waited for other nodes.
     pub(crate) round_trips: RoundTrips,
-    pub(crate) compiled: super::routine_cache::RoutineCache,
-    pub(crate) call_stack: super::call_stack::CallStack,
+    pub(crate) routines: RoutineState,
     /// The current transaction, or the last one.
     txn: Mutex<Option<TxnId>>,
     /// See [`SessionShared::began`].
@@ -122,18 +112,58 @@ pub struct SessionShared {
     pub(crate) slot_calls: std::sync::atomic::AtomicU64,
     /// COMMIT may have to empty or drop temporary tables.
     pub(crate) on_commit: AtomicBool,
+    pub(super) role_scopes: RoleScopes,
+    /// It applies the changes of a subscription.
+    pub(crate) is_subscription: AtomicBool,
+    /// The class of an audited change that a nested session has made in the current transaction.
+    pub(crate) nested_change: Mutex<Option<crate::audit::Class>>,
+}
+
+/// The connection of a session's client.
+pub struct ClientConnection {
+    /// Peer address.
+    pub peer: String,
+    /// The connection of its client.
+    pub socket: base::env::Socket,
+    /// How the connection is encrypted.
+    pub tls: Option<security::Encrypted>,
+    /// It is a replication connection.
+    pub(crate) is_replication: bool,
+}
+
+/// What `currval` and `lastval` return.
+#[derive(Default)]
+pub(crate) struct SequenceValues {
+    pub(crate) currval: Mutex<HashMap<DescriptorId, i64>>,
+    pub(crate) lastval: Mutex<Option<DescriptorId>>,
+}
+
+/// The state of LISTEN and NOTIFY in a session.
+#[derive(Default)]
+pub(crate) struct Notifications {
+    pub(crate) mailbox: Arc<Mailbox>,
+    notification_memory: Mutex<Option<Reservation>>,
+    pub(crate) listening: Mutex<Listening>,
+}
+
+/// The routines and triggers that a session has compiled or is running.
+#[derive(Default)]
+pub(crate) struct RoutineState {
+    pub(crate) compiled: super::routine_cache::RoutineCache,
+    pub(crate) call_stack: super::call_stack::CallStack,
     /// The number of triggers that are running.
     pub(crate) trigger_depth: std::sync::atomic::AtomicI32,
+}
+
+/// The nested scopes in which a session acts as another role, or is restricted.
+#[derive(Default)]
+pub(super) struct RoleScopes {
     /// The number of [`FixedRole`](super::FixedRole)s that exist.
     pub(super) fixed_roles: std::sync::atomic::AtomicU32,
     /// The id of the current role before the first of them.
     pub(super) outer_role: std::sync::atomic::AtomicU32,
     /// The number of security-restricted operations under way.
     pub(super) restrictions: std::sync::atomic::AtomicU32,
-    /// It applies the changes of a subscription.
-    pub(crate) is_subscription: AtomicBool,
-    /// The class of an audited change that a nested session has made in the current transaction.
-    pub(crate) nested_change: Mutex<Option<crate::audit::Class>>,
 }
 
 impl SessionShared {
@@ -156,10 +186,12 @@ impl SessionShared {
             login: settings.identity().clone(),
             database,
             database_name,
-            peer: startup.peer.clone(),
-            socket: startup.socket.clone(),
-            tls: startup.tls.clone(),
-            is_replication: startup.is_replication,
+            connection: ClientConnection {
+                peer: startup.peer.clone(),
+                socket: startup.socket.clone(),
+                tls: startup.tls.clone(),
+                is_replication: startup.is_replication,
+            },
             started,
             cancel: CancelHandle::new(),
             activity: Mutex::new(Activity { state: "idle", state_change: started, ..Activity::default() }),
@@ -170,12 +202,9 @@ impl SessionShared {
             told: Default::default(),
             build: Default::default(),
             frame: Mutex::default(),
-            currval: Mutex::default(),
+            sequences: SequenceValues::default(),
             domains: crate::domains::DomainCache::default(),
-            lastval: Mutex::default(),
-            mailbox: Arc::default(),
-            notification_memory: Mutex::default(),
-            listening: Mutex::default(),
+            notifications: Notifications::default(),
             prepared: Mutex::default(),
             seeded: Mutex::default(),
             advisory,
@@ -183,8 +212,7 @@ impl SessionShared {
             builds: Default::default(),
             counters: SessionCounters::new(started),
             round_trips: RoundTrips::default(),
-            call_stack: Default::default(),
-            compiled: Default::default(),
+            routines: RoutineState::default(),
             txn: Mutex::default(),
             began: AtomicI64::new(0),
             temporary: OnceLock::new(),
@@ -196,10 +224,7 @@ impl SessionShared {
             last_read: Mutex::default(),
             slot_calls: Default::default(),
             on_commit: AtomicBool::new(false),
-            trigger_depth: Default::default(),
-            fixed_roles: Default::default(),
-            outer_role: Default::default(),
-            restrictions: Default::default(),
+            role_scopes: RoleScopes::default(),
             is_subscription: AtomicBool::new(false),
             nested_change: Mutex::default(),
         }
@@ -215,7 +240,8 @@ impl SessionShared {
         let first =
             || node.memory.child("NOTIFY in one transaction", node.config.session_bytes_max).reservation();
         let bytes = (size_of::<Notification>() + channel.len() + payload.len()) as u64;
-        self.notification_memory
+        self.notifications
+            .notification_memory
             .lock()
             .get_or_insert_with(first)
             .grow(bytes)
@@ -321,7 +347,7 @@ impl SessionShared {
             self.start_auditing();
         }
         if name.starts_with("tcp_") {
-            self.settings.lock().apply_to(&self.socket);
+            self.settings.lock().apply_to(&self.connection.socket);
         }
         if name == "transaction_timeout" {
             self.cancel.limit_transaction(self.settings.lock().fast().transaction_timeout);
@@ -352,7 +378,7 @@ impl SessionShared {
     /// Restores the settings from the start of the transaction.
     pub(crate) fn rewind_frame(&self) {
         self.transaction_ids.lock().rewind();
-        *self.notification_memory.lock() = None;
+        *self.notifications.notification_memory.lock() = None;
         if let Some(frame) = &mut *self.frame.lock() {
             (frame.at_commit, frame.channels) = (frame.at_start.clone(), None);
             let mut settings = self.settings.lock();
@@ -370,7 +396,7 @@ impl SessionShared {
         self.table_locks.end_transaction();
         self.builds.end_transaction(committed);
         self.transaction_ids.lock().clear();
-        *self.notification_memory.lock() = None;
+        *self.notifications.notification_memory.lock() = None;
         if let Some(frame) = self.frame.lock().take() {
             let mut settings = self.settings.lock();
             let generation = settings.generation;

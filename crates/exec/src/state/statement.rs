@@ -323,8 +323,8 @@ impl StatementSession {
     /// For currval and lastval. A function that the row calls later may change them again.
     fn note_current_value(&self, id: DescriptorId, value: i64) -> Result<()> {
         let note = || {
-            self.shared.currval.lock().insert(id, value);
-            *self.shared.lastval.lock() = Some(id);
+            self.shared.sequences.currval.lock().insert(id, value);
+            *self.shared.sequences.lastval.lock() = Some(id);
             Ok(Datum::Null)
         };
         self.recorded.once_in_row("nextval", note).map(drop)

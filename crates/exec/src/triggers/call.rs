@@ -17,7 +17,7 @@ struct Depth(Arc<SessionShared>);
 
 impl Drop for Depth {
     fn drop(&mut self) {
-        self.0.trigger_depth.fetch_sub(1, Ordering::Relaxed);
+        self.0.routines.trigger_depth.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -48,7 +48,7 @@ pub(super) async fn call(
         tables,
     };
     let depth = Depth(cx.session().shared.clone());
-    depth.0.trigger_depth.fetch_add(1, Ordering::Relaxed);
+    depth.0.routines.trigger_depth.fetch_add(1, Ordering::Relaxed);
     let mut owner = AsOwner::in_subscription(table, cx);
     let cx = owner.cx();
     let returned = cx.state.calls.runner.call_trigger(cx, trigger.function, &data).await?;

@@ -92,8 +92,8 @@ impl Session {
         self.log.block = self.block;
         (self.log.read_only, self.log.read_at) = (self.shared.is_read_only(), self.read_at);
         self.log.wanted = self.shared.change_settings(|settings| settings.fast().replay);
-        self.log.currval = self.shared.currval.lock().clone();
-        self.log.lastval = *self.shared.lastval.lock();
+        self.log.currval = self.shared.sequences.currval.lock().clone();
+        self.log.lastval = *self.shared.sequences.lastval.lock();
         if !self.portals.is_empty() {
             self.log.held = self.portals.values().filter_map(Portal::fork).collect();
         }
@@ -206,7 +206,7 @@ impl Session {
         let keeps_locks = self.must_keep_table_locks(&error).then_some("a deadlock after LOCK TABLE");
         if let Some(why) = self.log.barred.or(keeps_locks) {
             self.learn(&conflict, self.seen());
-            self.node.replays.ended(Outcome::Barred);
+            self.node.counters.replays.ended(Outcome::Barred);
             tracing::debug!(why, "a transaction is not retried");
             let error = self.error_for_client(error, &conflict, &catalog);
             return Err(self.node.with_cycle(error, conflict.and(self.shared.txn())).await);
@@ -279,7 +279,7 @@ impl Session {
         }
         self.log.replay_state = ReplayState::Complete;
         self.shared.table_locks.end_replay();
-        self.node.replays.ended(Outcome::Settled);
+        self.node.counters.replays.ended(Outcome::Settled);
         self.queue = queue;
         self.put_portals_back(current);
         Ok(())
@@ -297,7 +297,7 @@ impl Session {
         if let Some(conflict) = conflict {
             let deadlock = matches!(conflict, txn::Error::Deadlock { .. });
             // A commit consumes its transaction.
-            self.node.replays.met(deadlock, self.tx.is_none());
+            self.node.counters.replays.met(deadlock, self.tx.is_none());
         }
     }
 
@@ -332,7 +332,7 @@ impl Session {
     /// Drops the transaction: only ROLLBACK is possible.
     fn give_up(&mut self, outcome: Outcome) {
         self.lose();
-        self.node.replays.ended(outcome);
+        self.node.counters.replays.ended(outcome);
     }
 
     fn lose(&mut self) {
@@ -350,7 +350,7 @@ impl Session {
     /// Learns from a conflict that is returned to a client, to prevent the next one.
     fn learn(&self, conflict: &Option<txn::Error>, seen: &ReadKeys) {
         if let Some(txn::Error::Conflict { key, .. } | txn::Error::Deadlock { key }) = conflict {
-            self.node.hot_rows.failed(key, seen, self.node.env.clock().monotonic());
+            self.node.contention.hot_rows.failed(key, seen, self.node.env.clock().monotonic());
         }
     }
 
@@ -426,8 +426,8 @@ impl Session {
         self.shared.set_read_only(self.log.read_only);
         self.copy = None;
         self.shared.rewind_frame();
-        *self.shared.currval.lock() = self.log.currval.clone();
-        *self.shared.lastval.lock() = self.log.lastval;
+        *self.shared.sequences.currval.lock() = self.log.currval.clone();
+        *self.shared.sequences.lastval.lock() = self.log.lastval;
         let held = self.log.held.iter().filter_map(Portal::fork);
         self.portals = held.filter_map(|portal| Some((portal.name.clone()?, portal))).collect();
         let (recorded, autocommit) = (self.recorded.clone(), self.autocommit);
