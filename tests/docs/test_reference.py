@@ -40,7 +40,7 @@ OTHER_VARIABLES = """\
 SETTINGS_HEAD = f"""\
 # Settings
 
-This page is generated from `pg_settings`. To change it, edit the table of settings in the crate `exec`, and run
+This page is generated from `pg_settings`. To change it, edit the table of settings in the crate `exec-state`, and run
 `{UPDATE}`.
 The options of a node are [flags](commands.md#holdfast-start), and those of replication are [zones](../operate/placement.md).
 

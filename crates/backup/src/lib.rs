@@ -6,7 +6,7 @@
 //!            scans and exports ◄── backing_up ──► files (`backup-files`) ──► a store (`external-storage`)
 //!            transactions      ◄── restoring  ◄──┘
 //! ```
-//! This crate moves keys and values. `catalog::backup` says which ones, and `exec::restore` what they become.
+//! This crate moves keys and values. `catalog::backup` says which ones, and `exec_state::restore` what they become.
 
 mod backing_up;
 mod destination;
@@ -22,7 +22,7 @@ mod statements;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 pub use backup_files::Limits;
 use backup_files::{Collection, Keyring, Totals};

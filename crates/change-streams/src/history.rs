@@ -22,7 +22,7 @@ const LOST: &str = "the history that the change stream needs is no longer stored
 
 /// What one reader reads with. Its consumer may have another, for the rows of a snapshot.
 pub struct History {
-    pub node: Arc<exec::Node>,
+    pub node: Arc<exec_state::Node>,
     pub memory: Account,
     pub(crate) metrics: Metrics,
     /// Why the last read has to be tried again.
@@ -41,12 +41,12 @@ pub fn to_sql(error: txn::Error) -> Error {
 }
 
 /// A timestamp of the node's clock, as soon as that can give one.
-pub async fn now(node: &exec::Node) -> Result<Timestamp> {
+pub async fn now(node: &exec_state::Node) -> Result<Timestamp> {
     node.coordinator.clock().wait_now().await.map_err(|error| to_sql(error.into()))
 }
 
 impl History {
-    pub fn new(node: Arc<exec::Node>) -> History {
+    pub fn new(node: Arc<exec_state::Node>) -> History {
         let memory = node.memory.child("change stream", node.config.session_bytes_max);
         History { metrics: Metrics::new(&node.metrics), node, memory, obstacle: Mutex::default() }
     }

@@ -61,7 +61,7 @@ pub struct Reader {
 
 impl Reader {
     /// Starts to read.
-    pub fn start(node: &Arc<exec::Node>, options: ReaderOptions) -> Reader {
+    pub fn start(node: &Arc<exec_state::Node>, options: ReaderOptions) -> Reader {
         let (sender, batches) = mpsc::channel(1);
         let history = Arc::new(History::new(node.clone()));
         let mut task = Task {

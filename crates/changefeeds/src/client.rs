@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base::Timestamp;
 use datum::{Batch, Datum, Result};
-use exec::changefeeds::FeedRows;
+use exec_state::changefeeds::FeedRows;
 use proto::BoxFuture;
 
 use crate::envelope::resolved_text;
@@ -25,7 +25,7 @@ pub(crate) struct ClientFeed {
 }
 
 impl ClientFeed {
-    pub fn start(node: &Arc<exec::Node>, spec: Spec, options: Options) -> ClientFeed {
+    pub fn start(node: &Arc<exec_state::Node>, spec: Spec, options: Options) -> ClientFeed {
         let (position, spec) = (Position::first(&spec), Arc::new(spec));
         let every = options.resolved.map(|every| every.max(options.checkpoint_every.unwrap_or_default()));
         ClientFeed {

@@ -71,7 +71,7 @@ impl Partitioning {
     /// The folders, and the timestamp in 33 digits.
     fn start_of_name(self, at: Timestamp) -> String {
         let Civil { year, month, day, hour, minute, second, .. } =
-            civil_from_timestamp(exec::to_postgres(at.wall));
+            civil_from_timestamp(exec_state::to_postgres(at.wall));
         let folder = match self {
             Partitioning::Daily => format!("{year:04}-{month:02}-{day:02}/"),
             Partitioning::Hourly => format!("{year:04}-{month:02}-{day:02}/{hour:02}/"),

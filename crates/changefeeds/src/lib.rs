@@ -45,7 +45,7 @@ const KIND: &str = "CHANGEFEED";
 /// What a [`Service`] is built from.
 pub struct Parts {
     /// The SQL layer of this node.
-    pub node: Arc<exec::Node>,
+    pub node: Arc<exec_state::Node>,
     /// The id of the cluster.
     pub cluster: u128,
     /// Resolves `external://` URLs.
@@ -75,7 +75,7 @@ impl Service {
         kinds.workers.push((KIND, Arc::new(delivery::FeedWorker(self.clone()))));
     }
 
-    fn node(&self) -> &Arc<exec::Node> {
+    fn node(&self) -> &Arc<exec_state::Node> {
         &self.parts.node
     }
 }

@@ -67,7 +67,7 @@ pub struct Remote {
     pub options: ClientOptions,
     /// All topics of the feed.
     pub topics: Vec<String>,
-    pub(crate) node: Arc<exec::Node>,
+    pub(crate) node: Arc<exec_state::Node>,
 }
 
 /// The parts of a URL.

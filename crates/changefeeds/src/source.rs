@@ -54,7 +54,12 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    pub fn start(node: &Arc<exec::Node>, spec: Arc<Spec>, options: Options, position: Position) -> Source {
+    pub fn start(
+        node: &Arc<exec_state::Node>,
+        spec: Arc<Spec>,
+        options: Options,
+        position: Position,
+    ) -> Source {
         let (sender, chunks) = mpsc::channel(1);
         let mut task = Task {
             history: History::new(node.clone()),

@@ -29,7 +29,7 @@ pub struct Feed {
 }
 
 /// The feeds of the cluster as this node has last seen them, in the order of their ids.
-pub fn list(node: &exec::Node) -> Vec<Feed> {
+pub fn list(node: &exec_state::Node) -> Vec<Feed> {
     let (now, jobs) = (node.env.clock().wall(), node.durable_jobs.watch_jobs());
     let jobs = jobs.borrow();
     let feed = |job: &JobStatus| {

@@ -1,4 +1,4 @@
-//! The worker for the jobs of online schema changes. [`crate::builds`] has the steps.
+//! The worker for the jobs of online schema changes. [`exec_builds`] has the steps.
 //!
 //! The job copies the rows, and then waits until its session decides it. If that session is gone, a statement that was a
 //! transaction of its own runs again in a session of the job, unless it converts values (S12). Any other job fails.
@@ -11,17 +11,17 @@ use ::jobs::{Error, Outcome, PieceRun, Result, Run, Standing, Worker, decode};
 use bytes::Bytes;
 use catalog::{Descriptor, encoding};
 use datum::error::sqlstate;
+use exec_builds::{BuildContext, pieces, stages};
+use exec_state::error::corrupt;
+use exec_state::node::Node;
+use exec_state::state::builds::OwnedJob;
+use exec_state::state::builds::records::Details;
+use exec_state::state::{ReadsAt, Tx};
 use proto::BoxFuture;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::builds::{self, BuildContext, pieces, stages};
-use crate::error::corrupt;
-use crate::node::Node;
 use crate::routines::Languages;
 use crate::session::{NullSink, Session};
-use crate::state::builds::OwnedJob;
-use crate::state::builds::records::Details;
-use crate::state::{ReadsAt, Tx};
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// A statement is taken over when its session has been silent for this long. If that is wrong, one of the two wins.
@@ -32,7 +32,7 @@ const FAIL_AFTER: Duration = Duration::from_secs(20);
 /// The kind of job for schema changes. The node's sessions start such jobs from now on.
 pub fn worker(node: &Arc<Node>) -> (&'static str, Arc<dyn Worker>) {
     node.runs_builds.store(true, Ordering::Relaxed);
-    (builds::KIND, Arc::new(BuildWorker(node.clone())))
+    (exec_builds::KIND, Arc::new(BuildWorker(node.clone())))
 }
 
 struct BuildWorker(Arc<Node>);

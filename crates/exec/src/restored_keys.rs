@@ -8,16 +8,16 @@ use catalog::backup::TableName;
 use catalog::{Descriptor, Snapshot, system};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::api::Startup;
+use exec_state::error::is_retryable;
+use exec_state::node::Node;
+use exec_state::restore::Plan;
+use exec_state::state::transaction;
 use proto::BoxFuture;
 use sql_eval::deparse::quote_name;
 use txn::TxnOptions;
 
-use crate::api::Startup;
-use crate::error::is_retryable;
-use crate::node::Node;
-use crate::restore::Plan;
 use crate::session::{NullSink, Session};
-use crate::state::transaction;
 
 /// Whatever the defaults of the database say.
 const SETTINGS: [(&str, &str); 5] = [

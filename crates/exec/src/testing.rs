@@ -5,17 +5,17 @@ use std::sync::Arc;
 use base::Span;
 use catalog::{SessionCatalog, encoding, keys};
 use datum::Result;
+use exec_state::{Node, sequence, temporary};
 use proto::BoxFuture;
 use sql::statement::CopyOptions;
 
 use crate::copy::reader::Reader;
-use crate::{Node, sequence, temporary};
 
 /// Deletes dropped rows that are due, once.
 pub fn collect_garbage(node: &Arc<Node>) -> BoxFuture<'_, Result<()>> {
     Box::pin(async move {
-        crate::temporary::collect(node).await?;
-        crate::dropped_data::collect(node).await.map(|_| ())
+        exec_state::temporary::collect(node).await?;
+        exec_state::dropped_data::collect(node).await.map(|_| ())
     })
 }
 
@@ -27,7 +27,7 @@ pub fn leftovers(node: &Node) -> BoxFuture<'_, Result<Vec<String>>> {
         let rows = txn.scan_now(Span::prefix(keys::first_row())).await?;
         let mut known = Vec::new();
         for (_, note) in &notes {
-            known.push(crate::dropped_data::read(note)?.1);
+            known.push(exec_state::dropped_data::read(note)?.1);
         }
         for database in snapshot.databases() {
             known.push(keys::storage_span(snapshot.large_object_storage(database.id)));
@@ -78,13 +78,13 @@ pub fn recode(kind: Stored, bytes: &[u8]) -> Result<Vec<u8>> {
         Stored::Statistics => encoding::encode_statistics(&encoding::decode_statistics(bytes)?),
         Stored::Change => Ok(encoding::encode_change(&encoding::decode_change(bytes)?)),
         Stored::Counter => Ok(keys::encode_u64(keys::decode_u64(bytes)?)),
-        Stored::AdvisoryLock => crate::advisory::recode(bytes),
+        Stored::AdvisoryLock => advisory_locks::recode(bytes),
         Stored::Sequence => Ok(sequence::encode(sequence::decode(bytes)?).to_vec()),
         Stored::Gateway => {
             let (process, at) = temporary::decode(bytes)?;
             Ok(temporary::encode(process, at))
         }
-        Stored::SortedRow => crate::operators::spill::recode(bytes),
+        Stored::SortedRow => exec_operators::spill::recode(bytes),
     }
 }
 

@@ -194,12 +194,14 @@ const BUGS: &[(&str, &str, fn())] = &[
         exec(exec::planted::Bug::CommitAfterLift)
     }),
     ("holders-outlive-lease", "--faults exile --workloads advisory", || {
-        exec(exec::planted::Bug::HoldersOutliveLease)
+        advisory_locks(advisory_locks::planted::Bug::HoldersOutliveLease)
     }),
     ("revoke-within-lease", "--faults exile --workloads advisory", || {
-        exec(exec::planted::Bug::RevokeWithinLease)
+        advisory_locks(advisory_locks::planted::Bug::RevokeWithinLease)
     }),
-    ("lost-node-keeps-locks", "--outage power", || exec(exec::planted::Bug::LostNodeKeepsLocks)),
+    ("lost-node-keeps-locks", "--outage power", || {
+        advisory_locks(advisory_locks::planted::Bug::LostNodeKeepsLocks)
+    }),
     ("replan-drops-table-lock", "--faults hand-over --workloads table-lock", || {
         exec(exec::planted::Bug::ReplanDropsTableLock)
     }),
@@ -337,6 +339,12 @@ fn subscriber(bug: subscriber::planted::Bug) {
 #[cfg(debug_assertions)]
 fn changefeeds(bug: changefeeds::planted::Bug) {
     std::mem::forget(changefeeds::planted::plant(bug));
+}
+
+/// Activates a bug of `advisory-locks` until the program ends.
+#[cfg(debug_assertions)]
+fn advisory_locks(bug: advisory_locks::planted::Bug) {
+    std::mem::forget(advisory_locks::planted::plant(bug));
 }
 
 /// Activates a bug of `exec` until the program ends.

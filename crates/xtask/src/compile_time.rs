@@ -12,7 +12,7 @@ const TEST_PROGRAMS: [&str; 2] = ["integration", "golden"];
 
 /// Other crates poll the futures of these types, which contain the whole path of a statement.
 const ENTRY_POINTS: [(&str, &str); 3] =
-    [("crates/exec/src", "Session"), ("crates/exec/src", "Node"), ("crates/gateway/src", "Gateway")];
+    [("crates/exec/src", "Session"), ("crates/exec-state/src", "Node"), ("crates/gateway/src", "Gateway")];
 
 /// The third-party crates that [`crate::binary::for_tests`] would compile again, with other features than the tests have.
 pub fn other_features() -> Result<Vec<String>> {

@@ -8,7 +8,6 @@ mod binary;
 mod chaos;
 mod compile_time;
 mod demo;
-mod exec_layers;
 mod fuzz;
 mod golden;
 mod lint;

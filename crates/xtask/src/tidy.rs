@@ -10,8 +10,7 @@
 //! 8. Each crate has `workspace-hack` as a dev-dependency; its Cargo.toml says why. Its list is up to date.
 //! 9. Golden files run in `tests/golden.rs` of a crate, where `cargo xtask golden` finds them.
 //! 10. A function has fewer than 300 lines.
-//! 11. The modules of `exec` keep their layers ([`crate::exec_layers`]).
-//! 12. A crate has one program of integration tests, and the path of a statement is compiled in `exec` only.
+//! 11. A crate has one program of integration tests, and the path of a statement is compiled only once.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -56,19 +55,25 @@ const LAYERS: &[(&str, u32)] = &[
     ("sql", 7),
     ("system-views", 8),
     ("jobs", 8),
-    ("exec", 9),
-    ("gateway", 10),
-    ("backup", 10),
-    ("row-ttl", 10),
-    ("subscriber", 10),
-    ("change-streams", 10),
-    ("publisher", 11),
-    ("changefeeds", 11),
-    ("server", 12),
-    ("sink-clients", 12),
-    ("admin-api", 13),
-    ("holdfast", 14),
-    ("sim", 13),
+    ("advisory-locks", 8),
+    ("exec-state", 9),
+    ("exec-operators", 10),
+    ("external-connections", 10),
+    ("exec-builds", 11),
+    ("exec-ddl", 12),
+    ("exec", 13),
+    ("gateway", 14),
+    ("backup", 14),
+    ("row-ttl", 14),
+    ("subscriber", 14),
+    ("change-streams", 14),
+    ("publisher", 15),
+    ("changefeeds", 15),
+    ("server", 16),
+    ("sink-clients", 16),
+    ("admin-api", 17),
+    ("holdfast", 18),
+    ("sim", 17),
     ("xtask", 99),
     ("fuzz", 99),
 ];
@@ -98,6 +103,12 @@ const WITHOUT_HACK: &[&str] = &["workspace-hack", "xtask", "fuzz"];
 const SQL_LAYER: &[&str] = &[
     "gateway",
     "exec",
+    "advisory-locks",
+    "exec-state",
+    "exec-operators",
+    "external-connections",
+    "exec-builds",
+    "exec-ddl",
     "system-views",
     "sql",
     "sql-optimizer",
@@ -134,7 +145,6 @@ pub fn run() -> Result<()> {
     crates(&mut broken)?;
     broken.extend(compile_time::other_features()?);
     sources(&mut broken)?;
-    crate::exec_layers::check(&mut broken)?;
     lock_file(&mut broken)?;
     strays(&mut broken)?;
     if !broken.is_empty() {

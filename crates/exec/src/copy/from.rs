@@ -7,17 +7,19 @@ use bytes::Bytes;
 use datum::charset::Encoding;
 use datum::error::sqlstate;
 use datum::{Batch, ColumnType, Datum, Error, FormatSettings, Result};
+use exec_operators::dml::first_error::is_about_row;
+use exec_operators::dml::insert::make_rows;
+use exec_operators::dml::target::Target;
+use exec_operators::dml::{RowWriter, erased, foreign_keys};
+use exec_operators::triggers::Operation;
+use exec_operators::{Cx, StatementState, eval_rows};
+use exec_state::api::Sink as _;
+use exec_state::error::client_gone;
 use sql::statement::{Copy, CopyFormat, CopyWhat};
 
 use super::encoding_of;
 use super::reader::Reader;
-use crate::api::Sink as _;
-use crate::dml::first_error::is_about_row;
-use crate::dml::{RowWriter, erased, foreign_keys, insert::make_rows, target::Target};
-use crate::error::client_gone;
-use crate::operators::{Cx, StatementState, eval_rows};
 use crate::session::{Output, Session, guard, utf8};
-use crate::triggers::Operation;
 
 /// The maximum number of characters of a line or value in a message.
 const SHOWN_MAX: usize = 100;

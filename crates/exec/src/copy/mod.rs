@@ -5,9 +5,8 @@ pub(crate) mod reader;
 pub(crate) mod to;
 
 use datum::charset::Encoding;
+use exec_state::state::SessionShared;
 use sql::statement::{CopyFormat, CopyOptions};
-
-use crate::state::SessionShared;
 
 /// The encoding of a copy's text, unless it is UTF8. The option ENCODING applies to text and CSV. Text in binary
 /// values has the client's encoding.

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use datum::charset::Encoding;
 use datum::{Datum, FormatSettings, Result, Type};
+use exec_operators::{Cx, Running};
+use exec_state::api::{Sink as _, flush_if_full};
+use exec_state::error::client_gone;
 use sql::plan::Query;
 use sql::statement::{CopyFormat, CopyOptions};
 
 use super::encoding_of;
-use crate::api::{Sink as _, flush_if_full};
-use crate::error::client_gone;
-use crate::operators::{Cx, Running};
 use crate::session::{Output, Session};
 
 /// The header of the binary format: signature, flags, length of the extension.

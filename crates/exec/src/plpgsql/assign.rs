@@ -6,12 +6,12 @@ use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::value::FieldNames;
 use datum::{ColumnType, Datum, Error, Result, Type};
+use exec_state::api::Field;
 use sql::plpgsql::{Target, Targets, VariableId};
 use sql_eval::Expr;
 
 use super::variables::{find_field, takes_any_type};
 use super::{Interpreter, Value};
-use crate::api::Field;
 
 /// The columns of a query, as a record variable needs them.
 pub(super) struct Columns {

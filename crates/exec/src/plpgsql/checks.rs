@@ -2,11 +2,11 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::api::Severity;
+use exec_state::state::StatementSession;
 use sql_eval::expr::Session;
 
 use super::Interpreter;
-use crate::api::Severity;
-use crate::state::StatementSession;
 
 /// What a check that is switched on does with its finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

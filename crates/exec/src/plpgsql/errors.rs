@@ -2,6 +2,7 @@
 
 use datum::error::{Fields, sqlstate};
 use datum::{Datum, Error, Result, Type};
+use exec_state::api::Severity;
 use sql::plpgsql::{
     Condition, Diagnostic, Exceptions, Level, Raise, RaiseOption, Sql, Statement, Target, conditions,
 };
@@ -9,7 +10,6 @@ use sql_eval::expr::Session;
 
 use super::statements::Flow;
 use super::{Interpreter, Value};
-use crate::api::Severity;
 
 impl Interpreter<'_, '_> {
     /// Runs statements in a subtransaction. After an error their changes are discarded, and the first handler that
@@ -120,7 +120,7 @@ impl Interpreter<'_, '_> {
             } else if let Some(arg) = args.next() {
                 let text = self.eval_text(arg).await?;
                 let text = text.as_deref().unwrap_or("<NULL>");
-                memory.grow(text.len() as u64).map_err(crate::error::out_of_memory)?;
+                memory.grow(text.len() as u64).map_err(exec_state::error::out_of_memory)?;
                 message.push_str(text);
             }
         }

@@ -24,17 +24,17 @@ use catalog::{CatalogView, RoutineDescriptor, RoutineKind, RoutineType, Snapshot
 use datum::builtin::Builtin;
 use datum::value::Array;
 use datum::{ColumnType, Datum, Error, Result, Type};
+use exec_state::api::Severity;
+use exec_state::state::call_stack::{CallStack, Place, StackEntry};
+use exec_state::state::variable_memory::VariableMemory;
+use exec_state::state::{Invocation, StatementSession, TriggerData};
 use parking_lot::Mutex;
 use sql::plpgsql::{Header, Parameter, Program};
 
 use self::checks::Check;
 use self::queries::Plan;
 use self::variables::FieldCollations;
-use crate::api::Severity;
 use crate::session::Frame;
-use crate::state::call_stack::{CallStack, Place, StackEntry};
-use crate::state::variable_memory::VariableMemory;
-use crate::state::{Invocation, StatementSession, TriggerData};
 
 /// Arguments count as memory of a routine when so many others are running, as in a recursion. A query may call the
 /// outer ones with the same large array for each row, and measuring it each time would take longer than the calls.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
+use exec_state::state::call_stack::sql_line;
 use sql::plpgsql::{CallArgument, Dynamic, Form, IntoClause, Query, Sql};
 use sql::{Parsed, StatementKind};
 
@@ -12,7 +13,6 @@ use super::checks::Check;
 use super::variables::{Inputs, Lookup, Using};
 use super::{Interpreter, Value};
 use crate::session::{Outcome, PlannedStatement};
-use crate::state::call_stack::sql_line;
 
 /// A bound statement or expression of a routine.
 pub(super) struct Plan {

@@ -4,14 +4,14 @@ use catalog::RoutineKind;
 use datum::error::sqlstate;
 use datum::value::FieldNames;
 use datum::{ColumnType, Datum, Error, Result, Type};
+use exec_state::builtins::void;
+use exec_state::error::out_of_memory;
+use exec_state::state::call_stack::Place;
 use sql::plpgsql::{Form, Query, Sql};
 
 use super::assign::Columns;
 use super::queries::in_sql;
 use super::{Interpreter, Value, declared};
-use crate::builtins::void;
-use crate::error::out_of_memory;
-use crate::state::call_stack::Place;
 
 /// The columns that the rows of a result must have.
 struct ResultColumns {

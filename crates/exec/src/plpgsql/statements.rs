@@ -2,13 +2,13 @@
 
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
+use exec_operators::Deep;
+use exec_state::state::call_stack::Place;
 use sql::plpgsql::{Action, Block, Case, LabelId, Statement, VariableId};
 
 use super::queries::in_sql;
 use super::variables::find_field;
 use super::{Interpreter, Value};
-use crate::operators::Deep;
-use crate::state::call_stack::Place;
 
 /// How control leaves a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

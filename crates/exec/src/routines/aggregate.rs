@@ -1,10 +1,10 @@
 //! Computes a user's aggregate from the rows of one group.
 
 use datum::{Datum, Result};
+use exec_state::state::Invocation;
 use sql_eval::Expr;
 
 use crate::session::Frame;
-use crate::state::Invocation;
 
 /// The last argument of the call is an array of rows, or NULL for a group without rows.
 pub(super) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Datum>> {

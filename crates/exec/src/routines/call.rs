@@ -6,11 +6,11 @@ use catalog::access::Privileges;
 use catalog::{DescriptorId, Language, RoutineDescriptor, RoutineType};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
+use exec_operators::{Cx, Deep};
+use exec_state::state::{Invocation, StatementSession, TriggerData};
 use sql_eval::routine::HEADER;
 
-use crate::operators::{Cx, Deep};
 use crate::session::{Frame, NestedSession, Session};
-use crate::state::{Invocation, StatementSession, TriggerData};
 
 /// Makes the call that an expression waits for, and records its result for the next evaluation of the row.
 pub(super) fn call_function<'a>(cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>> {
@@ -103,7 +103,7 @@ fn check_tables_in_use(cx: &mut Cx<'_>) -> Result<()> {
         (table.storage_id, columns, indexes, table.checks.len(), table.foreign_keys.len())
     };
     let used = query.depends_on.iter().map(|(id, _)| *id).collect();
-    for table in &crate::dml::changed::with_descendants(used, before) {
+    for table in &exec_operators::dml::changed::with_descendants(used, before) {
         if now.table_by_id(table.id).map(shape) != Some(shape(table)) {
             let message = format!(
                 "cannot alter table \"{}\" because it is being used by active queries in this session",

@@ -15,10 +15,9 @@ mod sql_body;
 
 use catalog::{DescriptorId, Language, RoutineDescriptor};
 use datum::{Datum, Result};
+use exec_operators::{Cx, Deep, RoutineRunner};
+use exec_state::state::{StatementSession, TriggerData};
 use proto::BoxFuture;
-
-use crate::operators::{Cx, Deep, RoutineRunner};
-use crate::state::{StatementSession, TriggerData};
 
 /// Runs routines in SQL and PL/pgSQL for operators, triggers and DDL.
 pub(crate) struct Languages;

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use catalog::RoutineDescriptor;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
+use exec_state::state::{Invocation, StatementSession};
 use parking_lot::Mutex;
 use sql::{ExpectedResult, Parsed, RoutineParameters, Statement, StatementKind};
 use sql_eval::Expr;
 
 use crate::session::{Frame, PlannedStatement};
-use crate::state::{Invocation, StatementSession};
 
 /// The statements of a routine, each with its last plan.
 struct Body(Vec<(Parsed, Mutex<Option<Arc<Step>>>)>);

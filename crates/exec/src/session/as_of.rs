@@ -11,6 +11,10 @@ use base::{Span, Timestamp};
 use catalog::keys;
 use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings, Result, Type};
+use exec_state::error::from_txn;
+use exec_state::state::tokens::{before_token, is_in_future, wait_for_token};
+use exec_state::state::{ReadsAt, Tx};
+use exec_state::time::{from_decimal, from_postgres, to_postgres};
 use sql::plan::Query;
 use sql::statement::TransactionModes;
 use sql::{SystemTime, TimeBound};
@@ -18,10 +22,6 @@ use sql_eval::{EvalContext, Expr, function};
 
 use super::portal::{Portal, Prepared, Progress};
 use super::{Block, Session};
-use crate::error::from_txn;
-use crate::state::tokens::{before_token, is_in_future, wait_for_token};
-use crate::state::{ReadsAt, Tx};
-use crate::time::{from_decimal, from_postgres, to_postgres};
 
 const FOLLOWER_READ: &str = "follower_read_timestamp";
 
@@ -279,7 +279,10 @@ impl Session {
             });
             if !kept {
                 // A protection keeps them too (J4), as for the snapshot of a slot. If it came too late, T8 refuses the read.
-                if crate::dropped_data::protected(&self.node).await?.is_some_and(|oldest| oldest <= read_ts) {
+                if exec_state::dropped_data::protected(&self.node)
+                    .await?
+                    .is_some_and(|oldest| oldest <= read_ts)
+                {
                     return Ok(());
                 }
                 return Err(Error::new(sqlstate::SNAPSHOT_TOO_OLD, "snapshot too old").detail(format!(

@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::api::Completion;
+use exec_state::audit::{Class, Classes, Event, Objects, Record};
+use exec_state::settings::Identity;
+use exec_state::state::StatementSession;
 use sql::statement::{CopyWhat, Discard};
 use sql::{Statement, StatementKind, Uses};
 
 use super::portal::{Bound, Portal, Prepared};
 use super::{Block, Session};
-use crate::api::Completion;
-use crate::audit::{Class, Classes, Event, Objects, Record};
-use crate::settings::Identity;
-use crate::state::StatementSession;
 
 /// What the audit log still needs about the current transaction.
 #[derive(Default)]

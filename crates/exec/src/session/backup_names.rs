@@ -6,10 +6,9 @@ use catalog::names::split_identifiers;
 use catalog::{CatalogView as _, SessionCatalog, system};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::restore::{Options, Request, TableRequest};
+use exec_state::state::{ReadsAt, StatementSession, Tx};
 use sql::statement::{TableTarget, Targets};
-
-use crate::restore::{Options, Request, TableRequest};
-use crate::state::{ReadsAt, StatementSession, Tx};
 
 fn search_path(session: &StatementSession) -> String {
     session.shared.change_settings(|settings| settings.get("search_path")).unwrap_or_default()

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use catalog::{Recording, Reliance};
 use datum::Result;
+use exec_operators::scan::LOCK_WAIT_MAX;
+use exec_state::stored_catalog::VERSION_WAIT_MAX;
 use sql::{Statement, StatementKind};
 
 use super::Session;
 use super::run::guard;
-use crate::operators::scan::LOCK_WAIT_MAX;
-use crate::stored_catalog::VERSION_WAIT_MAX;
 
 impl Session {
     /// While a statement is bound: notes its lookups if it is DDL.
@@ -29,7 +29,7 @@ impl Session {
         )
     }
 
-    /// After a DDL statement: see [`Tx::claim_names`](crate::state::Tx::claim_names).
+    /// After a DDL statement: see [`Tx::claim_names`](exec_state::state::Tx::claim_names).
     pub(super) async fn claim_names(&mut self) -> Result<()> {
         let wait = self.catalog_wait();
         self.parts()?.0.claim_names(wait).await

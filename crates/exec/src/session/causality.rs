@@ -14,11 +14,11 @@ use std::sync::atomic::Ordering;
 use base::Timestamp;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::api::Severity;
+use exec_state::planted::{self, Bug};
+use exec_state::state::tokens::{LAST_COMMIT, before_token, wait_for_token};
 
 use super::Session;
-use crate::api::Severity;
-use crate::planted::{self, Bug};
-use crate::state::tokens::{LAST_COMMIT, before_token, wait_for_token};
 
 impl Session {
     /// The session's token, unless the transaction is known to read at or after it.

@@ -5,6 +5,13 @@ use std::sync::atomic::Ordering;
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_operators::Cx;
+use exec_operators::dml::foreign_keys;
+use exec_state::api::{Completion, Severity};
+use exec_state::error::is_retryable;
+use exec_state::hot_rows::ReadKeys;
+use exec_state::state::tokens::wait_for_token;
+use exec_state::state::{Tx, read_only};
 use sql::statement::TransactionModes;
 use sql::{Statement, StatementKind};
 use tokio::time::Instant;
@@ -14,13 +21,6 @@ use super::portal::Prepared;
 use super::replay::{Log, ReplayState};
 use super::run::guard;
 use super::{Block, Session};
-use crate::api::{Completion, Severity};
-use crate::dml::foreign_keys;
-use crate::error::is_retryable;
-use crate::hot_rows::ReadKeys;
-use crate::operators::Cx;
-use crate::state::tokens::wait_for_token;
-use crate::state::{Tx, read_only};
 
 const DEFERRABLE: &str = "transaction_deferrable";
 
@@ -269,7 +269,7 @@ impl Session {
             return Err(self.with_conflict(error));
         }
         if self.must_check_row_locks() {
-            crate::dml::erased(self.check_row_locks()).await.map_err(|error| (error, None))?;
+            exec_operators::dml::erased(self.check_row_locks()).await.map_err(|error| (error, None))?;
         }
         if !self.waits_out_commits()
             && let Some(tx) = self.tx.take_if(|tx| tx.changes_nothing())
@@ -305,7 +305,7 @@ impl Session {
         }
         if present && self.has_online_changes() {
             let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
-            guard(&cancel, deadline, crate::dml::erased(self.publish_builds())).await?;
+            guard(&cancel, deadline, exec_operators::dml::erased(self.publish_builds())).await?;
         }
         if present && !self.shared.table_locks.barriers().is_empty() {
             self.check_barriers().await?;
@@ -369,7 +369,7 @@ impl Session {
     /// Checks constraints that were deferred.
     pub(super) async fn check_deferred(&mut self, at_commit: bool) -> Result<()> {
         if self.has_online_changes() && self.has_deferred() {
-            crate::dml::erased(self.resume_locks()).await?;
+            exec_operators::dml::erased(self.resume_locks()).await?;
         }
         let mut state = self.statement_state(Arc::from([]))?;
         let Some(tx) = &mut self.tx else { return Ok(()) };

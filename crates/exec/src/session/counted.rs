@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::api::Completion;
+use exec_state::jobs::{Job, RunningJob};
+use exec_state::statement_stats::{Sample, StatementKey, TEXT_BYTES_MAX};
 use sql::StatementKind;
 use system_views::Counter;
 
 use super::Session;
 use super::portal::{Portal, Prepared};
-use crate::api::Completion;
-use crate::jobs::{Job, RunningJob};
-use crate::statement_stats::{Sample, StatementKey, TEXT_BYTES_MAX};
 
 /// A run of a portal that has begun.
 pub(super) struct Counting {

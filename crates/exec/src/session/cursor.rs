@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
+use exec_operators::{Running, StatementState, TxHandle};
+use exec_state::api::{Completion, Field, Format};
+use exec_state::state::{CursorPosition, OpenPortal};
 use sql::StatementKind;
 use sql::plan::{Cte, PlanKind, Query};
 use sql::statement::FetchDirection;
@@ -16,9 +19,6 @@ use super::portal_rows::{PortalRows, Source, Tag};
 use super::replay::{NullSink, Recorder};
 use super::run::{Run, guard};
 use super::{Block, Session};
-use crate::api::{Completion, Field, Format};
-use crate::operators::{Running, StatementState, TxHandle};
-use crate::state::{CursorPosition, OpenPortal};
 
 fn undefined(name: &str) -> Error {
     Error::new(sqlstate::INVALID_CURSOR_NAME, format!("cursor \"{name}\" does not exist"))

@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use base::trace::{self, Kind};
 use datum::Result;
+use exec_operators::StatementState;
 use sql::plan::Query;
 
 use super::Session;
-use crate::operators::StatementState;
 
 /// From this cost on, planning takes little time beside the execution. Such a plan does not count as a try.
 const COST_LARGE: f64 = 20_000.0;

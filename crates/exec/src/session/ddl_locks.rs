@@ -5,14 +5,13 @@ use std::time::Duration;
 use catalog::{DescriptorId, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_ddl::{Commutes, commutes, has_changed_routine};
+use exec_state::table_locks::{Fence, Mode, Wait};
 use sql::Statement;
 use table_locks::stops_writers;
 
 use super::portal::Bound;
 use super::{Block, Session};
-use crate::builds;
-use crate::ddl::{Commutes, commutes, has_changed_routine};
-use crate::table_locks::{Fence, Mode, Wait};
 
 /// How long CREATE INDEX waits for another one on the same small table, before it builds beside that.
 const INDEX_TURN_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -28,9 +27,9 @@ impl Session {
         if self.tx.is_none() || self.shared.is_read_only() || self.check_outside_block(statement).is_err() {
             return Ok(false);
         }
-        let mut locks = crate::ddl::named_locks(statement, &self.statement_session());
+        let mut locks = exec_ddl::named_locks(statement, &self.statement_session());
         // The statement of a function must not undo the choice of the online statement that calls it.
-        let may_choose = builds::is_available(&self.node)
+        let may_choose = exec_builds::is_available(&self.node)
             && self
                 .tx
                 .as_ref()
@@ -43,7 +42,7 @@ impl Session {
             self.lock_online(statement, &mut locks).await?;
         } else if !locks.is_empty() {
             if may_choose && self.parts()?.0.online.may_suspend_later {
-                self.shared.table_locks.announce(&builds::locks_against_writers(&self.node, &locks));
+                self.shared.table_locks.announce(&exec_builds::locks_against_writers(&self.node, &locks));
             }
             self.lock_blocking(statement, &mut locks).await?;
         }
@@ -93,7 +92,7 @@ impl Session {
             locks.iter_mut().for_each(|(_, mode)| *mode = Mode::Exclusive);
         }
         let mut locker = self.locker()?;
-        let strong = builds::split_locks(locker.node, locker.tx, locks);
+        let strong = exec_builds::split_locks(locker.node, locker.tx, locks);
         if locker.tx.online.may_suspend {
             let held = locker.shared.table_locks.strong_locks();
             let first = strong.iter().filter(|lock| held.iter().all(|(table, _)| *table != lock.table));
@@ -110,7 +109,7 @@ impl Session {
             // Two holders of SHARE would wait for each other at the weaker lock.
             locker.lock(locks, Wait::Block, Fence::Never).await?;
         }
-        let limit = builds::max_pause(locker.shared);
+        let limit = exec_builds::max_pause(locker.shared);
         let taking = locker.lock_strong(&strong);
         let taken = match limit {
             Some(limit) => tokio::time::timeout(limit, taking).await.ok(),
@@ -138,11 +137,11 @@ impl Session {
         let may_repeat = self.log.wanted
             && self.log.barred.is_none()
             && !self.is_nested
-            && builds::is_available(&self.node)
-            && builds::large_rows(&self.shared).is_some();
+            && exec_builds::is_available(&self.node)
+            && exec_builds::large_rows(&self.shared).is_some();
         let shared_build = match statement {
             Statement::CreateIndex(create)
-                if may_repeat && builds::is_shared(&self.node, create.table.id) =>
+                if may_repeat && exec_builds::is_shared(&self.node, create.table.id) =>
             {
                 locks.retain(|(_, mode)| *mode != Mode::ShareUpdateExclusive);
                 Some(create.table.id)

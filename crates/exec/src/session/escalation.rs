@@ -13,6 +13,11 @@ use std::time::Duration;
 use base::version::Version;
 use catalog::{DescriptorId, TableDescriptor, keys};
 use datum::Result;
+use exec_operators::SHORT_DRAIN;
+use exec_state::locks::storage_of;
+use exec_state::state::{ReadsAt, Tx};
+use exec_state::table_locks::{Fence, Locker, Mode, Wait};
+use exec_state::table_usage::RowCounts;
 use sql::plan::{KeyBounds, PlanKind, Query};
 use sql::{Statement, StatementKind};
 use sql_eval::Expr;
@@ -20,11 +25,6 @@ use txn::ScanOptions;
 
 use super::Session;
 use super::portal::Bound;
-use crate::locks::storage_of;
-use crate::operators::SHORT_DRAIN;
-use crate::state::{ReadsAt, Tx};
-use crate::table_locks::{Fence, Locker, Mode, Wait};
-use crate::table_usage::RowCounts;
 
 /// A scan of fewer rows than this never leads to a table lock: it is the search for one row.
 const SHORT_READ: u64 = 10;

@@ -6,10 +6,10 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::state::snapshot::parse_identifier;
+use exec_state::state::tokens::is_in_future;
 
 use super::Session;
-use crate::state::snapshot::parse_identifier;
-use crate::state::tokens::is_in_future;
 
 impl Session {
     /// SET TRANSACTION SNAPSHOT. The transaction becomes read-only.

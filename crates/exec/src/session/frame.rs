@@ -13,6 +13,12 @@ use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::volatility::Volatility;
 use datum::{Batch, Datum, Error, Result, Type};
+use exec_operators::{Cx, StatementState, TxHandle, batch_bytes};
+use exec_state::api::{Completion, Field, Severity};
+use exec_state::error::{is_retryable, out_of_memory};
+use exec_state::kv::{CheckScope, SuspendedScope};
+use exec_state::state::variable_memory::VariableMemory;
+use exec_state::state::{Invocation, StatementSession};
 use sql::plan::PlanKind;
 use sql::statement::FetchDirection;
 use sql::{Parsed, Statement, StatementKind, Variables};
@@ -26,12 +32,6 @@ use super::portal::{Bound, BoundVersions, Hold, Portal, Prepared, Progress};
 use super::replay::{NullSink, Recorder};
 use super::routine_settings::SavedSettings;
 use super::run::Run;
-use crate::api::{Completion, Field, Severity};
-use crate::error::{is_retryable, out_of_memory};
-use crate::kv::{CheckScope, SuspendedScope};
-use crate::operators::{Cx, StatementState, TxHandle, batch_bytes};
-use crate::state::variable_memory::VariableMemory;
-use crate::state::{Invocation, StatementSession};
 
 /// How deep routines can call each other.
 const DEPTH_MAX: u32 = 1000;
@@ -200,7 +200,7 @@ impl<'a> Frame<'a> {
             let versions = self.session.versions();
             let bound = self.session.bind_with(parsed, params, versions, variables).await?;
             let is_outdated = self.session.lock_weakly(&bound).await?
-                || self.volatile && crate::dml::erased(self.session.lock_for(&bound)).await?;
+                || self.volatile && exec_operators::dml::erased(self.session.lock_for(&bound)).await?;
             if !is_outdated {
                 break Arc::new(bound);
             }
@@ -377,7 +377,7 @@ impl<'a> Frame<'a> {
 
     async fn eval_waiting(
         &mut self,
-        operation: crate::state::AsyncOperation,
+        operation: exec_state::state::AsyncOperation,
         expr: &Expr,
         params: &[Datum],
         state: &mut StatementState,
@@ -474,19 +474,19 @@ impl<'a> Frame<'a> {
         Ok(Outcome { columns, rows: batches.into_iter().flat_map(Batch::into_rows).collect(), count })
     }
 
-    /// See [`crate::kv::Txn::begin_checks`].
+    /// See [`exec_state::kv::Txn::begin_checks`].
     pub fn begin_checks(&mut self) -> Option<CheckScope> {
         let shared = &self.session.shared;
         self.session.tx.as_mut()?.txn.begin_checks(|| shared.routines.call_stack.depth())
     }
 
-    /// See [`crate::kv::Txn::end_checks`].
+    /// See [`exec_state::kv::Txn::end_checks`].
     pub async fn end_checks(&mut self, scope: CheckScope, failure: Option<Error>) -> Result<()> {
         let Some(tx) = &mut self.session.tx else { return Ok(()) };
         tx.txn.end_checks(scope, failure).await
     }
 
-    /// See [`crate::kv::Txn::suspend_checks`].
+    /// See [`exec_state::kv::Txn::suspend_checks`].
     pub async fn suspend_checks(&mut self) -> Result<Option<SuspendedScope>> {
         let Some(tx) = &mut self.session.tx else { return Ok(None) };
         tx.txn.suspend_checks().await.map(Some)

@@ -2,12 +2,12 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::conflict::RETRY_HINT;
+use exec_state::error::from_txn;
+use exec_state::state::isolation::too_late;
 use sql::statement::IsolationLevel;
 
 use super::Session;
-use crate::conflict::RETRY_HINT;
-use crate::error::from_txn;
-use crate::state::isolation::too_late;
 
 impl Session {
     /// SET TRANSACTION ISOLATION LEVEL, and the same in BEGIN.

@@ -8,6 +8,13 @@ use base::Timestamp;
 use catalog::DescriptorId;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
+use exec_state::api::Severity;
+use exec_state::backups::{Backup, Caller, Collection, FullBackups, Restore, Schedule, Secret};
+use exec_state::changefeeds::{FeedRequest, FeedRows};
+use exec_state::error::from_txn;
+use exec_state::job_rows::{self, Row};
+use exec_state::state::StatementSession;
+use exec_state::time::from_postgres;
 use sql::deparse::quote_string;
 use sql::statement::{Argument, Control, IfExists, JobCommand, JobStatement, Operand, Targets};
 use sql::{Parsed, TimeBound};
@@ -15,13 +22,6 @@ use sql_eval::{EvalContext, Expr};
 
 use super::as_of::to_timestamp;
 use super::backup_names::{restore_options, scope};
-use crate::api::Severity;
-use crate::backups::{Backup, Caller, Collection, FullBackups, Restore, Schedule, Secret};
-use crate::changefeeds::{FeedRequest, FeedRows};
-use crate::error::from_txn;
-use crate::job_rows::{self, Row};
-use crate::state::StatementSession;
-use crate::time::from_postgres;
 
 const NAME_BYTES_MAX: usize = 63;
 

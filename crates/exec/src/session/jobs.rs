@@ -10,16 +10,16 @@ use ::jobs::{JobId, JobStatus, State};
 use base::version::Version;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
+use exec_state::api::Severity;
+use exec_state::changefeeds::FeedRows;
+use exec_state::error::{denied, from_txn};
+use exec_state::job_rows::{self, Row};
+use exec_state::state::{SessionShared, read_only};
 use sql::statement::{JobCommand, JobStatement};
 
 use super::Session;
 use super::job_request::{JobRequest, Reply};
 use super::portal::Prepared;
-use crate::api::Severity;
-use crate::changefeeds::FeedRows;
-use crate::error::{denied, from_txn};
-use crate::job_rows::{self, Row};
-use crate::state::{SessionShared, read_only};
 
 /// What goes on if the current statement is stopped now.
 #[derive(Clone, Copy)]

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use datum::Error;
 use datum::error::sqlstate;
+use exec_state::api::TxnStatus;
 use tokio::time::Instant;
 
 use super::{Block, Session};
-use crate::api::TxnStatus;
 
 impl Session {
     /// The deadline of a statement that begins now.

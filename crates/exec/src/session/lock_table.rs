@@ -8,6 +8,9 @@ use catalog::names::quote;
 use catalog::{DescriptorId, RelationKind, TableDescriptor, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_operators::scan::LOCK_WAIT_MAX;
+use exec_state::error::{from_txn, relation_not_obtained};
+use exec_state::table_locks::{Fence, Mode, Wait, WeakLocks, with_descendants};
 use proto::{LockOptions, LockStrength, LockWait};
 use sql::Statement;
 use sql::plan::LockWaitPolicy;
@@ -15,9 +18,6 @@ use sql::statement::TableLockMode;
 
 use super::Session;
 use super::portal::{Bound, Prepared};
-use crate::error::{from_txn, relation_not_obtained};
-use crate::operators::scan::LOCK_WAIT_MAX;
-use crate::table_locks::{Fence, Mode, Wait, WeakLocks, with_descendants};
 
 impl Session {
     /// Runs LOCK TABLE. `is_in_block`: more statements can follow in the transaction.

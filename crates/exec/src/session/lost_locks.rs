@@ -2,10 +2,10 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::error::from_txn;
 
 use super::run::guard;
 use super::{Block, Session};
-use crate::error::from_txn;
 
 impl Session {
     /// Whether the client has had row locks between its statements, and no write will validate anything.
@@ -29,7 +29,7 @@ impl Session {
                 let message = "could not serialize access because a row lock was lost";
                 Err(Error::new(sqlstate::SERIALIZATION_FAILURE, message)
                     .detail("A node has failed or was cut off. Other transactions may have locked or changed the row.")
-                    .hint(crate::conflict::RETRY_HINT))
+                    .hint(exec_state::conflict::RETRY_HINT))
             }
             checked => checked.map_err(|error| from_txn(&error)),
         }

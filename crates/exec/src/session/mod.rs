@@ -65,6 +65,7 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use advisory_locks::SessionLocks;
 use base::map::HashMap;
 use base::memory::Account;
 use base::read_sources::ReadSources;
@@ -74,19 +75,18 @@ use catalog::access::Rights;
 use catalog::{SessionCatalog, is_users};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
+use exec_state::api::{Completion, Field, Format, Sink, Startup, TxnStatus, flush_if_full};
+use exec_state::cancel::CancelHandle;
+use exec_state::login::Login;
+use exec_state::node::Node;
+use exec_state::state::{RecordedValues, SessionShared, Tx};
 use proto::BoxFuture;
 use sql::{Parsed, StatementKind};
 use sql_eval::{EvalContext, Expr};
 use txn::FirstAttempt;
 
 pub(crate) use self::replay::NullSink;
-use crate::advisory::SessionLocks;
-use crate::api::{Completion, Field, Format, Sink, Startup, TxnStatus, flush_if_full};
-use crate::cancel::CancelHandle;
 use crate::copy::from::CopyIn;
-use crate::login::Login;
-use crate::node::Node;
-use crate::state::{RecordedValues, SessionShared, Tx};
 
 use as_of::SuspendedTx;
 pub(crate) use frame::{Frame, Outcome, PlannedStatement};
@@ -119,7 +119,7 @@ pub struct Session {
     /// The session's own transaction, while a statement AS OF SYSTEM TIME uses another.
     suspended: Option<SuspendedTx>,
     /// The query of the current statement, if that writes and the query reads the past.
-    past_source: Option<Arc<crate::operators::PastQuery>>,
+    past_source: Option<Arc<exec_operators::PastQuery>>,
     /// What the next attempt takes over from the first one of this transaction.
     first_attempt: Option<FirstAttempt>,
     /// The last transaction that has ended: its locks may not have been released yet.
@@ -204,7 +204,7 @@ impl Session {
         startup: &Startup,
         (backend_pid, secret): (i32, i32),
         database: &catalog::DatabaseDescriptor,
-        settings: crate::settings::Settings,
+        settings: exec_state::settings::Settings,
     ) -> Session {
         let reported = (settings.generation, settings.reported());
         let observer = observe::Observer::new(settings.fast());
@@ -794,7 +794,7 @@ impl Session {
         self.shared.set_activity(|activity| {
             activity.query.clear();
             activity.query.push_str(
-                text.get(..text.floor_char_boundary(crate::status::QUERY_BYTES_MAX)).unwrap_or_default(),
+                text.get(..text.floor_char_boundary(exec_state::status::QUERY_BYTES_MAX)).unwrap_or_default(),
             );
             activity.query_start = now;
             activity.state_change = now;

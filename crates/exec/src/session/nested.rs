@@ -2,19 +2,19 @@
 //!
 //! A routine can run any statement, so it needs a [`Session`]. But the statement that calls it has borrowed the
 //! client's session. So that statement makes a nested session, and lends it the transaction and the cursors for each
-//! call. Settings, sequence values, notices and locks are in [`SessionShared`](crate::state::SessionShared),
+//! call. Settings, sequence values, notices and locks are in [`SessionShared`](exec_state::state::SessionShared),
 //! which both have.
 
 use std::sync::Arc;
 
 use base::map::HashMap;
 use datum::{Error, Result};
+use exec_operators::{Calls, Cx, TxHandle};
+use exec_state::hot_rows::Guard;
+use exec_state::state::TransitionTable;
 
 use super::portal::Portal;
 use super::{Block, Session};
-use crate::hot_rows::Guard;
-use crate::operators::{Calls, Cx, TxHandle};
-use crate::state::TransitionTable;
 
 /// The routine that a session is running. The default: none.
 #[derive(Clone, Default)]

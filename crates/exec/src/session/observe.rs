@@ -1,5 +1,5 @@
 //! Decides which statements of a session are recorded, and passes them to the slow-statement log and to the exporter
-//! of traces ([`crate::telemetry`]).
+//! of traces ([`exec_state::telemetry`]).
 //!
 //! A transaction belongs to one trace: a statement without a `traceparent` continues the trace of the one before it.
 //! Drivers send COMMIT without a comment, and that is where the writes are replicated.
@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use base::trace::{self, Context, Kind, Recording, TraceParent};
 use datum::{Error, Result};
+use exec_state::api::Completion;
+use exec_state::settings::Fast;
+use exec_state::telemetry::{Report, SpanIds, shorten};
 use sql::StatementKind;
 
 use super::portal::{Portal, Prepared};
 use super::{Block, Session};
-use crate::api::Completion;
-use crate::settings::Fast;
-use crate::telemetry::{Report, SpanIds, shorten};
 
 base::threshold! {
     /// Statements that take at least this long are logged in all sessions, whatever their
@@ -272,7 +272,7 @@ impl Session {
             let query = custom_plan.as_deref().or_else(|| bound.as_ref()?.plan());
             // The constants of a custom plan are values of parameters.
             let is_secret = is_secret || custom_plan.is_some();
-            let plan = query.map(|query| shorten(crate::explain::for_log(query, is_secret)));
+            let plan = query.map(|query| shorten(exec_operators::explain::for_log(query, is_secret)));
             let trace = ids.map(|ids| ids.trace).or(parent.map(|parent| parent.trace_id));
             node.counters.statement_metrics.log_slow(&mut report, plan.as_deref(), trace);
         }

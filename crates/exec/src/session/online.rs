@@ -5,24 +5,24 @@ use std::sync::Arc;
 use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
+use exec_builds::{Adoption, Partner, StatementBuild, give_up};
+use exec_ddl::{OnlineIf, also_scanned, is_repeatable, moves_sequence, online_if};
+use exec_state::node::Node;
+use exec_state::state::builds::records::Origin;
+use exec_state::state::builds::{Build, Draft, OwnedJob};
+use exec_state::statement_stats::TEXT_BYTES_MAX;
+use exec_state::table_locks::Mode;
 use parking_lot::Mutex;
 use sql::Statement;
 
 use super::portal::{Bound, Prepared};
 use super::{Block, Session};
-use crate::builds::{self, Adoption, Partner, StatementBuild, give_up};
-use crate::ddl::{OnlineIf, also_scanned, is_repeatable, moves_sequence, online_if};
-use crate::node::Node;
 use crate::routines::Languages;
-use crate::state::builds::records::Origin;
-use crate::state::builds::{Build, Draft, OwnedJob};
-use crate::statement_stats::TEXT_BYTES_MAX;
-use crate::table_locks::Mode;
 
 impl Session {
     /// A session that runs the statement of a job whose own session is gone.
     pub(crate) fn heir(node: &Arc<Node>, catalog: &Snapshot, job: Arc<OwnedJob>) -> Result<Session> {
-        let shared = builds::session_of(&job.details.origin, node, catalog)?;
+        let shared = exec_builds::session_of(&job.details.origin, node, catalog)?;
         shared.builds.add(job);
         node.enter(&shared);
         let memory = node.memory.child("session", node.config.session_bytes_max);
@@ -65,7 +65,7 @@ impl Session {
         }
         let mut tables: Vec<DescriptorId> = locks.iter().map(|(table, _)| *table).collect();
         tables.extend(also_scanned(statement, &tx.catalog));
-        tables.retain(|table| builds::is_shared(&self.node, *table));
+        tables.retain(|table| exec_builds::is_shared(&self.node, *table));
         tables.sort_unstable();
         tables.dedup();
         let is_related = |job: &Arc<OwnedJob>| {
@@ -82,14 +82,14 @@ impl Session {
             // A scan of a small table would make the transaction keep its locks on the large ones.
             _ if tx.online.is_open() && self.shared.table_locks.has_suspendable() => Some(0),
             OnlineIf::Building => None,
-            OnlineIf::Large => builds::large_rows(&self.shared),
-            OnlineIf::Filled => builds::large_rows(&self.shared).map(|rows| rows.min(1)),
-            OnlineIf::Always => builds::large_rows(&self.shared).map(|_| 0),
+            OnlineIf::Large => exec_builds::large_rows(&self.shared),
+            OnlineIf::Filled => exec_builds::large_rows(&self.shared).map(|rows| rows.min(1)),
+            OnlineIf::Always => exec_builds::large_rows(&self.shared).map(|_| 0),
         };
         let Some(mut missing) = rows else { return Ok(false) };
         for id in tables {
             let Some(table) = tx.catalog.table_by_id(id).cloned().filter(|_| missing > 0) else { continue };
-            missing -= builds::count_rows(&mut tx.txn, &table, missing).await?;
+            missing -= exec_builds::count_rows(&mut tx.txn, &table, missing).await?;
         }
         tx.online.is_chosen = missing == 0;
         Ok(missing == 0)
@@ -102,7 +102,7 @@ impl Session {
         if !is_between || !self.has_online_changes() {
             return Ok(false);
         }
-        crate::dml::erased(self.partner()?.resume()).await
+        exec_operators::dml::erased(self.partner()?.resume()).await
     }
 
     /// Runs a statement online, if that was chosen. `None` if it must run in the blocking way.
@@ -133,7 +133,7 @@ impl Session {
             };
             let (tx, _) = self.parts()?;
             tx.online.draft = None;
-            let obstacle = outcome.as_ref().err().and_then(builds::obstacle);
+            let obstacle = outcome.as_ref().err().and_then(exec_builds::obstacle);
             if obstacle.is_none() && !matches!(outcome, Ok(None)) {
                 let is_recoverable = !tx.savepoints.is_empty() && outcome.as_ref().is_err_and(is_about_rows);
                 if is_recoverable {

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use base::memory::Account;
 use catalog::SessionCatalog;
 use datum::{Batch, ColumnType, FormatSettings, Result, Type};
+use exec_operators::batch_bytes;
+use exec_state::api::{Field, Format, Rows, Sink as _, flush_if_full};
+use exec_state::error::{client_gone, out_of_memory};
 
 use super::replay::Recorder;
-use crate::api::{Field, Format, Rows, Sink as _, flush_if_full};
-use crate::error::{client_gone, out_of_memory};
-use crate::operators::batch_bytes;
 
 base::threshold! {
     /// Results up to this size are held back until their transaction has ended, so that it can be retried.

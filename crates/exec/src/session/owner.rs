@@ -7,15 +7,15 @@ use bytes::Bytes;
 use catalog::{DescriptorId, RoleDescriptor, Snapshot, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
+use exec_state::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, Startup};
+use exec_state::error::{corrupt, from_txn};
+use exec_state::node::Node;
+use exec_state::settings::Identity;
 use proto::BoxFuture;
 
 use super::Session;
 use super::portal::{Portal, Prepared};
 use super::run::Run;
-use crate::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, Startup};
-use crate::error::{corrupt, from_txn};
-use crate::node::Node;
-use crate::settings::Identity;
 
 /// A session of a table's owner, who need not be allowed to log in.
 ///

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use catalog::Snapshot;
 use datum::{Batch, ColumnType, Datum, Error, Result};
+use exec_operators::PastQuery;
+use exec_state::state::TransitionTable;
 use proto::BoxFuture;
 use sql::Parsed;
 
 use super::Session;
 use super::portal::{Bound, Prepared};
-use crate::operators::PastQuery;
-use crate::state::TransitionTable;
 
 /// No statement can name this table.
 const SOURCE: &str = "";

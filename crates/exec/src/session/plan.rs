@@ -12,14 +12,14 @@ use base::trace::{self, Kind};
 use base::version::Version;
 use catalog::SessionCatalog;
 use datum::{Datum, Error, Result, Type};
+use exec_state::api::Field;
+use exec_state::error::is_retryable;
 use sql::plan::Plan;
 use sql::statement::ExplainFormat;
 use sql::{Statement, StatementKind};
 
 use super::portal::{Bound, BoundVersions, Portal, Prepared};
 use super::{Block, Session, privileges};
-use crate::api::Field;
-use crate::error::is_retryable;
 
 impl Session {
     /// Like [`Session::bind_prepared`], when no statement runs: for Parse, Describe and Bind.
@@ -260,7 +260,7 @@ impl Session {
                 (Some(text("transaction_isolation")), Vec::new())
             }
             Statement::Show(Some(name)) => {
-                let name = crate::settings::definition(name).map_or(name.as_str(), |d| d.name);
+                let name = exec_state::settings::definition(name).map_or(name.as_str(), |d| d.name);
                 (Some(text(name)), Vec::new())
             }
             Statement::SplitAt { .. }
@@ -268,7 +268,7 @@ impl Session {
             | Statement::ShowRanges { .. }
             | Statement::ShowRangeLog
             | Statement::ShowZone(_) => (Some(super::ranges::fields(&statement)), Vec::new()),
-            Statement::Job(job) => (crate::job_rows::fields(&job.command), job.params.clone()),
+            Statement::Job(job) => (exec_state::job_rows::fields(&job.command), job.params.clone()),
             Statement::Fetch { name, only_move: false, .. } => {
                 (Box::pin(self.portal_fields(name)).await?, Vec::new())
             }

@@ -9,15 +9,15 @@ use catalog::TableLayout;
 use datum::row::{Decoder, KeyColumn};
 use datum::volatility::Volatility;
 use datum::{Batch, Datum, Error, Result};
+use exec_state::api::Completion;
+use exec_state::counters::{ScanTarget, SessionCounters};
+use exec_state::kv::Txn;
 use sql::plan::{KeyBounds, PlanKind, Query, Scan};
 use sql_eval::{EvalContext, Expr, key_bound};
 
 use super::Session;
 use super::output::Output;
 use super::portal::{Bound, Portal};
-use crate::api::Completion;
-use crate::counters::{ScanTarget, SessionCounters};
-use crate::kv::Txn;
 
 /// A query that reads one row by its primary key, without operators.
 pub(super) struct PointRead {
@@ -86,8 +86,9 @@ impl PointRead {
     ) -> Result<Option<Batch>> {
         let eval = || EvalContext { params, ..EvalContext::none() };
         // A NULL gives no key.
-        let keys = crate::bounds::points(&self.layout.primary, &self.key, self.filter.as_ref(), &eval())?
-            .unwrap_or_default();
+        let keys =
+            exec_state::bounds::points(&self.layout.primary, &self.key, self.filter.as_ref(), &eval())?
+                .unwrap_or_default();
         let values = txn.get_plain(&keys).await?;
         counters.scanned(self.target, keys.len() as u64, values.iter().flatten().count() as u64);
         let ([key], [Some(value)]) = (keys.as_slice(), values.as_slice()) else { return Ok(None) };

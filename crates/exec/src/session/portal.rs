@@ -5,6 +5,11 @@ use std::time::Duration;
 
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
+use exec_state::api::{Field, Format};
+use exec_state::audit::Objects;
+use exec_state::state::variable_memory::VariableMemory;
+use exec_state::state::{ListedStatement, Tx};
+use exec_state::table_locks::WeakLocks;
 use parking_lot::Mutex;
 use sql::plan::Query;
 use sql::statement::CopyWhat;
@@ -13,11 +18,6 @@ use txn::StatementMark;
 
 use super::point_read::PointRead;
 use super::portal_rows::PortalRows;
-use crate::api::{Field, Format};
-use crate::audit::Objects;
-use crate::state::variable_memory::VariableMemory;
-use crate::state::{ListedStatement, Tx};
-use crate::table_locks::WeakLocks;
 
 /// A prepared statement.
 pub(super) struct Prepared {

@@ -13,13 +13,13 @@ use std::sync::Arc;
 
 use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
+use exec_operators::kept_rows::{KeptRows, PageCache};
+use exec_operators::{BATCH_ROWS, Cx, Running, StatementState, TxHandle, split};
+use exec_state::changefeeds::FeedRows;
+use exec_state::node::Node;
 
 use super::portal::Bound;
 use super::restart::{self, RowLimit};
-use crate::changefeeds::FeedRows;
-use crate::node::Node;
-use crate::operators::kept_rows::{KeptRows, PageCache};
-use crate::operators::{BATCH_ROWS, Cx, Running, StatementState, TxHandle, split};
 
 base::threshold! {
     /// Under READ COMMITTED, a query can run again until its rows have this size.
@@ -310,7 +310,7 @@ impl PortalRows {
         node: &Arc<Node>,
     ) -> Result<Option<Batch>> {
         if let Some(feed) = &mut self.feed {
-            return Box::pin(node.until_drain(feed.next())).await;
+            return node.until_drain(feed.next()).await;
         }
         let Some(Source { running, state }) = &mut self.source else { return Ok(None) };
         let mut tx = tx.ok_or_else(|| datum::Error::internal("a query runs without a transaction"))?;

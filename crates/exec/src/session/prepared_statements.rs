@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use exec_state::state::ListedStatement;
 use system_views::PreparedStatement;
 
 use super::Session;
 use super::portal::Prepared;
-use crate::state::ListedStatement;
 
 impl Session {
     /// Adds a statement that has been bound. `from_sql`: it comes from PREPARE, not from the protocol.

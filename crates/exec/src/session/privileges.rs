@@ -3,9 +3,8 @@
 use catalog::access::{Object, Privileges, Rights};
 use catalog::{DescriptorId, system};
 use datum::Result;
+use exec_state::error::denied;
 use sql::{Statement, Uses};
-
-use crate::error::denied;
 
 /// Returns 42501 if the current user may not run a statement.
 pub(super) fn check(statement: &Statement, uses: &Uses, rights: &Rights) -> Result<()> {

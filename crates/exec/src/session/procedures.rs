@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use catalog::{Language, RoutineDescriptor};
 use datum::{Batch, Datum, Error, Result, Type};
+use exec_operators::{Cx, TxHandle, eval_rows};
+use exec_state::state::Invocation;
 use sql::statement::Call;
 use sql_eval::Expr;
 
 use super::{Block, Session};
-use crate::operators::{Cx, TxHandle, eval_rows};
 use crate::routines::call::{invocation, invoke};
-use crate::state::Invocation;
 
 impl Session {
     /// CALL. Returns the row of the OUT parameters, if the procedure has any.

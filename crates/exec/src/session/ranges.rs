@@ -9,16 +9,16 @@ use base::version::Version;
 use base::{Key, Span};
 use catalog::keys;
 use datum::{Batch, Datum, Result, Type};
+use exec_state::api::Field;
+use exec_state::error::from_kv;
+use exec_state::job_rows::int8;
+use exec_state::table_key::pretty;
 use proto::{RangeLoad, RangeStatus};
 use sql::Statement;
 use sql::statement::RangesOf;
 use sql_eval::{EvalContext, Expr};
 
 use super::Session;
-use crate::api::Field;
-use crate::error::from_kv;
-use crate::job_rows::int8;
-use crate::table_key::pretty;
 
 const SPLIT_COLUMNS: [(&str, Type); 2] = [("key", Type::Bytea), ("pretty", Type::Text)];
 const ZONE_COLUMNS: [(&str, Type); 2] = [("target", Type::Text), ("raw_config_sql", Type::Text)];
@@ -128,7 +128,7 @@ impl Session {
                 None => event.change,
             };
             rows.push([
-                Datum::TimestampTz(crate::time::to_postgres(event.at)),
+                Datum::TimestampTz(exec_state::time::to_postgres(event.at)),
                 int8(event.node.0),
                 int8(event.range.0),
                 Datum::text(change),

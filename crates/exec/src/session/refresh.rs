@@ -10,14 +10,14 @@ use catalog::access::Rights;
 use catalog::{RelationKind, SessionCatalog};
 use datum::volatility::Volatility;
 use datum::{Datum, Error, Result};
+use exec_operators::PastQuery;
+use exec_state::error::from_txn;
+use exec_state::hot_rows::Guard;
+use exec_state::state::{FixedRole, StatementSession};
 use sql::statement::Refresh;
 use sql::{Statement, Uses};
 
 use super::Session;
-use crate::error::from_txn;
-use crate::hot_rows::Guard;
-use crate::operators::PastQuery;
-use crate::state::{FixedRole, StatementSession};
 
 /// Binds a REFRESH again with the rights of the view's owner, and returns these too. The current user matters inside of
 /// views with `security_invoker`, and for the privilege EXECUTE. `None` if the first binding holds.
@@ -82,7 +82,7 @@ impl Session {
         }
         sources.retain(|table| table.kind == RelationKind::Table && !table.is_partitioned());
         for table in sources {
-            if crate::builds::is_large(&mut tx.txn, &table, &self.shared).await? {
+            if exec_builds::is_large(&mut tx.txn, &table, &self.shared).await? {
                 return Ok(true);
             }
         }

@@ -6,6 +6,10 @@ use std::sync::atomic::Ordering;
 use catalog::access::Privileges;
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use datum::{Datum, Error, Result, Type};
+use exec_operators::Cx;
+use exec_operators::dml::replica::{self, ReplicaChanges, RowKey};
+use exec_state::error::corrupt;
+use exec_state::node::Node;
 use proto::BoxFuture;
 use sql::Statement;
 use sql::statement::CopyWhat;
@@ -13,10 +17,6 @@ use txn::Transaction;
 
 use super::portal::{Bound, Prepared};
 use super::{Block, NullSink, OwnerSession, privileges};
-use crate::dml::replica::{self, ReplicaChanges, RowKey};
-use crate::error::corrupt;
-use crate::node::Node;
-use crate::operators::Cx;
 
 /// These replace the stored settings of the owner and of the database.
 const SETTINGS: &[(&str, &str)] = &[

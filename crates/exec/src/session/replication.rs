@@ -2,11 +2,11 @@
 
 use base::Timestamp;
 use datum::Result;
+use exec_state::publisher::{Caller, snapshot_identifier};
 use proto::BoxFuture;
 use sql::StatementKind;
 
 use super::{NullSink, Session};
-use crate::publisher::{Caller, snapshot_identifier};
 
 impl Session {
     /// A command begins: pg_stat_activity shows it, and it can be cancelled. Call [`Session::end_command`] in any case.

@@ -9,13 +9,13 @@ use std::collections::VecDeque;
 use base::map::HashMap;
 use base::memory::Reservation;
 use datum::{Batch, Result};
+use exec_operators::{Cx, Running, batch_bytes};
+use exec_state::counters::SavedChanges;
+use exec_state::error::{is_retryable, out_of_memory};
+use exec_state::remedies;
+use exec_state::state::deferred::DeferredMark;
 
 use super::portal::{Portal, Progress};
-use crate::counters::SavedChanges;
-use crate::error::{is_retryable, out_of_memory};
-use crate::operators::{Cx, Running, batch_bytes};
-use crate::remedies;
-use crate::state::deferred::DeferredMark;
 
 /// Where to stop collecting rows.
 #[derive(Clone, Copy)]

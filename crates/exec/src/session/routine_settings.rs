@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use catalog::RoutineDescriptor;
 use datum::Result;
+use exec_state::settings::Identity;
+use exec_state::state::{FixedRole, SessionShared};
 
 use super::Session;
-use crate::settings::Identity;
-use crate::state::{FixedRole, SessionShared};
 
 /// What a routine has replaced.
 #[derive(Default)]
@@ -63,7 +63,7 @@ impl Session {
         }
         saved.identity = Some(identity);
         for (name, value) in &routine.settings {
-            if name == crate::state::read_only::SETTING {
+            if name == exec_state::state::read_only::SETTING {
                 saved.read_only = Some(shared.is_read_only());
             }
             let before = shared.change_settings(|settings| settings.get(name));

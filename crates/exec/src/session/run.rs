@@ -15,6 +15,14 @@ use catalog::access::Rights;
 use catalog::layout::TABLE_PREFIX;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
+use exec_operators::dml::erased;
+use exec_operators::{Calls, Cx, Running, StatementState, TxHandle};
+use exec_state::api::{Completion, Format, Sink};
+use exec_state::cancel::CancelHandle;
+use exec_state::error::{client_gone, is_retryable};
+use exec_state::hot_rows::Guard;
+use exec_state::state::{ReadsAt, StatementSession, Tx, read_only};
+use exec_state::time::to_postgres;
 use proto::FOLLOWER_READ_LAG;
 use sql::plan::Query;
 use sql::statement::CopyWhat;
@@ -26,15 +34,7 @@ use super::portal::{Bound, Portal, Progress};
 use super::portal_rows::{PortalRows, Source, Tag, run_to_end};
 use super::replay::{Failure, Recorder, ReplayState};
 use super::{Block, Session};
-use crate::api::{Completion, Format, Sink};
-use crate::cancel::CancelHandle;
-use crate::dml::erased;
-use crate::error::{client_gone, is_retryable};
-use crate::hot_rows::Guard;
-use crate::operators::{Calls, Cx, Running, StatementState, TxHandle};
 use crate::routines::Languages;
-use crate::state::{ReadsAt, StatementSession, Tx, read_only};
-use crate::time::to_postgres;
 
 /// How to run a statement.
 #[derive(Clone, Copy, Debug)]
@@ -566,8 +566,10 @@ impl Session {
 
     /// Before a transaction that reads the past: it has the privileges of the present.
     pub(super) async fn follow_privileges(&mut self) {
-        if self.shared.change_settings(|settings| settings.fast().enforce_privileges) {
-            self.node.follow_catalog().await;
+        if self.shared.change_settings(|settings| settings.fast().enforce_privileges)
+            && let Some(reading) = self.node.follow_catalog()
+        {
+            reading.await;
         }
     }
 

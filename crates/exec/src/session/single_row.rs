@@ -9,6 +9,16 @@ use catalog::streams::notes::may_write_or_emit;
 use catalog::{OnCommit, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
+use exec_operators::Cx;
+use exec_operators::dml::insert::make_rows;
+use exec_operators::dml::row_update::{add_xmin, all_immutable, assignments, pushed_filter, row_checks};
+use exec_operators::dml::{RowWriter, violation};
+use exec_state::api::Completion;
+use exec_state::bounds::Preconditions;
+use exec_state::counters::{RowChange, ScanTarget};
+use exec_state::error::from_txn;
+use exec_state::state::Tx;
+use exec_state::table_locks::WeakLocks;
 use sql::StatementKind;
 use sql::plan::{OnConflict, Plan, PlanKind, Query};
 use sql_eval::program::OnRow;
@@ -18,15 +28,6 @@ use txn::UpdateOptions;
 use super::output::Output;
 use super::portal::{Bound, Portal, Progress};
 use super::{Block, Session};
-use crate::api::Completion;
-use crate::bounds::Preconditions;
-use crate::counters::{RowChange, ScanTarget};
-use crate::dml::row_update::{add_xmin, all_immutable, assignments, pushed_filter, row_checks};
-use crate::dml::{RowWriter, insert::make_rows, violation};
-use crate::error::from_txn;
-use crate::operators::Cx;
-use crate::state::Tx;
-use crate::table_locks::WeakLocks;
 
 /// A change that is ready to be sent.
 pub(super) struct SingleRow {
@@ -116,7 +117,8 @@ impl Session {
             _ => None,
         };
         let Some((key, mut update)) = change.filter(|_| !cx.state.calls.is_used()) else { return Ok(None) };
-        let descriptors = query.depends_on.iter().map(|(table, _)| crate::stored_catalog::read_span(*table));
+        let descriptors =
+            query.depends_on.iter().map(|(table, _)| exec_state::stored_catalog::read_span(*table));
         let written = bound.weak_locks.get().into_iter().flat_map(WeakLocks::barriers);
         let reads = descriptors.chain(written).collect();
         if let PlanKind::Insert { table, .. }
@@ -220,9 +222,10 @@ fn may_push(query: &Query) -> bool {
 /// `None` if there is no such key, or if it cannot be computed here. The operators then run the statement.
 fn key_of(table: &Arc<TableDescriptor>, eq: &[Expr], cx: &Cx<'_>) -> Result<Option<Key>> {
     let layout = cx.layout(table)?;
-    let values = crate::bounds::key_values(&layout.primary, eq, &Preconditions::default(), &[], &cx.eval())
-        .ok()
-        .flatten();
+    let values =
+        exec_state::bounds::key_values(&layout.primary, eq, &Preconditions::default(), &[], &cx.eval())
+            .ok()
+            .flatten();
     values.map(|values| layout.key_of(&values)).transpose()
 }
 
@@ -317,7 +320,7 @@ async fn insert(
         }
     };
     // From here on, values may have been taken from sequences: the statement is pushed down in any case.
-    let first = crate::operators::eval_rows(cx, |eval| {
+    let first = exec_operators::eval_rows(cx, |eval| {
         values[0].iter().map(|expr| expr.eval(&[], eval)).collect::<Result<Vec<Datum>>>()
     })
     .await?;

@@ -3,11 +3,11 @@
 use base::version::Version;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::subscriptions::Caller;
 use sql::statement::SubscriptionChange;
 
 use super::Session;
 use super::portal::Prepared;
-use crate::subscriptions::Caller;
 
 impl Session {
     pub(super) async fn change_subscription(

@@ -3,6 +3,10 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::conflict::serialization_failure;
+use exec_state::planted::{self, Bug};
+use exec_state::state::Tx;
+use exec_state::table_locks::{Locker, LostLock, Noted, Wait, WeakLocks};
 use sql::Statement;
 use sql::statement::CopyWhat;
 
@@ -10,10 +14,6 @@ use super::portal::Bound;
 use super::replay::ReplayState;
 use super::run::guard;
 use super::{Block, Session};
-use crate::conflict::serialization_failure;
-use crate::planted::{self, Bug};
-use crate::state::Tx;
-use crate::table_locks::{Locker, LostLock, Noted, Wait, WeakLocks};
 
 impl Session {
     /// Takes table locks for the current transaction.
@@ -40,7 +40,7 @@ impl Session {
         if self.tx.as_ref().is_some_and(|tx| {
             tx.online.is_open() || self.shared.table_locks.has_suspendable() && !tx.is_as_of
         }) {
-            crate::dml::erased(self.use_rows_of(bound)).await?;
+            exec_operators::dml::erased(self.use_rows_of(bound)).await?;
         }
         Ok(())
     }

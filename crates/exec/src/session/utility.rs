@@ -5,6 +5,10 @@ use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
+use exec_operators::dml::commutative::Way;
+use exec_operators::{Cx, Running};
+use exec_state::api::{Completion, Severity};
+use exec_state::state::{deferred, read_only};
 use proto::BoxFuture;
 use sql::explain::ReadCounts;
 use sql::plan::Query;
@@ -17,10 +21,6 @@ use super::portal::{Bound, Portal, Prepared, Progress};
 use super::portal_rows::{PortalRows, Tag};
 use super::run::Run;
 use super::{Block, Session};
-use crate::api::{Completion, Severity};
-use crate::dml::commutative::Way;
-use crate::operators::{Cx, Running};
-use crate::state::{deferred, read_only};
 
 fn done(tag: impl Into<String>) -> Result<Completion> {
     Ok(Completion::Done(tag.into()))
@@ -107,7 +107,9 @@ impl Session {
                 }
                 Statement::Job(job) => {
                     let (prepared, params) = (portal.prepared.clone(), portal.params.clone());
-                    let rows = match crate::dml::erased(self.job_statement(job, &prepared, &params)).await? {
+                    let rows = match exec_operators::dml::erased(self.job_statement(job, &prepared, &params))
+                        .await?
+                    {
                         JobRows::Ready(rows) => rows,
                         JobRows::Feed(feed) => {
                             let rows = PortalRows::of_feed(feed, bound.clone(), Tag::Plain(tag));
@@ -243,7 +245,7 @@ impl Session {
                 },
                 Statement::Subscription(change) => {
                     let prepared = portal.prepared.clone();
-                    crate::dml::erased(self.change_subscription(change, &prepared)).await?;
+                    exec_operators::dml::erased(self.change_subscription(change, &prepared)).await?;
                     done(tag)
                 }
                 Statement::Do(block) => self.run_block(block).await.and_then(|()| done(tag)),
@@ -255,13 +257,22 @@ impl Session {
                     done(tag)
                 }
                 statement @ Statement::Refresh(refresh) => {
-                    crate::dml::erased(self.refresh_as_owner(statement, refresh, portal.params.clone()))
-                        .await?;
+                    exec_operators::dml::erased(self.refresh_as_owner(
+                        statement,
+                        refresh,
+                        portal.params.clone(),
+                    ))
+                    .await?;
                     Ok(Completion::Done(tag.to_owned()))
                 }
                 statement @ Statement::CreateSchema { name, owner, elements, .. } if !elements.is_empty() => {
                     self.ddl(statement, portal, tag).await?;
-                    crate::dml::erased(self.create_schema_elements(name, owner.as_deref(), elements)).await?;
+                    exec_operators::dml::erased(self.create_schema_elements(
+                        name,
+                        owner.as_deref(),
+                        elements,
+                    ))
+                    .await?;
                     done(tag)
                 }
                 other => self.ddl(other, portal, tag).await.map(Completion::Done),
@@ -280,13 +291,12 @@ impl Session {
         Box::pin(async move {
             if let Some(tx) = &mut self.tx {
                 if tx.online.draft.is_some() {
-                    return Err(crate::builds::needs_blocking(
-                        "It calls a function that changes the schema.",
-                    ));
+                    return Err(exec_builds::needs_blocking("It calls a function that changes the schema."));
                 }
                 if std::mem::take(&mut tx.online.is_chosen)
                     && let Some(tag) =
-                        crate::dml::erased(self.run_online(statement, (&prepared, &params), tag)).await?
+                        exec_operators::dml::erased(self.run_online(statement, (&prepared, &params), tag))
+                            .await?
                 {
                     return Ok(tag);
                 }
@@ -340,7 +350,7 @@ impl Session {
         &mut self,
         statement: &Statement,
         params: Arc<[Datum]>,
-    ) -> Result<crate::ddl::Ddl<'_>> {
+    ) -> Result<exec_ddl::Ddl<'_>> {
         self.check_outside_block(statement)?;
         self.ensure_tx().await?;
         let _recording = self.record_run(statement);
@@ -350,7 +360,7 @@ impl Session {
         }
         let state = self.statement_state(params)?;
         let Some(tx) = &mut self.tx else { return Err(Error::internal("DDL without a transaction")) };
-        Ok(crate::ddl::Ddl {
+        Ok(exec_ddl::Ddl {
             node: &self.node,
             shared: &self.shared,
             tx,
@@ -381,18 +391,18 @@ impl Session {
         if name.eq_ignore_ascii_case(read_only::SETTING) {
             return self.set_mode(text.as_deref());
         }
-        if name.eq_ignore_ascii_case(crate::state::isolation::SETTING)
+        if name.eq_ignore_ascii_case(exec_state::state::isolation::SETTING)
             && self.shared.default_isolation(&self.node).is_some()
-            && let Some(level) = text.as_deref().and_then(crate::settings::isolation_level)
+            && let Some(level) = text.as_deref().and_then(exec_state::settings::isolation_level)
         {
             return self.request_isolation(level);
         }
-        if self.tx.is_none() && crate::state::identity::depends_on_catalog(name) {
+        if self.tx.is_none() && exec_state::state::identity::depends_on_catalog(name) {
             // SET begins no transaction, so the node's catalog may be old.
             self.node.catalog_for_privileges().await?;
         }
         self.statement_session().set(name, text.as_deref(), local)?;
-        if name.eq_ignore_ascii_case(crate::settings::ISOLATION_LEVELS) {
+        if name.eq_ignore_ascii_case(exec_state::settings::ISOLATION_LEVELS) {
             self.choose_isolation();
         }
         Ok(())
@@ -407,7 +417,7 @@ impl Session {
                 Some(level) => Ok(level.name().to_owned()),
                 None => self.show("default_transaction_isolation"),
             },
-            name => self.shared.shown_settings().get(name).ok_or_else(|| crate::settings::unknown(name)),
+            name => self.shared.shown_settings().get(name).ok_or_else(|| exec_state::settings::unknown(name)),
         }
     }
 
@@ -508,7 +518,7 @@ impl Session {
             None => None,
         };
         if !explain.analyze {
-            return crate::explain::render(explain, &query, None, way);
+            return exec_operators::explain::render(explain, &query, None, way);
         }
         let reads = self.read_counts();
         if matches!(explain.statement, Statement::CreateTableAs(_)) {
@@ -523,7 +533,7 @@ impl Session {
                 (ddl.state.profile.take().unwrap_or_default(), clock.monotonic().saturating_sub(before));
             drop(ddl);
             let reads = self.read_counts().since(reads);
-            return crate::explain::render(explain, &query, Some((&profile, took, reads)), None);
+            return exec_operators::explain::render(explain, &query, Some((&profile, took, reads)), None);
         }
         state.profile = Some(Default::default());
         if let Some(tx) = &mut self.tx {
@@ -539,7 +549,12 @@ impl Session {
         let took = clock.monotonic().saturating_sub(before);
         let way = way.map(|way| way.taken(cx.txn.deferred_updates > deferred));
         let profile = state.profile.take().unwrap_or_default();
-        crate::explain::render(explain, &query, Some((&profile, took, self.read_counts().since(reads))), way)
+        exec_operators::explain::render(
+            explain,
+            &query,
+            Some((&profile, took, self.read_counts().since(reads))),
+            way,
+        )
     }
 
     /// The rows that the transaction has read so far, and the round trips of the session.

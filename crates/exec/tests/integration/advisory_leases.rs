@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use advisory_locks::planted::{Bug, plant};
 use base::NodeId;
-use exec::planted::{Bug, plant};
 use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, KvSender, Request, Response};
 use range::LocalKv;
@@ -86,7 +86,7 @@ impl KvSender for FaultySender {
 /// No node answers, so each one with a claim is challenged.
 struct Silence;
 
-impl exec::AdvisoryPeers for Silence {
+impl advisory_locks::Peers for Silence {
     fn connected(&self) -> Vec<NodeId> {
         Vec::new()
     }

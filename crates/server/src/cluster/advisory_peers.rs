@@ -11,7 +11,7 @@ use super::peers::Peers;
 /// Enough for a relayed call between regions.
 const ANSWER_WITHIN: Duration = Duration::from_millis(1500);
 
-impl exec::AdvisoryPeers for Peers {
+impl advisory_locks::Peers for Peers {
     fn connected(&self) -> Vec<NodeId> {
         self.live()
     }

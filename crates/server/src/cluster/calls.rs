@@ -127,8 +127,8 @@ pub enum Call {
     WritePressure,
     /// `bool`: drops the cached values of the sequence with this counter. Always true.
     ForgetSequence(u32),
-    /// `exec::AdvisoryUsage`: tells the node which sessions of the sender wait for an advisory lock.
-    AdvisoryRequests(exec::AdvisoryAnnouncement),
+    /// `advisory_locks::Usage`: tells the node which sessions of the sender wait for an advisory lock.
+    AdvisoryRequests(advisory_locks::Announcement),
     /// The type that the call names: works on a folder below the `--external-io-dir` of the node.
     Folder(String, FolderCall),
     /// `bool`: the records of jobs or schedules have changed. Always true.

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use advisory_locks::{Announcement, Usage};
 use base::NodeId;
 use exec::blocking::BusySession;
 use exec::counters::{CounterFilter, NodeCounters};
@@ -10,7 +11,7 @@ use exec::jobs::Job;
 use exec::locks::NodeLocks;
 use exec::notify::Outgoing;
 use exec::statement_stats::{StatementKey, StatementReport};
-use exec::{AdvisoryAnnouncement, AdvisoryUsage, Gathered, IndexBuild};
+use exec::{Gathered, IndexBuild};
 use futures::future::join_all;
 use proto::{BoxFuture, SessionSignal, SessionStatus};
 use tokio::time::Instant;
@@ -153,11 +154,11 @@ impl exec::Gateways for OtherGateways {
     }
 }
 
-impl exec::AdvisoryAnnouncer for OtherGateways {
-    fn announce(&self, announcement: AdvisoryAnnouncement) -> BoxFuture<'_, Vec<AdvisoryUsage>> {
+impl advisory_locks::Announcer for OtherGateways {
+    fn announce(&self, announcement: Announcement) -> BoxFuture<'_, Vec<Usage>> {
         Box::pin(async move {
             let (peers, call) = (&self.0.peers, Call::AdvisoryRequests(announcement));
-            let tell = |node| peers.look_up::<AdvisoryUsage>(node, &call);
+            let tell = |node| peers.look_up::<Usage>(node, &call);
             join_all(peers.live().into_iter().map(tell)).await.into_iter().flatten().collect()
         })
     }

@@ -84,7 +84,7 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<lock_waits::Report>(recorded, "wait-report-answer");
     check::<table_locks::Answer>(recorded, "table-locks-answer");
     check::<server::cluster::write_pressure::WritePressure>(recorded, "write-pressure-answer");
-    check::<exec::AdvisoryUsage>(recorded, "advisory-answer");
+    check::<advisory_locks::Usage>(recorded, "advisory-answer");
     check::<Option<txn::KnownRuns>>(recorded, "clocks-answer");
     check::<exec::statement_stats::StatementReport>(recorded, "statements-answer");
     check::<Vec<exec::jobs::Job>>(recorded, "jobs-answer");

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use datum::{Error, Result};
+use exec_state::api::Completion;
+use exec_state::error::is_retryable;
 
 use super::log::StepKind;
 use super::{NullSink, Recorder, is_outside};
-use crate::api::Completion;
-use crate::error::is_retryable;
 use crate::session::run::guard;
 use crate::session::{Block, Session, copied};
 

@@ -6,10 +6,9 @@
 use std::hash::Hasher;
 
 use datum::{ColumnType, Datum, Error, FormatSettings, Type};
+use exec_state::api::{Completion, Field, Severity};
+use exec_state::node::DigestKey;
 use siphasher::sip128::{Hasher128, SipHasher13};
-
-use crate::api::{Completion, Field, Severity};
-use crate::node::DigestKey;
 
 /// The hash of all messages so far. Each message is one unit, and so is each row.
 #[derive(Clone)]

@@ -6,14 +6,14 @@
 //! "Absent, then present" has no serial order. But 23505 is true, and is what applications expect of this INSERT.
 
 use datum::{Error, Result};
+use exec_state::api::Completion;
+use exec_state::conflict::serialization_failure;
+use exec_state::error::is_retryable;
+use exec_state::planted::{self, Bug};
 use sql::statement::IsolationLevel;
 use sql::{Statement, StatementKind};
 
 use super::ReplayState;
-use crate::api::Completion;
-use crate::conflict::serialization_failure;
-use crate::error::is_retryable;
-use crate::planted::{self, Bug};
 use crate::session::portal::{Portal, Progress};
 use crate::session::{Block, Session};
 
@@ -37,7 +37,7 @@ impl Session {
     pub(in crate::session) fn doom(&mut self, error: Error, duplicate: Option<Box<Duplicate>>) -> Error {
         // PostgreSQL reports 40001 at SERIALIZABLE too, and clients that ask for that level retry it.
         // But no retry helps against a used idempotency key.
-        let is_key = duplicate.as_ref().is_some_and(|it| crate::idempotency::is_refusal(&it.error));
+        let is_key = duplicate.as_ref().is_some_and(|it| exec_state::idempotency::is_refusal(&it.error));
         let is_told =
             is_retryable(&error) && (is_key || self.asked_isolation() != Some(IsolationLevel::Serializable));
         let Some(duplicate) = duplicate.filter(|_| is_told) else { return error };

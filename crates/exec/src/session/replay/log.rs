@@ -8,16 +8,16 @@ use base::{Key, Timestamp};
 use bytes::Bytes;
 use catalog::DescriptorId;
 use datum::Datum;
+use exec_state::api::Format;
+use exec_state::hot_rows::ReadKeys;
+use exec_state::state::RecordedValues;
 use sql::StatementKind;
 use tokio::time::Instant;
 
-use crate::api::Format;
-use crate::hot_rows::ReadKeys;
 use crate::session::Block;
 use crate::session::escalation::Escalation;
 use crate::session::portal::{Portal, Prepared};
 use crate::session::run::Run;
-use crate::state::RecordedValues;
 
 /// Memory is reserved in units of this size.
 const RESERVE_BYTES: u64 = 64 << 10;

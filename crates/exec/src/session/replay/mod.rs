@@ -17,7 +17,7 @@
 //! | `log.rs` | the steps, and what cannot be replayed |
 //! | `state/recorded_values.rs` | time, random numbers, sequence values: a replay gets the same ones |
 //! | `recorder.rs`, `digest.rs` | the results |
-//! | [`crate::rmw_prediction`], [`crate::hot_rows`] | prevent conflicts that a replay cannot settle |
+//! | [`exec_state::rmw_prediction`], [`exec_state::hot_rows`] | prevent conflicts that a replay cannot settle |
 
 mod copy;
 mod digest;
@@ -30,6 +30,14 @@ use std::sync::Arc;
 use catalog::SessionCatalog;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec_state::api::Completion;
+use exec_state::conflict::{explain, serialization_failure};
+use exec_state::error::is_retryable;
+use exec_state::hot_rows::ReadKeys;
+use exec_state::planted::{self, Bug};
+use exec_state::remedies::Situation;
+use exec_state::replay_metrics::Outcome;
+use exec_state::state::RecordedValues;
 use sql::StatementKind;
 use tokio::time::Instant;
 
@@ -42,14 +50,6 @@ use super::output::Output;
 use super::portal::{Portal, Progress};
 use super::run::Run;
 use super::{Block, Session};
-use crate::api::Completion;
-use crate::conflict::{explain, serialization_failure};
-use crate::error::is_retryable;
-use crate::hot_rows::ReadKeys;
-use crate::planted::{self, Bug};
-use crate::remedies::Situation;
-use crate::replay_metrics::Outcome;
-use crate::state::RecordedValues;
 
 /// An SQL error, and the conflict that caused it, if any.
 pub(super) type Failure = (Error, Option<txn::Error>);
@@ -489,7 +489,7 @@ impl Session {
             // Another attempt has taken its idempotency key meanwhile. That would have failed the whole transaction at
             // this step, unless the client could return to a savepoint.
             let is_final = self.tx.as_ref().is_none_or(|tx| tx.savepoints.is_empty());
-            let refusal = result.err().filter(|error| is_final && crate::idempotency::is_refusal(error));
+            let refusal = result.err().filter(|error| is_final && exec_state::idempotency::is_refusal(error));
             return Err(refusal.map_or(Stop::Differs, |error| Stop::Failed((error, None))));
         }
         if result.is_err() {

@@ -9,11 +9,11 @@
 //! ```
 
 use datum::Error;
+use exec_state::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink};
+use exec_state::node::DigestKey;
 use proto::BoxFuture;
 
 use super::digest::Digest;
-use crate::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink};
-use crate::node::DigestKey;
 
 /// The results that an earlier run of the statement has sent.
 #[derive(Clone, Copy)]

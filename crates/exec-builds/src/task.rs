@@ -1,0 +1,326 @@
+//! [`Task`]: what a step does with rows, in the copy and in the rounds alike.
+
+use std::sync::Arc;
+
+use base::{Key, Span, Timestamp};
+use bytes::Bytes;
+use catalog::{DescriptorId, IndexId, Snapshot, TableDescriptor};
+use datum::{Datum, Error, Result};
+use exec_operators::dml::existing_rows::{self, contains_nulls, duplicated};
+use exec_operators::dml::routing::PartitionConstraint;
+use exec_operators::dml::writer::row_value;
+use exec_operators::dml::{RowWriter, exclusion, foreign_keys, inverted, unique, violation};
+use exec_operators::{AsOwner, Cx};
+use exec_state::error::corrupt;
+use exec_state::state::builds::records::{Step, Work};
+use proto::ScanRows;
+use txn::{ScanOptions, ScanStream};
+
+use super::context::{BuildContext, View};
+use super::{RowMapper, portable};
+
+base::threshold! {
+    /// The rows that an online build evaluates before other tasks may run.
+    CHUNK_ROWS: usize = 256, Count "ddl.chunk_rows", drawn 1..=16;
+}
+
+/// The timestamps at which a step reads. The targets of earlier steps show at the second one what the published rows
+/// were at the first one.
+#[derive(Clone, Copy)]
+pub(super) struct Moment {
+    pub published: Timestamp,
+    pub derived: Timestamp,
+}
+
+impl Moment {
+    pub fn of(self, is_derived: bool) -> Timestamp {
+        if is_derived { self.derived } else { self.published }
+    }
+}
+
+/// A key of a target.
+#[derive(Clone)]
+pub(super) struct Entry {
+    pub key: Key,
+    pub value: Bytes,
+    /// The position of its row among those that were given.
+    pub row: usize,
+}
+
+/// A step that is ready to run.
+pub(super) struct Task<'c> {
+    context: &'c BuildContext,
+    pub step: &'c Step,
+    table: Arc<TableDescriptor>,
+    /// The table whose keys it writes.
+    written: Arc<TableDescriptor>,
+    catalog: Arc<Snapshot>,
+}
+
+/// The rows of a span at one timestamp.
+pub(super) struct Pages<'c> {
+    pub view: View<'c>,
+    scan: ScanStream,
+}
+
+impl Pages<'_> {
+    pub async fn next(&mut self) -> Result<Option<Vec<(Key, Bytes)>>> {
+        let mut cx = self.view.cx();
+        cx.yield_point().await?;
+        match cx.txn.next_page(&mut self.scan).await? {
+            Some(ScanRows::Raw(rows)) => Ok(Some(rows)),
+            Some(_) => Err(corrupt("a scan without a program returned rows of a program")),
+            None => Ok(None),
+        }
+    }
+}
+
+impl<'c> Task<'c> {
+    pub fn new(context: &'c BuildContext, at: usize) -> Result<Task<'c>> {
+        let step = context.details.steps.get(at).ok_or_else(|| corrupt("a schema change lacks a step"))?;
+        let load = |catalog: &Snapshot, bytes: &[u8]| portable::with_table(catalog, bytes, &context.node);
+        let table = load(&context.catalog, &step.descriptor)?.1;
+        let (mut catalog, mut written) = (context.catalog.clone(), table.clone());
+        match &step.work {
+            Work::Rewrite { into, .. } => written = load(&catalog, into)?.1,
+            Work::ForeignKey { tables, .. } => {
+                for bytes in tables {
+                    catalog = load(&catalog, bytes)?.0;
+                }
+            }
+            _ => {}
+        }
+        Ok(Task { context, step, table, written, catalog: Arc::new(catalog) })
+    }
+
+    pub async fn view(&self, at: Timestamp) -> Result<View<'c>> {
+        self.context.view(at, &self.catalog).await
+    }
+
+    pub async fn pages(&self, span: Span, at: Timestamp) -> Result<Pages<'c>> {
+        let mut view = self.view(at).await?;
+        let scan = view.cx().txn.scan(span, ScanOptions { untracked: true, ..ScanOptions::default() });
+        Ok(Pages { view, scan })
+    }
+
+    /// The keys that these rows of the source give. Those of one row are neighbours.
+    pub async fn entries(&self, rows: &[(Key, Bytes)], view: &mut View<'_>) -> Result<Vec<Entry>> {
+        let mut entries = Vec::with_capacity(rows.len());
+        for (chunk, first) in rows.chunks(CHUNK_ROWS.get()).zip((0..).step_by(CHUNK_ROWS.get())) {
+            let made = self.add_entries(chunk, first, &mut entries, &mut view.cx()).await;
+            view.checked(made)?;
+        }
+        Ok(entries)
+    }
+
+    async fn add_entries(
+        &self,
+        stored: &[(Key, Bytes)],
+        first: usize,
+        entries: &mut Vec<Entry>,
+        cx: &mut Cx<'_>,
+    ) -> Result<()> {
+        cx.yield_point().await?;
+        let (rows, layout) = (self.written_rows(stored, cx).await?, cx.layout(&self.written)?);
+        let Work::Indexes(ids) = &self.step.work else {
+            let (xmin, mut buffer) = (self.context.details.origin.xmin, Vec::new());
+            for (at, row) in (first..).zip(&rows) {
+                let (key, value) = (layout.row_key(row)?, row_value(&layout, row, xmin, &mut buffer)?);
+                entries.push(Entry { key, value, row: at });
+            }
+            return Ok(());
+        };
+        let mut owner = AsOwner::restricted(&self.table, cx);
+        let cx = owner.cx();
+        let ordered: Vec<_> = layout.secondary.iter().filter(|index| ids.contains(&index.id)).collect();
+        let terms: Vec<_> = layout.inverted.iter().filter(|index| ids.contains(&index.id)).collect();
+        for (at, row) in (first..).zip(&rows) {
+            for index in &ordered {
+                let made = cx.waiting(|cx| RowWriter::entry(index, row, &cx.eval())).await;
+                let made = made.map_err(|error| self.in_row(error, row, cx))?;
+                entries.extend(made.map(|entry| Entry { key: entry.key, value: entry.value, row: at }));
+            }
+            for index in &terms {
+                let made = cx.waiting(|cx| inverted::entries(index, row, &cx.eval())).await;
+                let made = made.map_err(|error| self.in_row(error, row, cx))?;
+                entries.extend(made.into_iter().map(|(key, value)| Entry { key, value, row: at }));
+            }
+        }
+        Ok(())
+    }
+
+    /// Rows of the source as rows of the table whose keys it writes.
+    async fn written_rows(&self, stored: &[(Key, Bytes)], cx: &mut Cx<'_>) -> Result<Vec<Vec<Datum>>> {
+        let old = decode(&self.table, stored, cx)?;
+        let Work::Rewrite { values, .. } = &self.step.work else { return Ok(old) };
+        let values = values.iter().map(|bytes| bytes.as_deref().map(portable::expr).transpose());
+        let mapper = RowMapper::new(&self.written, values.collect::<Result<_>>()?, cx)?;
+        let (inputs, mut rows) = (old.iter().map(Vec::as_slice).collect::<Vec<_>>(), Vec::new());
+        match (mapper.map(&inputs, &mut rows, cx).await, old.get(rows.len())) {
+            (Err(error), Some(row)) => Err(self.in_row(error, row, cx)),
+            (mapped, _) => mapped.map(|()| rows),
+        }
+    }
+
+    /// The error for a row of the source that gives a key which another row gives too.
+    pub async fn duplicate(&self, row: &(Key, Bytes), key: &Key, view: &mut View<'_>) -> Result<Error> {
+        let mut cx = view.cx();
+        let rows = self.written_rows(std::slice::from_ref(row), &mut cx).await?;
+        let has_key =
+            |id: &IndexId| catalog::keys::index_span(self.written.storage_id, *id).contains(key.as_bytes());
+        let index =
+            self.written.indexes.iter().filter(|index| index.unique).map(|index| index.id).find(has_key);
+        let Some((index, row)) = index.zip(rows.first()) else { return Ok(self.differs()) };
+        let mut owner = AsOwner::restricted(&self.written, &mut cx);
+        owner.cx().waiting(|cx| duplicated(&self.written, index, row, cx)).await
+    }
+
+    /// The error for a target that has other keys than its source gives.
+    pub fn differs(&self) -> Error {
+        corrupt(format!("what was built for table \"{}\" differs from its rows", self.table.name))
+            .hint("A function of the schema change may give different results for the same row.")
+    }
+
+    /// Checks rows of the source, for a step that writes nothing.
+    pub async fn check(&self, rows: &[(Key, Bytes)], moment: Moment) -> Result<()> {
+        let mut view = self.view(moment.of(self.step.derived.lookups)).await?;
+        for chunk in rows.chunks(CHUNK_ROWS.get()) {
+            let checked = self.check_chunk(chunk, &mut view.cx()).await;
+            view.checked(checked)?;
+        }
+        Ok(())
+    }
+
+    async fn check_chunk(&self, stored: &[(Key, Bytes)], cx: &mut Cx<'_>) -> Result<()> {
+        cx.yield_point().await?;
+        let (table, rows) = (&self.table, decode(&self.table, stored, cx)?);
+        match &self.step.work {
+            Work::NotNull(column) => {
+                let at =
+                    table.column_named(column).ok_or_else(|| corrupt("a checked column does not exist"))?;
+                if let Some(row) = rows.iter().find(|row| row[at].is_null()) {
+                    return Err(self.in_row(contains_nulls(table, column, cx), row, cx));
+                }
+            }
+            Work::Check { name, condition } => {
+                let condition = portable::expr(condition)?;
+                for row in &rows {
+                    let value = cx.waiting(|cx| condition.eval(row, &cx.eval())).await;
+                    if value.map_err(|error| self.in_row(error, row, cx))?.as_bool() == Some(false) {
+                        return Err(self.in_row(existing_rows::violate_check(table, name, cx), row, cx));
+                    }
+                }
+            }
+            Work::Partition(message) => {
+                let constraint = PartitionConstraint::new(table, &cx.session().catalog)?;
+                for row in &rows {
+                    if !constraint.holds(row, &cx.eval())? {
+                        return Err(self.in_row(
+                            existing_rows::outside_partition(table, message, cx),
+                            row,
+                            cx,
+                        ));
+                    }
+                }
+            }
+            Work::Neighbours(index) => {
+                let mut owner = AsOwner::restricted(table, cx);
+                let cx = owner.cx();
+                let layout = cx.layout(table)?;
+                let index = layout.index(*index).ok_or_else(|| corrupt("a checked index does not exist"))?;
+                for row in &rows {
+                    let Some(key) = unique::prefix(table, index, row, cx).await? else { continue };
+                    let checked = unique::check_key(table, index, &key, row, cx).await;
+                    checked
+                        .map_err(exclusion::in_existing_rows)
+                        .map_err(existing_rows::as_existing_duplicate)?;
+                }
+            }
+            Work::ForeignKey { .. } => foreign_keys::require_targets(table, &rows, cx).await?,
+            Work::Rewrite { .. } | Work::Indexes(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Checks all rows of the source.
+    pub async fn check_all(&self, moment: Moment) -> Result<()> {
+        let mut pages = self.pages(self.step.source.clone(), moment.of(self.step.derived.source)).await?;
+        while let Some(rows) = pages.next().await? {
+            self.check(&rows, moment).await?;
+        }
+        Ok(())
+    }
+
+    /// The keys that a foreign key could reference in these old rows of one of its tables, and cannot in the new ones.
+    pub fn removed_keys(
+        &self,
+        referenced: DescriptorId,
+        changes: &[((Key, Bytes), Option<Bytes>)],
+        view: &mut View<'_>,
+    ) -> Result<Vec<Vec<Datum>>> {
+        let (cx, mut removed) = (view.cx(), Vec::new());
+        let (table, columns) = foreign_keys::referenced_in(&self.table, referenced, &cx)?;
+        let values = |key: &Key, value: &Bytes| -> Result<Vec<Datum>> {
+            let rows = decode(&table, &[(key.clone(), value.clone())], &cx)?;
+            Ok(rows.first().map(|row| foreign_keys::values_of(&table, &columns, row)).unwrap_or_default())
+        };
+        for ((key, old), new) in changes {
+            let (old, new) = (values(key, old)?, new.as_ref().map(|new| values(key, new)).transpose()?);
+            if !old.iter().any(Datum::is_null)
+                && new.is_none_or(|new| !foreign_keys::are_identical(&old, &new))
+            {
+                removed.push(old);
+            }
+        }
+        Ok(removed)
+    }
+
+    /// Whether an index finds the rows that reference a key.
+    pub fn finds_references(&self) -> bool {
+        self.table.foreign_keys.iter().all(|key| {
+            self.table.indexes.iter().any(|index| {
+                let columns = catalog::layout::key_columns(index);
+                let first = columns.get(..key.columns.len()).filter(|_| columns.len() == index.keys.len());
+                let has_key = first.is_some_and(|first| first.iter().all(|id| key.columns.contains(id)));
+                has_key && index.is_ordered() && index.predicate.is_none()
+            })
+        })
+    }
+
+    /// Checks the rows that reference keys of [`Task::removed_keys`]. Another row may have such a key now.
+    pub async fn check_removed(
+        &self,
+        referenced: DescriptorId,
+        keys: &[Vec<Datum>],
+        moment: Moment,
+    ) -> Result<()> {
+        let mut source = self.view(moment.of(self.step.derived.source)).await?;
+        let mut lookups = self.view(moment.of(self.step.derived.lookups)).await?;
+        for key in keys {
+            let rows = foreign_keys::first_reference(&self.table, referenced, key, &mut source.cx()).await?;
+            foreign_keys::require_targets(&self.table, &rows, &mut lookups.cx()).await?;
+        }
+        Ok(())
+    }
+
+    /// Names the row of the source in an error.
+    fn in_row(&self, error: Error, row: &[Datum], cx: &Cx<'_>) -> Error {
+        match error.fields().detail.clone() {
+            None => violation::with_failing_row(error, &self.table, row, cx),
+            Some(detail) => {
+                let mut error = violation::with_failing_row(error, &self.table, row, cx);
+                let named = error.fields_mut().detail.take().filter(|named| *named != detail);
+                error.detail(named.map_or(detail.clone(), |named| format!("{detail}\n{named}")))
+            }
+        }
+    }
+}
+
+fn decode(table: &Arc<TableDescriptor>, stored: &[(Key, Bytes)], cx: &Cx<'_>) -> Result<Vec<Vec<Datum>>> {
+    let decoder = cx.layout(table)?.primary.decoder(None);
+    let row = |(key, value): &(Key, Bytes)| {
+        let mut row = Vec::with_capacity(table.columns.len());
+        decoder.decode(key.as_bytes(), value, &mut row).map(|()| row)
+    };
+    stored.iter().map(row).collect()
+}

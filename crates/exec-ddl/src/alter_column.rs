@@ -1,0 +1,317 @@
+//! The actions of ALTER TABLE that change a column: its name, default, type, NOT NULL and expression.
+
+use std::sync::Arc;
+
+use base::version::Version;
+use catalog::*;
+use datum::error::sqlstate;
+use datum::volatility::Volatility;
+use datum::{ColumnType, Error, Result, Type};
+use sql::Renaming;
+use sql::statement::SequenceOptions;
+use sql_eval::Expr;
+
+use super::Ddl;
+use super::alter::ordinal;
+
+impl Ddl<'_> {
+    /// RENAME COLUMN, also in the views over the table.
+    pub(super) fn alter_rename_column(
+        &mut self,
+        old: &Arc<TableDescriptor>,
+        name: &str,
+        new_name: &str,
+    ) -> Result<()> {
+        let column = old.columns[ordinal(old, name).map_err(|_| {
+            Error::new(sqlstate::UNDEFINED_COLUMN, format!("column \"{name}\" does not exist"))
+        })?]
+        .id;
+        let views = self.views_over(old.id);
+        if old.columns.iter().any(|c| c.name == *new_name && !c.hidden) {
+            return Err(Error::new(
+                sqlstate::DUPLICATE_COLUMN,
+                format!("column \"{new_name}\" of relation \"{}\" already exists", old.name),
+            ));
+        }
+        let meanings = self.pin_names(old, &[name, new_name])?;
+        let change = Renaming::Column { table: old.id, column, name: new_name };
+        let views = self.rename_in_views(views, change)?;
+        self.rename_column(old, name, new_name)?;
+        self.rename_in_publications(old)?;
+        self.put_views(views)?;
+        self.check_meanings(&meanings)
+    }
+
+    /// Renames a column, also in all stored expressions.
+    fn rename_column(&mut self, old: &Arc<TableDescriptor>, name: &str, new_name: &str) -> Result<()> {
+        let at = ordinal(old, name)?;
+        let mut new = (**old).clone();
+        new.columns[at].name = new_name.to_owned();
+        let catalog = self.state.session.catalog.clone();
+        // Bound expressions refer to columns by position, so deparsing them yields the new names.
+        let rewrite = |text: &str| -> Result<String> {
+            let expr = exec_state::expressions::over_table(text, old, &catalog)?;
+            Ok(exec_state::expressions::rewritten(text, &expr, &new))
+        };
+        let mut checks = new.checks.clone();
+        for check in &mut checks {
+            check.expr = rewrite(&check.expr)?;
+        }
+        let mut indexes = new.indexes.clone();
+        for index in &mut indexes {
+            if let Some(predicate) = &mut index.predicate {
+                *predicate = rewrite(predicate)?;
+            }
+            for key in &mut index.keys {
+                if let IndexKeyKind::Expression(text, _) = &mut key.what {
+                    *text = rewrite(text)?;
+                }
+            }
+        }
+        let mut columns = new.columns.clone();
+        for column in &mut columns {
+            if let Generated::Stored { expr } = &mut column.generated {
+                *expr = rewrite(expr)?;
+            }
+        }
+        let mut ttl = new.ttl.clone();
+        if let Some(text) = ttl.expression_mut() {
+            *text = rewrite(text)?;
+        }
+        new.ttl = ttl;
+        new.checks = checks;
+        new.indexes = indexes;
+        new.columns = columns;
+        self.rename_in_conditions(old, &mut new)?;
+        self.put_table(new)?;
+        Ok(())
+    }
+
+    /// SET DEFAULT and DROP DEFAULT.
+    pub(super) fn set_column_default(
+        &mut self,
+        old: &TableDescriptor,
+        name: &str,
+        text: Option<&str>,
+    ) -> Result<()> {
+        if old.query().is_some() {
+            self.node.require_version(Version::RELEASE_0_3, "a default for the column of a view")?;
+        }
+        self.change_column(old, name, |column| {
+            column.default = text.map(str::to_owned);
+            Ok(())
+        })
+    }
+
+    /// SET NOT NULL and DROP NOT NULL.
+    pub(super) async fn set_column_not_null(
+        &mut self,
+        old: &Arc<TableDescriptor>,
+        name: &str,
+        not_null: bool,
+    ) -> Result<()> {
+        let at = ordinal(old, name)?;
+        if not_null {
+            self.require_not_null(old, name).await?;
+        } else if layout::primary_key_ordinals(old).contains(&at) {
+            return Err(Error::new(
+                sqlstate::INVALID_TABLE_DEFINITION,
+                format!("column \"{name}\" is in a primary key"),
+            ));
+        } else if old
+            .identity_index()
+            .is_some_and(|index| layout::key_columns(index).contains(&old.columns[at].id))
+        {
+            let message = format!("column \"{name}\" is in index used as replica identity");
+            return Err(Error::new(sqlstate::INVALID_TABLE_DEFINITION, message));
+        }
+        self.change_column(old, name, |column| {
+            column.nullable = !not_null;
+            Ok(())
+        })
+    }
+
+    /// SET DATA TYPE. `using` refers to the columns of `bound` by position.
+    pub(super) async fn set_column_type(
+        &mut self,
+        old: &Arc<TableDescriptor>,
+        bound: &TableDescriptor,
+        name: &str,
+        ty: ColumnType,
+        using: &Expr,
+    ) -> Result<()> {
+        let at = ordinal(old, name)?;
+        let column = old.columns[at].id;
+        self.check_column_users(old, at, ty)?;
+        if let Generated::Identity { sequence, .. } = old.columns[at].generated
+            && let Some(sequence) = self.catalog().sequence_by_id(sequence).cloned()
+        {
+            let options = SequenceOptions { ty: Some(ty.ty), ..Default::default() };
+            self.alter_sequence(&sequence, &options).await?;
+        }
+        let mut new = (**old).clone();
+        new.columns[at].ty = ty;
+        let catalog = self.state.session.catalog.clone();
+        check_expressions(&new, at, &catalog)?;
+        retype_index_keys(&mut new, &catalog)?;
+        check_exclusion_operators(&new, column, ty.ty)?;
+        let mut columns = Self::same_columns(old);
+        // An earlier action of this statement may have dropped columns before it.
+        let present = |i: u32| {
+            let column = bound.columns.get(i as usize).and_then(|c| old.column_ordinal(c.id));
+            column.map_or(u32::MAX, |at| at as u32)
+        };
+        columns[at] = Some(using.remap_columns(&present));
+        self.rewrite(old, new, columns).await.map(|_| ())
+    }
+
+    /// Refuses to change the type of a column that a view, a policy, a routine, a publication or a trigger uses.
+    fn check_column_users(&self, old: &TableDescriptor, at: usize, ty: ColumnType) -> Result<()> {
+        let (column, name) = (old.columns[at].id, &old.columns[at].name);
+        // An unchanged type only rewrites the table.
+        if old.columns[at].ty != ty
+            && let Some(view) = self.views_over_column(old.id, column).first()
+        {
+            let view = self.table(*view)?;
+            return Err(Error::new(
+                sqlstate::FEATURE_NOT_SUPPORTED,
+                "cannot alter type of a column used by a view or rule",
+            )
+            .detail(format!("rule _RETURN on {} depends on column \"{name}\"", self.describe(view.id))));
+        }
+        if old.columns[at].ty != ty
+            && let Some((table, policy)) = self.policies_over(old.id, Some(column)).first()
+        {
+            return Err(Error::new(
+                sqlstate::FEATURE_NOT_SUPPORTED,
+                "cannot alter type of a column used in a policy definition",
+            )
+            .detail(format!("policy {policy} on {} depends on column \"{name}\"", self.describe(*table))));
+        }
+        if old.columns[at].ty != ty
+            && let Some(routine) = self.routines_over_column(old.id, column).first()
+        {
+            let message = "cannot alter type of a column used by a function or procedure";
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message)
+                .detail(format!("{} depends on column \"{name}\"", self.describe(*routine))));
+        }
+        if old.columns[at].ty != ty
+            && let Some(publication) = self.publications_over(old.id, column).first()
+        {
+            let message = "cannot alter type of a column used by a publication WHERE clause";
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).detail(format!(
+                "{} depends on column \"{name}\"",
+                self.describe_member(*publication, old.id)
+            )));
+        }
+        if let Some((_, trigger)) = self.triggers_over_column(old, column).first() {
+            let message = "cannot alter type of a column used in a trigger definition";
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).detail(format!(
+                "trigger {trigger} on {} depends on column \"{name}\"",
+                self.describe(old.id)
+            )));
+        }
+        Ok(())
+    }
+
+    /// DROP EXPRESSION.
+    pub(super) fn drop_column_expression(
+        &mut self,
+        old: &TableDescriptor,
+        name: &str,
+        if_exists: bool,
+    ) -> Result<()> {
+        let at = ordinal(old, name)?;
+        if !matches!(old.columns[at].generated, Generated::Stored { .. }) {
+            if if_exists {
+                return Ok(());
+            }
+            return Err(Error::new(
+                sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                format!("column \"{name}\" of relation \"{}\" is not a stored generated column", old.name),
+            ));
+        }
+        self.change_column(old, name, |column| {
+            column.generated = Generated::No;
+            Ok(())
+        })
+    }
+
+    pub(super) fn change_column(
+        &mut self,
+        table: &TableDescriptor,
+        name: &str,
+        change: impl FnOnce(&mut ColumnDescriptor) -> Result<()>,
+    ) -> Result<()> {
+        let at = ordinal(table, name)?;
+        let mut new = table.clone();
+        change(&mut new.columns[at])?;
+        self.put_table(new)?;
+        Ok(())
+    }
+}
+
+/// Checks that the expressions that use a column are still valid with its new type.
+fn check_expressions(new: &TableDescriptor, at: usize, catalog: &SessionCatalog) -> Result<()> {
+    let generated = new.columns.iter().filter_map(|column| match &column.generated {
+        Generated::Stored { expr } => Some(expr),
+        _ => None,
+    });
+    let predicates = new.indexes.iter().filter_map(|index| index.predicate.as_ref());
+    let keys = new.indexes.iter().flat_map(|index| &index.keys).filter_map(|key| match &key.what {
+        IndexKeyKind::Expression(text, _) => Some(text),
+        IndexKeyKind::Column(_) => None,
+    });
+    super::ttl::check_expression(new, catalog)?;
+    for check in &new.checks {
+        exec_state::expressions::over_table(&check.expr, new, catalog)?;
+    }
+    let immutable = generated
+        .map(|text| (text, "generation expression is not immutable"))
+        .chain(predicates.map(|text| (text, "functions in index predicate must be marked IMMUTABLE")))
+        .chain(keys.map(|text| (text, "functions in index expression must be marked IMMUTABLE")));
+    for (text, message) in immutable {
+        let expr = exec_state::expressions::over_table(text, new, catalog)?;
+        if expr.columns().contains(&(at as u32)) && expr.declared_volatility() != Volatility::Immutable {
+            return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
+        }
+    }
+    Ok(())
+}
+
+/// Gives the expression keys of indexes the types and collations that they have now.
+fn retype_index_keys(new: &mut TableDescriptor, catalog: &SessionCatalog) -> Result<()> {
+    let shape = new.clone();
+    for index in &mut new.indexes {
+        for (at, key) in index.keys.iter_mut().enumerate() {
+            if let IndexKeyKind::Expression(text, ty) = &mut key.what {
+                let now = exec_state::expressions::over_table(text, &shape, catalog)?.ty();
+                if now != ty.ty {
+                    *ty = now.into();
+                }
+                let is_written = index.method.collations.written(at).is_some();
+                let own = sql::key_collation(text, &shape, catalog)
+                    .or_else(|error| if is_written { Ok(None) } else { Err(error) })?;
+                super::collations::derive(&mut index.method.collations, at, now, own)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Checks that the operators of exclusion constraints exist for the new types of their keys.
+fn check_exclusion_operators(new: &TableDescriptor, column: ColumnId, ty: Type) -> Result<()> {
+    for (key, symbol) in new.indexes.iter().flat_map(|i| i.keys.iter().zip(&i.method.exclusion)) {
+        let now = match &key.what {
+            IndexKeyKind::Column(other) if *other != column => continue,
+            IndexKeyKind::Column(_) => ty,
+            IndexKeyKind::Expression(_, own) => own.ty,
+        };
+        if symbol != "=" && sql::exclusion_operator(symbol, now).is_none() {
+            let message = format!("operator does not exist: {now} {symbol} {now}");
+            return Err(Error::new(sqlstate::UNDEFINED_FUNCTION, message)
+                .detail("An exclusion constraint uses the operator."));
+        }
+    }
+    Ok(())
+}

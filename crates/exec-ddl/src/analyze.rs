@@ -1,0 +1,95 @@
+//! ANALYZE: collects the statistics of tables for the planner. Also VACUUM.
+
+use std::sync::Arc;
+
+use base::version::Version;
+use catalog::*;
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use exec_state::api::Severity;
+use exec_state::counters::Analysis;
+use exec_state::error::out_of_memory;
+use exec_state::sample::Sample;
+use sql::statement::Maintained;
+use system_views::CounterReport;
+
+use super::Ddl;
+
+impl Ddl<'_> {
+    /// ANALYZE.
+    pub(super) async fn analyze(&mut self, named: &Maintained) -> Result<()> {
+        let (tables, counted) = (self.maintained(named, "analyze"), self.counted().await);
+        self.analyze_tables(tables, &counted).await
+    }
+
+    /// VACUUM. Old versions of rows are removed in the background, so it is only counted.
+    pub(super) async fn vacuum(&mut self, named: &Maintained, analyze: bool) -> Result<()> {
+        let (tables, counted) = (self.maintained(named, "vacuum"), self.counted().await);
+        tables.iter().for_each(|table| self.node.note_vacuum(table, &counted));
+        if analyze { self.analyze_tables(tables, &counted).await } else { Ok(()) }
+    }
+
+    /// The tables that the current user may maintain. There is a warning for each other relation.
+    fn maintained(&self, named: &Maintained, verb: &str) -> Vec<Arc<TableDescriptor>> {
+        let skip = |name: &str, why: String| {
+            let message = format!("skipping \"{name}\" --- {why}");
+            self.shared.notice(Severity::Warning, Error::new(sqlstate::WARNING, message));
+        };
+        for name in &named.skipped {
+            skip(name, format!("cannot {verb} non-tables or special system tables"));
+        }
+        let mut tables = named.tables.clone().unwrap_or_else(|| {
+            self.catalog()
+                .tables(self.database())
+                .filter(|t| t.kind == RelationKind::Table)
+                .cloned()
+                .collect()
+        });
+        let rights = self.rights();
+        tables.retain(|table| {
+            let is_owner =
+                rights.require_owner(table.id).or_else(|_| rights.require_owner(table.database)).is_ok();
+            if !is_owner {
+                skip(&table.name, format!("only table or database owner can {verb} it"));
+            }
+            is_owner
+        });
+        tables
+    }
+
+    /// The counters of all nodes, with those of this transaction.
+    async fn counted(&mut self) -> CounterReport {
+        let (node, database) = (self.node, self.database());
+        let mut all = Box::pin(node.cluster_counters(database.0)).await.found;
+        for (id, counts) in self.shared.counters.of_transaction().counts {
+            all.counts.entry(id).or_default().add(&counts);
+        }
+        all
+    }
+
+    async fn analyze_tables(
+        &mut self,
+        tables: Vec<Arc<TableDescriptor>>,
+        counted: &CounterReport,
+    ) -> Result<()> {
+        for table in tables {
+            let mut sample = Sample::new(table.columns.len());
+            let mut cx = self.cx();
+            let mut memory = cx.state.memory.reservation();
+            // Statistics are estimates: they need not describe the rows at the commit.
+            let mut scan = super::rewrite::TableScan::untracked(&table, &mut cx)?;
+            while let Some(batch) = scan.next(&mut cx).await? {
+                let grown = batch.rows().filter(|row| sample.add(row)).map(Sample::bytes_of).sum();
+                memory.grow(grown).map_err(out_of_memory)?;
+            }
+            let mut statistics = sample.statistics(&table, self.node.env.clock().wall());
+            if !self.node.version.is_active(Version::PLACEMENT) {
+                (statistics.taken, statistics.distributions) = Default::default();
+            }
+            self.node.changes.reset(table.id);
+            self.node.note_analysis(&table, Analysis::Statement, statistics.rows, counted);
+            self.tx.put_statistics(table.id, statistics)?;
+        }
+        Ok(())
+    }
+}

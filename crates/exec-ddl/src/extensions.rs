@@ -1,0 +1,353 @@
+//! CREATE, ALTER, DROP and COMMENT ON EXTENSION.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use catalog::access::Privileges;
+use catalog::*;
+use datum::error::sqlstate;
+use datum::extensions::{self, EXTENSIONS, Extension, PLPGSQL};
+use datum::{Error, Result};
+use exec_state::error::denied;
+use sql::statement::ExtensionChange;
+use sql_eval::Expr;
+
+use super::Ddl;
+
+/// An object that needs an extension.
+enum Dependent {
+    /// A domain over a type of the extension.
+    Domain,
+    Routine,
+    Trigger(String),
+    /// A part that CASCADE cannot remove from its object.
+    Part,
+    View,
+    Policy(String),
+    Index(IndexId),
+    Check(String),
+    Default(ColumnId),
+    /// A column of a type of the extension, or a generated column that calls it.
+    Column(ColumnId),
+}
+
+fn missing(name: &str) -> Error {
+    Error::new(sqlstate::UNDEFINED_OBJECT, format!("extension \"{name}\" does not exist"))
+}
+
+fn available(name: &str) -> Result<&'static Extension> {
+    extensions::named(name).ok_or_else(|| {
+        let names: Vec<&str> = EXTENSIONS.iter().map(|extension| extension.name).collect();
+        Error::new(sqlstate::FEATURE_NOT_SUPPORTED, format!("extension \"{name}\" is not available")).detail(
+            format!("Holdfast has these extensions built in, and cannot load others: {}.", names.join(", ")),
+        )
+    })
+}
+
+fn check_version(extension: &Extension, version: Option<&str>) -> Result<()> {
+    match version.filter(|version| *version != extension.version) {
+        None => Ok(()),
+        Some(version) => {
+            Err(Error::unsupported(format!("version \"{version}\" of extension \"{}\"", extension.name))
+                .hint(format!("The only version is \"{}\".", extension.version)))
+        }
+    }
+}
+
+impl Ddl<'_> {
+    pub(super) async fn change_extension(&mut self, change: &ExtensionChange) -> Result<()> {
+        match change {
+            ExtensionChange::Create { name, if_not_exists, schema, version } => {
+                if name != PLPGSQL.name && self.catalog().extension(self.database(), name).is_none() {
+                    return self
+                        .create_extension(available(name)?, schema.as_deref(), version.as_deref())
+                        .await;
+                }
+                let message = format!("extension \"{name}\" already exists");
+                if !if_not_exists {
+                    return Err(Error::new(sqlstate::DUPLICATE_OBJECT, message));
+                }
+                self.notice(sqlstate::DUPLICATE_OBJECT, format!("{message}, skipping"));
+                Ok(())
+            }
+            ExtensionChange::Update { name, version } => {
+                if name != PLPGSQL.name {
+                    self.own_extension(name)?;
+                }
+                let extension = available(name)?;
+                check_version(extension, version.as_deref())?;
+                let message =
+                    format!("version \"{}\" of extension \"{name}\" is already installed", extension.version);
+                self.notice(sqlstate::SUCCESSFUL_COMPLETION, message);
+                Ok(())
+            }
+            ExtensionChange::SetSchema { name, schema } => self.move_extension(name, schema),
+            ExtensionChange::Drop { names, if_exists, cascade } => {
+                let mut along = Vec::new();
+                for name in names {
+                    match self.own_extension(name) {
+                        Err(error) if *if_exists && error.code() == sqlstate::UNDEFINED_OBJECT => {
+                            self.notice(
+                                sqlstate::SUCCESSFUL_COMPLETION,
+                                format!("{}, skipping", error.fields().message),
+                            );
+                        }
+                        found => self.drop_extension(&*found?, *cascade, &mut along).await?,
+                    }
+                }
+                self.report_cascade(&along);
+                Ok(())
+            }
+            // Old dumps set the comment that plpgsql already has.
+            ExtensionChange::Comment { name, text }
+                if name == PLPGSQL.name && text.as_deref() == Some(PLPGSQL.comment) =>
+            {
+                Ok(())
+            }
+            ExtensionChange::Comment { name, text } => {
+                let id = self.own_extension(name)?.id;
+                self.set_comment(id, text.as_deref()).await
+            }
+        }
+    }
+
+    /// An extension of the database that the current user may change.
+    fn own_extension(&self, name: &str) -> Result<Arc<ExtensionDescriptor>> {
+        if name == PLPGSQL.name {
+            return Err(Error::unsupported("changing the extension plpgsql"));
+        }
+        let found = self.catalog().extension(self.database(), name).ok_or_else(|| missing(name))?;
+        self.rights().require_owner(found.id)?;
+        Ok(found.clone())
+    }
+
+    /// The schema with this name, or the current one.
+    fn schema_for_extension(&self, name: Option<&str>) -> Result<DescriptorId> {
+        let catalog = &self.state.session.catalog;
+        let schema = name.map_or_else(|| catalog.current_schema().cloned(), |name| catalog.schema(name));
+        let schema = schema.ok_or_else(|| {
+            let message = match name {
+                Some(name) => format!("schema \"{name}\" does not exist"),
+                None => "no schema has been selected to create in".to_owned(),
+            };
+            Error::new(sqlstate::INVALID_SCHEMA_NAME, message)
+        })?;
+        if schema.temporary.is_some() {
+            return Err(Error::unsupported("an extension in a temporary schema"));
+        }
+        Ok(schema.id)
+    }
+
+    /// The type of an extension shares its namespace with other types and with relations.
+    fn check_type_is_free(&self, name: &str, schema: DescriptorId) -> Result<()> {
+        let is_taken =
+            self.catalog().user_type(schema, name).is_some() || self.catalog().table(schema, name).is_some();
+        if is_taken && extensions::type_named(name).is_some() {
+            return Err(Error::new(sqlstate::DUPLICATE_OBJECT, format!("type \"{name}\" already exists")));
+        }
+        Ok(())
+    }
+
+    async fn create_extension(
+        &mut self,
+        extension: &Extension,
+        schema: Option<&str>,
+        version: Option<&str>,
+    ) -> Result<()> {
+        check_version(extension, version)?;
+        let (name, schema, rights) = (extension.name, self.schema_for_extension(schema)?, self.rights());
+        let is_allowed = extension.is_trusted && rights.require(self.database(), Privileges::CREATE).is_ok();
+        if !is_allowed && !rights.user.unrestricted {
+            let hint = match extension.is_trusted {
+                true => "Must have CREATE privilege on current database to create this extension.",
+                false => "Must be superuser to create this extension.",
+            };
+            return Err(denied(format!("permission denied to create extension \"{name}\"")).hint(hint));
+        }
+        self.check_type_is_free(name, schema)?;
+        let (id, database, owner) = (self.next_id().await?, self.database(), self.user());
+        let created = ExtensionDescriptor { id, database, schema, name: name.to_owned(), owner };
+        self.put(id, Descriptor::Extension(Arc::new(created)))?;
+        self.set_comment(id, Some(extension.comment)).await
+    }
+
+    fn move_extension(&mut self, name: &str, schema: &str) -> Result<()> {
+        let (old, schema) = (self.own_extension(name)?, self.schema_for_extension(Some(schema))?);
+        self.rights().require(schema, Privileges::CREATE)?;
+        if schema == old.schema {
+            return Ok(());
+        }
+        self.check_type_is_free(name, schema)?;
+        // Only these are stored with the names that the user wrote.
+        let policies = self.policies_over(old.id, None).into_iter().map(|(table, _)| table);
+        if let Some(user) =
+            self.views_over(old.id).into_iter().chain(policies).chain(self.routines_over(old.id)).next()
+        {
+            return Err(Error::unsupported("moving an extension that a view, a policy or a routine uses")
+                .detail(format!("It is used by {}.", self.describe(user))));
+        }
+        self.put(old.id, Descriptor::Extension(Arc::new(ExtensionDescriptor { schema, ..(*old).clone() })))
+    }
+
+    /// Removes an extension. With `cascade`, also the objects that use it.
+    pub(super) async fn drop_extension(
+        &mut self,
+        dropped: &ExtensionDescriptor,
+        cascade: bool,
+        along: &mut Vec<String>,
+    ) -> Result<()> {
+        let dependents = self.extension_users(dropped)?;
+        if !dependents.is_empty() && !cascade {
+            let lines =
+                dependents.iter().map(|(what, ..)| format!("{what} depends on extension {}", dropped.name));
+            let message =
+                format!("cannot drop extension {} because other objects depend on it", dropped.name);
+            return Err(Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message)
+                .detail(lines.collect::<Vec<_>>().join("\n"))
+                .hint("Use DROP ... CASCADE to drop the dependent objects too."));
+        }
+        for (what, id, dependent) in dependents {
+            if let Dependent::Part = dependent {
+                return Err(Error::unsupported(format!("dropping an extension that a part of {what} uses")));
+            }
+            // An object may have gone with another one.
+            if let Some(domain) = self.catalog().type_by_id(id).cloned() {
+                along.push(what);
+                self.drop_type(&domain, true, &mut BTreeSet::new(), along).await?;
+            } else if self.catalog().routine_by_id(id).is_some() {
+                along.push(what);
+                self.drop_generated_callers(id, along).await?;
+                self.drop_relation(id, true, &mut BTreeSet::new(), along)?;
+            } else if let Ok(table) = self.table(id) {
+                along.push(what);
+                self.drop_extension_user(table, dependent, along).await?;
+            }
+        }
+        self.remove(dropped.id)
+    }
+
+    async fn drop_extension_user(
+        &mut self,
+        table: Arc<TableDescriptor>,
+        dependent: Dependent,
+        along: &mut Vec<String>,
+    ) -> Result<()> {
+        let mut changed = (*table).clone();
+        match dependent {
+            Dependent::Domain | Dependent::Part | Dependent::Routine => return Ok(()),
+            Dependent::Trigger(name) => return self.remove_trigger(table.id, &name),
+            Dependent::View => return self.drop_relation(table.id, true, &mut BTreeSet::new(), along),
+            Dependent::Policy(name) => return self.remove_policy(table.id, &name),
+            Dependent::Index(index) => return self.remove_index(table.id, index),
+            Dependent::Column(column) if table.column_ordinal(column).is_none() => return Ok(()),
+            Dependent::Column(column) => return self.alter_drop_column(&table, column, true).await,
+            Dependent::Check(name) => {
+                let dropped = table.checks.iter().find(|check| check.name == name);
+                dropped.map_or(Ok(()), |check| self.remove_attachments(check.oid))?;
+                changed.checks.retain(|check| check.name != name);
+            }
+            Dependent::Default(id) => {
+                changed
+                    .columns
+                    .iter_mut()
+                    .filter(|column| column.id == id)
+                    .for_each(|column| column.default = None);
+            }
+        }
+        self.put_table(changed).map(|_| ())
+    }
+
+    /// The objects that use an extension, each with its description and its table, type or routine. Columns come after what uses them.
+    fn extension_users(&self, used: &ExtensionDescriptor) -> Result<Vec<(String, DescriptorId, Dependent)>> {
+        let (extension, catalog) = (available(&used.name)?, &self.state.session.catalog);
+        let mut found = Vec::new();
+        for view in self.views_over(used.id) {
+            found.push((self.describe(view), view, Dependent::View));
+        }
+        for (table, name) in self.policies_over(used.id, None) {
+            found.push((
+                format!("policy {name} on {}", self.describe(table)),
+                table,
+                Dependent::Policy(name),
+            ));
+        }
+        let is_member = |part: &Expr| match part {
+            Expr::Call { function, .. } | Expr::AnyAll { function, .. } if extension.has(function.oid) => {
+                true
+            }
+            _ => extension.has(part.ty().oid()),
+        };
+        for routine in self.catalog().routines(used.database) {
+            let mut types = routine.params.iter().map(|param| param.ty).chain([routine.returns]);
+            if types.any(|ty| extension.has(ty.oid())) || routine.depends_on.contains(&used.id) {
+                found.push((self.describe(routine.id), routine.id, Dependent::Routine));
+            }
+        }
+        let in_condition = |table: &TableDescriptor, trigger: &TriggerDescriptor| {
+            self.trigger_condition(table, trigger).is_some_and(|condition| condition.any(&is_member))
+        };
+        for (table, name) in Self::triggers_where(&self.catalog().everything(self.database()), in_condition) {
+            found.push((
+                format!("trigger {name} on {}", self.describe(table)),
+                table,
+                Dependent::Trigger(name),
+            ));
+        }
+        for ty in self.catalog().types(used.database) {
+            let in_field = ty
+                .composite()
+                .iter()
+                .flat_map(|row| &row.fields)
+                .any(|field| extension.has(field.ty.ty.oid()));
+            let in_text = ty.domain().is_some_and(|domain| {
+                let mut texts = domain.checks.iter().map(|check| &check.expr).chain(&domain.default);
+                texts.any(|text| text.contains(&extension.qualifier()))
+            });
+            if ty.domain().is_some_and(|domain| extension.has(domain.base.ty.oid())) {
+                found.push((self.describe(ty.id), ty.id, Dependent::Domain));
+            } else if in_field || in_text {
+                found.push((self.describe(ty.id), ty.id, Dependent::Part));
+            }
+        }
+        for table in self.catalog().tables(used.database).filter(|table| table.kind == RelationKind::Table) {
+            let of = self.describe(table.id);
+            let mut add = |what: String, dependent| found.push((what, table.id, dependent));
+            let uses = |text: &String| {
+                exec_state::expressions::over_table(text, table, catalog)
+                    .is_ok_and(|expr| expr.any(&is_member))
+            };
+            for index in &table.indexes {
+                let in_key =
+                    |key: &IndexKey| matches!(&key.what, IndexKeyKind::Expression(text, _) if uses(text));
+                let has_class = |(at, key): (usize, &IndexKey)| {
+                    let ty = match &key.what {
+                        IndexKeyKind::Column(id) => table.columns.iter().find(|c| c.id == *id).map(|c| c.ty),
+                        IndexKeyKind::Expression(_, ty) => Some(*ty),
+                    };
+                    ty.is_some_and(|ty| index.method.extension(at, ty.ty) == Some(extension.name))
+                };
+                if index.keys.iter().enumerate().any(has_class)
+                    || index.keys.iter().any(in_key)
+                    || index.predicate.iter().any(uses)
+                {
+                    add(format!("index {}", index.name), Dependent::Index(index.id));
+                }
+            }
+            for check in table.checks.iter().filter(|check| uses(&check.expr)) {
+                add(format!("constraint {} on {of}", check.name), Dependent::Check(check.name.clone()));
+            }
+            for column in &table.columns {
+                let is_computed = matches!(&column.generated, Generated::Stored { expr } if uses(expr));
+                if is_computed || extension.has(column.ty.ty.oid()) {
+                    add(format!("column {} of {of}", column.name), Dependent::Column(column.id));
+                } else if column.default.iter().any(uses) {
+                    add(
+                        format!("default value for column {} of {of}", column.name),
+                        Dependent::Default(column.id),
+                    );
+                }
+            }
+        }
+        Ok(found)
+    }
+}

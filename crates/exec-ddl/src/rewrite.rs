@@ -1,0 +1,164 @@
+//! Reads all rows of a table, and copies them to a new storage in another format.
+
+use std::sync::Arc;
+
+use catalog::streams::notes::TableEvent;
+use catalog::*;
+use datum::{Batch, ColumnType, Datum, Result};
+use exec_builds::RowMapper;
+use exec_operators::dml::RowWriter;
+use exec_operators::dml::existing_rows::{as_existing_duplicate, contains_nulls};
+use exec_operators::{AsOwner, Cx};
+use exec_state::counters::ScanTarget;
+use exec_state::error::corrupt;
+use exec_state::state::builds::records::Work;
+use proto::ScanRows;
+use sql_eval::Expr;
+use txn::{OwnWrites, ScanOptions, ScanStream};
+
+use super::Ddl;
+use super::mistyped::EarlierTypes;
+
+/// The current rows of a table, batch by batch, including the transaction's own writes.
+pub(super) struct TableScan {
+    layout: Arc<TableLayout>,
+    stream: ScanStream,
+    earlier: EarlierTypes,
+    /// As in PostgreSQL, the scan of ANALYZE is not counted.
+    counted: Option<ScanTarget>,
+    /// Writers of the table have to be kept out before the first page is read.
+    must_lock: bool,
+    /// After so many more rows the client is told that writers wait.
+    until_large: Option<u64>,
+}
+
+impl TableScan {
+    pub fn new(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>) -> Result<TableScan> {
+        TableScan::begin(table, cx, false)
+    }
+
+    /// A scan that is not validated at the commit, so other transactions may change the rows meanwhile.
+    pub fn untracked(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>) -> Result<TableScan> {
+        TableScan::begin(table, cx, true)
+    }
+
+    fn begin(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>, untracked: bool) -> Result<TableScan> {
+        let layout = cx.layout(table)?;
+        let span = keys::index_span(table.storage_id, table.indexes[0].id);
+        let options = ScanOptions { own_writes: OwnWrites::All, untracked, ..ScanOptions::default() };
+        let earlier = EarlierTypes::new(table, cx)?;
+        let counted = (!untracked).then_some(ScanTarget::Table(table.id));
+        counted.into_iter().for_each(|table| cx.counters().scanned(table, 1, 0));
+        let must_lock = !untracked;
+        let blocks = must_lock && exec_builds::is_available(cx.node) && !cx.txn.tx().is_as_of;
+        let until_large = blocks.then(|| exec_builds::large_rows(&cx.session().shared)).flatten();
+        Ok(TableScan { stream: cx.txn.scan(span, options), layout, earlier, counted, must_lock, until_large })
+    }
+
+    pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        cx.yield_point().await?;
+        if self.layout.table.is_partitioned() {
+            // It has no rows of its own, so it needs no lock.
+            return Ok(None);
+        }
+        if std::mem::take(&mut self.must_lock) {
+            super::locks::lock_for_scan(self.layout.table.id, cx).await?;
+        }
+        let Some(page) = cx.txn.next_page(&mut self.stream).await? else { return Ok(None) };
+        let ScanRows::Raw(rows) = page else {
+            return Err(corrupt("a scan without a program returned rows of a program"));
+        };
+        self.counted.into_iter().for_each(|table| cx.counters().scanned(table, 0, rows.len() as u64));
+        self.until_large = self.until_large.map(|left| left.saturating_sub(rows.len() as u64));
+        let table = self.layout.table.id;
+        if self.until_large.take_if(|left| *left == 0).is_some() && exec_builds::is_shared(cx.node, table) {
+            let (shared, why) = (cx.session().shared.clone(), super::locks::why_blocking(cx.txn.tx()));
+            exec_builds::tell_blocking(cx.txn.tx(), &shared, table, &why);
+        }
+        let decoder = self.layout.primary.decoder(None);
+        let width = self.layout.table.columns.len();
+        let mut batch = Batch::with_capacity(width, rows.len());
+        let mut row = Vec::with_capacity(width);
+        for (key, value) in rows {
+            row.clear();
+            if let Err(error) = decoder.decode(key.as_bytes(), &value, &mut row) {
+                let types: Vec<ColumnType> = self.layout.table.columns.iter().map(|c| c.ty).collect();
+                let bytes = (key.as_bytes(), &value[..]);
+                row = self.earlier.read(&self.layout.primary, &types, bytes, cx)?.ok_or(error)?;
+            }
+            batch.push(row.drain(..));
+        }
+        Ok(Some(batch))
+    }
+}
+
+impl Ddl<'_> {
+    /// Copies the rows of `old` to a new storage as rows of `new`. Each column is an expression over the old row
+    /// (`None`: a new hidden key). Generated columns are computed again. Also writes the new descriptor.
+    pub(super) async fn rewrite(
+        &mut self,
+        old: &Arc<TableDescriptor>,
+        mut new: TableDescriptor,
+        columns: Vec<Option<Expr>>,
+    ) -> Result<Arc<TableDescriptor>> {
+        // It is taken in any case, so that a replay gives the same ids to other objects.
+        let (storage, deferred) = (self.next_id().await?.0, self.deferred_storage(old).await?);
+        new.storage_id = deferred.unwrap_or(storage);
+        for column in &mut new.columns {
+            // All columns of every row are written.
+            column.missing = Datum::Null;
+        }
+        new.indexes.iter_mut().for_each(|index| index.method.collations.renew());
+        let new = self.put_table(new)?;
+        self.refresh();
+        self.discard(keys::storage_span(old.storage_id));
+        if deferred.is_some() {
+            return self.defer_rewrite(old, &new, columns).await.map(|()| new);
+        }
+        if !new.is_partitioned() {
+            self.tx.note_for_streams(self.node, &new, TableEvent::Rewritten)?;
+        }
+        let mut cx = self.cx();
+        let mut scan = TableScan::new(old, &mut cx)?;
+        let writer = RowWriter::filling(&new, &cx)?;
+        let mapper = RowMapper::new(&new, columns, &cx)?;
+        while let Some(batch) = scan.next(&mut cx).await? {
+            let mut rows: Vec<Vec<Datum>> = Vec::with_capacity(batch.len());
+            mapper.map(&batch.rows().collect::<Vec<_>>(), &mut rows, &mut cx).await?;
+            let all: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
+            // For the functions of indexes.
+            let mut owner = AsOwner::restricted(&new, &mut cx);
+            writer.insert(&all, owner.cx()).await.map_err(as_existing_duplicate)?;
+        }
+        Ok(new)
+    }
+
+    /// Returns 23502 if a row of a table has NULL in this column.
+    pub(super) async fn require_not_null(
+        &mut self,
+        table: &Arc<TableDescriptor>,
+        column: &str,
+    ) -> Result<()> {
+        if self.defer_check(table, || Ok(Work::NotNull(column.to_owned())))? {
+            return Ok(());
+        }
+        let (at, mut cx) = (super::alter::ordinal(table, column)?, self.cx());
+        let mut scan = TableScan::new(table, &mut cx)?;
+        while let Some(batch) = scan.next(&mut cx).await? {
+            if batch.rows().any(|row| row[at].is_null()) {
+                return Err(contains_nulls(table, column, &cx));
+            }
+        }
+        Ok(())
+    }
+
+    /// All columns of a table unchanged: the starting point of a rewrite.
+    pub(super) fn same_columns(table: &TableDescriptor) -> Vec<Option<Expr>> {
+        table
+            .columns
+            .iter()
+            .enumerate()
+            .map(|(i, column)| Some(Expr::Column(i as u32, column.ty.ty)))
+            .collect()
+    }
+}

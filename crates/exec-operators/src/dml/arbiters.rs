@@ -1,0 +1,114 @@
+//! [`Arbiters`]: the keys that ON CONFLICT checks for a batch of rows. If another node has them, they are claimed ahead,
+//! many in one request. Each row is still handled alone, and finds its answer in the transaction.
+
+use std::sync::Arc;
+
+use base::Key;
+use bytes::Bytes;
+use catalog::{IndexId, TableLayout};
+use datum::{Datum, Result};
+use exec_state::kv::TrySize;
+use proto::LockPurpose;
+use sql::plan::{OnConflict, RowLock};
+
+use super::insert::arbiter_keys;
+use super::{RowWriter, claims, unique};
+use crate::Cx;
+
+/// The keys that ON CONFLICT checks for a batch of rows.
+pub(super) struct Arbiters {
+    rows: Vec<Vec<ArbiterKey>>,
+    /// The action is DO UPDATE.
+    updates: bool,
+    /// The rows before this position need nothing more.
+    ready: usize,
+    size: TrySize,
+}
+
+struct ArbiterKey {
+    key: Key,
+    /// For an entry of a secondary index: its table, and the position in `layout.secondary`.
+    index: Option<(Arc<TableLayout>, usize)>,
+}
+
+impl Arbiters {
+    /// `None` if claims ahead would not pay. A row whose keys cannot be computed yet has none here.
+    pub fn of<'r>(
+        writer: &RowWriter,
+        rows: impl Iterator<Item = &'r [Datum]>,
+        conflict: &OnConflict,
+        cx: &Cx<'_>,
+    ) -> Option<Box<Arbiters>> {
+        let (arbiter, updates) = match conflict {
+            OnConflict::Nothing(index) => (*index, false),
+            OnConflict::Update { index, .. } => (Some(*index), true),
+        };
+        let mut all = Vec::new();
+        for row in rows {
+            let keys = cx.guess(|cx| keys_of(writer, row, arbiter, cx)).unwrap_or_default();
+            if all.is_empty() && !keys.iter().any(|it| cx.txn.may_claim_ahead(&it.key)) {
+                return None;
+            }
+            all.push(keys);
+        }
+        Some(Box::new(Arbiters { rows: all, updates, ready: 0, size: TrySize::all() }))
+    }
+
+    /// Call this before the row at this position is written, and [`Arbiters::end`] after the last one.
+    pub async fn before_row(&mut self, position: usize, cx: &mut Cx<'_>) -> Result<()> {
+        while self.ready <= position {
+            let count = self.size.of(self.rows.len() - position);
+            // A single row makes its own claim, and waits if it must.
+            if count == 1 || super::erased(self.claim(position, count, cx)).await? {
+                self.ready = position + count;
+                self.size.advanced();
+            } else {
+                self.size.refused(count);
+            }
+        }
+        Ok(())
+    }
+
+    pub fn end(cx: &mut Cx<'_>) {
+        cx.txn.inner().forget_claims_ahead();
+    }
+
+    /// The same locks as [`super::insert::conflicting_row`] takes for each of these rows.
+    async fn claim(&self, first: usize, count: usize, cx: &mut Cx<'_>) -> Result<bool> {
+        let all: Vec<&ArbiterKey> = self.rows[first..first + count].iter().flatten().collect();
+        let keys: Vec<Key> = all.iter().map(|it| it.key.clone()).collect();
+        let locks_only_rows = cx.txn.is_relaxed() && all.iter().any(|it| it.index.is_some());
+        let purpose =
+            if self.updates && !locks_only_rows { LockPurpose::ClaimOrLock } else { LockPurpose::Claim };
+        let lock = claims::options(RowLock::NoKeyUpdate, cx).with_purpose(purpose);
+        let row_of = |at: usize, value: &Bytes| {
+            let (layout, index) = all[at].index.as_ref()?;
+            claims::row_of_entry(layout, *index, &keys[at], value).ok()
+        };
+        cx.txn.claim_ahead(&keys, lock, &row_of, self.updates).await
+    }
+}
+
+fn keys_of(
+    writer: &RowWriter,
+    row: &[Datum],
+    arbiter: Option<IndexId>,
+    cx: &Cx<'_>,
+) -> Result<Vec<ArbiterKey>> {
+    if let Some(tree) = &writer.tree {
+        let member = tree.destination(row, cx)?;
+        let arbiter = arbiter.map(|index| tree.index_in(&member, index, cx)).transpose()?;
+        return keys_of(&member.writer, &tree.stored(&member, row, cx)?, arbiter, cx);
+    }
+    // Such a table needs a scan for each row, which must precede the claim.
+    if unique::is_needed(writer.table()) {
+        return Ok(Vec::new());
+    }
+    // A guess lacks the values that are drawn later.
+    let has_key = writer.layout.key_ordinals.iter().all(|at| !row[*at].is_null());
+    let keys =
+        arbiter_keys(writer, row, arbiter, cx)?.into_iter().filter(|(_, index)| has_key || index.is_some());
+    Ok(keys
+        .map(|(key, index)| ArbiterKey { key, index: index.map(|at| (writer.layout.clone(), at)) })
+        .collect())
+}

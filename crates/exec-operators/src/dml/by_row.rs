@@ -1,0 +1,311 @@
+//! INSERT, UPDATE, DELETE and MERGE row by row: for triggers, CHECK OPTION, and subqueries in ON CONFLICT.
+
+use base::Key;
+use base::map::HashSet;
+use catalog::{RelationKind, TriggerEvent};
+use datum::volatility::Volatility;
+use datum::{Batch, Datum, Error, Result};
+use sql::plan::{
+    LockWaitPolicy, MergeAction, MergeStep, OnConflict, Plan, PlanKind, RowLock, RowPlan, RowStep,
+};
+use sql_eval::{EvalContext, Expr};
+
+use super::arbiters::Arbiters;
+use super::changed::{ReadAt, is_upserted_twice};
+use super::insert::{conflicting_row, returning, updated_twice};
+use super::target::Target;
+use super::{RowWriter, TargetRows, build_target, erased, postponed};
+use crate::scan::lock_options;
+use crate::triggers::lookups;
+use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
+
+pub(crate) struct ByRow<'p> {
+    write: &'p Plan,
+    plans: &'p [RowPlan],
+    running: Option<Running<'p>>,
+}
+
+/// The state after the BEFORE STATEMENT triggers.
+struct Running<'p> {
+    target: Target<'p>,
+    input: OneByOne<'p>,
+    /// How UPDATE and DELETE get their rows, and how they lock them.
+    found: Option<(TargetRows, RowLock)>,
+    /// The operations, in the order of their BEFORE STATEMENT triggers.
+    events: Vec<TriggerEvent>,
+    returning: &'p [Expr],
+    /// The primary keys of rows that must not be changed a second time.
+    touched: HashSet<Key>,
+    /// The rows of the batch that MERGE has locked together.
+    locked: HashSet<Key>,
+}
+
+impl<'p> ByRow<'p> {
+    pub fn new(write: &'p Plan, plans: &'p [RowPlan]) -> ByRow<'p> {
+        ByRow { write, plans, running: None }
+    }
+}
+
+impl Operator for ByRow<'_> {
+    fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
+        Box::pin(async move {
+            if self.running.is_none() {
+                let running = Running::new(self.write, self.plans, cx)?;
+                for event in &running.events {
+                    running.target.operation(*event).before_statement(cx).await?;
+                }
+                self.running = Some(running);
+            }
+            let Some(running) = &mut self.running else { return Ok(None) };
+            let mut out = Batch::new(running.returning.len());
+            while let Some(mut batch) = running.input.next(cx).await? {
+                if let (Some(writer), Some((found, lock))) = (&running.target.writer, running.found) {
+                    batch =
+                        super::update::targets(batch, writer, found, lock, &mut running.touched, cx).await?;
+                }
+                let is_many = batch.len() > 1 && cx.txn.may_batch_far_reads();
+                let mut arbiters = if is_many { running.arbiters(self.write, &batch, cx) } else { None };
+                if is_many && let PlanKind::Merge { steps, .. } = &self.write.kind {
+                    erased(running.lock_matched(steps, &batch, cx)).await?;
+                }
+                for (position, input) in batch.rows().enumerate() {
+                    if let Some(arbiters) = &mut arbiters {
+                        arbiters.before_row(position, cx).await?;
+                    }
+                    let watch = if is_many && position == 0 { lookups::watch(cx) } else { None };
+                    let written = running.write(self.write, input, cx).await?;
+                    if let Some(watch) = watch {
+                        let rows: Vec<&[Datum]> = batch.rows().collect();
+                        erased(lookups::read_ahead(watch, &rows, cx)).await;
+                    }
+                    if let Some(row) = written {
+                        cx.state.affected += 1;
+                        returning(std::iter::once(&row[..]), running.returning, &mut out, cx).await?;
+                    }
+                    cx.yield_point().await?;
+                }
+                if arbiters.is_some() {
+                    Arbiters::end(cx);
+                }
+                if !out.is_empty() {
+                    return Ok(Some(out));
+                }
+            }
+            for event in std::mem::take(&mut running.events).into_iter().rev() {
+                running.target.operation(event).after_statement(cx).await?;
+            }
+            Ok(None)
+        })
+    }
+}
+
+impl<'p> Running<'p> {
+    fn new(write: &'p Plan, plans: &'p [RowPlan], cx: &Cx<'_>) -> Result<Running<'p>> {
+        let ordinals = |set: &[(usize, Expr)]| set.iter().map(|(at, _)| *at).collect::<Vec<usize>>();
+        let (mut assigned, mut lock) = (Vec::new(), None);
+        let (table, input, checks, returning, events): (_, _, &[_], &[_], _) = match &write.kind {
+            PlanKind::Insert { table, input, on_conflict, checks, returning, .. } => {
+                let mut events = vec![TriggerEvent::Insert];
+                if let Some(OnConflict::Update { set, .. }) = on_conflict {
+                    assigned = ordinals(set);
+                    events.push(TriggerEvent::Update);
+                }
+                (table, input, checks, returning, events)
+            }
+            PlanKind::Update { table, input, set, checks, returning } => {
+                assigned = ordinals(set);
+                let moves =
+                    catalog::layout::primary_key_ordinals(table).iter().any(|at| assigned.contains(at));
+                lock = Some(if moves { RowLock::Update } else { RowLock::NoKeyUpdate });
+                (table, input, checks, returning, vec![TriggerEvent::Update])
+            }
+            PlanKind::Delete { table, input, returning } => {
+                lock = Some(RowLock::Update);
+                (table, input, &[], returning, vec![TriggerEvent::Delete])
+            }
+            PlanKind::Merge { table, input, steps, checks } => {
+                for step in steps {
+                    if let MergeAction::Update(set) = &step.action {
+                        assigned.extend(ordinals(set));
+                    }
+                }
+                (table, input, checks, &[], MergeStep::events(steps))
+            }
+            _ => return Err(Error::internal("a plan that runs row by row does not write")),
+        };
+        let source: &Plan = input;
+        let (input, found) = match lock.filter(|_| !matches!(table.kind, RelationKind::View { .. })) {
+            Some(lock) => {
+                let (input, found) = build_target(input, table, lock);
+                (input, Some((found, lock)))
+            }
+            None => (build(input), None),
+        };
+        let mut target = Target::new(table, checks, plans, cx)?;
+        target.assign(assigned.into_iter());
+        if let PlanKind::Insert { row, .. } = &write.kind
+            && cx.txn.may_batch_far_reads()
+            && !target.may_replace_inserted(cx)
+            && let Some(writer) = &mut target.writer
+        {
+            writer.random = postponed::random_columns(row, source);
+        }
+        Ok(Running {
+            target,
+            input: OneByOne::new(input),
+            found,
+            events,
+            returning,
+            touched: HashSet::default(),
+            locked: HashSet::default(),
+        })
+    }
+
+    /// The keys that ON CONFLICT will check for a batch of the input, if they can be known and should be claimed ahead.
+    fn arbiters(&self, write: &Plan, batch: &Batch, cx: &Cx<'_>) -> Option<Box<Arbiters>> {
+        let PlanKind::Insert { row, on_conflict: Some(conflict), .. } = &write.kind else { return None };
+        let writer = self.target.writer.as_ref().filter(|_| !self.target.may_replace_inserted(cx))?;
+        let rows: Vec<Vec<Datum>> =
+            batch.rows().map(|input| self.target.guessed_row(row, input, cx)).collect();
+        Arbiters::of(writer, rows.iter().map(Vec::as_slice), conflict, cx)
+    }
+
+    /// Locks the rows that MERGE is known to change in one request, as it does for a table without triggers.
+    async fn lock_matched(&mut self, steps: &[MergeStep], batch: &Batch, cx: &mut Cx<'_>) -> Result<()> {
+        self.locked.clear();
+        let is_volatile = |when: &Expr| when.volatility() == Volatility::Volatile;
+        let are_known = !steps.iter().filter_map(|step| step.when.as_ref()).any(is_volatile);
+        let Some(writer) = self.target.writer.as_ref().filter(|_| are_known) else { return Ok(()) };
+        let mut keys = Vec::new();
+        for input in batch.rows() {
+            let action = cx.guess(|cx| merge_action(steps, writer, input, &cx.eval()));
+            if matches!(action, Some(MergeAction::Update(_) | MergeAction::Delete)) {
+                keys.push(writer.key(&input[..self.target.table.columns.len()], cx)?);
+            }
+        }
+        if keys.first().is_some_and(|key| cx.txn.may_claim_ahead(key)) {
+            let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
+            cx.txn.get(&keys, Some(lock)).await?;
+            self.locked.extend(keys);
+        }
+        Ok(())
+    }
+
+    /// Makes the change for a row of the input. Returns the input of RETURNING, unless nothing was written.
+    async fn write(&mut self, write: &Plan, input: &[Datum], cx: &mut Cx<'_>) -> Result<Option<Vec<Datum>>> {
+        let target = &self.target;
+        let width = target.table.columns.len();
+        match &write.kind {
+            PlanKind::Insert { row, on_conflict, .. } => {
+                let row = eval_rows(cx, |eval| target.inserted_row(row, input, eval)).await?;
+                match on_conflict {
+                    Some(conflict) if target.writer.is_some() => self.upsert(row, conflict, cx).await,
+                    _ => target.insert(row, cx).await,
+                }
+            }
+            PlanKind::Update { set, .. } => {
+                let new = eval_rows(cx, |eval| target.updated_row(set, input, eval)).await?;
+                let new = target.update(&input[..width], new, ReadAt::statement(cx), cx).await?;
+                Ok(new.map(|new| [&new[..], &input[width..]].concat()))
+            }
+            PlanKind::Merge { steps, .. } => Ok(self.merge(steps, input, cx).await?.then(Vec::new)),
+            _ => Ok(target.delete(&input[..width], ReadAt::statement(cx), cx).await?.then(|| input.to_vec())),
+        }
+    }
+
+    /// Inserts a row, or runs the action of ON CONFLICT. Returns the written row, then the replaced one or NULLs.
+    async fn upsert(
+        &mut self,
+        row: Vec<Datum>,
+        conflict: &OnConflict,
+        cx: &mut Cx<'_>,
+    ) -> Result<Option<Vec<Datum>>> {
+        let target = &self.target;
+        let (Some(writer), Some(row)) = (&target.writer, target.propose(row, cx).await?) else {
+            return Ok(None);
+        };
+        let Some(old) = conflicting_row(writer, &row, conflict, cx).await? else {
+            self.touched.insert(writer.key(&row, cx)?);
+            target.insert_proposed(&row, cx).await?;
+            return Ok(Some([&row[..], &vec![Datum::Null; row.len()]].concat()));
+        };
+        let OnConflict::Update { set, filter, .. } = conflict else { return Ok(None) };
+        let (key, read_at) = (writer.key(&old, cx)?, ReadAt::now(cx));
+        if self.touched.contains(&key) {
+            return Err(updated_twice());
+        }
+        if is_upserted_twice(&key, cx)? {
+            // PostgreSQL runs a WITH query when the action reads it. So the row changes after the test for a second
+            // change, and is left as it is.
+            return if target.action_reads_with() { Ok(None) } else { Err(updated_twice()) };
+        }
+        target.run(RowStep::ConflictPolicy, (&row, &old), cx).await?;
+        let both = [&old[..], &row[..]].concat();
+        let applies = match (target.run(RowStep::ConflictFilter, (&row, &old), cx).await?, filter) {
+            (Some(values), _) => values.first().and_then(Datum::as_bool) == Some(true),
+            (None, Some(filter)) => eval_rows(cx, |eval| filter.eval_bool(&both, eval)).await?,
+            (None, None) => true,
+        };
+        if !applies {
+            return Ok(None);
+        }
+        let mut new = eval_rows(cx, |eval| target.updated_row(set, &both, eval)).await?;
+        let values = target.run(RowStep::ConflictSet, (&row, &old), cx).await?.unwrap_or_default();
+        set.iter().zip(values).for_each(|((at, _), value)| new[*at] = value);
+        writer.tree.as_ref().map_or(Ok(()), |tree| tree.refuse_move(&new, cx))?;
+        let new = target.update(&old, new, read_at, cx).await?;
+        if let Some(new) = &new {
+            self.touched.insert(writer.key(new, cx)?);
+        }
+        Ok(new.map(|new| [new, old].concat()))
+    }
+
+    /// Runs the first WHEN clause of MERGE that applies. Returns whether it has written a row.
+    async fn merge(&mut self, steps: &[MergeStep], input: &[Datum], cx: &mut Cx<'_>) -> Result<bool> {
+        let target = &self.target;
+        let Some(writer) = &target.writer else { return Ok(false) };
+        let old = &input[..target.table.columns.len()];
+        let action = eval_rows(cx, |eval| merge_action(steps, writer, input, eval)).await?;
+        let new = match action {
+            MergeAction::Nothing => return Ok(false),
+            MergeAction::Insert(row) => {
+                let row = eval_rows(cx, |eval| target.inserted_row(row, input, eval)).await?;
+                return Ok(target.insert(row, cx).await?.is_some());
+            }
+            MergeAction::Update(set) => {
+                Some(eval_rows(cx, |eval| target.updated_row(set, input, eval)).await?)
+            }
+            MergeAction::Delete => None,
+        };
+        let key = writer.key(old, cx)?;
+        if self.touched.contains(&key) || super::changed::is_own_change(&key, cx)? {
+            return Err(super::merge::changed_twice());
+        }
+        if !self.locked.contains(&key) {
+            let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
+            cx.txn.get(std::slice::from_ref(&key), Some(lock)).await?;
+        }
+        let is_written = match new {
+            Some(new) => target.update(old, new, ReadAt::statement(cx), cx).await?.is_some(),
+            None => target.delete(old, ReadAt::statement(cx), cx).await?,
+        };
+        self.touched.extend(is_written.then_some(key));
+        Ok(is_written)
+    }
+}
+
+/// The action of the first WHEN clause that applies to a row of the input.
+fn merge_action<'s>(
+    steps: &'s [MergeStep],
+    writer: &RowWriter,
+    input: &[Datum],
+    eval: &EvalContext<'_>,
+) -> Result<&'s MergeAction> {
+    let matched = writer.layout.key_ordinals.first().is_some_and(|at| !input[*at].is_null());
+    for step in steps.iter().filter(|step| step.matched == matched) {
+        if step.when.as_ref().map_or(Ok(true), |when| when.eval_bool(input, eval))? {
+            return Ok(&step.action);
+        }
+    }
+    Ok(&MergeAction::Nothing)
+}

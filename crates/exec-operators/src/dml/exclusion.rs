@@ -1,0 +1,203 @@
+//! Exclusion constraints: no two rows may satisfy all operators of the constraint.
+//!
+//! ```text
+//!   EXCLUDE (during WITH &&, room WITH =)        entry:  room · during · primary key
+//! ```
+//! The keys that are compared with `=` come first in an entry. So rows that can conflict share a prefix, which the
+//! check scans after the row is written. If the only other key is a range with `&&`, it reads only the two neighbours:
+//! ranges are sorted by their start, so if any two overlap, two neighbours do.
+//!
+//! The scans are in the read set. So of two transactions whose rows conflict, only one can commit without seeing the
+//! other's entry. [`super::unique`] decides when the checks run.
+
+use std::sync::Arc;
+
+use base::{Key, Span};
+use catalog::{IndexLayout, TableDescriptor};
+use datum::builtin::range;
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result, Type};
+use exec_state::error::corrupt;
+use sql_eval::function::Function;
+use sql_eval::program::Output;
+use sql_eval::{Expr, Program};
+use txn::{OwnWrites, ScanOptions};
+
+use super::{RowWriter, violation};
+use crate::{Cx, eval_rows};
+
+/// Under READ COMMITTED, the entries before a range that are read. A change of the farthest one fails the commit.
+const PREDECESSORS: u64 = 64;
+
+base::threshold! {
+    /// The index entries that the check of an exclusion constraint reads with one request.
+    PAGE_ROWS: u64 = 1000, Count "sql.exclusion_page_rows", drawn 1..=8;
+}
+
+/// The key of a row's entry; `None` if the predicate excludes the row.
+pub(crate) async fn entry_key(index: &IndexLayout, row: &[Datum], cx: &mut Cx<'_>) -> Result<Option<Key>> {
+    Ok(eval_rows(cx, |eval| RowWriter::entry(index, row, eval)).await?.map(|entry| entry.key))
+}
+
+/// Returns 23P01 if an entry that was written still exists, and conflicts with another one.
+pub async fn check(table: &TableDescriptor, index: &IndexLayout, entry: &Key, cx: &mut Cx<'_>) -> Result<()> {
+    let Some(other) = conflict(table, index, entry, false, cx).await? else { return Ok(()) };
+    if cx.txn.get_now(std::slice::from_ref(entry)).await?.iter().all(Option::is_none) {
+        return Ok(());
+    }
+    let descriptor = &table.indexes[index.position];
+    let shown = |key: &Key| -> Result<String> {
+        let row = decode(table, index, key)?;
+        let (columns, exprs) = row.split_at(table.columns.len());
+        Ok(violation::index_key(table, descriptor, columns, exprs, cx.eval().settings()))
+    };
+    let detail = match exec_state::table_key::may_see_index(table, descriptor, &cx.session().rights) {
+        true => format!("Key {} conflicts with existing key {}.", shown(entry)?, shown(&other)?),
+        false => "Key conflicts with existing key.".to_owned(),
+    };
+    let message = format!("conflicting key value violates exclusion constraint \"{}\"", descriptor.name);
+    Err(Error::new(sqlstate::EXCLUSION_VIOLATION, message)
+        .detail(detail)
+        .table(violation::schema_name(table, cx.session()), &table.name)
+        .constraint(&descriptor.name))
+}
+
+/// Rewrites the error of [`check`] for a constraint that is added to rows that exist.
+pub fn in_existing_rows(mut error: Error) -> Error {
+    if error.code() == sqlstate::EXCLUSION_VIOLATION {
+        let fields = error.fields_mut();
+        let name = fields.constraint.clone().unwrap_or_default();
+        fields.message = format!("could not create exclusion constraint \"{name}\"");
+        fields.detail = fields.detail.take().map(|detail| detail.replace(" with existing key", " with key"));
+    }
+    error
+}
+
+/// What an entry must be compared with.
+pub(super) struct Probe<'t> {
+    table: &'t TableDescriptor,
+    index: &'t IndexLayout,
+    own: Vec<Datum>,
+    /// The entries that are equal in the keys that are compared with `=`.
+    pub span: Span,
+    /// The other keys: position, type and operator.
+    tests: Vec<(usize, Type, &'static Function)>,
+}
+
+impl<'t> Probe<'t> {
+    /// `None` if the entry has a NULL, and so conflicts with nothing.
+    pub fn new(table: &'t TableDescriptor, index: &'t IndexLayout, entry: &Key) -> Result<Option<Probe<'t>>> {
+        let mut operators: Vec<&str> =
+            table.indexes[index.position].method.exclusion.iter().map(String::as_str).collect();
+        operators.sort_by_key(|symbol| *symbol != "=");
+        let own = decode(table, index, entry)?;
+        let (mut equal, mut tests) = (Vec::new(), Vec::new());
+        for (symbol, key) in operators.into_iter().zip(&index.layout.key) {
+            let (at, ty) = (key.ordinal as usize, key.ty);
+            match symbol {
+                _ if own[at].is_null() => return Ok(None),
+                "=" => equal.push(own[at].clone()),
+                _ => {
+                    let function = sql::exclusion_operator(symbol, ty);
+                    tests.push((
+                        at,
+                        ty,
+                        function.ok_or_else(|| corrupt("an exclusion operator does not exist"))?,
+                    ));
+                }
+            }
+        }
+        let span = Span::prefix(Key::from(index.layout.encode_key_prefix(&equal)?));
+        Ok(Some(Probe { table, index, own, span, tests }))
+    }
+
+    /// [`Probe::conflicts_with`] for a leaseholder, if it can evaluate that.
+    fn program(&self, cx: &Cx<'_>) -> Option<Arc<Program>> {
+        let test = |&(at, ty, function): &(usize, Type, &'static Function)| {
+            Expr::call(function, vec![Expr::Const(self.own[at].clone(), ty), Expr::Column(at as u32, ty)])
+        };
+        let filter = Expr::And(self.tests.iter().map(test).collect());
+        let is_sent = !self.tests.is_empty() && exec_state::pushdown::can_send(&filter, cx.node);
+        let (layout, output) = (self.index.layout.clone(), Output::Rows(Vec::new()));
+        is_sent.then(|| Arc::new(Program { layout, filter: Some(filter), output }))
+    }
+
+    /// Whether another entry of the span conflicts with this one.
+    pub fn conflicts_with(&self, key: &Key, cx: &Cx<'_>) -> Result<bool> {
+        let (other, eval) = (decode(self.table, self.index, key)?, cx.eval());
+        for (at, ty, function) in &self.tests {
+            let args = [self.own[*at].clone(), other[*at].clone()];
+            if function.call(&args, &[*ty, *ty], &eval)?.as_bool() != Some(true) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// An entry that conflicts with this one. If the entry `is_new`, a stored one with the same key counts too.
+pub(crate) async fn conflict(
+    table: &TableDescriptor,
+    index: &IndexLayout,
+    entry: &Key,
+    is_new: bool,
+    cx: &mut Cx<'_>,
+) -> Result<Option<Key>> {
+    let Some(probe) = Probe::new(table, index, entry)? else { return Ok(None) };
+    let (all, tests) = (probe.span.clone(), &probe.tests);
+    let by_neighbours =
+        matches!(tests[..], [(_, ty, function)] if range::is_range(ty) && function.operator == Some("&&"));
+    // Each scan is a span, its direction and its limit. The entry itself is the first one at or after its key.
+    let predecessors = if cx.txn.is_relaxed() { PREDECESSORS } else { 1 };
+    let mut scans = match by_neighbours {
+        true => vec![
+            (Span::new(entry.clone(), all.end.clone()), false, 2),
+            (Span::new(all.start.clone(), entry.clone()), true, predecessors),
+        ],
+        false => vec![(all, false, if tests.is_empty() { 2 } else { PAGE_ROWS.get() })],
+    };
+    while let Some((span, reverse, row_limit)) = scans.pop() {
+        cx.yield_point().await?;
+        // Under READ COMMITTED, new entries that do not conflict must not fail the commit.
+        let unmatched = cx.txn.is_relaxed().then(|| probe.program(cx)).flatten();
+        let options = ScanOptions {
+            reverse,
+            row_limit,
+            own_writes: OwnWrites::All,
+            unmatched,
+            ..ScanOptions::default()
+        };
+        cx.txn.begin_check()?;
+        let keys = cx.txn.scan_keys(span.clone(), options).await;
+        if let (true, Ok(found @ [.., before])) = (reverse, keys.as_deref())
+            && found.len() as u64 == row_limit
+        {
+            // While it stays, no range that begins before it can reach this one.
+            cx.txn.add_read(Span::point(before.clone()));
+        }
+        cx.txn.end_check();
+        let keys = keys?;
+        let counted = exec_state::counters::ScanTarget::Index(table.indexes[index.position].oid);
+        cx.counters().scanned(counted, 1, keys.len() as u64);
+        for key in keys.iter().filter(|key| is_new || *key != entry) {
+            if probe.conflicts_with(key, cx)? {
+                return Ok(Some(key.clone()));
+            }
+        }
+        let is_paged = !by_neighbours && !tests.is_empty();
+        if let Some(last) = keys.last().filter(|_| is_paged && keys.len() as u64 == PAGE_ROWS.get()) {
+            scans.push((Span::new(last.next(), span.end), false, PAGE_ROWS.get()));
+        }
+    }
+    Ok(None)
+}
+
+/// The table's columns and the index's expressions. Those that are no key of the constraint are NULL.
+fn decode(table: &TableDescriptor, index: &IndexLayout, key: &Key) -> Result<Vec<Datum>> {
+    let mut row = vec![Datum::Null; index.layout.width as usize];
+    let mut input = key.as_bytes().get(index.layout.prefix.len()..).unwrap_or_default();
+    for column in index.layout.key.iter().take(table.indexes[index.position].keys.len()) {
+        row[column.ordinal as usize] = column.decode(&mut input)?;
+    }
+    Ok(row)
+}

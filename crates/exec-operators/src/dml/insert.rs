@@ -1,0 +1,343 @@
+//! INSERT, with ON CONFLICT and RETURNING.
+
+use std::sync::Arc;
+
+use base::Key;
+use base::map::HashSet;
+use catalog::{IndexId, TableDescriptor};
+use datum::error::sqlstate;
+use datum::{Batch, Datum, Error, Result};
+use exec_state::error::corrupt;
+use proto::LockPurpose;
+use sql::plan::{OnConflict, Plan, RowLock};
+use sql_eval::Expr;
+
+use super::arbiters::Arbiters;
+use super::first_error::FirstError;
+use super::{RowWriter, claims, postponed};
+use crate::scan::lock_options;
+use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
+
+pub(crate) struct Insert<'p> {
+    table: &'p Arc<TableDescriptor>,
+    input: OneByOne<'p>,
+    source: &'p Plan,
+    row: &'p [Expr],
+    on_conflict: Option<&'p OnConflict>,
+    checks: &'p [(String, Expr)],
+    returning: &'p [Expr],
+    writer: Option<RowWriter>,
+    /// The primary keys of rows that this statement has inserted, or updated by ON CONFLICT DO UPDATE.
+    touched: HashSet<Key>,
+}
+
+impl<'p> Insert<'p> {
+    pub fn new(
+        table: &'p Arc<TableDescriptor>,
+        source: &'p Plan,
+        row: &'p [Expr],
+        on_conflict: Option<&'p OnConflict>,
+        checks: &'p [(String, Expr)],
+        returning: &'p [Expr],
+    ) -> Insert<'p> {
+        Insert {
+            table,
+            input: OneByOne::new(build(source)),
+            source,
+            row,
+            on_conflict,
+            checks,
+            returning,
+            writer: None,
+            touched: HashSet::default(),
+        }
+    }
+}
+
+/// Makes complete rows from the input rows, and checks them.
+pub async fn make_rows(
+    batch: &Batch,
+    row: &[Expr],
+    checks: &[(String, Expr)],
+    writer: &RowWriter,
+    cx: &mut Cx<'_>,
+) -> Result<Batch> {
+    let (rows, error) = make_good_rows(batch, row, checks, writer, cx).await?;
+    error.finish().map(|()| rows)
+}
+
+/// The same up to the first bad row.
+async fn make_good_rows(
+    batch: &Batch,
+    row: &[Expr],
+    checks: &[(String, Expr)],
+    writer: &RowWriter,
+    cx: &mut Cx<'_>,
+) -> Result<(Batch, FirstError)> {
+    let mut rows = Batch::with_capacity(row.len(), batch.len());
+    let mut values: Vec<Datum> = Vec::with_capacity(row.len());
+    let session = cx.session().clone();
+    let made = eval_rows(cx, |eval| {
+        while rows.len() < batch.len() {
+            let input = batch.row(rows.len());
+            values.clear();
+            for expr in row {
+                values.push(expr.eval(input, eval)?);
+            }
+            session.row_done();
+            rows.push(values.drain(..));
+        }
+        Ok(())
+    })
+    .await;
+    let mut error = FirstError::default();
+    error.note(made)?;
+    for i in 0..rows.len() {
+        writer.complete_new(rows.row_mut(i), cx).await?;
+    }
+    error.check(&mut rows, checks, writer, cx).await?;
+    Ok((rows, error))
+}
+
+/// Evaluates RETURNING over some rows.
+pub(crate) async fn returning<'r>(
+    rows: impl Iterator<Item = &'r [Datum]>,
+    exprs: &[Expr],
+    out: &mut Batch,
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    if exprs.is_empty() {
+        return Ok(());
+    }
+    for row in rows {
+        let values =
+            eval_rows(cx, |eval| exprs.iter().map(|e| e.eval(row, eval)).collect::<Result<Vec<Datum>>>())
+                .await?;
+        out.push(values);
+    }
+    Ok(())
+}
+
+impl Operator for Insert<'_> {
+    fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
+        Box::pin(async move {
+            if self.writer.is_none() {
+                let writer = self.writer.insert(RowWriter::new(self.table, cx)?);
+                if cx.txn.may_batch_far_reads() {
+                    writer.random = postponed::random_columns(self.row, self.source);
+                }
+            }
+            let Some(writer) = &self.writer else { return Ok(None) };
+            let mut out = Batch::new(self.returning.len());
+            while let Some(batch) = self.input.next(cx).await? {
+                let (rows, error) = make_good_rows(&batch, self.row, self.checks, writer, cx).await?;
+                match self.on_conflict {
+                    _ if rows.is_empty() => error.finish()?,
+                    None => {
+                        let all: Vec<&[Datum]> = rows.rows().collect();
+                        writer.insert(&all, cx).await?;
+                        error.finish()?;
+                        crate::dml::foreign_keys::inserted(self.table, &all, cx).await?;
+                        cx.state.affected += all.len() as u64;
+                        returning(all.into_iter(), self.returning, &mut out, cx).await?;
+                    }
+                    Some(conflict) => {
+                        let is_many = rows.len() > 1 && cx.txn.may_batch_far_reads();
+                        let mut arbiters =
+                            if is_many { Arbiters::of(writer, rows.rows(), conflict, cx) } else { None };
+                        for (position, row) in rows.rows().enumerate() {
+                            if let Some(arbiters) = &mut arbiters {
+                                arbiters.before_row(position, cx).await?;
+                            }
+                            let written =
+                                upsert(writer, row, conflict, self.checks, &mut self.touched, cx).await?;
+                            if let Some(written) = written {
+                                cx.state.affected += 1;
+                                returning(std::iter::once(&written[..]), self.returning, &mut out, cx)
+                                    .await?;
+                            }
+                        }
+                        if arbiters.is_some() {
+                            Arbiters::end(cx);
+                        }
+                        error.finish()?;
+                    }
+                }
+                if !out.is_empty() {
+                    return Ok(Some(out));
+                }
+                cx.yield_point().await?;
+            }
+            Ok(None)
+        })
+    }
+}
+
+/// The keys that ON CONFLICT checks: that of the given index, or those of all unique indexes.
+pub(super) fn arbiter_keys(
+    writer: &RowWriter,
+    row: &[Datum],
+    arbiter: Option<IndexId>,
+    cx: &Cx<'_>,
+) -> Result<Vec<(Key, Option<usize>)>> {
+    let eval = cx.eval();
+    let mut keys = Vec::new();
+    let primary = writer.table().indexes[0].id;
+    if arbiter.is_none_or(|index| index == primary) {
+        keys.push((writer.layout.row_key(row)?, None));
+    }
+    for (at, index) in writer.layout.secondary.iter().enumerate() {
+        if index.unique && arbiter.is_none_or(|wanted| wanted == index.id) {
+            let entry = RowWriter::entry(index, row, &eval)?;
+            keys.extend(entry.filter(|entry| entry.unique).map(|entry| (entry.key, Some(at))));
+        }
+    }
+    Ok(keys)
+}
+
+/// The row that a proposed row conflicts with. For DO UPDATE it is locked; for DO NOTHING it is not read, and empty.
+/// If there is none, the keys are claimed.
+pub(super) async fn conflicting_row(
+    writer: &RowWriter,
+    row: &[Datum],
+    conflict: &OnConflict,
+    cx: &mut Cx<'_>,
+) -> Result<Option<Vec<Datum>>> {
+    if let Some(tree) = &writer.tree {
+        return tree.conflicting_row(row, conflict, cx).await;
+    }
+    let table = writer.table();
+    let arbiter = match conflict {
+        OnConflict::Nothing(index) => *index,
+        OnConflict::Update { index, .. } => Some(*index),
+    };
+    let mark = cx.txn.guard_mark();
+    let mut candidates = cx.waiting(|cx| arbiter_keys(writer, row, arbiter, cx)).await?;
+    if super::unique::is_needed(table) {
+        candidates.extend(Box::pin(super::unique::equal_entries(&writer.layout, row, arbiter, cx)).await?);
+    }
+    let keys: Vec<Key> = candidates.iter().map(|(key, _)| key.clone()).collect();
+    let indexes: Vec<Option<usize>> = candidates.iter().map(|(_, at)| *at).collect();
+    let purpose = match conflict {
+        OnConflict::Nothing(_) => LockPurpose::Claim,
+        OnConflict::Update { .. } => LockPurpose::ClaimOrLock,
+    };
+    let locks_only_row =
+        cx.txn.is_relaxed() && purpose == LockPurpose::ClaimOrLock && !indexes.contains(&None);
+    let found = match locks_only_row {
+        true => super::erased(claims::find_entries(&keys, cx)).await?,
+        false => claims::find(&writer.layout, &keys, &indexes, purpose, cx).await?,
+    };
+    for ((_, at), value) in candidates.iter().zip(&found) {
+        let index = &table.indexes[at.map_or(0, |at| writer.layout.secondary[at].position)];
+        cx.counters().looked_up(
+            exec_state::counters::ScanTarget::index(table, index),
+            1,
+            value.is_some().into(),
+        );
+    }
+    let Some(hit) = found.iter().position(Option::is_some) else { return Ok(None) };
+    if locks_only_row || purpose == LockPurpose::Claim {
+        // No write depends on these keys.
+        cx.txn.forget_guards(mark);
+    }
+    if let OnConflict::Nothing(_) = conflict {
+        return Ok(Some(Vec::new()));
+    }
+    let value = found[hit].as_ref().ok_or_else(|| corrupt("a row that was found does not exist"))?;
+    let mut old: Vec<Datum> = Vec::with_capacity(table.columns.len() * 2);
+    match candidates[hit].1 {
+        None => writer.layout.primary.decoder(None).decode(keys[hit].as_bytes(), value, &mut old)?,
+        Some(at) => {
+            let key = claims::row_of_entry(&writer.layout, at, &keys[hit], value)?;
+            let lock = lock_options(RowLock::NoKeyUpdate, sql::plan::LockWaitPolicy::Block, cx);
+            let row_key = std::slice::from_ref(&key);
+            let mut values = match cx.txn.has_claimed(row_key, LockPurpose::ClaimOrLock) {
+                true => {
+                    super::erased(claims::find(
+                        &writer.layout,
+                        row_key,
+                        &[None],
+                        LockPurpose::ClaimOrLock,
+                        cx,
+                    ))
+                    .await?
+                }
+                false => cx.txn.get_now_locked(row_key, lock).await?,
+            };
+            let value = values.pop().flatten();
+            if let Some(value) = &value {
+                writer.layout.primary.decoder(None).decode(key.as_bytes(), value, &mut old)?;
+            } else if !locks_only_row {
+                return Err(corrupt("an index entry refers to a row that does not exist"));
+            }
+            let has_entry = |cx: &mut Cx<'_>| {
+                let entry = RowWriter::entry(&writer.layout.secondary[at], &old, &cx.eval())?;
+                Ok(entry.is_some_and(|entry| entry.key == keys[hit]))
+            };
+            // The row may have gone, or got another key, before it was locked.
+            if locks_only_row && (value.is_none() || !cx.waiting(has_entry).await?) {
+                // Or a duplicate whose check still waits has replaced it. The next run would do the same.
+                cx.txn.settle_checks().await?;
+                return Err(cx.txn.conflict_at(key));
+            }
+        }
+    }
+    Ok(Some(old))
+}
+
+/// The error 21000 of ON CONFLICT DO UPDATE.
+pub(super) fn updated_twice() -> Error {
+    Error::new(sqlstate::CARDINALITY_VIOLATION, "ON CONFLICT DO UPDATE command cannot affect row a second time")
+        .hint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
+}
+
+/// Inserts a row, or runs the ON CONFLICT action. Returns the written row, if there is one, followed by the
+/// row that it has replaced, or by NULLs.
+async fn upsert(
+    writer: &RowWriter,
+    row: &[Datum],
+    conflict: &OnConflict,
+    checks: &[(String, Expr)],
+    touched: &mut HashSet<Key>,
+    cx: &mut Cx<'_>,
+) -> Result<Option<Vec<Datum>>> {
+    let table = writer.table().clone();
+    let Some(old) = conflicting_row(writer, row, conflict, cx).await? else {
+        touched.insert(writer.key(row, cx)?);
+        writer.insert(&[row], cx).await?;
+        super::foreign_keys::inserted(&table, &[row], cx).await?;
+        return Ok(Some(row.iter().cloned().chain(row.iter().map(|_| Datum::Null)).collect()));
+    };
+    let OnConflict::Update { set, filter, .. } = conflict else { return Ok(None) };
+    let (key, read_at) = (writer.key(&old, cx)?, super::changed::ReadAt::now(cx));
+    if touched.contains(&key) || super::changed::is_upserted_twice(&key, cx)? {
+        return Err(updated_twice());
+    }
+    let width = old.len();
+    let mut both = old;
+    both.extend_from_slice(row);
+    if let Some(filter) = filter
+        && !eval_rows(cx, |eval| filter.eval_bool(&both, eval)).await?
+    {
+        return Ok(None);
+    }
+    let mut new = both[..width].to_vec();
+    let values = eval_rows(cx, |eval| {
+        set.iter().map(|(_, expr)| expr.eval(&both, eval)).collect::<Result<Vec<Datum>>>()
+    })
+    .await?;
+    for ((ordinal, _), value) in set.iter().zip(values) {
+        new[*ordinal] = value;
+    }
+    writer.tree.as_ref().map_or(Ok(()), |tree| tree.refuse_move(&new, cx))?;
+    writer.complete_new(&mut new, cx).await?;
+    cx.waiting(|cx| writer.check(&new, checks, cx)).await?;
+    touched.insert(writer.key(&new, cx)?);
+    let old = &both[..width];
+    read_at.require_unchanged(writer, [old], "updated", cx)?;
+    writer.update(&[(old, &new)], cx).await?;
+    super::foreign_keys::updated(&table, &[(old, &new)], cx).await?;
+    new.extend_from_slice(old);
+    Ok(Some(new))
+}

@@ -1,0 +1,174 @@
+//! MERGE: runs the first matching WHEN clause for each source row.
+
+use std::sync::Arc;
+
+use base::Key;
+use base::map::HashSet;
+use catalog::TableDescriptor;
+use datum::error::sqlstate;
+use datum::{Batch, Datum, Error, Result};
+use sql::plan::{LockWaitPolicy, MergeAction, MergeStep, RowLock};
+use sql_eval::Expr;
+use sql_eval::expr::EvalContext;
+
+use super::{RowWriter, foreign_keys};
+use crate::scan::lock_options;
+use crate::{BoxOperator, Cx, Next, OneByOne, Operator, eval_rows};
+
+pub(crate) struct Merge<'p> {
+    table: &'p Arc<TableDescriptor>,
+    input: OneByOne<'p>,
+    steps: &'p [MergeStep],
+    checks: &'p [(String, Expr)],
+    /// The position of an input column that is NULL only if there is no matching row in the table.
+    key: usize,
+    writer: Option<RowWriter>,
+    /// The primary keys of the table's rows that were changed.
+    touched: HashSet<Key>,
+}
+
+/// The change that an input row causes.
+enum Change {
+    Nothing,
+    Delete,
+    Update(Vec<Datum>),
+    Insert(Vec<Datum>),
+}
+
+impl<'p> Merge<'p> {
+    pub fn new(
+        table: &'p Arc<TableDescriptor>,
+        input: BoxOperator<'p>,
+        steps: &'p [MergeStep],
+        checks: &'p [(String, Expr)],
+    ) -> Merge<'p> {
+        let key = catalog::layout::primary_key_ordinals(table).first().copied().unwrap_or(0);
+        Merge {
+            table,
+            input: OneByOne::new(input),
+            steps,
+            checks,
+            key,
+            writer: None,
+            touched: HashSet::default(),
+        }
+    }
+
+    /// Applies the changes of a batch.
+    async fn apply(&mut self, batch: &Batch, mut changes: Vec<Change>, cx: &mut Cx<'_>) -> Result<()> {
+        let Some(writer) = &self.writer else { return Ok(()) };
+        let width = self.table.columns.len();
+        let mut keys = Vec::new();
+        for (row, change) in batch.rows().zip(&mut changes) {
+            match change {
+                Change::Nothing => continue,
+                Change::Insert(new) => {
+                    writer.complete_new(new, cx).await?;
+                    cx.waiting(|cx| writer.check(new, self.checks, cx)).await?;
+                    continue;
+                }
+                Change::Update(new) => {
+                    writer.complete_new(new, cx).await?;
+                    cx.waiting(|cx| writer.check(new, self.checks, cx)).await?;
+                }
+                Change::Delete => {}
+            }
+            let key = writer.key(&row[..width], cx)?;
+            if !self.touched.insert(key.clone()) || super::changed::is_own_change(&key, cx)? {
+                return Err(changed_twice());
+            }
+            keys.push(key);
+        }
+        if !keys.is_empty() {
+            let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
+            cx.txn.get(&keys, Some(lock)).await?;
+        }
+        let (mut deleted, mut updated, mut inserted) = (Vec::new(), Vec::new(), Vec::new());
+        for (row, change) in batch.rows().zip(&changes) {
+            match change {
+                Change::Nothing => {}
+                Change::Delete => deleted.push(&row[..width]),
+                Change::Update(new) => updated.push((&row[..width], &new[..])),
+                Change::Insert(new) => inserted.push(&new[..]),
+            }
+        }
+        let changed = deleted.iter().copied().chain(updated.iter().map(|(old, _)| *old));
+        super::changed::ReadAt::statement(cx).require_unchanged(writer, changed, "updated or deleted", cx)?;
+        writer.delete_all(&deleted, cx).await?;
+        let waiting = cx.state.triggers.gone.len();
+        writer.update(&updated, cx).await?;
+        writer.insert(&inserted, cx).await?;
+        foreign_keys::deleted(self.table, &deleted, cx).await?;
+        foreign_keys::updated(self.table, &updated, cx).await?;
+        super::cascade_order::sort(waiting, cx)?;
+        foreign_keys::inserted(self.table, &inserted, cx).await?;
+        cx.state.affected += (deleted.len() + updated.len() + inserted.len()) as u64;
+        Ok(())
+    }
+}
+
+/// The error 21000 of MERGE.
+pub(super) fn changed_twice() -> Error {
+    Error::new(sqlstate::CARDINALITY_VIOLATION, "MERGE command cannot affect row a second time")
+        .hint("Ensure that not more than one source row matches any one target row.")
+}
+
+/// The change by the first matching WHEN clause. The first `width` columns of the row are the table's.
+fn change(
+    steps: &[MergeStep],
+    matched: bool,
+    row: &[Datum],
+    width: usize,
+    eval: &EvalContext<'_>,
+) -> Result<Change> {
+    for step in steps.iter().filter(|step| step.matched == matched) {
+        if let Some(when) = &step.when
+            && !when.eval_bool(row, eval)?
+        {
+            continue;
+        }
+        return Ok(match &step.action {
+            MergeAction::Nothing => Change::Nothing,
+            MergeAction::Delete => Change::Delete,
+            MergeAction::Update(set) => {
+                let mut new = row[..width].to_vec();
+                for (ordinal, value) in set {
+                    new[*ordinal] = value.eval(row, eval)?;
+                }
+                Change::Update(new)
+            }
+            MergeAction::Insert(values) => {
+                Change::Insert(values.iter().map(|value| value.eval(row, eval)).collect::<Result<_>>()?)
+            }
+        });
+    }
+    Ok(Change::Nothing)
+}
+
+impl Operator for Merge<'_> {
+    fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
+        Box::pin(async move {
+            if self.writer.is_none() {
+                self.writer = Some(RowWriter::new(self.table, cx)?);
+            }
+            while let Some(batch) = self.input.next(cx).await? {
+                let mut changes = Vec::with_capacity(batch.len());
+                let session = cx.session().clone();
+                let (steps, key, width) = (self.steps, self.key, self.table.columns.len());
+                eval_rows(cx, |eval| {
+                    while changes.len() < batch.len() {
+                        let row = batch.row(changes.len());
+                        let change = change(steps, !row[key].is_null(), row, width, eval)?;
+                        session.row_done();
+                        changes.push(change);
+                    }
+                    Ok(())
+                })
+                .await?;
+                self.apply(&batch, changes, cx).await?;
+                cx.yield_point().await?;
+            }
+            Ok(None)
+        })
+    }
+}

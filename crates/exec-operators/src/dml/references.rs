@@ -1,0 +1,158 @@
+//! [`Reference`]: a foreign key that may refer to a removed key. If other nodes have the referencing rows, the searches
+//! for many removed keys go out together. The actions and checks then run one by one, and find the answers in memory.
+
+use std::sync::Arc;
+
+use base::Key;
+use catalog::{ReferentialAction, TableDescriptor};
+use datum::{Datum, Result};
+use exec_state::counters::ScanTarget;
+use exec_state::state::deferred::{RemovedKey, UnreferencedKey};
+
+use super::claims;
+use super::foreign_keys::{are_identical, children, foreign_key, target_key, target_of, values_of};
+use super::referencing::{ReferenceScan, scans};
+use crate::Cx;
+
+base::threshold! {
+    /// The removed keys whose referencing rows are searched for together.
+    pub(crate) AHEAD_MAX: usize = 512, Count "sql.reference_batch_keys", drawn 1..=8;
+}
+
+/// A foreign key that may refer to a removed key.
+pub(crate) struct Reference {
+    target: Arc<TableDescriptor>,
+    pub child: Arc<TableDescriptor>,
+    /// Its position among the foreign keys of `child`.
+    pub position: usize,
+    /// The removed values of the referenced columns.
+    pub old: Vec<Datum>,
+    /// Their new values, if the row was updated.
+    pub new: Option<Vec<Datum>>,
+}
+
+/// The foreign keys that act on the removal of a row or of its key, in the order of their actions.
+pub(crate) fn to(gone: &RemovedKey, cx: &Cx<'_>) -> Result<Vec<Reference>> {
+    let mut all = Vec::new();
+    for child in children(&gone.table, cx)? {
+        for (position, key) in child.foreign_keys.iter().enumerate() {
+            // The key of a partitioned table acts for its copies in the partitions, so that a row can move between them.
+            if key.target != gone.table.id || child.inheritance.parent_of(key.oid).is_some() {
+                continue;
+            }
+            let old = values_of(&gone.table, &key.target_columns, &gone.old);
+            let new = gone.new.as_ref().map(|new| values_of(&gone.table, &key.target_columns, new));
+            if !old.iter().any(Datum::is_null) && !new.as_ref().is_some_and(|new| are_identical(new, &old)) {
+                all.push(Reference { target: gone.table.clone(), child: child.clone(), position, old, new });
+            }
+        }
+    }
+    Ok(all)
+}
+
+impl Reference {
+    /// The removed entry, if the foreign key refers to a secondary index.
+    pub(super) fn secondary_entry(&self, cx: &Cx<'_>) -> Result<Option<Key>> {
+        let key = &self.child.foreign_keys[self.position];
+        let found = target_key(&self.target, &key.target_columns, &self.old, cx)?;
+        Ok(found.filter(|(_, index)| matches!(index, ScanTarget::Index(_))).map(|(entry, _)| entry))
+    }
+
+    /// The scans that its action or check makes within the statement.
+    fn scans(&self, cx: &Cx<'_>) -> Result<Vec<ReferenceScan>> {
+        let key = &self.child.foreign_keys[self.position];
+        let action = if self.new.is_some() { key.on_update } else { key.on_delete };
+        let is_deferred = cx.session().deferred.lock().is_deferred(key);
+        let max = match action {
+            ReferentialAction::NoAction if is_deferred => return Ok(Vec::new()),
+            ReferentialAction::NoAction | ReferentialAction::Restrict => 1,
+            _ => usize::MAX,
+        };
+        scans(&self.old, (&*self.target, &key.target_columns[..]), (&self.child, &key.columns[..]), max, cx)
+    }
+}
+
+/// Before the actions for these keys. Returns whether it has locked their [entries](Reference::secondary_entry).
+pub(super) async fn prepare(gone: &[RemovedKey], cx: &mut Cx<'_>) -> Result<bool> {
+    let (mut all, mut entries) = (Vec::<Reference>::new(), Vec::<Key>::new());
+    for gone in gone {
+        all.extend(to(gone, cx)?);
+    }
+    for reference in &all {
+        entries.extend(reference.secondary_entry(cx)?);
+    }
+    let locks = entries.len() > 1 && cx.txn.may_claim_ahead(&entries[0]);
+    if locks {
+        claims::lock_removed_targets(entries, cx).await?;
+    }
+    read_ahead(&all, cx).await;
+    Ok(locks)
+}
+
+/// Sends the searches of these references together. Under READ COMMITTED each search has its own snapshot.
+pub(crate) async fn read_ahead(references: &[Reference], cx: &mut Cx<'_>) {
+    if references.len() < 2 || cx.txn.is_relaxed() {
+        return;
+    }
+    let mut is_wanted = false;
+    for reference in references {
+        for scan in cx.guess(|cx| reference.scans(cx)).unwrap_or_default() {
+            is_wanted |= want(&scan, cx);
+        }
+    }
+    if is_wanted {
+        cx.txn.read_ahead().await;
+    }
+}
+
+fn want(scan: &ReferenceScan, cx: &mut Cx<'_>) -> bool {
+    cx.txn.is_far(&scan.span.start, &scan.span.end) && cx.txn.want_scan(&scan.span, &scan.options)
+}
+
+/// Whether it is certain that no row references one of these keys. If not, each one needs its own check.
+pub(super) async fn are_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result<bool> {
+    let (mut all, mut entries) = (Vec::<ReferenceScan>::new(), Vec::<(Key, ScanTarget)>::new());
+    for gone in keys {
+        let Some(key) = foreign_key(&gone.child, gone.constraint) else { continue };
+        let target = target_of(key, cx.session())?;
+        entries.extend(target_key(&target, &key.target_columns, &gone.values, cx)?);
+        let sides = ((&*target, &key.target_columns[..]), (&gone.child, &key.columns[..]));
+        all.extend(scans(&gone.values, sides.0, sides.1, 1, cx)?);
+    }
+    let is_far = all.first().is_some_and(|scan| cx.txn.is_far(&scan.span.start, &scan.span.end));
+    let (entries, indexes): (Vec<Key>, Vec<ScanTarget>) = entries.into_iter().unzip();
+    // Another row may have a key again.
+    if !is_far || cx.txn.get_now(&entries).await?.iter().any(Option::is_some) {
+        return Ok(false);
+    }
+    let mark = cx.txn.guard_mark();
+    cx.txn.begin_check()?;
+    let are_empty = scan_together(&all, cx).await;
+    cx.txn.end_check();
+    if !are_empty? {
+        cx.txn.forget_guards(mark);
+        return Ok(false);
+    }
+    indexes.into_iter().for_each(|index| cx.counters().looked_up(index, 1, 0));
+    all.iter().for_each(|scan| cx.counters().scanned(scan.counted, 1, 0));
+    Ok(true)
+}
+
+/// Whether none of these scans finds a row.
+async fn scan_together(scans: &[ReferenceScan], cx: &mut Cx<'_>) -> Result<bool> {
+    for scan in scans {
+        want(scan, cx);
+    }
+    cx.txn.read_ahead().await;
+    for scan in scans {
+        let mut stream = cx.txn.scan(scan.span.clone(), scan.options.clone());
+        while let Some(page) = cx.txn.next_page(&mut stream).await? {
+            cx.counters().scanned(scan.counted, 0, stream.last_examined());
+            if !page.is_empty() {
+                return Ok(false);
+            }
+            cx.yield_point().await?;
+        }
+    }
+    Ok(true)
+}

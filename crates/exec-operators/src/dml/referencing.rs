@@ -1,0 +1,360 @@
+//! The values of a foreign key in the types of its other side, and the rows that reference a key.
+//!
+//! As in PostgreSQL, the type of the referenced column decides what is equal. If it is `character(n)`, blanks at the end
+//! count on neither side. Otherwise only those of a referencing `character(n)` do not.
+
+use std::sync::Arc;
+
+use base::{Key, Span};
+use catalog::{
+    ColumnId, DescriptorId, IndexDescriptor, IndexState, TableDescriptor, TableLayout, keys, layout,
+};
+use datum::cast::CastContext;
+use datum::collation::Collation;
+use datum::error::sqlstate;
+use datum::{ColumnType, Datum, Result, Type};
+use exec_state::counters::ScanTarget;
+use exec_state::error::corrupt;
+use proto::ScanRows;
+use sql::plan::{KeyBound, KeyBounds, LockWaitPolicy, RowLock};
+use sql_eval::collation::calls::KeyOrder;
+use sql_eval::function::Comparison;
+use sql_eval::program::Output;
+use sql_eval::{Expr, Program};
+use txn::{OwnWrites, ScanOptions};
+
+use super::tree_writer::TreeWriter;
+use crate::Cx;
+use crate::recheck::LOCKED_ROWS_MAX;
+use crate::scan::lock_options;
+
+/// A table, and its columns in a foreign key.
+pub(super) type Side<'a> = (&'a TableDescriptor, &'a [ColumnId]);
+
+fn type_at((table, columns): Side<'_>, at: usize) -> Result<ColumnType> {
+    let column = table.columns.iter().find(|column| Some(&column.id) == columns.get(at));
+    column
+        .map(|column| column.ty)
+        .ok_or_else(|| corrupt("a foreign key refers to a column that does not exist"))
+}
+
+/// The n of a `character(n)` column, also through domains. Its values are stored with blanks up to this length.
+fn padded_length(mut ty: ColumnType, cx: &Cx<'_>) -> Option<usize> {
+    if ty.ty != Type::Bpchar {
+        return None;
+    }
+    while let Some(domain) = ty.domain() {
+        ty = cx.session().catalog.snapshot.type_by_id(DescriptorId(domain))?.domain()?.base;
+    }
+    ty.length()
+}
+
+/// Converts values of one table's columns to equal values in the types of another's, which may differ (integer and
+/// bigint). `None` if there are none: no integer equals 1.5.
+pub(super) fn convert(
+    values: &[Datum],
+    from: Side<'_>,
+    to: Side<'_>,
+    cx: &Cx<'_>,
+) -> Result<Option<Vec<Datum>>> {
+    let eval = cx.eval();
+    let cast = |value: &Datum, from: Type, to: Type| match datum::cast::cast(
+        value.clone(),
+        from,
+        to.into(),
+        true,
+        eval.settings(),
+    ) {
+        Err(error)
+            if [sqlstate::NUMERIC_VALUE_OUT_OF_RANGE, sqlstate::FEATURE_NOT_SUPPORTED]
+                .contains(&error.code()) =>
+        {
+            Ok(None)
+        }
+        other => other.map(Some),
+    };
+    let mut out = Vec::with_capacity(values.len());
+    for (at, value) in values.iter().enumerate() {
+        let (a, b) = (type_at(from, at)?.ty, type_at(to, at)?.ty);
+        let Some(converted) = cast(value, a, b)? else { return Ok(None) };
+        let may_round =
+            a != b && datum::cast::find(a, b).is_some_and(|found| found.context != CastContext::Implicit);
+        if may_round && cast(&converted, b, a)?.as_ref() != Some(value) {
+            return Ok(None);
+        }
+        match (converted.as_str(), padded_length(type_at(to, at)?, cx)) {
+            (Some(text), Some(length)) => {
+                let text = text.trim_end_matches(' ');
+                let Some(blanks) = length.checked_sub(text.chars().count()) else { return Ok(None) };
+                out.push(Datum::text(format!("{text}{}", " ".repeat(blanks))));
+            }
+            _ => out.push(converted),
+        }
+    }
+    Ok(Some(out))
+}
+
+/// Converts a new key as an assignment to the referencing columns does.
+pub(super) fn assigned(values: &[Datum], from: Side<'_>, to: Side<'_>, cx: &Cx<'_>) -> Result<Vec<Datum>> {
+    let eval = cx.eval();
+    let cast = |(at, value): (usize, &Datum)| {
+        datum::cast::cast(value.clone(), type_at(from, at)?.ty, type_at(to, at)?, false, eval.settings())
+    };
+    values.iter().enumerate().map(cast).collect()
+}
+
+/// At most `max` rows that reference a key, including changes by the current statement. The rows of a partitioned table
+/// are those of its [`TableDescriptor::tree`].
+pub(super) async fn referencing(
+    key: &[Datum],
+    target: Side<'_>,
+    (child, columns): (&Arc<TableDescriptor>, &[ColumnId]),
+    max: usize,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<Vec<Datum>>> {
+    if !child.is_partitioned() {
+        return stored_rows(key, target, (child, columns), max, cx).await;
+    }
+    let (writer, mut out) = (TreeWriter::new(&child.tree(), cx)?, Vec::new());
+    let members = cx.session().catalog.snapshot.with_descendants(child.id);
+    for member in members.iter().filter(|member| !member.is_partitioned()) {
+        let own: Vec<ColumnId> = columns.iter().filter_map(|id| member.same_column(child, *id)).collect();
+        for row in super::erased(stored_rows(key, target, (member, &own), max, cx)).await? {
+            out.push(writer.row_of(member.id, row, cx)?);
+        }
+        if out.len() >= max {
+            break;
+        }
+    }
+    Ok(out)
+}
+
+/// What a referencing column must equal.
+struct ColumnValue {
+    id: ColumnId,
+    value: Datum,
+    /// The column may have the value with any number of blanks at the end.
+    is_padded: bool,
+    /// The collation of the referenced column, if it makes texts with different bytes equal.
+    equality: Option<Collation>,
+}
+
+/// What the referencing columns must equal. `None` if no values of theirs do.
+fn column_values(
+    key: &[Datum],
+    target: Side<'_>,
+    (table, columns): Side<'_>,
+    cx: &Cx<'_>,
+) -> Result<Option<Vec<ColumnValue>>> {
+    let Some(values) = convert(key, target, (table, columns), cx)? else { return Ok(None) };
+    let mut wanted = Vec::with_capacity(values.len());
+    for (at, ((id, value), original)) in columns.iter().zip(values).zip(key).enumerate() {
+        let (theirs, own) = (type_at(target, at)?.ty, type_at((table, columns), at)?);
+        let ends_in_blank = original.as_str().is_some_and(|text| text.ends_with(' '));
+        if own.ty == Type::Bpchar && theirs != Type::Bpchar && ends_in_blank {
+            return Ok(None);
+        }
+        let is_padded = [theirs, own.ty].contains(&Type::Bpchar)
+            && matches!(own.ty, Type::Text | Type::Varchar | Type::Bpchar)
+            && padded_length(own, cx).is_none();
+        let equality = type_at(target, at)?.nondeterministic_collation();
+        wanted.push(ColumnValue { id: *id, value, is_padded, equality });
+    }
+    Ok(Some(wanted))
+}
+
+/// [`referencing`] for the rows that one table stores.
+async fn stored_rows(
+    key: &[Datum],
+    target: Side<'_>,
+    (table, columns): (&Arc<TableDescriptor>, &[ColumnId]),
+    max: usize,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<Vec<Datum>>> {
+    let Some(wanted) = column_values(key, target, (table, columns), cx)? else { return Ok(Vec::new()) };
+    let layout = cx.layout(table)?;
+    let (spans, program, counted) = search(&layout, &wanted, cx)?;
+    cx.counters().scanned(counted, 1, 0);
+    let search = Search { layout: &layout, spans, program: Arc::new(program), counted, max };
+    let (mut keys, mut rows) = search.run(cx).await?;
+    let is_exact = |row: &Vec<Datum>| {
+        wanted.iter().all(|column| table.column_ordinal(column.id).is_some_and(|at| row[at] == column.value))
+    };
+    // Under READ COMMITTED a row may have gone, or got another key, before it was locked.
+    let mut is_stable = !cx.txn.is_relaxed() || rows.len() == keys.len() && rows.iter().all(is_exact);
+    while !is_stable {
+        let (again, now) = super::erased(search.run(cx)).await?;
+        is_stable = again == keys && now.len() == again.len();
+        (keys, rows) = (again, now);
+    }
+    Ok(rows)
+}
+
+/// A scan that [`referencing`] makes.
+pub(super) struct ReferenceScan {
+    pub span: Span,
+    pub options: ScanOptions,
+    pub counted: ScanTarget,
+}
+
+/// The scans of [`referencing`] with the same arguments.
+pub(super) fn scans(
+    key: &[Datum],
+    target: Side<'_>,
+    (child, columns): (&Arc<TableDescriptor>, &[ColumnId]),
+    max: usize,
+    cx: &Cx<'_>,
+) -> Result<Vec<ReferenceScan>> {
+    let members = match child.is_partitioned() {
+        true => cx.session().catalog.snapshot.with_descendants(child.id),
+        false => vec![child.clone()],
+    };
+    let mut all = Vec::new();
+    for member in members.iter().filter(|member| !member.is_partitioned()) {
+        let own: Vec<ColumnId> = match child.is_partitioned() {
+            true => columns.iter().filter_map(|id| member.same_column(child, *id)).collect(),
+            false => columns.to_vec(),
+        };
+        let Some(wanted) = column_values(key, target, (&**member, &own[..]), cx)? else { continue };
+        let layout = cx.layout(member)?;
+        let (spans, program, counted) = search(&layout, &wanted, cx)?;
+        let options = scan_options(&layout, &Arc::new(program), max, cx);
+        all.extend(spans.into_iter().map(|span| ReferenceScan { span, options: options.clone(), counted }));
+    }
+    Ok(all)
+}
+
+fn scan_options(layout: &TableLayout, program: &Arc<Program>, max: usize, cx: &Cx<'_>) -> ScanOptions {
+    ScanOptions {
+        program: Some(program.clone()),
+        row_limit: if max == usize::MAX { 0 } else { max as u64 },
+        own_writes: OwnWrites::All,
+        // A check mostly finds no row. Under READ COMMITTED an action locks its rows, and reads them only then.
+        table: (max == usize::MAX && !cx.txn.is_relaxed()).then(|| layout.primary.clone()),
+        ..ScanOptions::default()
+    }
+}
+
+/// A search for at most `max` referencing rows.
+struct Search<'a> {
+    layout: &'a TableLayout,
+    spans: Vec<Span>,
+    /// Returns their primary keys.
+    program: Arc<Program>,
+    counted: ScanTarget,
+    max: usize,
+}
+
+impl Search<'_> {
+    /// The keys that the scan finds, and those of their rows that exist.
+    async fn run(&self, cx: &mut Cx<'_>) -> Result<(Vec<Key>, Vec<Vec<Datum>>)> {
+        let Search { layout, counted, max, .. } = *self;
+        let (decoder, mut all, mut out) = (layout.primary.decoder(None), Vec::new(), Vec::new());
+        // An action changes the rows. A check only waits for a transaction that is deleting them.
+        let lock = if max == usize::MAX { RowLock::Update } else { RowLock::KeyShare };
+        let lock = lock_options(lock, LockWaitPolicy::Block, cx);
+        for span in &self.spans {
+            let options = scan_options(layout, &self.program, max, cx);
+            let mut stream = cx.txn.scan(span.clone(), options);
+            while let Some(page) = cx.txn.next_checked_page(&mut stream).await? {
+                let ScanRows::Program(batch) = page else {
+                    return Err(corrupt("a scan with a program returned raw rows"));
+                };
+                cx.counters().scanned(counted, 0, stream.last_examined());
+                cx.counters().fetched(counted, batch.len());
+                let keys = batch.rows().map(|row| layout.key_of(row)).collect::<Result<Vec<Key>>>()?;
+                let found = match cx.txn.is_relaxed() && cx.txn.locked_rows() <= LOCKED_ROWS_MAX.get() {
+                    true => cx.txn.get_now_locked(&keys, lock).await?,
+                    false => cx.txn.get_now(&keys).await?,
+                };
+                for (key, value) in keys.iter().zip(found) {
+                    if let Some(value) = value {
+                        let mut row = Vec::with_capacity(layout.table.columns.len());
+                        decoder.decode(key.as_bytes(), &value, &mut row)?;
+                        out.push(row);
+                    }
+                }
+                all.extend(keys);
+                if out.len() >= max {
+                    return Ok((all, out));
+                }
+                cx.yield_point().await?;
+            }
+        }
+        Ok((all, out))
+    }
+}
+
+/// The spans to scan for rows with these values, the program that returns their primary keys, and what the scan counts as.
+fn search(
+    layout: &TableLayout,
+    wanted: &[ColumnValue],
+    cx: &Cx<'_>,
+) -> Result<(Vec<Span>, Program, ScanTarget)> {
+    let table = &layout.table;
+    let of = |id: &ColumnId| wanted.iter().find(|column| column.id == *id);
+    let usable = |index: &&IndexDescriptor| {
+        let keys = layout::key_columns(index);
+        index.state == IndexState::Public
+            && index.predicate.is_none()
+            && index.is_ordered()
+            && keys.len() == index.keys.len()
+            && (keys.len() == wanted.len() || (keys.len() > wanted.len() && index.buckets.is_none()))
+            && !index.is_outdated()
+            && keys[..wanted.len()].iter().enumerate().all(|(at, id)| {
+                of(id).is_some_and(|column| {
+                    column.equality == index.equality(at) && !(column.is_padded && index.order(at).is_some())
+                })
+            })
+    };
+    let ty = |ordinal: usize| table.columns[ordinal].ty.ty;
+    let mut tests = Vec::with_capacity(wanted.len());
+    let index = table.indexes.iter().find(usable);
+    let has_padded = wanted.iter().any(|column| column.is_padded);
+    for column in wanted.iter().filter(|_| index.is_none() || has_padded) {
+        let ordinal = table
+            .column_ordinal(column.id)
+            .ok_or_else(|| corrupt("a foreign key refers to a column that does not exist"))?;
+        let ty = if column.is_padded { Type::Bpchar } else { ty(ordinal) };
+        let equal = sql_eval::function::comparison(Comparison::Eq, ty)
+            .ok_or_else(|| corrupt("a foreign key's columns cannot be compared"))?;
+        let test =
+            Expr::call(equal, vec![Expr::Column(ordinal as u32, ty), Expr::Const(column.value.clone(), ty)]);
+        tests.push(column.equality.and_then(|own| KeyOrder::of(own).test(&test)).unwrap_or(test));
+    }
+    let rows = layout.row_layout(index.unwrap_or(&table.indexes[0]).id)?;
+    let spans = match index {
+        None => vec![keys::index_span(table.storage_id, table.indexes[0].id)],
+        Some(index) => {
+            let ordered: Vec<&ColumnValue> = layout::key_columns(index).iter().map_while(of).collect();
+            if has_padded {
+                exec_state::bounds::spans(rows, &[padded_bounds(&ordered, rows)], None, &cx.eval())?
+            } else {
+                let values: Vec<Datum> = ordered.iter().map(|column| column.value.clone()).collect();
+                vec![Span::prefix(Key::from(rows.encode_key_prefix(&values)?))]
+            }
+        }
+    };
+    let output = layout.key_ordinals.iter().map(|&o| Expr::Column(o as u32, ty(o))).collect();
+    let filter = (!tests.is_empty()).then_some(Expr::And(tests));
+    let counted = index.map_or(ScanTarget::Table(table.id), |index| ScanTarget::index(table, index));
+    Ok((spans, Program { layout: rows.clone(), filter, output: Output::Rows(output) }, counted))
+}
+
+/// The part of an index with these values of its first columns, up to the first one that may be padded.
+fn padded_bounds(columns: &[&ColumnValue], index: &datum::RowLayout) -> KeyBounds {
+    let mut bounds = KeyBounds::default();
+    for (column, key) in columns.iter().zip(&index.key) {
+        let Some(text) = column.value.as_str().filter(|_| column.is_padded) else {
+            bounds.eq.push(Expr::Const(column.value.clone(), key.ty));
+            continue;
+        };
+        // `!` is the character after the blank.
+        let text = text.trim_end_matches(' ');
+        let bound =
+            |text: String| KeyBound { inclusive: true, value: Expr::Const(Datum::text(text), key.ty) };
+        (bounds.lower, bounds.upper) = (vec![bound(text.to_owned())], vec![bound(format!("{text}!"))]);
+        break;
+    }
+    bounds
+}

@@ -1,0 +1,28 @@
+//! [`Triggers`]: the checks and actions of constraints, and the AFTER triggers, that wait for the end of the statement.
+
+use base::Key;
+use base::map::HashSet;
+use exec_state::state::deferred::{Check, RemovedKey, UniqueKeys};
+
+use crate::triggers::queue::Queue;
+
+/// Checks and actions at the end of the statement.
+#[derive(Default)]
+pub struct Triggers {
+    /// Rows whose foreign key must have a target.
+    pub checks: Vec<Check>,
+    /// Rows that were deleted or changed, and may be referenced.
+    pub(crate) gone: Vec<RemovedKey>,
+    /// The actions for `gone` are running.
+    pub(crate) is_acting: bool,
+    /// Keys of deferrable unique constraints.
+    pub unique: Vec<UniqueKeys>,
+    /// Under READ COMMITTED: the keys that ON CONFLICT has scanned for, for the row that is written next.
+    pub(crate) arbiters: Vec<Key>,
+    /// AFTER triggers.
+    pub queue: Queue,
+    /// If several parts of the statement may write: the keys of the rows that it has changed row by row.
+    pub written: Option<HashSet<Key>>,
+    /// See [`super::changed::gives_way`].
+    pub(crate) with_gives_way: bool,
+}

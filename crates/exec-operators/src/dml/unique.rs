@@ -1,0 +1,230 @@
+//! Unique keys that one key of an index cannot enforce: deferrable constraints, and NULLs with NULLS NOT DISTINCT.
+//!
+//! The entries of such rows end with the primary key, so rows with equal values share only a prefix. The check scans
+//! this prefix after the row is written, and fails if there are two entries. The scan is in the read set. So of two
+//! transactions that write the same values, only one can commit without seeing the other's entry.
+//! A check also announces its key, and waits for transactions that have announced the same. A deferred one does so only
+//! under READ COMMITTED.
+//!
+//! The checks of exclusion constraints ([`super::exclusion`]) run at the same times. Their keys are whole entries.
+
+use std::sync::Arc;
+
+use base::{Key, Span};
+use catalog::{IndexId, IndexLayout, KeyRules, TableDescriptor, TableLayout};
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result};
+use exec_state::error::out_of_memory;
+use exec_state::state::deferred::UniqueKeys;
+
+use super::{RowWriter, claims, exclusion, violation};
+use crate::{Cx, eval_rows, row_bytes};
+
+/// Whether a table has an index that needs these checks.
+pub(crate) fn is_needed(table: &TableDescriptor) -> bool {
+    table.indexes.iter().any(|index| index.rules != KeyRules::default() || index.is_exclusion())
+}
+
+/// The prefix that the entries of rows with the same values share. `None` if the row needs no scan in this index.
+pub async fn prefix(
+    table: &TableDescriptor,
+    index: &IndexLayout,
+    row: &[Datum],
+    cx: &mut Cx<'_>,
+) -> Result<Option<Key>> {
+    let descriptor = &table.indexes[index.position];
+    if descriptor.is_exclusion() {
+        return exclusion::entry_key(index, row, cx).await;
+    }
+    let rules = descriptor.rules;
+    if rules == KeyRules::default() || !descriptor.is_declared_unique() {
+        return Ok(None);
+    }
+    let exprs = eval_rows(cx, |eval| match &index.predicate {
+        Some(predicate) if !predicate.eval_bool(row, eval)? => Ok(None),
+        _ => RowWriter::expression_values(index, row, eval).map(Some),
+    })
+    .await?;
+    let Some(exprs) = exprs else { return Ok(None) };
+    let value = |at: usize| row.get(at).or_else(|| exprs.get(at - row.len())).cloned().unwrap_or_default();
+    let keys = index.layout.key.iter().take(descriptor.keys.len());
+    let values: Vec<Datum> = keys.map(|key| value(key.ordinal as usize)).collect();
+    let is_scanned =
+        if values.iter().any(Datum::is_null) { rules.nulls_not_distinct } else { rules.deferrable };
+    if !is_scanned {
+        return Ok(None);
+    }
+    Ok(Some(Key::from(index.layout.encode_key_prefix(&values)?)))
+}
+
+/// Call this after writing rows, each with the row that it has replaced. With `at_once`, no check is deferred.
+pub(crate) async fn written(
+    layout: &TableLayout,
+    rows: Vec<(Option<&[Datum]>, &[Datum])>,
+    at_once: bool,
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    let table = &layout.table;
+    let arbiters = std::mem::take(&mut cx.state.triggers.arbiters);
+    for index in &layout.secondary {
+        let (mut keys, mut memory) = (Vec::new(), cx.state.memory.reservation());
+        for &(old, new) in &rows {
+            let Some(key) = prefix(table, index, new, cx).await? else { continue };
+            if let Some(old) = old
+                && prefix(table, index, old, cx).await?.as_ref() == Some(&key)
+            {
+                continue;
+            }
+            memory.grow(row_bytes(new) + key.as_bytes().len() as u64).map_err(out_of_memory)?;
+            keys.push((key, new.to_vec()));
+        }
+        if keys.is_empty() {
+            continue;
+        }
+        // Their errors come first, and must not be taken for those of these keys.
+        cx.txn.settle_checks().await?;
+        let descriptor = &table.indexes[index.position];
+        let (constraint, rules) = (descriptor.oid, descriptor.rules);
+        let pending =
+            UniqueKeys { table: table.clone(), index: index.id, constraint, rules, keys, _memory: memory };
+        if at_once {
+            check(&pending, cx).await?;
+        } else if !rules.deferrable {
+            let arbiter = pending.keys.iter().find(|(key, _)| arbiters.contains(key));
+            match (check_waiting(&pending, cx).await, arbiter) {
+                // The other row has committed since ON CONFLICT looked. The next run of the statement finds it.
+                (Err(error), Some((key, _))) if is_violation(&error) => {
+                    return Err(cx.txn.conflict_at(key.clone()));
+                }
+                (checked, _) => checked?,
+            }
+        } else {
+            cx.state.triggers.unique.push(pending);
+        }
+    }
+    Ok(())
+}
+
+fn is_violation(error: &Error) -> bool {
+    [sqlstate::UNIQUE_VIOLATION, sqlstate::EXCLUSION_VIOLATION].contains(&error.code())
+}
+
+/// At the end of a statement: checks deferrable keys, or passes them on to COMMIT.
+pub(crate) async fn finish(cx: &mut Cx<'_>) -> Result<()> {
+    for pending in std::mem::take(&mut cx.state.triggers.unique) {
+        let deferred = cx.session().deferred.clone();
+        if deferred.lock().defers(pending.constraint, pending.rules.initially_deferred) {
+            deferred.lock().unique.push(Arc::new(pending));
+        } else {
+            super::erased(check_waiting(&pending, cx)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The same for a deferred check. An index that was dropped needs none, and one that was rebuilt has been checked.
+pub(crate) async fn check_deferred(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
+    let now = cx.session().catalog.snapshot.table_by_id(pending.table.id);
+    if now.is_some_and(|now| now.storage_id == pending.table.storage_id && now.index(pending.index).is_some())
+    {
+        match cx.txn.is_relaxed() {
+            true => super::erased(check_waiting(pending, cx)).await?,
+            false => check(pending, cx).await?,
+        }
+    }
+    Ok(())
+}
+
+/// Returns 23505 if one of the keys has several entries, or 23P01 for an exclusion constraint.
+async fn check(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
+    let layout = cx.layout(&pending.table)?;
+    let Some(index) = layout.index(pending.index) else { return Ok(()) };
+    for (key, row) in &pending.keys {
+        check_key(&pending.table, index, key, row, cx).await?;
+    }
+    Ok(())
+}
+
+/// The same, after waiting for uncommitted rows that conflict.
+async fn check_waiting(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
+    let (table, layout) = (&*pending.table, cx.layout(&pending.table)?);
+    let Some(index) = layout.index(pending.index) else { return Ok(()) };
+    let is_exclusion = table.indexes[index.position].is_exclusion();
+    for (key, row) in &pending.keys {
+        let probe = if is_exclusion { exclusion::Probe::new(table, index, key)? } else { None };
+        let span = probe.as_ref().map_or_else(|| Span::point(key.clone()), |probe| probe.span.clone());
+        let announcing = claims::announce(key, span, cx).await;
+        let is_relaxed = cx.txn.is_relaxed();
+        let others = if is_relaxed {
+            // Before the scan, which would miss a rival that commits between the two.
+            announcing.await
+        } else {
+            // Beside the scan, so that it costs no round trip.
+            let checking = super::erased(check_key(table, index, key, row, cx));
+            let (others, checked) = tokio::join!(biased; announcing, checking);
+            checked.map(|()| others)?
+        };
+        let mut rivals = Vec::new();
+        for other in others {
+            if probe.as_ref().map_or(Ok(!is_exclusion), |probe| probe.conflicts_with(&other, cx))? {
+                rivals.push(other);
+            }
+        }
+        if !rivals.is_empty() {
+            super::erased(claims::wait_for_rivals(key, &rivals, cx)).await?;
+        }
+        if is_relaxed || !rivals.is_empty() {
+            super::erased(check_key(table, index, key, row, cx)).await?;
+        }
+    }
+    Ok(())
+}
+
+pub async fn check_key(
+    table: &TableDescriptor,
+    index: &IndexLayout,
+    key: &Key,
+    row: &[Datum],
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    let descriptor = &table.indexes[index.position];
+    if descriptor.is_exclusion() {
+        return exclusion::check(table, index, key, cx).await;
+    }
+    cx.yield_point().await?;
+    if cx.txn.scan_checked(Span::prefix(key.clone())).await?.len() < 2 {
+        return Ok(());
+    }
+    let exprs = eval_rows(cx, |eval| RowWriter::expression_values(index, row, eval)).await?;
+    Err(violation::unique(table, descriptor, row, &exprs, cx.session()))
+}
+
+/// ON CONFLICT with NULLS NOT DISTINCT: the entries whose keys have NULLs and equal those of a row. Each comes with the
+/// position of its index in `layout.secondary`.
+pub(crate) async fn equal_entries(
+    layout: &TableLayout,
+    row: &[Datum],
+    arbiter: Option<IndexId>,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<(Key, Option<usize>)>> {
+    let mut out = Vec::new();
+    cx.state.triggers.arbiters.clear();
+    for (at, index) in layout.secondary.iter().enumerate() {
+        if arbiter.is_none_or(|wanted| wanted == index.id)
+            && let Some(key) = prefix(&layout.table, index, row, cx).await?
+        {
+            if cx.txn.is_relaxed() {
+                cx.state.triggers.arbiters.push(key.clone());
+            }
+            if layout.table.indexes[index.position].is_exclusion() {
+                let found = exclusion::conflict(&layout.table, index, &key, true, cx).await?;
+                out.extend(found.map(|key| (key, Some(at))));
+                continue;
+            }
+            out.extend(
+                cx.txn.scan_checked(Span::prefix(key)).await?.into_iter().map(|(key, _)| (key, Some(at))),
+            );
+        }
+    }
+    Ok(out)
+}

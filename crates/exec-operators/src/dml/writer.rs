@@ -1,0 +1,446 @@
+//! [`RowWriter`]: writes rows of one table and their index entries, and checks the constraints.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use base::Key;
+use base::map::HashSet;
+use base::version::Version;
+use bytes::Bytes;
+use catalog::{IndexLayout, IndexState, KeyedChange, TableDescriptor, TableLayout};
+use datum::{Datum, Result};
+use exec_state::counters::RowChange;
+use parking_lot::Mutex;
+use sql_eval::{EvalContext, Expr};
+
+use super::claims::{self, KeySource};
+use super::routing::PartitionConstraint;
+use super::tree_writer::TreeWriter;
+use super::{unique, violation};
+use crate::Cx;
+
+/// Writes rows of one table.
+pub struct RowWriter {
+    pub layout: Arc<TableLayout>,
+    /// The positions of NOT NULL columns.
+    not_null: Vec<usize>,
+    /// The primary key is a hidden row id. A new id is always unique, and needs no check.
+    hidden_key: Option<usize>,
+    /// If only this writer has filled the storage so far: the greatest key in it. Larger keys need no check.
+    greatest: Mutex<Option<Key>>,
+    /// The keys that the table may have, if it is a partition.
+    constraint: PartitionConstraint,
+    /// For each [`KeyedChange`], whether the publications of the table are known to allow it.
+    is_allowed: [AtomicBool; 2],
+    /// For a table with its descendants: writes the rows in place of this writer.
+    pub(crate) tree: Option<Box<TreeWriter>>,
+    /// The positions of the columns for which each inserted row has drawn a random UUID.
+    pub(crate) random: Vec<usize>,
+}
+
+/// An entry of a secondary index.
+pub struct Entry {
+    pub key: Key,
+    pub value: Bytes,
+    /// The key is unique: no other row may have it.
+    pub unique: bool,
+}
+
+/// The value of a row in the primary index. `buffer` is only for reuse.
+pub fn row_value(
+    layout: &TableLayout,
+    row: &[Datum],
+    xmin: Option<u32>,
+    buffer: &mut Vec<u8>,
+) -> Result<Bytes> {
+    buffer.clear();
+    layout.primary.encode_value_into(row, buffer)?;
+    if let Some(xmin) = xmin {
+        layout.primary.append_to_value(catalog::XMIN_ID, &Datum::Oid(xmin), buffer);
+    }
+    Ok(Bytes::copy_from_slice(buffer))
+}
+
+impl RowWriter {
+    pub fn new(table: &Arc<TableDescriptor>, cx: &Cx<'_>) -> Result<RowWriter> {
+        let catalog = &cx.session().catalog;
+        let (tree, table) = match table.is_tree().then(|| catalog.snapshot.table_by_id(table.id)).flatten() {
+            Some(parent) => (Some(Box::new(TreeWriter::new(table, cx)?)), parent),
+            None => (None, table),
+        };
+        let constraint = PartitionConstraint::new(table, catalog)?;
+        let layout = cx.layout(table)?;
+        let not_null = (0..table.columns.len()).filter(|i| !table.columns[*i].nullable).collect();
+        let hidden_key = match layout.key_ordinals.as_slice() {
+            [one] if table.columns[*one].hidden => Some(*one),
+            _ => None,
+        };
+        let (greatest, is_allowed) = (Mutex::new(None), Default::default());
+        Ok(RowWriter {
+            layout,
+            not_null,
+            hidden_key,
+            greatest,
+            constraint,
+            is_allowed,
+            tree,
+            random: Vec::new(),
+        })
+    }
+
+    /// A writer for a new storage that no other writer uses.
+    pub fn filling(table: &Arc<TableDescriptor>, cx: &Cx<'_>) -> Result<RowWriter> {
+        let writer = RowWriter::new(table, cx)?;
+        *writer.greatest.lock() = Some(Key::MIN);
+        Ok(writer)
+    }
+
+    /// Whether it was made by [`RowWriter::filling`].
+    pub(crate) fn is_filling(&self) -> bool {
+        self.greatest.lock().is_some()
+    }
+
+    /// Whether another row may have this key.
+    fn may_be_taken(&self, key: &Key) -> bool {
+        match &mut *self.greatest.lock() {
+            Some(greatest) if key > greatest => {
+                *greatest = key.clone();
+                false
+            }
+            _ => true,
+        }
+    }
+
+    /// Whether the unique part of an index (`None`: the primary one) has a column of [`RowWriter::random`].
+    fn has_random_key(&self, index: Option<usize>) -> bool {
+        let Some(at) = index else {
+            return self.layout.key_ordinals.iter().any(|at| self.random.contains(at));
+        };
+        let layout = &self.layout.secondary[at].layout;
+        let mut unique = layout.key.iter().take(layout.unique_prefix.unwrap_or(0) as usize);
+        unique.any(|key| self.random.contains(&(key.ordinal as usize)))
+    }
+
+    /// See [`catalog::Snapshot::check_replica_identity`].
+    #[inline]
+    fn check_replica_identity(&self, change: KeyedChange, cx: &Cx<'_>) -> Result<()> {
+        let (catalog, is_allowed) = (&cx.session().catalog.snapshot, &self.is_allowed[change as usize]);
+        if catalog.has_publications() && !is_allowed.load(Ordering::Relaxed) {
+            catalog.check_replica_identity(&self.layout.table, change)?;
+            is_allowed.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    pub fn table(&self) -> &Arc<TableDescriptor> {
+        self.tree.as_ref().map_or(&self.layout.table, |tree| &tree.tree)
+    }
+
+    /// The primary key of an existing row.
+    pub fn key(&self, row: &[Datum], cx: &Cx<'_>) -> Result<Key> {
+        self.tree.as_ref().map_or_else(|| self.layout.row_key(row), |tree| tree.key(row, cx))
+    }
+
+    /// Sets the hidden key of a row without a primary key.
+    pub fn complete(&self, row: &mut [Datum], cx: &Cx<'_>) {
+        if let Some(tree) = &self.tree {
+            return tree.complete(row, cx);
+        }
+        if let Some(ordinal) = self.hidden_key
+            && row[ordinal].is_null()
+        {
+            row[ordinal] = Datum::Int8(cx.node.next_rowid());
+        }
+    }
+
+    /// [`RowWriter::complete`] for a row of a statement. A row of a parent table also gets the columns that only its
+    /// partition or child generates, because policies and RETURNING must see them.
+    pub(crate) async fn complete_new(&self, row: &mut [Datum], cx: &mut Cx<'_>) -> Result<()> {
+        self.complete(row, cx);
+        if let Some(tree) = &self.tree
+            && let Some(member) = tree.generating(row)
+        {
+            let stored = Box::pin(cx.waiting(|cx| tree.stored(&member, row, cx))).await?;
+            tree.adopt(&member, stored, row);
+        }
+        Ok(())
+    }
+
+    /// Checks NOT NULL and CHECK constraints.
+    pub fn check(&self, row: &[Datum], checks: &[(String, Expr)], cx: &Cx<'_>) -> Result<()> {
+        let table = self.table();
+        if let Some(ordinal) =
+            self.not_null.iter().find(|i| row[**i].is_null()).filter(|_| self.tree.is_none())
+        {
+            return Err(violation::not_null(table, *ordinal, row, cx));
+        }
+        let has_dimensions = |value: &Datum| value.as_array().is_some_and(|array| !array.inner.is_empty());
+        if !cx.node.version.is_active(Version::PLACEMENT) && row.iter().any(has_dimensions) {
+            cx.node.require_version(Version::PLACEMENT, "an array of several dimensions")?;
+        }
+        let eval = cx.eval();
+        for (name, condition) in checks {
+            if condition.eval(row, &eval)?.as_bool() == Some(false) {
+                return Err(violation::check(table, name, row, cx));
+            }
+        }
+        self.tree.as_ref().map_or_else(|| self.constraint.check(table, row, cx), |tree| tree.check(row, cx))
+    }
+
+    /// The values of an index's expression keys.
+    pub(crate) fn expression_values(
+        index: &IndexLayout,
+        row: &[Datum],
+        eval: &EvalContext<'_>,
+    ) -> Result<Vec<Datum>> {
+        index.exprs.iter().map(|expr| expr.eval(row, eval)).collect()
+    }
+
+    /// The entry of a row in a secondary index, if the row satisfies its predicate.
+    pub fn entry(index: &IndexLayout, row: &[Datum], eval: &EvalContext<'_>) -> Result<Option<Entry>> {
+        if let Some(predicate) = &index.predicate
+            && !predicate.eval_bool(row, eval)?
+        {
+            return Ok(None);
+        }
+        let layout = &index.layout;
+        let wide;
+        let row = if index.exprs.is_empty() {
+            row
+        } else {
+            let mut all = row.to_vec();
+            all.extend(Self::expression_values(index, row, eval)?);
+            wide = all;
+            &wide[..]
+        };
+        let unique = layout.unique_prefix.is_some_and(|prefix| {
+            layout.key[..prefix as usize].iter().all(|k| !row[k.ordinal as usize].is_null())
+        });
+        let key = Key::from(layout.encode_key(row)?);
+        let value = Bytes::from(layout.encode_value(row)?);
+        Ok(Some(Entry { key, value, unique }))
+    }
+
+    /// Inserts rows. Unique keys are checked for all of them at once. The caller has called [`RowWriter::complete`]
+    /// and [`RowWriter::check`] for each row.
+    pub async fn insert(&self, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
+        if let Some(tree) = &self.tree {
+            return Box::pin(tree.insert(rows, cx)).await;
+        }
+        super::changed::require_same_layout(&self.layout.table, cx)?;
+        cx.node.changes.add(self.layout.table.id, rows.len());
+        let mut puts: Vec<(Key, Bytes)> = Vec::with_capacity(rows.len());
+        // The unique keys: the position of the index (`None`: the primary one), of the row, and in `puts`.
+        let mut uniques: Vec<(Option<usize>, usize, usize)> = Vec::with_capacity(rows.len());
+        let (xmin, mut buffer) = (rows.first().and_then(|_| cx.session().stored_xmin()), Vec::new());
+        for (i, row) in rows.iter().enumerate() {
+            if self.hidden_key.is_none() {
+                uniques.push((None, i, puts.len()));
+            }
+            let key = self.layout.row_key(row)?;
+            let mut value = row_value(&self.layout, row, xmin, &mut buffer)?;
+            if xmin.is_some() && cx.txn.reinserts(&key)? {
+                value = catalog::reinserted(&value).into();
+            }
+            puts.push((key, value));
+            for (at, index) in self.layout.secondary.iter().enumerate() {
+                if index.state == IndexState::DeleteOnly {
+                    continue;
+                }
+                let Some(entry) = cx.waiting(|cx| Self::entry(index, row, &cx.eval())).await? else {
+                    continue;
+                };
+                if entry.unique {
+                    uniques.push((Some(at), i, puts.len()));
+                }
+                puts.push((entry.key, entry.value));
+            }
+        }
+        // One index after the other: ascending keys are checked faster.
+        uniques.sort_unstable();
+        let key = |&(.., put): &(Option<usize>, usize, usize)| &puts[put].0;
+        let duplicate = if uniques.is_sorted_by(|a, b| key(a) < key(b)) {
+            None
+        } else {
+            let mut seen: HashSet<&Key> = HashSet::default();
+            seen.reserve(uniques.len());
+            uniques
+                .iter()
+                .filter(|unique| !seen.insert(key(unique)))
+                .map(|&(index, row, _)| (row, index))
+                .min()
+        };
+        uniques.retain(|unique| unique.0.is_some() || self.may_be_taken(key(unique)));
+        if !self.random.is_empty() {
+            uniques.retain(|unique| {
+                !(self.has_random_key(unique.0) && cx.txn.inner().assume_absent(key(unique)))
+            });
+        }
+        if !uniques.is_empty() {
+            let keys: Vec<Key> = uniques.iter().map(|unique| key(unique).clone()).collect();
+            let sources: Vec<KeySource> =
+                uniques.iter().map(|&(index, row, _)| KeySource { row, index }).collect();
+            claims::require_absent(self, &keys, &sources, rows, cx).await?;
+        }
+        if let Some((row, index)) = duplicate {
+            return Err(cx.waiting(|cx| self.unique_violation(rows[row], index, cx)).await?);
+        }
+        if !self.layout.inverted.is_empty() {
+            let changes = rows.iter().map(|row| (None, Some(*row))).collect();
+            super::inverted::write_waiting(&self.layout, changes, cx).await?;
+        }
+        for (key, value) in puts {
+            cx.txn.put(key, value)?;
+        }
+        let is_filling = self.is_filling();
+        let change = if is_filling { RowChange::Copy } else { RowChange::Insert };
+        cx.counters().changed(&self.layout.table, change, rows.len());
+        if unique::is_needed(self.table()) {
+            let rows = rows.iter().map(|row| (None, *row)).collect();
+            super::erased(unique::written(&self.layout, rows, is_filling, cx)).await?;
+        }
+        Ok(())
+    }
+
+    /// The error 23505 for a row and one of its indexes (a position in `layout.secondary`; `None`: the primary index).
+    pub(crate) fn unique_violation(
+        &self,
+        row: &[Datum],
+        index: Option<usize>,
+        cx: &Cx<'_>,
+    ) -> Result<datum::Error> {
+        claims::duplicate(&self.layout, row, index, cx.session())
+    }
+
+    /// Deletes a row and its index entries.
+    pub fn delete(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
+        if let Some(tree) = &self.tree {
+            return tree.delete(row, cx);
+        }
+        cx.node.changes.add(self.layout.table.id, 1);
+        self.delete_entries(row, cx)?;
+        cx.counters().changed(&self.layout.table, RowChange::Delete, 1);
+        Ok(())
+    }
+
+    /// [`RowWriter::delete`] for many rows.
+    pub async fn delete_all(&self, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
+        if self.tree.is_none() && !rows.is_empty() {
+            cx.node.changes.add(self.layout.table.id, rows.len());
+        }
+        for row in rows {
+            cx.waiting(|cx| match &self.tree {
+                Some(tree) => tree.delete(row, cx),
+                None => self.delete_entries(row, cx),
+            })
+            .await?;
+        }
+        if self.tree.is_none() {
+            cx.counters().changed(&self.layout.table, RowChange::Delete, rows.len());
+        }
+        Ok(())
+    }
+
+    fn delete_entries(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
+        super::changed::require_same_layout(&self.layout.table, cx)?;
+        self.check_replica_identity(KeyedChange::Delete, cx)?;
+        let mut keys = vec![self.layout.row_key(row)?];
+        {
+            let eval = cx.eval();
+            for index in &self.layout.secondary {
+                if let Some(entry) = Self::entry(index, row, &eval)? {
+                    keys.push(entry.key);
+                }
+            }
+        }
+        super::inverted::write(&self.layout, std::iter::once((Some(row), None)), cx)?;
+        keys.into_iter().try_for_each(|key| cx.txn.delete(key))
+    }
+
+    /// Updates rows; each pair is an old and a new row. Old keys are deleted before new ones are checked, so that rows
+    /// can swap their keys.
+    pub async fn update(&self, pairs: &[(&[Datum], &[Datum])], cx: &mut Cx<'_>) -> Result<()> {
+        if let Some(tree) = &self.tree {
+            return Box::pin(tree.update(pairs, cx)).await;
+        }
+        super::changed::require_same_layout(&self.layout.table, cx)?;
+        if !pairs.is_empty() {
+            self.check_replica_identity(KeyedChange::Update, cx)?;
+        }
+        cx.node.changes.add(self.layout.table.id, pairs.len());
+        let mut deletes: Vec<Key> = Vec::new();
+        let mut puts: Vec<(Key, Bytes)> = Vec::new();
+        let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();
+        let mut in_place = 0;
+        let (xmin, mut buffer) = (pairs.first().and_then(|_| cx.session().stored_xmin()), Vec::new());
+        {
+            for (i, (old, new)) in pairs.iter().enumerate() {
+                let written = puts.len() + deletes.len();
+                let (old_key, new_key) = (self.layout.row_key(old)?, self.layout.row_key(new)?);
+                if old_key != new_key {
+                    cx.txn.note_moved(&old_key)?;
+                    deletes.push(old_key);
+                    checks.push((new_key.clone(), i, None));
+                }
+                puts.push((new_key, row_value(&self.layout, new, xmin, &mut buffer)?));
+                for (at, index) in self.layout.secondary.iter().enumerate() {
+                    let before = cx.waiting(|cx| Self::entry(index, old, &cx.eval())).await?;
+                    let after = cx.waiting(|cx| Self::entry(index, new, &cx.eval())).await?;
+                    let same_key = match (&before, &after) {
+                        (Some(before), Some(after)) => before.key == after.key,
+                        _ => false,
+                    };
+                    if let Some(before) = &before
+                        && !same_key
+                    {
+                        deletes.push(before.key.clone());
+                    }
+                    let Some(after) = after else { continue };
+                    if index.state == IndexState::DeleteOnly {
+                        continue;
+                    }
+                    if same_key && before.is_some_and(|before| before.value == after.value) {
+                        // A write-only index may not have the entry yet.
+                        if index.state == IndexState::Public {
+                            continue;
+                        }
+                    } else if !same_key && after.unique {
+                        checks.push((after.key.clone(), i, Some(at)));
+                    }
+                    puts.push((after.key, after.value));
+                }
+                in_place +=
+                    usize::from(puts.len() + deletes.len() == written + 1 && self.layout.inverted.is_empty());
+            }
+        }
+        if !self.layout.inverted.is_empty() {
+            let changes = pairs.iter().map(|(old, new)| (Some(*old), Some(*new))).collect();
+            super::inverted::write_waiting(&self.layout, changes, cx).await?;
+        }
+        for key in deletes {
+            cx.txn.delete(key)?;
+        }
+        if !checks.is_empty() {
+            let keys: Vec<Key> = checks.iter().map(|(key, ..)| key.clone()).collect();
+            let sources: Vec<KeySource> =
+                checks.iter().map(|&(_, row, index)| KeySource { row, index }).collect();
+            let rows: Vec<&[Datum]> = pairs.iter().map(|(_, new)| *new).collect();
+            super::erased(claims::require_absent(self, &keys, &sources, &rows, cx)).await?;
+            if checks.len() > 1 {
+                let mut seen: HashSet<&Key> = HashSet::default();
+                if let Some((_, row, index)) = checks.iter().find(|(key, ..)| !seen.insert(key)) {
+                    return Err(cx.waiting(|cx| self.unique_violation(pairs[*row].1, *index, cx)).await?);
+                }
+            }
+        }
+        for (key, value) in puts {
+            cx.txn.put(key, value)?;
+        }
+        cx.counters().changed(&self.layout.table, RowChange::Update(in_place), pairs.len());
+        if unique::is_needed(self.table()) {
+            let rows = pairs.iter().map(|(old, new)| (Some(*old), *new)).collect();
+            super::erased(unique::written(&self.layout, rows, false, cx)).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,80 @@
+//! Reads rows by key. If that prevents conflicts, locks them first ([`exec_state::hot_rows`]) or queues for them
+//! ([`exec_state::rmw_prediction`]).
+
+use std::time::Duration;
+
+use base::Key;
+use bytes::Bytes;
+use datum::Result;
+use datum::error::sqlstate;
+use exec_state::hot_rows::{AccessPath, Guard, GuardPlan, KEYS_MAX};
+use exec_state::planted::{self, Bug};
+use exec_state::remedies::{self, ReadRemedy};
+use proto::{LockOptions, LockStrength, LockWait};
+
+use super::{Cx, dry_run};
+
+/// How long to wait for a lock that no statement requested.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+fn options(strength: LockStrength) -> LockOptions {
+    LockOptions::new(strength, LockWait::Wait(WAIT_MAX)).with_purpose(proto::LockPurpose::Hold)
+}
+
+/// Whether the lock failed, so that the read can continue without it.
+fn is_lock_failure(error: &datum::Error) -> bool {
+    matches!(
+        error.code(),
+        sqlstate::LOCK_NOT_AVAILABLE | sqlstate::DEADLOCK_DETECTED | sqlstate::SERIALIZATION_FAILURE
+    )
+}
+
+/// Reads rows by key. Locks them first if that prevents conflicts.
+pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<Option<Bytes>>> {
+    let node = cx.node;
+    let is_one_of_many = cx.state.reads_in_batches || cx.txn.has_guessed_keys;
+    let may_queue = keys.len() == 1 && !is_one_of_many && !planted::on(Bug::TakeNoTurns);
+    let writes_back = || may_queue && node.contention.rmw_prediction.writes_back(path);
+    let guard = cx.session().guard;
+    if cx.state.dry_run.is_some() {
+        // The real run would ask for its place in the queue, whatever is in memory.
+        let queues = remedies::for_read(guard, GuardPlan::default, writes_back) == ReadRemedy::Queue;
+        return if queues { Err(dry_run::stopped()) } else { cx.txn.get_plain(keys).await };
+    }
+    match guard {
+        Guard::Nothing => return cx.txn.get_plain(keys).await,
+        Guard::Hot => cx.txn.seen.note(path, keys),
+        Guard::All => {}
+    }
+    let hot = || match node.contention.hot_rows.is_cold() || keys.len() > KEYS_MAX {
+        true => GuardPlan::default(),
+        false => node.contention.hot_rows.guard_plan(path, keys, node.env.clock().monotonic()),
+    };
+    let needs_gate = match remedies::for_read(guard, hot, writes_back) {
+        ReadRemedy::None => return cx.txn.get(keys, None).await,
+        ReadRemedy::Queue => return Ok(vec![cx.txn.get_in_turn(&keys[0]).await?]),
+        ReadRemedy::Lock { gate } => gate,
+    };
+    if needs_gate && !cx.txn.seen.has_guarded_table(path) {
+        match cx.txn.lock_guarded(path.gate(), options(LockStrength::Update), &node.env).await {
+            Err(error) if is_lock_failure(&error) => drop(cx.txn.take_conflict()),
+            Err(error) => return Err(error),
+            Ok(()) => node.counters.replays.gates.inc(),
+        }
+    }
+    cx.txn.seen.note_guard(path, keys);
+    let before = cx.txn.read_ts();
+    match cx.txn.get_guarded(keys, options(LockStrength::NoKeyUpdate), &node.env).await {
+        Ok(values) => {
+            node.counters.replays.guards.inc();
+            if cx.txn.read_ts() != before {
+                node.contention.hot_rows.renew(path, keys, node.env.clock().monotonic());
+            }
+            Ok(values)
+        }
+        Err(error) if is_lock_failure(&error) => {
+            cx.txn.take_conflict();
+            cx.txn.get(keys, None).await
+        }
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,326 @@
+//! Lookup joins: for each left row, reads the rows of an index whose first columns equal the join keys.
+//!
+//! Whole primary keys are read for a batch of left rows at once. Other keys are scanned page by page, so one key may
+//! have any number of rows. Their first pages are read ahead, for many left rows at once.
+
+use std::sync::Arc;
+
+use base::map::HashMap;
+use base::{Key, Span};
+use catalog::TableLayout;
+use datum::{Batch, Datum, Result, RowLayout};
+use exec_state::bounds::{Preconditions, key_values};
+use exec_state::counters::ScanTarget;
+use exec_state::pushdown;
+use sql::plan::{JoinKind, Pace, Plan, Scan};
+use sql_eval::Expr;
+use sql_eval::join::ColumnFilter;
+use txn::ScanOptions;
+
+use super::ahead::{Window, is_limited};
+use super::filter::filter_batch;
+use super::key_filters::have_no_effect;
+use super::scan::{self, Fetcher};
+use super::{BATCH_BYTES, BoxOperator, Cx, Next, Operator, batch_bytes, build};
+
+pub(super) struct LookupJoin<'p> {
+    left: BoxOperator<'p>,
+    right: &'p Scan,
+    left_width: usize,
+    kind: JoinKind,
+    keys: &'p [Expr],
+    residual: Option<&'p Expr>,
+    preconditions: Preconditions<'p>,
+    pace: Pace,
+    open: Option<Open>,
+    current: Option<Current>,
+}
+
+/// A batch of left rows.
+struct Current {
+    batch: Batch,
+    /// The key of each row, unless it cannot match.
+    keys: Vec<Option<Vec<Datum>>>,
+    /// The row that is being joined, and whether it has matched.
+    at: usize,
+    matched: bool,
+    /// The rows before this one are ready to be joined, see [`Open::begin`].
+    end: usize,
+}
+
+struct Open {
+    layout: Arc<TableLayout>,
+    source: Source,
+    /// All rows of some keys of the current batch, and their size.
+    found: HashMap<Vec<Datum>, Arc<Batch>>,
+    found_bytes: u64,
+    /// The scan has more rows for the current left row.
+    has_more: bool,
+    window: Window,
+}
+
+enum Source {
+    /// The keys are complete primary keys.
+    Points { fetcher: Fetcher, filter: Option<Expr> },
+    /// It is restarted for each key, and returns at most `limit` rows. Its spans begin with these options.
+    Index { scan: scan::Open, limit: Option<u64>, options: ScanOptions },
+}
+
+impl<'p> LookupJoin<'p> {
+    pub fn new(
+        left: &'p Plan,
+        right: &'p Scan,
+        kind: JoinKind,
+        keys: &'p [Expr],
+        residual: Option<&'p Expr>,
+        pace: Pace,
+    ) -> LookupJoin<'p> {
+        LookupJoin {
+            left: build(left),
+            right,
+            left_width: left.columns.len(),
+            kind,
+            keys,
+            residual,
+            preconditions: Preconditions::of_lookup(
+                keys,
+                right.filter.as_ref(),
+                residual,
+                left.columns.len(),
+            ),
+            pace,
+            open: None,
+            current: None,
+        }
+    }
+
+    fn open(&self, cx: &Cx<'_>) -> Result<Open> {
+        let layout = cx.layout(&self.right.table)?;
+        let filter =
+            self.right.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
+        let primary = catalog::layout::is_primary_index(&self.right.table, self.right.index);
+        let is_by_value = !layout.primary.key.iter().any(|column| column.is_nondeterministic());
+        let source = if primary && is_by_value && self.keys.len() == layout.primary.key.len() {
+            // Rows are matched by their primary keys, so these are needed even if they are not in the output.
+            let needed: Vec<usize> = self.right.output.iter().chain(&layout.key_ordinals).copied().collect();
+            Source::Points { fetcher: Fetcher::new(&layout, &needed, filter.as_ref(), None), filter }
+        } else {
+            let mut scan = scan::Open::of_index(
+                self.right,
+                layout.clone(),
+                self.right.index,
+                filter,
+                None,
+                false,
+                cx.node,
+            )?;
+            let one_decides = self.is_semi() && self.residual.is_none();
+            let limit = one_decides.then_some(1);
+            scan.restart(Vec::new(), limit, limit.unwrap_or(0));
+            Source::Index { options: scan.options(), scan, limit }
+        };
+        Ok(Open {
+            layout,
+            source,
+            found: HashMap::default(),
+            found_bytes: 0,
+            has_more: false,
+            window: Window::default(),
+        })
+    }
+}
+
+impl Open {
+    /// Begins with left rows. Returns how many of them are ready to be joined: all, unless the right rows are wide.
+    async fn begin(&mut self, plan: &Scan, keys: &[Option<Vec<Datum>>], cx: &mut Cx<'_>) -> Result<usize> {
+        self.found.clear();
+        self.found_bytes = 0;
+        if cx.state.substitutes.as_ref().is_some_and(|substitutes| substitutes.replace(plan)) {
+            self.found = Box::pin(super::recheck::looked_up(plan, keys, cx)).await?;
+            return Ok(keys.len());
+        }
+        let Source::Points { fetcher, filter } = &mut self.source else { return Ok(keys.len()) };
+        let (mut rows, count) = loop {
+            let count = fetcher.part.of(keys.len());
+            let mut wanted = keys[..count]
+                .iter()
+                .flatten()
+                .map(|key| self.layout.key_of(key))
+                .collect::<Result<Vec<_>>>()?;
+            wanted.sort_unstable();
+            wanted.dedup();
+            if let Some(rows) = fetcher.fetch(&wanted, cx).await? {
+                cx.counters().scanned(ScanTarget::lookup(plan), wanted.len() as u64, rows.len() as u64);
+                break (rows, count);
+            }
+        };
+        if let Some(filter) = filter {
+            rows = filter_batch(rows, filter, cx).await?;
+        }
+        for row in rows.rows() {
+            let mut one = Batch::with_capacity(plan.output.len(), 1);
+            one.push(plan.output.iter().map(|o| row[*o].clone()));
+            self.found
+                .insert(self.layout.key_ordinals.iter().map(|o| row[*o].clone()).collect(), Arc::new(one));
+        }
+        Ok(count)
+    }
+
+    /// The first rows of a key, or with [`Open::has_more`] its next ones. `later` are the keys of the next left rows.
+    async fn rows(
+        &mut self,
+        plan: &Scan,
+        key: &[Datum],
+        later: &[Option<Vec<Datum>>],
+        cx: &mut Cx<'_>,
+    ) -> Result<Option<Arc<Batch>>> {
+        let (is_first, known) = (!self.has_more, self.found.get(key));
+        let (Source::Index { scan, limit, options }, None) = (&mut self.source, known) else {
+            return Ok(known.cloned());
+        };
+        if is_first {
+            let index = self.layout.row_layout(plan.index)?;
+            let spans = spans_of(index, key)?;
+            if !later.is_empty() && want_scans(&spans, options, cx) {
+                let count = self.window.miss(later.len() + 1, cx.state.rows_wanted);
+                for key in later[..count - 1].iter().flatten() {
+                    if !self.found.contains_key(key) {
+                        want_scans(&spans_of(index, key).unwrap_or_default(), options, cx);
+                    }
+                }
+                cx.state.reads_in_batches = true;
+                cx.txn.read_ahead().await;
+            }
+            scan.restart(spans, *limit, limit.unwrap_or(0));
+        }
+        let rows = Arc::new(scan.next(cx).await?.unwrap_or_default());
+        self.has_more = !rows.is_empty() && !scan.is_finished();
+        if is_first && !self.has_more && self.found_bytes < BATCH_BYTES.get() as u64 {
+            self.found_bytes += batch_bytes(&rows);
+            self.found.insert(key.to_vec(), rows.clone());
+        }
+        Ok(Some(rows))
+    }
+}
+
+/// The spans of an index that have the entries with these first columns.
+fn spans_of(index: &RowLayout, key: &[Datum]) -> Result<Vec<Span>> {
+    Ok(index.key_prefixes(key)?.into_iter().map(|prefix| Span::prefix(Key::from(prefix))).collect())
+}
+
+/// Adds the first pages of these spans to the next read ahead. Returns whether any is not in memory.
+fn want_scans(spans: &[Span], options: &ScanOptions, cx: &mut Cx<'_>) -> bool {
+    let mut is_wanted = false;
+    for span in spans {
+        is_wanted |= cx.txn.want_scan(span, options);
+    }
+    is_wanted
+}
+
+impl LookupJoin<'_> {
+    fn is_semi(&self) -> bool {
+        matches!(self.kind, JoinKind::Semi | JoinKind::Anti)
+    }
+
+    /// The next batch of left rows.
+    async fn read_left(&mut self, open: &mut Open, cx: &mut Cx<'_>) -> Result<Option<Current>> {
+        let Some(batch) = self.left.next(cx).await? else { return Ok(None) };
+        let (index, exprs) = (open.layout.row_layout(self.right.index)?, self.keys);
+        let (mut keys, preconditions) = (vec![None; batch.len()], &self.preconditions);
+        for (row, key) in batch.rows().zip(&mut keys) {
+            *key = cx.waiting(|cx| key_values(index, exprs, preconditions, row, &cx.eval())).await?;
+        }
+        Ok(Some(Current { batch, keys, at: 0, matched: false, end: 0 }))
+    }
+
+    /// Joins left rows until the batch ends or the output is full.
+    async fn join(&mut self, open: &mut Open, current: &mut Current, cx: &mut Cx<'_>) -> Result<Batch> {
+        let (semi, residual, right_width) = (self.is_semi(), self.residual, self.right.output.len());
+        let mut out = Batch::new(self.left_width + if semi { 0 } else { right_width });
+        let mut pair = Vec::with_capacity(self.left_width + right_width);
+        if current.at == current.end {
+            current.end += open.begin(self.right, &current.keys[current.at..], cx).await?;
+        }
+        // Rows that are read by whole keys are in memory already.
+        let is_scanned = matches!(open.source, Source::Index { .. });
+        let mut scanned_bytes = 0;
+        while current.at < current.end
+            && out.len() < cx.batch_rows(self.pace)
+            && scanned_bytes < BATCH_BYTES.get() as u64
+        {
+            let left = current.batch.row(current.at);
+            let rows = match &current.keys[current.at] {
+                Some(key) => open.rows(self.right, key, &current.keys[current.at + 1..], cx).await?,
+                None => None,
+            };
+            scanned_bytes += rows.as_deref().filter(|_| is_scanned).map_or(0, batch_bytes);
+            for right in rows.iter().flat_map(|rows| rows.rows()) {
+                pair.clear();
+                pair.extend_from_slice(left);
+                pair.extend_from_slice(right);
+                if let Some(residual) = residual
+                    && !cx.waiting(|cx| residual.eval_bool(&pair, &cx.eval())).await?
+                {
+                    continue;
+                }
+                current.matched = true;
+                if semi {
+                    open.has_more = false;
+                    break;
+                }
+                out.push(pair.drain(..));
+            }
+            cx.yield_point().await?;
+            if open.has_more {
+                continue;
+            }
+            match (self.kind, std::mem::take(&mut current.matched)) {
+                (JoinKind::Left, false) => {
+                    out.push(left.iter().cloned().chain(std::iter::repeat_n(Datum::Null, right_width)));
+                }
+                (JoinKind::Semi, true) | (JoinKind::Anti, false) => out.push_row(left),
+                _ => {}
+            }
+            current.at += 1;
+            // The reader may have enough rows before the next window is read.
+            let pauses = open.window.is_ending() && is_limited(cx) && !out.is_empty();
+            open.window.advance();
+            if pauses {
+                break;
+            }
+        }
+        Ok(out)
+    }
+}
+
+impl Operator for LookupJoin<'_> {
+    fn add_key_filter(&mut self, filter: ColumnFilter) {
+        let exprs = self.keys.iter().chain(self.residual).chain(&self.right.filter);
+        if filter.column < self.left_width && have_no_effect(exprs) {
+            self.left.add_key_filter(filter);
+        }
+    }
+
+    fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
+        Box::pin(async move {
+            let mut open = match self.open.take() {
+                Some(open) => open,
+                None => self.open(cx)?,
+            };
+            let out = loop {
+                let current = match self.current.take() {
+                    Some(current) if current.at < current.batch.len() => Some(current),
+                    _ => self.read_left(&mut open, cx).await?,
+                };
+                let Some(mut current) = current else { break None };
+                let out = self.join(&mut open, &mut current, cx).await?;
+                self.current = Some(current);
+                if !out.is_empty() {
+                    break Some(out);
+                }
+            };
+            self.open = Some(open);
+            Ok(out)
+        })
+    }
+}

@@ -1,0 +1,27 @@
+//! A statement that changes most of a large table locks the table instead of each row.
+
+use std::time::Duration;
+
+use base::version::Version;
+use catalog::DescriptorId;
+use datum::Result;
+use exec_state::table_locks::{Fence, Locker, Mode, Wait};
+
+use super::Cx;
+
+/// How long a statement that holds row locks waits for the open writers of a table. Some of them may wait for it.
+pub const SHORT_DRAIN: Duration = Duration::from_millis(100);
+
+impl Cx<'_> {
+    /// Keeps new writers out of a table until the transaction ends, and moves the snapshot behind those that have ended.
+    /// Returns `false` if the cluster has no table locks yet.
+    pub(crate) async fn lock_instead_of_rows(&mut self, table: DescriptorId) -> Result<bool> {
+        if !self.node.version.is_active(Version::RELEASE_0_3) {
+            return Ok(false);
+        }
+        let shared = self.state.session.shared.clone();
+        let mut locker = Locker { node: self.node, shared: &shared, tx: self.txn.tx() };
+        locker.lock(&[(table, Mode::Exclusive)], Wait::Drain(SHORT_DRAIN), Fence::Never).await?;
+        Ok(true)
+    }
+}

@@ -1,0 +1,208 @@
+//! [`Pages`]: runs the program of a [`Pipeline`], and gives its counts to EXPLAIN ANALYZE.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::Span;
+use base::memory::Reservation;
+use datum::{Batch, Result};
+use exec_state::counters::ScanTarget;
+use exec_state::error::corrupt;
+use proto::ScanRows;
+use sql_eval::Program;
+use sql_eval::program::{JoinCounts, Joins, Output};
+use txn::{ScanOptions, ScanStream};
+
+use super::heavy::{GatewayRun, is_near};
+use super::{Pipeline, is_serial};
+use crate::ahead::{Window, want_spans};
+use crate::context::Stopwatch;
+use crate::partitions::Budget;
+use crate::{BATCH_ROWS, Cx, Next, Operator, batch_bytes};
+
+/// A page has the size of work_mem, within these limits. Only a large one can be the work of several threads.
+const PAGE_BYTES: (u64, u64) = (64 << 10, 4 << 20);
+
+base::threshold! {
+    /// The fewest stored rows in the first page of a join below a LIMIT. Some of them find no match.
+    FIRST_ROWS_MIN: u64 = 64, Count "pushdown.first_page_rows", drawn 1..=8;
+}
+
+pub(super) struct Pages {
+    options: ScanOptions,
+    spans: std::vec::IntoIter<Span>,
+    stream: Option<ScanStream>,
+    /// For how many spans it reads ahead.
+    window: Window,
+    /// Another node leads one of its ranges.
+    is_far: bool,
+    /// The requests have a program that must not go to another node.
+    is_heavy: bool,
+    /// Has that program instead, once a range has turned out to be far.
+    at_gateway: Option<GatewayRun>,
+    /// What is left of the last page.
+    batches: std::vec::IntoIter<Batch>,
+    target: ScanTarget,
+    /// See [`Pipeline::nodes`] and [`Pipeline::scan`].
+    nodes: Vec<(usize, usize)>,
+    scan: usize,
+    is_counted: bool,
+    has_begun: bool,
+    /// The memory of the tables. `None` at the end.
+    budgets: Option<Vec<Budget>>,
+    page_memory: Reservation,
+}
+
+impl Pages {
+    pub fn new(pipeline: Pipeline, output: Output, wanted: u64, cx: &Cx<'_>) -> Pages {
+        let Pipeline { layout, mut spans, reverse, filter, key_filters, steps, .. } = pipeline;
+        let is_counted = cx.state.profile.is_some();
+        let output = match is_counted || !key_filters.is_empty() || !steps.is_empty() {
+            true => Output::Joined(Arc::new(Joins { key_filters, steps, output, is_counted })),
+            false => output,
+        };
+        if reverse {
+            spans.reverse();
+        }
+        let page_bytes = cx.state.work_mem.clamp(PAGE_BYTES.0, PAGE_BYTES.1);
+        let has_room = cx.state.memory.reserve(page_bytes).is_ok();
+        let few = (wanted <= BATCH_ROWS.get() as u64).then_some(wanted.max(FIRST_ROWS_MIN.get()));
+        let options = ScanOptions {
+            reverse,
+            // A leaseholder reads with one thread under any row limit.
+            row_limit: if is_serial(cx) { u64::MAX } else { 0 },
+            byte_limit: if has_room { page_bytes } else { PAGE_BYTES.0 },
+            first_rows: pipeline.first_rows.or(few).unwrap_or(0),
+            program: Some(Arc::new(Program { layout, filter, output })),
+            plain: true,
+            ..ScanOptions::default()
+        };
+        Pages {
+            options,
+            spans: spans.into_iter(),
+            stream: None,
+            window: Window::default(),
+            is_far: pipeline.is_far,
+            is_heavy: pipeline.is_heavy,
+            at_gateway: None,
+            batches: Vec::new().into_iter(),
+            target: pipeline.target,
+            nodes: pipeline.nodes,
+            scan: pipeline.scan,
+            is_counted,
+            has_begun: false,
+            budgets: Some(pipeline.budgets),
+            page_memory: cx.state.memory.reservation(),
+        }
+    }
+
+    /// Further scans ask for stored rows, in pages of the usual size.
+    fn move_to_gateway(&mut self) {
+        self.at_gateway = self.options.program.take().map(GatewayRun::new);
+        (self.is_heavy, self.options.byte_limit) = (false, 0);
+    }
+
+    /// The next page, which may be empty.
+    async fn fetch(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        if !self.has_begun {
+            cx.counters().scanned(self.target, u64::from(self.spans.len() > 0), 0);
+        }
+        loop {
+            if let Some(run) = &mut self.at_gateway
+                && let Some(page) = run.next_output()?
+            {
+                return Ok(Some(page));
+            }
+            if self.stream.is_none() {
+                let Some(span) = self.spans.next() else { return Ok(None) };
+                if self.is_heavy && cx.state.dry_run.is_none() && !Box::pin(is_near(&span, cx)).await? {
+                    self.move_to_gateway();
+                }
+                // At this node a batch saves nothing. It has one thread, and the transaction would encode the tables.
+                if (self.is_far || cx.state.dry_run.is_some())
+                    && !self.is_heavy
+                    && want_spans(&mut self.window, &span, self.spans.as_slice(), &self.options, cx)
+                {
+                    cx.txn.read_ahead().await;
+                }
+                self.stream = Some(cx.txn.scan(span, self.options.clone()));
+            }
+            // A lease may have moved since the last page.
+            if self.is_heavy
+                && let Some(left) = self.stream.as_ref().and_then(ScanStream::remaining).cloned()
+                && cx.txn.is_far(&left.start, &left.end)
+            {
+                self.move_to_gateway();
+                self.stream = Some(cx.txn.scan(left, self.options.clone()));
+            }
+            let Some(stream) = self.stream.as_mut() else { return Ok(None) };
+            match cx.txn.next_page(stream).await? {
+                Some(ScanRows::Program(page)) => {
+                    cx.counters().scanned(self.target, 0, stream.last_examined());
+                    return Ok(Some(page));
+                }
+                Some(ScanRows::Raw(rows)) => {
+                    let Some(run) = &mut self.at_gateway else {
+                        return Err(corrupt("a scan with a program returned raw rows"));
+                    };
+                    cx.counters().scanned(self.target, 0, stream.last_examined());
+                    run.set_page(rows);
+                }
+                None => self.stream = None,
+            }
+        }
+    }
+
+    /// The same for EXPLAIN ANALYZE.
+    async fn fetch_counted(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        let stopwatch = Stopwatch::start(cx);
+        let page = self.fetch(cx).await?;
+        let took = stopwatch.stop(self.scan, cx);
+        let Some(page) = page else {
+            self.note(&JoinCounts::default(), took, cx);
+            return Ok(None);
+        };
+        let (rows, counts) = JoinCounts::take_from(page)?;
+        self.note(&counts, took, cx);
+        Ok(Some(rows))
+    }
+
+    /// The nodes of a program run together, so each has the time of all.
+    fn note(&self, counts: &JoinCounts, took: Duration, cx: &mut Cx<'_>) {
+        let Some(profiles) = &mut cx.state.profile else { return };
+        profiles.entry(self.scan).or_default().removed_by_keys += counts.removed;
+        for &(node, steps) in &self.nodes {
+            let rows = counts.rows.get(steps).copied().unwrap_or(0);
+            profiles.entry(node).or_default().add_call(rows, took, !self.has_begun);
+        }
+    }
+}
+
+impl Operator for Pages {
+    fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
+        Box::pin(async move {
+            loop {
+                cx.yield_point().await?;
+                if let Some(batch) = self.batches.next() {
+                    return Ok(Some(batch));
+                }
+                self.page_memory.clear();
+                if self.budgets.is_none() {
+                    return Ok(None);
+                }
+                let page = match self.is_counted {
+                    true => Box::pin(self.fetch_counted(cx)).await?,
+                    false => self.fetch(cx).await?,
+                };
+                self.has_begun = true;
+                let Some(page) = page else {
+                    (self.options.program, self.at_gateway, self.budgets) = (None, None, None);
+                    return Ok(None);
+                };
+                // The page exists already, and is soon gone. Failing the statement for it would help nobody.
+                let _ = self.page_memory.grow(batch_bytes(&page));
+                self.batches = page.into_pieces(BATCH_ROWS.get()).into_iter();
+            }
+        })
+    }
+}

@@ -1,0 +1,112 @@
+//! [`Substitutes`]: during a recheck, the scans of the locked table return only the newest versions of changed rows.
+
+use std::sync::Arc;
+
+use base::Key;
+use base::map::HashMap;
+use bytes::Bytes;
+use datum::{Batch, Datum, Result};
+use exec_state::{bounds, pushdown};
+use sql::plan::Scan;
+use sql_eval::Expr;
+
+use crate::dml::RowWriter;
+use crate::filter::filter_batch;
+use crate::{Cx, eval_rows};
+
+/// The newest versions of changed rows, and the scans that return them in place of their tables.
+pub struct Substitutes {
+    scans: Vec<usize>,
+    rows: Vec<(Key, Bytes)>,
+}
+
+impl Substitutes {
+    pub(super) fn new(scans: &[&Scan], rows: Vec<(Key, Bytes)>) -> Substitutes {
+        Substitutes { scans: scans.iter().copied().map(address).collect(), rows }
+    }
+
+    pub fn replace(&self, scan: &Scan) -> bool {
+        self.scans.contains(&address(scan))
+    }
+}
+
+fn address(scan: &Scan) -> usize {
+    std::ptr::from_ref(scan) as usize
+}
+
+/// What a scan returns of the [`Substitutes`]: those of its table that lie within its bounds, and pass its filter.
+pub(crate) async fn substituted(plan: &Scan, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+    let layout = cx.layout(&plan.table)?;
+    let filter = plan.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
+    let mut entries = entries(plan, cx).await?;
+    if !layout.inverted.iter().any(|index| index.id == plan.index) {
+        let index = layout.row_layout(plan.index)?;
+        let spans = cx.waiting(|cx| bounds::spans(index, &plan.bounds, filter.as_ref(), &cx.eval())).await?;
+        entries.retain(|(key, _)| spans.iter().any(|span| span.contains(key.as_bytes())));
+    }
+    let mut rows = Batch::with_capacity(plan.table.columns.len(), entries.len());
+    for (_, row) in entries {
+        rows.push(row);
+    }
+    Ok(Some(output(plan, filter.as_ref(), rows, cx).await?).filter(|rows| !rows.is_empty()))
+}
+
+/// What a lookup join finds among the [`Substitutes`] for each of these keys.
+pub(crate) async fn looked_up(
+    plan: &Scan,
+    keys: &[Option<Vec<Datum>>],
+    cx: &mut Cx<'_>,
+) -> Result<HashMap<Vec<Datum>, Arc<Batch>>> {
+    let layout = cx.layout(&plan.table)?;
+    let filter = plan.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
+    let mut entries = entries(plan, cx).await?;
+    entries.sort_by(|a, b| a.0.cmp(&b.0));
+    let mut found: HashMap<Vec<Datum>, Arc<Batch>> = HashMap::default();
+    for values in keys {
+        let Some(values) = values else { continue };
+        let mut rows = Batch::new(plan.table.columns.len());
+        for prefix in layout.row_layout(plan.index)?.key_prefixes(values)? {
+            let first = entries.partition_point(|(key, _)| key.as_bytes() < prefix.as_slice());
+            for (_, row) in entries[first..].iter().take_while(|(key, _)| key.as_bytes().starts_with(&prefix))
+            {
+                rows.push_row(row);
+            }
+        }
+        found.insert(values.clone(), Arc::new(output(plan, filter.as_ref(), rows, cx).await?));
+    }
+    Ok(found)
+}
+
+/// The substitutes that are in the index of a scan, each with its key there. For an inverted index that is the key of
+/// the row.
+async fn entries(plan: &Scan, cx: &mut Cx<'_>) -> Result<Vec<(Key, Vec<Datum>)>> {
+    let layout = cx.layout(&plan.table)?;
+    let inverted = layout.inverted.iter().find(|index| index.id == plan.index);
+    let index = layout.index(plan.index).filter(|_| inverted.is_none());
+    let all = cx.state.substitutes.iter().flat_map(|substitutes| &substitutes.rows);
+    let own: Vec<_> =
+        all.filter(|(key, _)| key.as_bytes().starts_with(&layout.primary.prefix)).cloned().collect();
+    let decoder = layout.primary.decoder(None);
+    let mut entries = Vec::with_capacity(own.len());
+    for (key, value) in own {
+        let mut row = Vec::with_capacity(plan.table.columns.len());
+        decoder.decode(key.as_bytes(), &value, &mut row)?;
+        let entry =
+            eval_rows(cx, |eval| match (index, inverted.and_then(|index| index.predicate.as_ref())) {
+                (Some(index), _) => Ok(RowWriter::entry(index, &row, eval)?.map(|entry| entry.key)),
+                (None, Some(predicate)) => Ok(predicate.eval_bool(&row, eval)?.then(|| key.clone())),
+                (None, None) => Ok(Some(key.clone())),
+            })
+            .await?;
+        entries.extend(entry.map(|entry| (entry, row)));
+    }
+    Ok(entries)
+}
+
+/// Applies the filter and the projection of a scan to whole rows.
+async fn output(plan: &Scan, filter: Option<&Expr>, mut rows: Batch, cx: &mut Cx<'_>) -> Result<Batch> {
+    if let Some(filter) = filter {
+        rows = filter_batch(rows, filter, cx).await?;
+    }
+    Ok(rows.pick(&plan.output))
+}

@@ -1,0 +1,104 @@
+//! [`Running`]: a running query. It owns its plan, and the operators that borrow the plan.
+
+use std::sync::Arc;
+
+use datum::{Batch, Result};
+use sql::plan::Query;
+
+use super::{BoxOperator, Cx, ahead, build};
+
+/// A running query.
+pub struct Running {
+    // Declared before `query`, so that it is dropped first.
+    root: Option<BoxOperator<'static>>,
+    query: Arc<Query>,
+    begun: bool,
+}
+
+impl Running {
+    /// Prepares a query. Nothing is read before the first [`Running::next`].
+    pub fn new(query: Arc<Query>) -> Running {
+        Running { root: None, query, begun: false }
+    }
+
+    pub fn has_begun(&self) -> bool {
+        self.begun
+    }
+
+    /// Whether the query writes or locks.
+    pub fn writes(&self) -> bool {
+        self.query.writes
+    }
+
+    /// The query begins again at the next call.
+    pub fn rewind(&mut self) {
+        (self.root, self.begun) = (None, false);
+    }
+
+    /// The next rows, or `None` at the end.
+    pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        let session = &cx.state.session;
+        let may_write = self.query.writes || session.catalog.snapshot.has_routines();
+        let scope =
+            if may_write { cx.txn.begin_checks(|| session.shared.routines.call_stack.depth()) } else { None };
+        // A caller that takes all rows counts down from the greatest number.
+        cx.state.is_fetched_in_parts = cx.state.rows_wanted < u64::MAX / 2;
+        let out = self.advance(cx).await;
+        if let Some(scope) = scope {
+            let failure = out.as_ref().err().cloned();
+            cx.txn.end_checks(scope, failure).await?;
+        }
+        out
+    }
+
+    async fn advance(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        if !self.begun {
+            self.begun = true;
+            self.begin(cx).await?;
+        }
+        let Some(root) = &mut self.root else { return Ok(None) };
+        let out = root.next(cx).await?;
+        if out.is_none() {
+            self.root = None;
+            cx.state.ctes.clear();
+            cx.state.subquery_rows.clear();
+            if self.query.writes {
+                Box::pin(crate::dml::foreign_keys::finish(cx)).await?;
+            }
+        }
+        Ok(out)
+    }
+
+    async fn begin(&mut self, cx: &mut Cx<'_>) -> Result<()> {
+        let registers = self.query.registers as usize;
+        if cx.state.registers.len() < registers {
+            cx.state.registers.resize(registers, datum::Datum::Null);
+        }
+        cx.state.subquery_rows.clear();
+        let query = self.query.clone();
+        cx.session().check_query_is_allowed(&query)?;
+        if cx.session().catalog.snapshot.has_routines() {
+            cx.state.calls.is_one_by_one =
+                super::one_by_one::is_needed(&query, &cx.session().catalog.snapshot);
+            cx.state.calls.query = Some(query.clone());
+        }
+        if query.writes && !query.ctes.is_empty() {
+            cx.state.triggers.written = Some(Default::default());
+            cx.state.triggers.with_gives_way = crate::dml::changed::gives_way(&query);
+        }
+        if let Some(sources) = ahead::far_sources(&query, cx) {
+            Box::pin(ahead::begin_together(sources, cx)).await;
+        }
+        if !query.ctes.is_empty() {
+            Box::pin(super::cte::begin(&query, cx)).await?;
+        }
+        // Rows that data-modifying CTEs have changed do not count for the statement.
+        cx.state.affected = 0;
+        let root = build(&self.query.root);
+        // SAFETY: `root` borrows only from `*self.query`, which `Arc` keeps at one address, unchanged, as long as
+        // `self.query` lives; and `self.root` is dropped before `self.query` (order of the fields), is never handed
+        // out, and `self.query` is never replaced.
+        self.root = Some(unsafe { std::mem::transmute::<BoxOperator<'_>, BoxOperator<'static>>(root) });
+        Ok(())
+    }
+}

@@ -1,0 +1,45 @@
+//! Connects advisory locks to the catalog, the errors and the sessions of this node.
+
+use std::collections::BTreeSet;
+
+use advisory_locks::{Host, SessionHandle};
+use datum::{Error, Result};
+use proto::BoxFuture;
+use txn::Transaction;
+
+use crate::cancel::{CancelHandle, Reason};
+use crate::error::{from_txn, lock_timeout};
+use crate::kv::Txn;
+use crate::stored_catalog;
+
+pub(crate) struct AdvisoryHost;
+
+impl Host for AdvisoryHost {
+    fn sql_error(&self, error: &txn::Error) -> Error {
+        from_txn(error)
+    }
+
+    fn lock_timeout(&self) -> Error {
+        lock_timeout()
+    }
+
+    fn raise_catalog_version(&self, txn: Transaction) -> BoxFuture<'_, Result<Transaction>> {
+        Box::pin(async move {
+            let mut txn = Txn::new(txn);
+            txn.begin_statement()?;
+            let version = stored_catalog::lock_version(&mut txn).await?;
+            stored_catalog::publish(&mut txn, version, &BTreeSet::new())?;
+            Ok(txn.into_inner())
+        })
+    }
+}
+
+impl SessionHandle for CancelHandle {
+    fn end_for_lost_locks(&self) {
+        self.terminate(Reason::AdvisoryLocksLost);
+    }
+
+    fn check_alive(&self) -> Result<()> {
+        self.end_error().map_or(Ok(()), Err)
+    }
+}

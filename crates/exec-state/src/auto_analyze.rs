@@ -1,0 +1,187 @@
+//! ANALYZE in the background, for tables of which many rows have changed.
+//!
+//! Each node counts the rows that its sessions write. The results are not a version of the catalog, because that would
+//! conflict with the DDL of users. They have keys of their own, which all nodes read once in each round. The optimiser
+//! uses whichever statistics are newer: these, or those of the statement ANALYZE.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use base::Key;
+use base::map::HashMap;
+use base::version::Version;
+use catalog::{DescriptorId, RelationKind, SessionCatalog, Snapshot, TableLayout, encoding, keys};
+use datum::Result;
+use parking_lot::RwLock;
+use proto::{BoxFuture, ScanRows};
+use txn::{ScanOptions, TxnOptions};
+
+use crate::counters::Analysis;
+use crate::error::{corrupt, from_txn, out_of_memory};
+use crate::node::Node;
+use crate::sample::Sample;
+
+base::threshold! {
+    /// Whether tables are analyzed in the background after many of their rows have changed.
+    IS_ENABLED: bool = true, Switch "sql.stats.automatic_collection.enabled", settable false..=true;
+}
+
+/// The pause between two rounds.
+const ROUND: Duration = Duration::from_secs(60);
+/// A table is analyzed when this many rows and this part of its rows have changed.
+const CHANGED_MIN: (f64, f64) = (500.0, 0.1);
+/// A smaller table gets no first statistics. They would lead to scans of the whole table, and these conflict with all
+/// writes to it.
+const ROWS_MIN: f64 = 1000.0;
+/// After each page, a scan pauses this many times as long as the page took.
+const PAUSE_FACTOR: u32 = 9;
+const PAGE_BYTES: u64 = 256 << 10;
+
+/// The rows that the sessions of this node have written since each table was analyzed, including rolled back ones.
+#[derive(Default)]
+pub struct Changes(RwLock<HashMap<DescriptorId, AtomicU64>>);
+
+impl Changes {
+    pub fn add(&self, table: DescriptorId, rows: usize) {
+        let added = self.0.read().get(&table).map(|count| count.fetch_add(rows as u64, Ordering::Relaxed));
+        if added.is_none() {
+            *self.0.write().entry(table).or_default().get_mut() += rows as u64;
+        }
+    }
+
+    /// The table has been analyzed.
+    pub fn reset(&self, table: DescriptorId) {
+        self.0.write().remove(&table);
+    }
+
+    /// The tables that are due. Their counts begin again.
+    fn take_due(&self, catalog: &Snapshot) -> Vec<DescriptorId> {
+        let mut due = Vec::new();
+        self.0.write().retain(|id, count| {
+            let rows = catalog.statistics(*id).map_or(0.0, |known| known.rows);
+            let is_due = *count.get_mut() as f64 >= CHANGED_MIN.0 + CHANGED_MIN.1 * rows;
+            due.extend(is_due.then_some(*id));
+            !is_due && catalog.table_by_id(*id).is_some()
+        });
+        due.sort();
+        due
+    }
+}
+
+impl Node {
+    /// Analyzes tables and reads the results of other nodes, in an endless loop. The owner of the node runs it as a task.
+    pub fn analyze_in_background(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            loop {
+                tokio::time::sleep(ROUND).await;
+                if let Err(error) = self.analyze_changed_tables().await {
+                    tracing::debug!(code = error.code(), "cannot update the statistics of tables now");
+                }
+            }
+        })
+    }
+
+    /// One round of [`Node::analyze_in_background`].
+    ///
+    /// # Errors
+    /// If the catalog or the statistics cannot be read.
+    pub fn analyze_changed_tables(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            if !self.version.is_active(Version::PLACEMENT) {
+                return Ok(());
+            }
+            self.read_statistics().await?;
+            if !IS_ENABLED.get() {
+                return Ok(());
+            }
+            for id in self.changes.take_due(&self.catalog.latest()) {
+                if let Err(error) = self.analyze_table(id).await {
+                    tracing::info!(
+                        table = id.0,
+                        code = error.code(),
+                        "cannot analyze a table in the background"
+                    );
+                }
+            }
+            Ok(())
+        })
+    }
+
+    async fn analyze_table(&self, id: DescriptorId) -> Result<()> {
+        let taken = self.env.clock().wall();
+        let (mut txn, snapshot) = self.read_now().await?;
+        let Some(table) = snapshot.table_by_id(id).cloned() else { return Ok(()) };
+        let is_temporary =
+            snapshot.schema_by_id(table.schema).is_none_or(|schema| schema.temporary.is_some());
+        let is_off = table.option("autovacuum_enabled").and_then(catalog::option_flag) == Some(false);
+        if table.kind != RelationKind::Table || is_temporary || is_off {
+            return Ok(());
+        }
+        let counted = self.cluster_counters(table.database.0).await.found;
+        let is_first = snapshot.statistics(id).is_none();
+        let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
+        let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
+        let (decoder, mut sample) = (layout.primary.decoder(None), Sample::new(table.columns.len()));
+        let mut memory = self.memory.reservation();
+        let options = ScanOptions { byte_limit: PAGE_BYTES, untracked: true, ..ScanOptions::default() };
+        let mut scan = txn.scan(keys::index_span(table.storage_id, table.indexes[0].id), options);
+        let mut begun = tokio::time::Instant::now();
+        while let Some(page) = txn.next_page(&mut scan).await? {
+            let ScanRows::Raw(page) = page else { return Err(corrupt("a scan returned rows of a program")) };
+            for (key, value) in page {
+                let mut row = Vec::with_capacity(decoder.width());
+                if decoder.decode(key.as_bytes(), &value, &mut row).is_ok() && sample.add(&row) {
+                    memory.grow(Sample::bytes_of(&row)).map_err(out_of_memory)?;
+                }
+            }
+            tokio::time::sleep((begun.elapsed() * PAUSE_FACTOR).min(Duration::from_secs(1))).await;
+            begun = tokio::time::Instant::now();
+        }
+        let statistics = sample.statistics(&table, taken);
+        if is_first && statistics.rows < ROWS_MIN {
+            return Ok(());
+        }
+        let [time, values] = keys::background_statistics(id);
+        let bytes = encoding::encode_statistics(&statistics)?;
+        self.write(vec![(time, Some(keys::encode_u64(taken))), (values, Some(bytes))]).await?;
+        self.note_analysis(&table, Analysis::Background, statistics.rows, &counted);
+        self.catalog.add_statistics(id, Arc::new(statistics));
+        Ok(())
+    }
+
+    /// Reads the statistics that are newer than the known ones, and deletes those of dropped tables.
+    async fn read_statistics(&self) -> Result<()> {
+        let (mut txn, snapshot) = self.read_now().await?;
+        self.catalog.forget_dropped_statistics();
+        for (key, time) in txn.scan_now(keys::background_statistics_times()).await? {
+            let id = keys::statistics_table(&key).ok_or_else(|| corrupt("statistics have an invalid key"))?;
+            let [time_key, values] = keys::background_statistics(id);
+            let known = self.catalog.latest().statistics(id).map_or(0, |known| known.taken);
+            if snapshot.table_by_id(id).is_none() {
+                self.write(vec![(time_key, None), (values, None)]).await?;
+            } else if keys::decode_u64(&time)? > known
+                && let Some(bytes) = txn.get_untracked(&[values]).await?.pop().flatten()
+            {
+                self.catalog.add_statistics(id, Arc::new(encoding::decode_statistics(&bytes)?));
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes and deletes system keys in one transaction.
+    pub fn write(&self, writes: Vec<(Key, Option<Vec<u8>>)>) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let done = self.coordinator.run(TxnOptions::default(), |txn| {
+                let writes = writes.clone();
+                Box::pin(async move {
+                    writes.into_iter().try_for_each(|(key, value)| match value {
+                        Some(value) => txn.put(key, value.into()),
+                        None => txn.delete(key),
+                    })
+                })
+            });
+            done.await.map_err(|error| from_txn(&error))
+        })
+    }
+}

@@ -1,0 +1,268 @@
+//! The table of the built-in functions that need the session or the catalog: current_user, nextval, to_regclass …
+//!
+//! `datum` and the binder declare these functions, and expressions call them by name through
+//! [`sql_eval::expr::Session`]. Those that need only the catalog have their code in `system_views`. The others are in the
+//! files of this module, by topic. A test checks that the table and the declarations have the same names.
+
+mod compatibility;
+mod counters;
+mod current_session;
+mod exactly_once;
+mod large_objects;
+mod messages;
+mod sequences;
+mod server;
+mod session_state;
+mod sizes;
+mod waiting;
+
+use std::sync::LazyLock;
+
+use base::map::HashMap;
+use base::version::Version;
+use catalog::{DescriptorId, FIRST_USER_ID, system};
+use datum::semantics::Semantics;
+use datum::{Datum, Error, FormatSettings, Result, Type};
+use system_views::{CatalogCall, CatalogFunction};
+
+use crate::state::{CatalogQuery, StatementSession};
+
+/// The lists of functions, one per file.
+static FUNCTIONS: &[&[SessionFunction]] = &[
+    compatibility::FUNCTIONS,
+    counters::FUNCTIONS,
+    current_session::FUNCTIONS,
+    exactly_once::FUNCTIONS,
+    large_objects::FUNCTIONS,
+    messages::FUNCTIONS,
+    sequences::FUNCTIONS,
+    server::FUNCTIONS,
+    sizes::FUNCTIONS,
+    session_state::FUNCTIONS,
+    waiting::FUNCTIONS,
+];
+
+/// The functions of a session that a dry run may call. Any other one ends it.
+const WITHOUT_EFFECT: &[&str] = &[
+    "current_database",
+    "current_schema",
+    "current_schemas",
+    "current_user",
+    "getpgusername",
+    "pg_backend_pid",
+    "session_user",
+    sql_eval::domains::SESSION_FUNCTION,
+];
+
+/// An entry of the table.
+#[derive(Clone, Copy)]
+enum Builtin {
+    Session(&'static SessionFunction),
+    Catalog(&'static CatalogFunction),
+}
+
+/// All functions, with their names.
+fn entries() -> impl Iterator<Item = (&'static str, Builtin)> {
+    let own = FUNCTIONS.iter().copied().flatten().map(|f| (f.name, Builtin::Session(f)));
+    own.chain(system_views::FUNCTIONS.iter().copied().flatten().map(|f| (f.name, Builtin::Catalog(f))))
+}
+
+/// Calls the function of this name.
+fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum> {
+    static BY_NAME: LazyLock<HashMap<&str, Builtin>> = LazyLock::new(|| entries().collect());
+    match BY_NAME.get(name) {
+        Some(_) if large_objects::is_description(name, args) => session.large_object(name, args),
+        Some(Builtin::Session(_)) if session.is_dry_run && !WITHOUT_EFFECT.contains(&name) => {
+            Err(unsupported(name))
+        }
+        Some(Builtin::Session(function)) if function.is_once_in_row => {
+            session.recorded.once_in_row(name, || (function.body)(&Call { session, name, args }))
+        }
+        Some(Builtin::Session(function)) => (function.body)(&Call { session, name, args }),
+        Some(Builtin::Catalog(function)) => {
+            session.note_catalog_query(|| CatalogQuery::Call(function, args.to_vec()));
+            let StatementSession { catalog, rights, user, .. } = session;
+            (function.body)(&CatalogCall { name, args, catalog, rights, user, session })
+        }
+        None => Err(unsupported(name)),
+    }
+}
+
+/// A built-in function that needs the session or its node.
+struct SessionFunction {
+    name: &'static str,
+    body: Body,
+    /// See [`SessionFunction::once_in_row`].
+    is_once_in_row: bool,
+}
+
+type Body = fn(&Call<'_>) -> Result<Datum>;
+
+const fn function(name: &'static str, body: Body) -> SessionFunction {
+    SessionFunction { name, body, is_once_in_row: false }
+}
+
+impl SessionFunction {
+    /// Marks a function that reads or changes the session. If a row is evaluated again, the call is not repeated, and
+    /// gives its first result.
+    const fn once_in_row(self) -> SessionFunction {
+        SessionFunction { is_once_in_row: true, ..self }
+    }
+}
+
+/// One call of a [`SessionFunction`].
+struct Call<'a> {
+    session: &'a StatementSession,
+    name: &'a str,
+    args: &'a [Datum],
+}
+
+impl<'a> Call<'a> {
+    /// The first `N` arguments.
+    fn args<const N: usize>(&self) -> Result<&'a [Datum; N]> {
+        self.args.first_chunk().ok_or_else(|| unsupported(self.name))
+    }
+
+    /// An argument as an OID; 0 if it is none.
+    fn oid(&self, at: usize) -> DescriptorId {
+        DescriptorId(self.args.get(at).and_then(|arg| u32::try_from(arg.as_i64()?).ok()).unwrap_or(0))
+    }
+
+    /// An argument as a text; empty if it is none.
+    fn text(&self, at: usize) -> &'a str {
+        self.args.get(at).and_then(Datum::as_str).unwrap_or_default()
+    }
+}
+
+/// The result of a function that returns `void`. It is not NULL.
+pub fn void() -> Datum {
+    Datum::text("")
+}
+
+fn unsupported(name: &str) -> Error {
+    Error::unsupported(format!("function {name}()"))
+}
+
+impl sql_eval::expr::Session for StatementSession {
+    fn transaction_timestamp(&self) -> i64 {
+        self.transaction_ts
+    }
+
+    fn statement_timestamp(&self) -> i64 {
+        self.statement_ts
+    }
+
+    fn clock_timestamp(&self) -> i64 {
+        self.recorded.clock(|| self.node.now())
+    }
+
+    fn random(&self) -> f64 {
+        self.recorded.random(|| match &mut *self.shared.seeded.lock() {
+            Some(seeded) if !self.is_dry_run => seeded.draw(),
+            _ => self.node.env.rng().next_f64(),
+        })
+    }
+
+    fn random_uuid(&self) -> [u8; 16] {
+        self.recorded.uuid(|| {
+            let mut bytes = self.node.env.secret_rng().next_u128().to_be_bytes();
+            bytes[6] = bytes[6] & 0x0f | 0x40;
+            bytes[8] = bytes[8] & 0x3f | 0x80;
+            bytes
+        })
+    }
+
+    fn setting(&self, name: &str) -> Option<String> {
+        use crate::state::{isolation, read_only, tokens};
+        let kept_apart = [read_only::SETTING, isolation::SETTING, tokens::LAST_COMMIT];
+        if kept_apart.iter().any(|setting| name.eq_ignore_ascii_case(setting)) {
+            return self.shared.shown_settings().get(name);
+        }
+        let read = || {
+            Ok(self.shared.change_settings(|settings| settings.get(name)).map_or(Datum::Null, Datum::text))
+        };
+        self.recorded.once_in_row(name, read).ok()?.as_str().map(str::to_owned)
+    }
+
+    fn set_setting(&self, name: &str, value: &str, local: bool) -> Result<String> {
+        if self.is_dry_run {
+            return Err(unsupported("set_config"));
+        }
+        self.recorded
+            .once_in_row("set_config", || self.set(name, Some(value), local).map(|_| Datum::Null))?;
+        Ok(self.setting(name).unwrap_or_default())
+    }
+
+    fn call(&self, name: &str, args: &[Datum]) -> Result<Datum> {
+        call(self, name, args)
+    }
+
+    fn call_routine(&self, args: &[Datum], types: &[Type]) -> Result<std::sync::Arc<[Datum]>> {
+        self.routine(args, types)
+    }
+
+    fn format_settings(&self) -> &FormatSettings {
+        &self.format
+    }
+
+    fn planner_settings(&self) -> datum::PlannerSettings {
+        let is_distributed = self.node.gateways.get().is_some_and(|gateways| gateways.has_others());
+        let chosen = self.shared.change_settings(|settings| settings.fast().planner);
+        datum::PlannerSettings { is_distributed, ..chosen }
+    }
+
+    fn semantics(&self) -> Semantics {
+        self.semantics
+    }
+
+    fn stored_semantics(&self) -> Semantics {
+        if self.node.version.is_active(Version::RELEASE_0_3) { Semantics::Current } else { Semantics::Legacy }
+    }
+
+    fn applies_collation(&self, would_matter: bool) -> bool {
+        let is_active = self.node.version.is_active(Version::RELEASE_0_3);
+        if !is_active && would_matter {
+            let warning = Error::new(
+                datum::error::sqlstate::WARNING,
+                "COLLATE has no effect until the upgrade is finished",
+            );
+            self.shared.notice(crate::api::Severity::Warning, warning);
+        }
+        is_active
+    }
+
+    fn note_new_feature(&self, what: &str) {
+        self.new_feature.lock().get_or_insert_with(|| what.to_owned());
+    }
+}
+
+const _: () = assert!(FIRST_USER_ID > system::INFORMATION_SCHEMA.0);
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    /// The names that `datum` and the binder pass to a session.
+    fn declared() -> BTreeSet<&'static str> {
+        let counters = sql::COUNTER_FUNCTIONS.iter().map(|function| function.name);
+        sql_eval::functions::session::names()
+            .chain(sql::SESSION_FUNCTIONS.iter().copied())
+            .chain(counters)
+            .collect()
+    }
+
+    #[test]
+    fn each_declared_function_has_one_entry() {
+        for name in declared() {
+            assert_eq!(super::entries().filter(|(entry, _)| *entry == name).count(), 1, "entries of {name}");
+        }
+    }
+
+    #[test]
+    fn each_entry_is_declared() {
+        let declared = declared();
+        for (name, _) in super::entries() {
+            assert!(declared.contains(name), "{name} is not declared");
+        }
+    }
+}

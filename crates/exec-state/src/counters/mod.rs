@@ -1,0 +1,201 @@
+//! The counters of pg_stat_user_tables, pg_stat_user_indexes and pg_stat_database.
+//!
+//! ```text
+//!   operators ──► session: open transaction ──► session: ended ──► node ──► keys `02 a u`
+//!        once for a batch               at its end       when somebody     each minute
+//!                                                        reads, and each
+//!                                                        few seconds
+//! ```
+//!
+//! A session counts under a mutex of its own, so sessions share no memory that they write. A reader adds up what the
+//! nodes answer. For a node that does not answer, or has left the cluster, it takes what that node has saved.
+//!
+//! Counters are grouped by *scope*: the tables and indexes of one database, or all databases.
+
+mod maintenance;
+mod saved;
+mod session;
+
+use base::NodeId;
+use base::map::{HashMap, HashSet};
+use catalog::DescriptorId;
+use parking_lot::Mutex;
+use proto::BoxFuture;
+use serde::{Deserialize, Serialize};
+use system_views::{Counter, CounterReport, Counts};
+
+use crate::gateways::Gathered;
+use crate::node::Node;
+use crate::state::SessionShared;
+pub use maintenance::Analysis;
+pub use session::{RowChange, SavedChanges, ScanTarget, SessionCounters};
+
+/// The scope of the counters of databases. Any other scope is the OID of a database.
+pub(crate) const DATABASES: u32 = 0;
+
+/// The counters of one node in one scope.
+#[derive(Serialize, Deserialize)]
+pub struct NodeCounters {
+    counts: Vec<(u32, [i64; 32])>,
+    /// They include what earlier runs of the node have saved.
+    include_saved: bool,
+}
+
+/// Some counters of one scope.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct CounterFilter {
+    scope: u32,
+    /// Those of these objects; `None` for all.
+    ids: Option<Vec<u32>>,
+}
+
+impl CounterFilter {
+    fn matches(&self, scope: u32, id: u32) -> bool {
+        self.scope == scope && self.ids.as_ref().is_none_or(|ids| ids.contains(&id))
+    }
+}
+
+/// What a node has counted.
+#[derive(Default)]
+pub(crate) struct NodeTotals {
+    totals: Mutex<Totals>,
+    /// One task saves at a time.
+    saving: tokio::sync::Mutex<()>,
+}
+
+#[derive(Default)]
+struct Totals {
+    /// By scope and OID.
+    counts: HashMap<(u32, u32), Counts>,
+    /// Those that have changed since they were saved.
+    unsaved: HashSet<(u32, u32)>,
+    /// A crash would make something look unused, or would falsify a number of rows.
+    is_urgent: bool,
+    /// What earlier runs of the node have saved has been added.
+    is_loaded: bool,
+}
+
+impl Totals {
+    fn add(&mut self, key: (u32, u32), more: &Counts) {
+        let counts = self.counts.entry(key).or_default();
+        let is_first_scan = counts[Counter::Scans] == 0 && more[Counter::Scans] > 0;
+        self.is_urgent |= is_first_scan || more[Counter::RowsKnownAt] != 0;
+        counts.add(more);
+        self.unsaved.insert(key);
+    }
+
+    /// Takes over what a session has counted since the last time.
+    fn collect(&mut self, session: &SessionShared, now: i64) {
+        use Counter::{Deleted, Inserted, RowsFetched, RowsRead, Updated};
+        let (relations, mut database) = session.counters.take();
+        (database[Counter::ActiveTime], database[Counter::IdleInTransactionTime]) = session.take_busy_times();
+        for (id, counts) in &relations {
+            for counter in [RowsRead, RowsFetched, Inserted, Updated, Deleted] {
+                database[counter] += counts[counter];
+            }
+            self.add((session.database.0, id.0), counts);
+        }
+        let key = (DATABASES, session.database.0);
+        if database != Counts::default() {
+            self.add(key, &database);
+        }
+        // An idle session alone causes no writes.
+        self.counts.entry(key).or_default()[Counter::SessionTime] += session.counters.take_time(now);
+    }
+}
+
+impl Node {
+    /// The totals, with all transactions that have ended.
+    fn collected_totals(&self) -> parking_lot::MutexGuard<'_, Totals> {
+        let (sessions, now) = (self.sessions(), self.now());
+        let mut totals = self.totals.totals.lock();
+        sessions.iter().for_each(|session| totals.collect(session, now));
+        totals
+    }
+
+    /// Keeps the counts of a session that ends.
+    pub fn keep_counts(&self, session: &SessionShared) {
+        self.totals.totals.lock().collect(session, self.now());
+    }
+
+    /// The counters of this node in one scope.
+    pub fn counters_here(&self, scope: u32) -> NodeCounters {
+        let totals = self.collected_totals();
+        let counts = totals.counts.iter().filter(|((of, _), _)| *of == scope);
+        let counts = counts.map(|((_, id), counts)| (*id, counts.0)).collect();
+        NodeCounters { counts, include_saved: totals.is_loaded }
+    }
+
+    /// The sums of all nodes in one scope.
+    pub fn cluster_counters(&self, scope: u32) -> BoxFuture<'_, Gathered<CounterReport>> {
+        Box::pin(async move {
+            // These come first: a node saves nothing until its answers include what it had saved.
+            let saved = self.saved_counters(Some(scope)).await;
+            let Gathered { found: mut answers, missing } = match self.gateways.get() {
+                Some(gateways) => gateways.counters(scope).await,
+                None => Gathered::default(),
+            };
+            answers.push((self.coordinator.node(), self.counters_here(scope)));
+            let is_partial = saved.is_err() || !missing.is_empty();
+            let mut report = CounterReport { is_partial, ..CounterReport::default() };
+            let mut add =
+                |id: u32, counts: &Counts| report.counts.entry(DescriptorId(id)).or_default().add(counts);
+            let is_included =
+                |node| answers.iter().any(|(from, answer)| *from == node && answer.include_saved);
+            for entry in saved.iter().flatten().filter(|entry| !is_included(entry.node)) {
+                add(entry.id, &entry.counts);
+            }
+            for (id, counts) in answers.iter().flat_map(|(_, answer)| &answer.counts) {
+                add(*id, &Counts(*counts));
+            }
+            Gathered { found: report, missing }
+        })
+    }
+
+    /// Sets counters of this node to 0.
+    pub fn reset_counters_here(&self, filters: &[CounterFilter]) {
+        let now = self.now();
+        let mut totals = self.collected_totals();
+        let Totals { counts, unsaved, is_urgent, .. } = &mut *totals;
+        for (&(scope, id), counts) in counts {
+            if filters.iter().any(|filter| filter.matches(scope, id)) {
+                *counts = Counts::default();
+                if scope == DATABASES {
+                    counts[Counter::Since] = now;
+                }
+                // A save that is under way may bring the old values back.
+                unsaved.insert((scope, id));
+                *is_urgent = true;
+            }
+        }
+    }
+
+    /// Sets the counters of a database and of all its relations to 0 on all nodes, or those of one relation. Returns the
+    /// nodes that have not answered.
+    pub(crate) async fn reset_counters(
+        &self,
+        catalog: &catalog::SessionCatalog,
+        relation: Option<DescriptorId>,
+    ) -> datum::Result<Vec<NodeId>> {
+        let (snapshot, scope) = (&catalog.snapshot, catalog.database.0);
+        let tables =
+            snapshot.tables(catalog.database).filter(|table| relation.is_none_or(|id| id == table.id));
+        let tables: Vec<_> = tables.collect();
+        let storages = tables.iter().map(|table| table.storage_id);
+        let ids = relation.map(|id| storages.chain([id.0]).collect());
+        let mut filters = vec![CounterFilter { scope, ids }];
+        if relation.is_none() {
+            filters.push(CounterFilter { scope: DATABASES, ids: Some(vec![scope]) });
+        }
+        self.delete_saved_counters(&filters).await?;
+        self.reset_counters_here(&filters);
+        for table in tables.iter().filter(|table| snapshot.statistics(table.id).is_some()) {
+            // As in PostgreSQL, n_live_tup begins at 0 too.
+            self.note_empty_storage(table);
+        }
+        Ok(match self.gateways.get() {
+            Some(gateways) => gateways.reset_counters(filters).await,
+            None => Vec::new(),
+        })
+    }
+}

@@ -1,0 +1,85 @@
+//! What a gateway node and its sessions hold. This is the lowest of the crates that execute SQL; `exec` lists them all.
+//!
+//! | lifetime | where | examples |
+//! |---|---|---|
+//! | the process | [`Node`] | the stored catalog, cached values of sequences, lock managers, statistics |
+//! | a session | [`state::SessionShared`] | settings, notices, the locks that it holds |
+//! | a transaction or a statement | [`state`], [`kv`] | its own catalog changes, savepoints, deferred checks |
+//!
+//! This crate runs no plans. A crate that needs a [`Node`] but runs no SQL, such as `changefeeds`, depends only on this
+//! one, so that a change to an operator does not compile it again. Statements call such crates through [`Services`].
+
+mod advisory_host;
+pub mod api;
+pub mod audit;
+mod auto_analyze;
+pub mod backups;
+pub mod blocking;
+pub mod bounds;
+pub mod builtins;
+pub mod cancel;
+pub mod changefeeds;
+mod cluster_settings;
+pub mod commit_handle;
+pub mod conflict;
+pub mod connections;
+pub mod counters;
+mod destinations;
+mod domains;
+pub mod dropped_data;
+pub mod error;
+pub mod expressions;
+mod garbage;
+mod gateways;
+pub mod hot_rows;
+pub mod idempotency;
+pub mod job_rows;
+pub mod jobs;
+pub mod key_sums;
+pub mod kv;
+pub mod large_object_store;
+mod layout_cache;
+pub mod locks;
+pub mod login;
+pub mod node;
+mod node_catalog;
+pub mod notify;
+mod observer;
+mod open_writers;
+pub mod planted;
+pub mod publisher;
+pub mod pushdown;
+pub mod remedies;
+pub mod replay_metrics;
+pub mod restore;
+mod rmw_prediction;
+pub mod row_ttl;
+pub mod sample;
+pub mod sequence;
+mod services;
+pub mod settings;
+mod signal;
+pub mod state;
+pub mod statement_stats;
+pub mod status;
+pub mod stored_catalog;
+pub mod subscriptions;
+pub mod table_key;
+pub mod table_locks;
+pub mod table_usage;
+pub mod telemetry;
+pub mod temporary;
+pub mod time;
+pub mod view_state;
+mod waits;
+pub mod zones;
+
+pub use api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, Startup, TxnStatus};
+pub use cancel::CancelHandle;
+pub use gateways::{Gateways, Gathered, may_be_at, process_id};
+pub use login::{Credentials, LoginCatalog};
+pub use node::{Node, NodeConfig, NodeParts};
+pub use observer::{KeyNames, Observer, Roles};
+pub use services::Services;
+pub use status::QUERY_BYTES_MAX;
+pub use time::{from_postgres, to_postgres};

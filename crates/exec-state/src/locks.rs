@@ -1,0 +1,134 @@
+//! The locks of all nodes, for pg_locks.
+//!
+//! A gateway knows the table locks, advisory locks and transactions of its sessions. A leaseholder knows the row
+//! locks of transactions. They report at slightly different times.
+
+use std::sync::Arc;
+
+use advisory_locks::{Announcement, Peers, Usage};
+use base::map::HashMap;
+use base::{Key, TxnId};
+use catalog::{DescriptorId, Snapshot, TableDescriptor, layout};
+use proto::{BoxFuture, LockStrength, RowLockStatus};
+use serde::{Deserialize, Serialize};
+use system_views::{Lock, LockTarget};
+
+use crate::blocking::BusySession;
+use crate::gateways::Gathered;
+use crate::node::Node;
+
+/// What pg_locks shows of some nodes besides their sessions.
+#[derive(Default, Serialize, Deserialize)]
+pub struct NodeLocks {
+    /// The row locks in the ranges that they lead.
+    pub rows: Vec<RowLockStatus>,
+    /// The process id of each session that waits for an advisory lock, and when it began to wait.
+    pub advisory_waits: Vec<(i32, i64)>,
+    /// The table locks of their sessions.
+    pub tables: Vec<table_locks::LockStatus>,
+}
+
+impl Node {
+    /// See [`NodeLocks::advisory_waits`].
+    pub fn advisory_waits_here(&self) -> Vec<(i32, i64)> {
+        self.advisory.all().into_iter().filter_map(|lock| Some((lock.pid, lock.waits_since?))).collect()
+    }
+
+    /// Whether this node has a lease for advisory locks.
+    pub fn has_advisory_lease(&self) -> bool {
+        self.advisory.check_lease()
+    }
+
+    /// Frees the advisory locks of lost nodes. Drop the future when this node stops.
+    pub fn free_lost_advisory_locks(&self, peers: Arc<dyn Peers>) -> BoxFuture<'static, ()> {
+        Box::pin(self.advisory.clone().watch_peers(peers))
+    }
+
+    /// After its sessions have ended: waits until other nodes can take their advisory locks.
+    pub fn advisory_locks_freed(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.advisory.claims_dropped())
+    }
+
+    /// Notes which sessions of another node wait for an advisory lock, so that they get their turn.
+    pub fn hear_advisory_requests(&self, announcement: Announcement) -> Usage {
+        self.advisory.hear(announcement)
+    }
+
+    async fn busy_sessions(&self) -> Gathered<Vec<BusySession>> {
+        let mut all = match self.gateways.get() {
+            Some(gateways) => gateways.busy_sessions().await,
+            None => Gathered::default(),
+        };
+        all.found.extend(self.busy_sessions_here());
+        all
+    }
+
+    /// The locks of all sessions of the cluster.
+    pub(crate) async fn cluster_locks(&self, catalog: &Snapshot) -> Gathered<Vec<Lock>> {
+        let Gathered { found: NodeLocks { mut rows, advisory_waits, mut tables }, mut missing } =
+            match self.gateways.get() {
+                Some(gateways) => gateways.locks().await,
+                None => Gathered::default(),
+            };
+        let sessions = self.busy_sessions().await;
+        missing.extend(sessions.missing);
+        missing.sort_unstable();
+        missing.dedup();
+        let (sessions, now) = (sessions.found, self.now());
+        let since: HashMap<i32, i64> = advisory_waits.into_iter().chain(self.advisory_waits_here()).collect();
+        tables.extend(self.table_locks.statuses());
+        tables.sort_by_key(|lock| lock.pid);
+        let mut locks: Vec<Lock> = tables.iter().map(relation_lock).collect();
+        for session in &sessions {
+            locks.extend(session.advisory_locks(since.get(&session.status.pid).copied()));
+        }
+
+        let pids: HashMap<TxnId, i32> =
+            sessions.iter().filter_map(|it| Some((it.txn()?, it.status.pid))).collect();
+        let tables = catalog.databases().flat_map(|database| catalog.tables(database.id));
+        let tables: HashMap<u32, &TableDescriptor> =
+            tables.map(|table| (table.storage_id, &**table)).collect();
+        rows.sort_by(|a, b| a.key.cmp(&b.key));
+        for (of_key, number) in rows.chunk_by(|a, b| a.key == b.key).zip(1..) {
+            locks.extend(of_key.iter().filter_map(|lock| {
+                let table = tables.get(&storage_of(&lock.key)?)?;
+                Some(Lock {
+                    database: table.database,
+                    target: LockTarget::Row(table.id, number),
+                    pid: *pids.get(&lock.txn)?,
+                    mode: mode_of(lock.strength),
+                    granted: lock.waited.is_none(),
+                    waits_since: lock.waited.map(|waited| now.saturating_sub(waited.as_micros() as i64)),
+                })
+            }));
+        }
+        Gathered { found: locks, missing }
+    }
+}
+
+fn relation_lock(lock: &table_locks::LockStatus) -> Lock {
+    Lock {
+        database: DescriptorId(lock.database),
+        target: LockTarget::Relation(DescriptorId(lock.table)),
+        pid: lock.pid,
+        mode: lock.mode.name(),
+        granted: lock.waits_since.is_none(),
+        waits_since: lock.waits_since.map(crate::time::to_postgres),
+    }
+}
+
+/// The storage that a key of a row or of an index entry lies in.
+pub fn storage_of(key: &Key) -> Option<u32> {
+    let id = key.as_bytes().strip_prefix(&[layout::TABLE_PREFIX])?.first_chunk::<4>()?;
+    Some(u32::from_be_bytes(*id))
+}
+
+/// The mode that PostgreSQL shows for the lock on a tuple.
+fn mode_of(strength: LockStrength) -> &'static str {
+    match strength {
+        LockStrength::KeyShare => "AccessShareLock",
+        LockStrength::Share => "RowShareLock",
+        LockStrength::NoKeyUpdate => "ExclusiveLock",
+        LockStrength::Update => "AccessExclusiveLock",
+    }
+}

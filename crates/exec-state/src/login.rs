@@ -1,0 +1,246 @@
+//! Logins: what a client must prove, whether its role may open a session, and the settings that the session starts with.
+//!
+//! The gateway authenticates the client. This module knows the roles.
+
+use std::sync::Arc;
+
+use catalog::access::{Privileges, Rights};
+use catalog::{AUDIT_LOG, DatabaseDescriptor, DescriptorId, RoleDescriptor, Snapshot, system};
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result, Type};
+use proto::BoxFuture;
+use security::scram::Verifier;
+
+use crate::api::Startup;
+use crate::audit::{Class, Classes, Event, Record};
+use crate::error::denied;
+use crate::node::Node;
+use crate::settings::{Identity, Settings};
+use crate::state::identity::{check_setting, role_to_set};
+
+/// The catalog that a client was authenticated with. The password and the session must belong to one role, even if
+/// the name passes to another role meanwhile.
+#[derive(Clone)]
+pub struct LoginCatalog(Arc<Snapshot>);
+
+impl std::fmt::Debug for LoginCatalog {
+    /// A catalog contains verifiers, which must not get into a log.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "catalog {}", self.0.version)
+    }
+}
+
+/// What a client must prove.
+pub struct Credentials {
+    /// The verifier of its password. `None` if the role does not exist or has no valid password.
+    pub password: Option<Verifier>,
+    /// The role and all roles that it is a member of, for rules that name a group.
+    pub roles: Vec<String>,
+    /// The role is a superuser.
+    pub is_superuser: bool,
+    /// For [`Startup::catalog`].
+    pub catalog: LoginCatalog,
+}
+
+/// What a session starts with.
+pub struct Login {
+    pub database: Arc<DatabaseDescriptor>,
+    pub settings: Settings,
+    /// The most sessions that the role may have in the cluster.
+    pub connection_limit: Option<usize>,
+}
+
+fn database_name(startup: &Startup) -> &str {
+    if startup.database.is_empty() { &startup.user } else { &startup.database }
+}
+
+impl Node {
+    /// The credentials of a role. The answer does not say whether the role exists.
+    ///
+    /// # Errors
+    /// If the catalog cannot be read.
+    pub fn credentials<'a>(&'a self, user: &'a str) -> BoxFuture<'a, Result<Credentials>> {
+        Box::pin(async move { Ok(self.credentials_in(self.catalog_for_privileges().await?, user)) })
+    }
+
+    pub(crate) fn credentials_in(&self, catalog: Arc<Snapshot>, user: &str) -> Credentials {
+        let Some(role) = catalog.role(user) else {
+            return Credentials {
+                password: None,
+                roles: Vec::new(),
+                is_superuser: false,
+                catalog: LoginCatalog(catalog),
+            };
+        };
+        let password = role.password.as_deref().filter(|_| !self.has_expired(role)).and_then(Verifier::parse);
+        let roles = catalog.roles_of(role.id, DescriptorId(0), false).into_iter();
+        Credentials {
+            password,
+            is_superuser: role.superuser,
+            roles: roles.filter_map(|id| Some(catalog.role_by_id(id)?.name.clone())).collect(),
+            catalog: LoginCatalog(catalog),
+        }
+    }
+
+    fn has_expired(&self, role: &RoleDescriptor) -> bool {
+        role.valid_until.as_deref().is_some_and(|until| {
+            let until =
+                datum::text::from_text(until, Type::TimestampTz.into(), datum::settings::default_settings());
+            !matches!(until, Ok(Datum::TimestampTz(until)) if until >= self.now())
+        })
+    }
+
+    /// Checks that a role may open a session in a database.
+    pub fn login<'a>(&'a self, startup: &'a Startup) -> BoxFuture<'a, Result<Login>> {
+        Box::pin(async move {
+            // Read again: a client can take seconds to authenticate, and its role may lose LOGIN meanwhile.
+            let catalog = self.catalog_for_privileges().await?;
+            let id = |catalog: &Snapshot| catalog.role(&startup.user).map(|role| role.id);
+            if startup.catalog.as_ref().is_some_and(|LoginCatalog(earlier)| id(earlier) != id(&catalog)) {
+                let message = format!("role \"{}\" does not exist", startup.user);
+                return Err(Error::new(sqlstate::INVALID_AUTHORIZATION, message));
+            }
+            self.login_in(catalog, startup)
+        })
+    }
+
+    pub(crate) fn login_in(&self, catalog: Arc<Snapshot>, startup: &Startup) -> Result<Login> {
+        let refused =
+            |why| Error::new(sqlstate::INVALID_AUTHORIZATION, format!("role \"{}\" {why}", startup.user));
+        let role = catalog.role(&startup.user).ok_or_else(|| refused("does not exist"))?;
+        if !role.login {
+            return Err(refused("is not permitted to log in"));
+        }
+        let name = database_name(startup);
+        let database = catalog.database(name).ok_or_else(|| {
+            Error::new(sqlstate::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"))
+        })?;
+        if database.id == system::TEMPLATE0 {
+            return Err(Error::new(
+                sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                format!("database \"{name}\" is not currently accepting connections"),
+            ));
+        }
+        let stored = catalog.default_settings(database.id, role.id);
+        let stored: Vec<&(String, String)> = stored.iter().flat_map(|defaults| &defaults.values).collect();
+        let mut settings = self.first_settings(&catalog, database, role.id, &startup.settings)?;
+        let enforced = settings.fast().enforce_privileges;
+        let rights = Rights::new(catalog.clone(), None, database.id, (role.id, &role.name), enforced);
+        if startup.is_replication && !role.replication && !rights.user.unrestricted {
+            return Err(denied("must be superuser or replication role to start walsender"));
+        }
+        if rights.require(database.id, Privileges::CONNECT).is_err() {
+            let message = format!("permission denied for database \"{name}\"");
+            return Err(denied(message).detail("User does not have CONNECT privilege."));
+        }
+        for (name, value) in &startup.settings {
+            check_setting(&rights, self.config.secure, name, Some(value))?;
+            crate::state::isolation::check_version(self, name, Some(value))?;
+            crate::state::tokens::check_token(self, name, Some(value))?;
+        }
+        let is_role = |setting: &&(String, String)| setting.0.eq_ignore_ascii_case("role");
+        let to_set = |setting: &(String, String)| role_to_set(&catalog, &rights, role.id, &setting.1);
+        let set = match startup.settings.iter().rfind(is_role) {
+            Some(asked) => to_set(asked)?,
+            // A stored default that is no longer allowed must not keep the role out.
+            None => stored.into_iter().rfind(is_role).and_then(|default| to_set(default).ok()?),
+        };
+        settings.set_identity(Identity { session: (&**role).into(), role: set });
+        let connection_limit =
+            usize::try_from(role.connection_limit).ok().filter(|_| !rights.user.unrestricted);
+        Ok(Login { database: database.clone(), settings, connection_limit })
+    }
+
+    /// The settings of a new session: those of the node, the stored ones, and then the `given` ones.
+    pub fn first_settings(
+        &self,
+        catalog: &Snapshot,
+        database: &DatabaseDescriptor,
+        role: DescriptorId,
+        given: &[(String, String)],
+    ) -> Result<Settings> {
+        let stored = catalog.default_settings(database.id, role);
+        let mut settings = Settings::default();
+        if let Some(limit) = self.config.slow_after {
+            settings.set_default("log_min_duration_statement", &limit.as_millis().to_string())?;
+        }
+        for (name, value) in stored.iter().flat_map(|defaults| &defaults.values).chain(given) {
+            settings.set_default(name, value)?;
+        }
+        for (name, value) in &self.config.shown_settings {
+            settings.show(name, value);
+        }
+        if let Some(definition) = database.collation.map(|own| own.rules().definition()) {
+            settings.force("lc_collate", &definition.collate);
+            settings.force("lc_ctype", &definition.ctype);
+        }
+        if self.config.secure {
+            settings.force("ssl", "on");
+            settings.force("enforce_privileges", "on");
+        }
+        Ok(settings)
+    }
+
+    /// Returns 53300 if a role has more than `limit` sessions on the nodes that answer.
+    pub fn check_connections<'a>(&'a self, user: &'a str, limit: usize) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            if self.statuses().await.iter().filter(|session| session.user == user).count() <= limit {
+                return Ok(());
+            }
+            Err(Error::new(
+                sqlstate::TOO_MANY_CONNECTIONS,
+                format!("too many connections for role \"{user}\""),
+            ))
+        })
+    }
+
+    /// The gateway has refused a client.
+    pub fn login_refused<'a>(&'a self, startup: &'a Startup, error: &'a Error) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            self.note_login(startup, Err(error));
+        })
+    }
+
+    /// Counts and audits a login. `outcome`: the process id of its session, or 0 if it has none.
+    pub fn note_login(&self, startup: &Startup, outcome: std::result::Result<i32, &Error>) {
+        let (user, database, peer) = (&startup.user, database_name(startup), &startup.peer);
+        match outcome {
+            Ok(_) => self.counters.logins_accepted.inc(),
+            Err(error) => {
+                self.counters.logins_refused.inc();
+                if self.config.secure {
+                    tracing::warn!(?user, ?database, peer, sqlstate = error.code(), "a login was refused");
+                }
+            }
+        }
+        // Only stored settings count: a client that is refused must not choose whether it is audited.
+        let catalog = self.catalog.latest();
+        let none = DescriptorId(0);
+        let ids =
+            (catalog.database(database).map_or(none, |d| d.id), catalog.role(user).map_or(none, |r| r.id));
+        let stored = catalog.default_settings(ids.0, ids.1);
+        let list =
+            stored.iter().flat_map(|d| &d.values).rfind(|(name, _)| name.eq_ignore_ascii_case(AUDIT_LOG));
+        if list.and_then(|(_, list)| Classes::parse(list)).is_some_and(|classes| classes.has(Class::Login)) {
+            let application = startup.settings.iter().rfind(|(name, _)| name == "application_name");
+            let application = application.map_or("", |(_, value)| value);
+            let failure = outcome.err().map(Error::code);
+            let event = Event {
+                class: Class::Login,
+                command: "LOGIN",
+                statement: None,
+                objects: Vec::new(),
+                failure,
+            };
+            self.audit(&Record {
+                session: outcome.ok().filter(|pid| *pid != 0),
+                user,
+                role: user,
+                database,
+                peer,
+                application,
+                event,
+            });
+        }
+    }
+}

@@ -1,0 +1,456 @@
+//! [`Node`]: what all sessions of a gateway node share.
+
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use advisory_locks::Manager;
+use base::env::Env;
+use base::map::HashMap;
+use base::memory::Account;
+use base::metrics::{Counter, Gauge, Histogram, Registry};
+use base::version::{ClusterVersion, Inactive, Version};
+use base::{Key, Timestamp};
+use catalog::zone::Zone;
+use parking_lot::Mutex;
+use proto::{BoxFuture, RangeAdmin};
+use txn::Coordinator;
+
+use crate::advisory_host::AdvisoryHost;
+use crate::cancel::Reason;
+use crate::gateways::Gateways;
+use crate::hot_rows::HotRows;
+use crate::jobs::Jobs;
+use crate::layout_cache::LayoutCache;
+use crate::notify::Channels;
+use crate::replay_metrics::ReplayCounters;
+use crate::rmw_prediction::RmwPrediction;
+use crate::sequence::Sequences;
+use crate::services::Services;
+use crate::state::SessionShared;
+use crate::statement_stats::StatementStats;
+use crate::stored_catalog::StoredCatalog;
+use crate::table_locks::StoredBarriers;
+use crate::telemetry::{StatementMetrics, TraceExport};
+use crate::time::to_postgres;
+
+/// Limits of a node's SQL work.
+#[derive(Clone, Debug)]
+pub struct NodeConfig {
+    /// Memory that the statements and write buffer of one session may use, in bytes. Beyond it: 53200.
+    pub session_bytes_max: u64,
+    /// Directory for sorts that do not fit in memory.
+    pub temp_dir: PathBuf,
+    /// How often a transaction is retried after a conflict before the client gets an error. 0: never.
+    pub attempts_max: u32,
+    /// Memory for what a retry of a transaction needs: statements, parameters, COPY data. A transaction that needs
+    /// more is not retried.
+    pub replay_bytes_max: u64,
+    /// How long after its first conflict a transaction is still retried.
+    pub replay_time_max: Duration,
+    /// How long rows of dropped and truncated tables are kept: as long as old versions, for reads AS OF SYSTEM TIME.
+    pub garbage_ttl: Duration,
+    /// How long a commit may take.
+    pub commit_max: Duration,
+    /// The settings of ranges where no zone configuration says otherwise.
+    pub zone: Zone,
+    /// The values of the flags that cluster settings replace, by the name of the setting. They are only shown.
+    pub flag_values: Vec<(&'static str, u64)>,
+    /// Clients authenticate, and privileges are always checked.
+    pub secure: bool,
+    /// See [`Node::check_destination`].
+    pub allowed_destinations: Option<outbound::Destinations>,
+    /// The proxy for the connections of subscriptions and changefeeds.
+    pub outbound_proxy: Option<outbound::Proxy>,
+    /// Takes the records of the audit log. Without it they go to the log of the node.
+    pub audit_file: Option<tokio::sync::mpsc::Sender<String>>,
+    /// The default of `log_min_duration_statement`.
+    pub slow_after: Option<Duration>,
+    /// The values of read-only settings that describe the node, such as `port`.
+    pub shown_settings: Vec<(&'static str, String)>,
+    /// Where the traces of statements go.
+    pub traces: Option<TraceExport>,
+}
+
+impl Default for NodeConfig {
+    fn default() -> NodeConfig {
+        NodeConfig {
+            session_bytes_max: 512 << 20,
+            temp_dir: std::env::temp_dir().join("holdfast"),
+            attempts_max: 32,
+            replay_bytes_max: 8 << 20,
+            replay_time_max: Duration::from_secs(30),
+            garbage_ttl: Duration::from_secs(600),
+            commit_max: Duration::ZERO,
+            zone: Zone::default(),
+            flag_values: Vec::new(),
+            secure: false,
+            allowed_destinations: None,
+            outbound_proxy: None,
+            audit_file: None,
+            slow_after: None,
+            shown_settings: Vec::new(),
+            traces: None,
+        }
+    }
+}
+
+/// The parts that a node is built from.
+pub struct NodeParts {
+    /// Coordinates transactions.
+    pub coordinator: Arc<Coordinator>,
+    /// Shows and splits ranges.
+    pub ranges: Arc<dyn RangeAdmin>,
+    /// Clock, random numbers, tasks.
+    pub env: Env,
+    /// The memory account of the node.
+    pub memory: Account,
+    /// Where metrics are registered.
+    pub metrics: Registry,
+    /// Limits.
+    pub config: NodeConfig,
+    /// Says which formats all nodes understand.
+    pub version: ClusterVersion,
+}
+
+/// What all sessions of a gateway node share.
+pub struct Node {
+    /// Coordinates transactions.
+    pub coordinator: Arc<Coordinator>,
+    /// Shows and splits ranges.
+    pub ranges: Arc<dyn RangeAdmin>,
+    /// Clock, random numbers, tasks.
+    pub env: Env,
+    /// The memory account of the node.
+    pub memory: Account,
+    /// Metrics.
+    pub metrics: Registry,
+    /// Limits.
+    pub config: NodeConfig,
+    /// Says which formats all nodes understand.
+    pub version: ClusterVersion,
+    /// When the node was started: microseconds since 2000-01-01 UTC.
+    pub started: i64,
+    /// Its part of the cluster's graph of waits.
+    pub waits: Arc<lock_waits::Waits>,
+    /// The table locks of its sessions, and the gates of other nodes.
+    pub table_locks: Arc<table_locks::Manager>,
+    /// The stored jobs and schedules of the cluster.
+    pub durable_jobs: Arc<::jobs::Jobs>,
+    pub(crate) services: OnceLock<Services>,
+    /// It takes part in the jobs of schema changes, so its sessions may start them.
+    pub runs_builds: AtomicBool,
+    pub(crate) barriers: Arc<StoredBarriers>,
+    pub catalog: Arc<StoredCatalog>,
+    pub(crate) cluster_settings: crate::cluster_settings::ClusterSettings,
+    pub layouts: LayoutCache,
+    pub sequences: Sequences,
+    pub channels: Channels,
+    pub advisory: Arc<Manager>,
+    pub(crate) gateways: OnceLock<Arc<dyn Gateways>>,
+    pub counters: Counters,
+    pub statement_stats: StatementStats,
+    /// The counters of tables, indexes and databases.
+    pub(crate) totals: crate::counters::NodeTotals,
+    pub(crate) jobs: Arc<Mutex<Jobs>>,
+    pub contention: Contention,
+    pub digest_key: DigestKey,
+    /// Seals the handles of unknown commits.
+    pub(crate) handle_secret: OnceLock<security::sealing::Secret>,
+    pub(crate) idempotency: crate::idempotency::Databases,
+    pub garbage: tokio::sync::Notify,
+    /// Which tables need new statistics.
+    pub changes: crate::auto_analyze::Changes,
+    /// When [`Node::follow_catalog`] reads the catalog again, by the monotonic clock.
+    pub(crate) catalog_due: Mutex<Duration>,
+    /// See [`Node::set_sole_gateway`].
+    sole: AtomicBool,
+    /// See [`Node::begin_drain`].
+    is_draining: tokio::sync::watch::Sender<bool>,
+    rowids: AtomicU64,
+    /// The time in the next id of a transaction, unless the clock is ahead.
+    pub(crate) transaction_ticks: AtomicU64,
+    sessions: Mutex<HashMap<i32, Arc<SessionShared>>>,
+}
+
+/// The key of the hashes by which a replay compares its results with those that the client has seen.
+#[derive(Clone, Copy)]
+pub struct DigestKey(pub u128);
+
+/// Metrics of sessions.
+pub struct Counters {
+    pub replays: ReplayCounters,
+    pub statement_metrics: StatementMetrics,
+    pub(crate) sessions: Gauge,
+    pub(crate) logins_accepted: Counter,
+    pub(crate) logins_refused: Counter,
+    pub statements: Counter,
+    pub plans: Counter,
+    pub custom_plans: Counter,
+    pub point_reads: Counter,
+    pub errors: Counter,
+    pub retries: Counter,
+    pub conflicts_shown: Counter,
+    pub seconds: Histogram,
+}
+
+/// What a node has learnt about the rows that its transactions compete for.
+#[derive(Default)]
+pub struct Contention {
+    pub hot_rows: HotRows,
+    pub rmw_prediction: RmwPrediction,
+}
+
+impl Node {
+    /// Builds a node from its parts.
+    pub fn new(parts: NodeParts) -> Arc<Node> {
+        let registry = &parts.metrics;
+        let logins = |outcome| registry.counter("sql_logins_total", &[("outcome", outcome)], "Logins.");
+        let counters = Counters {
+            logins_accepted: logins("accepted"),
+            logins_refused: logins("refused"),
+            sessions: registry.gauge("sql_sessions", &[], "Open sessions."),
+            statements: registry.counter("sql_statements_total", &[], "Statements begun."),
+            plans: registry.counter("sql_plans_total", &[], "Statements bound and planned."),
+            custom_plans: registry.counter(
+                "sql_custom_plans_total",
+                &[],
+                "Plans made for the values of parameters.",
+            ),
+            point_reads: registry.counter(
+                "sql_point_reads_total",
+                &[],
+                "Reads of one row without operators.",
+            ),
+            errors: registry.counter("sql_errors_total", &[], "Statements that failed."),
+            retries: registry.counter(
+                "sql_retries_total",
+                &[],
+                "Transactions retried after a conflict, from their first statement.",
+            ),
+            conflicts_shown: registry.counter(
+                "sql_conflicts_shown_total",
+                &[],
+                "Serialization failures and deadlocks that were returned to clients.",
+            ),
+            seconds: registry.histogram("sql_statement_seconds", &[], "Duration of statements."),
+            replays: ReplayCounters::new(registry),
+            statement_metrics: StatementMetrics::new(registry),
+        };
+        let digest_key = DigestKey(parts.env.secret_rng().next_u128());
+        let started = to_postgres(parts.env.clock().wall());
+        let waits = lock_waits::Waits::new(parts.coordinator.node(), parts.env.clone(), registry);
+        let advisory = Manager::new(
+            &parts.coordinator,
+            parts.env.clone(),
+            parts.version.clone(),
+            waits.clone(),
+            Arc::new(AdvisoryHost),
+        );
+        waits.add_holders(Arc::<Manager>::downgrade(&advisory));
+        let catalog = StoredCatalog::new(&parts.coordinator, &parts.env);
+        let barriers = Arc::new(StoredBarriers::new(catalog.clone()));
+        let table_locks = table_locks::Manager::new(table_locks::Parts {
+            node: parts.coordinator.node(),
+            process: parts.coordinator.process(),
+            env: parts.env.clone(),
+            clock: parts.coordinator.clock().clone(),
+            waits: waits.clone(),
+            barriers: barriers.clone(),
+            metrics: registry.clone(),
+        });
+        let durable_jobs = ::jobs::Jobs::new(parts.coordinator.clone(), parts.env.clone(), registry);
+        let node = Arc::new(Node {
+            durable_jobs,
+            services: OnceLock::new(),
+            runs_builds: AtomicBool::new(false),
+            is_draining: tokio::sync::watch::Sender::new(false),
+            table_locks,
+            barriers,
+            advisory,
+            waits,
+            gateways: OnceLock::new(),
+            catalog,
+            sequences: Sequences::new(&parts.coordinator, &parts.env),
+            coordinator: parts.coordinator,
+            ranges: parts.ranges,
+            env: parts.env,
+            channels: Channels::new(parts.memory.bytes_max()),
+            memory: parts.memory,
+            metrics: parts.metrics,
+            config: parts.config,
+            version: parts.version,
+            started,
+            sole: AtomicBool::new(false),
+            layouts: LayoutCache::default(),
+            counters,
+            statement_stats: StatementStats::new(started),
+            totals: Default::default(),
+            jobs: Arc::default(),
+            contention: Contention::default(),
+            digest_key,
+            cluster_settings: Default::default(),
+            handle_secret: OnceLock::new(),
+            idempotency: Default::default(),
+            garbage: tokio::sync::Notify::new(),
+            changes: Default::default(),
+            catalog_due: Mutex::default(),
+            rowids: AtomicU64::new(0),
+            transaction_ticks: AtomicU64::new(0),
+            sessions: Mutex::default(),
+        });
+        node.waits.set_sessions(Arc::<Node>::downgrade(&node));
+        node
+    }
+
+    /// Creates the cluster's catalog if it does not exist, and removes the advisory locks of earlier runs of this
+    /// process. Call it once the cluster serves requests, before the first session is opened.
+    ///
+    /// # Errors
+    /// If the catalog cannot be read or written.
+    pub fn bootstrap(self: &Arc<Self>) -> BoxFuture<'_, datum::Result<()>> {
+        Box::pin(async move {
+            self.catalog.bootstrap().await?;
+            if self.version.is_active(Version::RELEASE_0_3) {
+                match self.load_handle_secret().await {
+                    // A node must start on a full disk too. `await_handle_secret` tries again.
+                    Err(error) if error.code() != datum::error::sqlstate::DISK_FULL => return Err(error),
+                    _ => {}
+                }
+            }
+            self.load_cluster_settings().await?;
+            self.table_locks.learn_gates().await;
+            self.advisory.sweep().await
+        })
+    }
+
+    /// Checks that all nodes understand a feature, before a statement stores anything in its format.
+    ///
+    /// # Errors
+    /// 55000 if the cluster version is older than `needed`.
+    pub fn require_version(&self, needed: Version, feature: &'static str) -> datum::Result<()> {
+        self.version.require(needed, feature).map_err(|inactive| {
+            let code = datum::error::sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE;
+            datum::Error::new(code, inactive.to_string()).hint(Inactive::HINT)
+        })
+    }
+
+    /// Says whether this is the only gateway node of the cluster. Then no other node has sessions, or leaves temporary
+    /// tables behind. Set it to `false` before another gateway serves its first session.
+    pub fn set_sole_gateway(&self, sole: bool) {
+        self.sole.store(sole, Ordering::SeqCst);
+        self.advisory.set_sole_gateway(sole);
+        if !sole {
+            // From now on this node may have to remove what other nodes left.
+            self.garbage.notify_one();
+        }
+    }
+
+    /// See [`Node::set_sole_gateway`].
+    pub fn is_sole_gateway(&self) -> bool {
+        self.sole.load(Ordering::SeqCst)
+    }
+
+    /// Gives back this node's read lease on a key, because another node is about to write the key. Returns the latest
+    /// timestamp at which this node relied on the lease; `None` if that is unknown.
+    pub fn give_back<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Option<Timestamp>> {
+        Box::pin(async move {
+            let version = &self.catalog.version;
+            if version.key() == key { version.give_back().await } else { None }
+        })
+    }
+
+    /// Ends the sessions that wait for a job or read a changefeed, now and later. A drain waits for all other statements.
+    pub fn begin_drain(&self) {
+        self.is_draining.send_replace(true);
+    }
+
+    pub fn is_draining(&self) -> bool {
+        *self.is_draining.borrow()
+    }
+
+    /// Runs work that may have no end. Fails with 57P01 once the drain has begun.
+    pub fn until_drain<'a, T: Send + 'a>(
+        &'a self,
+        work: impl Future<Output = datum::Result<T>> + Send + 'a,
+    ) -> BoxFuture<'a, datum::Result<T>> {
+        Box::pin(async move {
+            let code = datum::error::sqlstate::ADMIN_SHUTDOWN;
+            tokio::select! {
+                biased;
+                () = self.draining() => Err(datum::Error::new(code, "terminating connection because the node stops")),
+                done = work => done,
+            }
+        })
+    }
+
+    /// Resolves once the drain has begun.
+    pub fn draining(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            // The sender lives as long as this node.
+            let _ = self.is_draining.subscribe().wait_for(|is_draining| *is_draining).await;
+        })
+    }
+
+    /// Ends every session, for a drain.
+    pub fn terminate_all(&self) {
+        let sessions: Vec<_> = self.sessions.lock().values().cloned().collect();
+        sessions.iter().for_each(|session| session.cancel.terminate(Reason::Shutdown));
+    }
+
+    /// Every open session, by process id.
+    pub fn sessions(&self) -> Vec<Arc<SessionShared>> {
+        let mut sessions: Vec<_> = self.sessions.lock().values().cloned().collect();
+        sessions.sort_by_key(|session| session.pid);
+        sessions
+    }
+
+    pub fn session(&self, pid: i32) -> Option<Arc<SessionShared>> {
+        self.sessions.lock().get(&pid).cloned()
+    }
+
+    pub fn enter(&self, session: &Arc<SessionShared>) {
+        self.sessions.lock().insert(session.pid, session.clone());
+        self.counters.sessions.add(1);
+    }
+
+    pub fn leave(&self, session: &SessionShared) {
+        session.advisory.end_session();
+        session.table_locks.end_transaction();
+        session.builds.end_transaction(false);
+        self.keep_counts(session);
+        if let Some(publisher) = self.publisher() {
+            publisher.end_session(session.pid);
+        }
+        if self.sessions.lock().remove(&session.pid).is_some() {
+            self.counters.sessions.add(-1);
+        }
+        if session.temporary().is_some() {
+            // The rows of its temporary tables have to be removed.
+            self.garbage.notify_one();
+        }
+    }
+
+    /// Now, in microseconds since 2000-01-01 UTC.
+    pub fn now(&self) -> i64 {
+        to_postgres(self.env.clock().wall())
+    }
+
+    /// A hidden row id: unique, and growing at each node. The top bit stays clear; the low bits are the node's.
+    pub fn next_rowid(&self) -> i64 {
+        const NODE_BITS: u32 = 12;
+        let node = self.coordinator.node().0 & ((1 << NODE_BITS) - 1);
+        // One id per 16 µs on average is enough; a burst runs ahead of the clock.
+        let now = self.env.clock().wall() / 16_384;
+        let mut last = self.rowids.load(Ordering::Relaxed);
+        let next = loop {
+            let next = now.max(last + 1);
+            match self.rowids.compare_exchange_weak(last, next, Ordering::Relaxed, Ordering::Relaxed) {
+                Ok(_) => break next,
+                Err(other) => last = other,
+            }
+        };
+        ((next << NODE_BITS | node) & (u64::MAX >> 1)) as i64
+    }
+}

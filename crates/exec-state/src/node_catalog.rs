@@ -1,0 +1,85 @@
+//! The catalog for work outside of a session's transaction: logins, SET, and the jobs of the node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use catalog::{Snapshot, keys};
+use datum::Result;
+use datum::error::sqlstate;
+use proto::BoxFuture;
+use txn::TxnOptions;
+
+use crate::error::from_txn;
+use crate::kv::Txn;
+use crate::node::Node;
+
+/// A read of the past may use privileges that are this old.
+const PRIVILEGES_AGE_MAX: Duration = Duration::from_secs(1);
+/// How long such a read waits for the present catalog. Then it uses the last known one.
+const CATALOG_WAIT_MAX: Duration = Duration::from_millis(500);
+/// After such a wait, reads do not wait again for this long.
+const CATALOG_PAUSE: Duration = Duration::from_secs(10);
+
+impl Node {
+    /// A transaction whose snapshot never moves, and its catalog.
+    pub fn read_now(&self) -> BoxFuture<'_, Result<(Txn, Arc<Snapshot>)>> {
+        Box::pin(async move {
+            let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
+            let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
+            let mut txn =
+                Txn::new(self.coordinator.wait_begin(options).await.map_err(|error| from_txn(&error))?);
+            txn.begin_statement()?;
+            let snapshot = self.catalog.at(&mut txn).await?;
+            Ok((txn, snapshot))
+        })
+    }
+
+    /// The catalog now. As for a session, this takes a read lease, so the next call needs no message.
+    async fn load_catalog(&self) -> Result<Arc<Snapshot>> {
+        Ok(crate::state::transaction::begin(&self.catalog, TxnOptions::default()).await?.1)
+    }
+
+    /// The catalog now. Without a quorum the past can still be read, so then it is the last known one.
+    pub fn catalog_for_privileges(&self) -> BoxFuture<'_, Result<Arc<Snapshot>>> {
+        Box::pin(async move {
+            match self.load_catalog().await {
+                Err(error) if error.code() == sqlstate::CANNOT_CONNECT_NOW => {
+                    Some(self.catalog.latest()).filter(|known| known.version > 0).ok_or(error)
+                }
+                found => found,
+            }
+        })
+    }
+
+    /// Keeps the node's latest catalog recent, also if all of its sessions only read the past.
+    /// Returns the read that the caller must await, if one is due.
+    pub fn follow_catalog(&self) -> Option<BoxFuture<'_, ()>> {
+        let clock = self.env.clock();
+        let now = clock.monotonic();
+        if now < *self.catalog_due.lock() {
+            return None;
+        }
+        Some(Box::pin(async move {
+            let loaded = tokio::time::timeout(CATALOG_WAIT_MAX, self.catalog_for_privileges()).await;
+            *self.catalog_due.lock() = now + if loaded.is_ok() { PRIVILEGES_AGE_MAX } else { CATALOG_PAUSE };
+        }))
+    }
+
+    /// The catalog now. While it does not change, this takes no read lease, which DDL would have to take back.
+    pub fn newest_catalog(&self) -> BoxFuture<'_, Result<Arc<Snapshot>>> {
+        Box::pin(async move {
+            let known = self.catalog.latest();
+            if known.version > 0 && self.is_sole_gateway() {
+                return Ok(known);
+            }
+            let read = self.coordinator.run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
+                Box::pin(async move { txn.get(&[keys::catalog_version()], None).await })
+            });
+            let version = read.await.map_err(|error| from_txn(&error))?.pop().flatten();
+            if version.map(|bytes| keys::decode_u64(&bytes)).transpose()? == Some(known.version) {
+                return Ok(known);
+            }
+            self.load_catalog().await
+        })
+    }
+}

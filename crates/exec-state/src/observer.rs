@@ -1,0 +1,176 @@
+//! [`Observer`]: a role that looks at the cluster without a SQL session, as the console does.
+//!
+//! It has the privileges of the role in SQL. It needs no transaction, so it also works without a quorum: then the
+//! last known catalog decides, as for a SQL login.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::{Key, Span};
+use catalog::access::{Privileges, Rights};
+use catalog::{DescriptorId, SessionCatalog, Snapshot, keys, system};
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use proto::BoxFuture;
+
+use crate::api::Startup;
+use crate::login::Credentials;
+use crate::node::Node;
+use crate::statement_stats::StatementKey;
+
+/// How long a login waits for the present catalog.
+const LOGIN_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// The roles and their privileges at one moment.
+pub struct Roles<'a> {
+    node: &'a Node,
+    catalog: Arc<Snapshot>,
+}
+
+impl Node {
+    /// The roles as they are now, if the catalog answers soon.
+    pub fn present_roles(&self) -> BoxFuture<'_, Roles<'_>> {
+        Box::pin(async move {
+            let present = tokio::time::timeout(LOGIN_WAIT_MAX, self.catalog_for_privileges()).await;
+            let catalog = present.ok().and_then(Result::ok).unwrap_or_else(|| self.catalog.latest());
+            Roles { node: self, catalog }
+        })
+    }
+
+    /// The roles as they were at most a second ago, if the catalog answers.
+    pub fn recent_roles(&self) -> BoxFuture<'_, Roles<'_>> {
+        Box::pin(async move {
+            if let Some(reading) = self.follow_catalog() {
+                reading.await;
+            }
+            Roles { node: self, catalog: self.catalog.latest() }
+        })
+    }
+
+    /// Counts and audits the login of an observer.
+    pub fn observer_logged_in(&self, startup: &Startup) {
+        self.note_login(startup, Ok(0));
+    }
+}
+
+impl Roles<'_> {
+    /// See [`Node::credentials`].
+    pub fn credentials(&self, user: &str) -> Credentials {
+        self.node.credentials_in(self.catalog.clone(), user)
+    }
+
+    /// The observer for a client that has authenticated.
+    ///
+    /// # Errors
+    /// As `Session::open`.
+    pub fn admit(&self, startup: &Startup) -> Result<Observer> {
+        let login = self.node.login_in(self.catalog.clone(), startup)?;
+        if login.connection_limit == Some(0) {
+            let message = format!("too many connections for role \"{}\"", startup.user);
+            return Err(Error::new(sqlstate::TOO_MANY_CONNECTIONS, message));
+        }
+        let role = login.settings.identity().current();
+        Ok(self.observer(login.database.id, (role.id, &role.name), true))
+    }
+
+    /// The observer of an insecure node, which sees everything.
+    pub fn unchecked(&self) -> Observer {
+        self.observer(system::HOLDFAST, (system::ROOT, system::OWNER), false)
+    }
+
+    fn observer(&self, database: DescriptorId, role: (DescriptorId, &str), enforced: bool) -> Observer {
+        let rights = Rights::new(self.catalog.clone(), None, database, role, enforced);
+        Observer { catalog: self.catalog.clone(), rights }
+    }
+}
+
+/// Whether a user sees the statements, jobs and schedules of a role.
+pub(crate) fn sees_work_of(rights: &Rights, catalog: &Snapshot, role: &str) -> bool {
+    let user = &rights.user;
+    user.has_role(system::READ_ALL_STATS) || catalog.role(role).is_some_and(|role| user.has_role(role.id))
+}
+
+/// A role and the catalog that decides what it may see outside of a session.
+pub struct Observer {
+    catalog: Arc<Snapshot>,
+    rights: Rights,
+}
+
+impl Observer {
+    /// Whether it may see ranges, and the work of all roles.
+    pub fn sees_cluster(&self) -> bool {
+        self.rights.user.has_role(system::READ_ALL_STATS)
+    }
+
+    /// Whether it may read a view of pg_catalog. PUBLIC may, unless that was revoked.
+    pub fn may_read(&self, view: &str) -> bool {
+        let view = system::table(system::PG_CATALOG, view);
+        view.is_some_and(|view| self.rights.require(view.id, Privileges::SELECT).is_ok())
+    }
+
+    /// Whether it sees the statements of the sessions of a role, as in pg_stat_activity.
+    pub fn sees_sessions_of(&self, role: &str) -> bool {
+        sees_work_of(&self.rights, &self.catalog, role)
+    }
+
+    /// Whether it sees the text of a row of pg_stat_statements.
+    pub fn sees_statement(&self, key: &StatementKey) -> bool {
+        self.sees_cluster() || self.rights.user.role.id.0 == key.role
+    }
+
+    /// The name of a role, unless it has been dropped.
+    pub fn role_name(&self, oid: u32) -> Option<&str> {
+        self.catalog.role_by_id(DescriptorId(oid)).map(|role| role.name.as_str())
+    }
+
+    /// The name of a database, unless it has been dropped.
+    pub fn database_name(&self, oid: u32) -> Option<&str> {
+        self.catalog.database_by_id(DescriptorId(oid)).map(|database| database.name.as_str())
+    }
+
+    /// Names for the keys of the databases that it may connect to.
+    pub fn key_names(&self) -> KeyNames {
+        let mut names = KeyNames { tables: Vec::new(), catalogs: Vec::new() };
+        let open =
+            self.catalog.databases().filter(|it| self.rights.require(it.id, Privileges::CONNECT).is_ok());
+        for (number, database) in open.enumerate() {
+            names.catalogs.push(SessionCatalog::new(self.catalog.clone(), database.id, "", "", None));
+            for table in self.catalog.tables(database.id).filter(|table| !table.indexes.is_empty()) {
+                let schema = self.catalog.schema_by_id(table.schema).map_or("", |schema| &schema.name);
+                let name = match schema {
+                    "public" => format!("{}.{}", database.name, table.name),
+                    _ => format!("{}.{schema}.{}", database.name, table.name),
+                };
+                names.tables.push((keys::storage_span(table.storage_id), name, number));
+            }
+        }
+        names.tables.sort();
+        names
+    }
+}
+
+/// Shows keys and spans with the names of their tables.
+pub struct KeyNames {
+    /// The span and the name of each table, and the place of its database in `catalogs`. In key order.
+    tables: Vec<(Span, String, usize)>,
+    catalogs: Vec<SessionCatalog>,
+}
+
+impl KeyNames {
+    /// The tables that have keys in a span.
+    pub fn tables_in(&self, span: &Span) -> impl ExactSizeIterator<Item = &str> {
+        let first = self.tables.partition_point(|(table, ..)| table.end <= span.start);
+        let end = self.tables.partition_point(|(table, ..)| table.start < span.end);
+        self.tables.get(first..end).unwrap_or_default().iter().map(|(_, name, _)| name.as_str())
+    }
+
+    /// A key as SHOW RANGES prints it in the key's own database.
+    pub fn key(&self, key: &Key) -> String {
+        let at = self.tables.partition_point(|(table, ..)| table.end <= *key);
+        let database = self.tables.get(at).map_or(0, |(.., database)| *database);
+        let format = datum::settings::default_settings();
+        self.catalogs
+            .get(database)
+            .map_or_else(String::new, |catalog| crate::table_key::pretty(key, catalog, format))
+    }
+}

@@ -1,0 +1,44 @@
+//! Planted bugs of sessions, which [`base::planted`] explains.
+
+base::planted_bugs! {
+    /// A retried transaction continues although its results differ.
+    ReplayWithoutComparing,
+    /// A replay gets new values from random, nextval and similar functions.
+    ForgetTape,
+    /// K2: COMMIT of a doomed transaction succeeds.
+    DoomedCommits,
+    /// Transactions that read a row and write it back do not queue.
+    TakeNoTurns,
+    /// Against K5: a writer neither looks for barriers nor validates that there is none.
+    WriterIgnoresBarrier,
+    /// Against K6: the holder of a table lock commits although its barrier was lifted.
+    CommitAfterLift,
+    /// Against K7: a replay frees the table locks of its transaction.
+    ReplanDropsTableLock,
+    /// RC2: after a wait for a lock, a statement goes on with the row as its snapshot has it.
+    SkipRecheck,
+    /// Against J4: dropped rows are cleared although a job needs them.
+    ClearIgnoresProtection,
+    /// Against S1: the check of a new foreign key misses a referenced row that is deleted during the build.
+    MissRemovedKey,
+    /// Against S3: a round inserts entries before it has deleted the old ones.
+    InsertBeforeDelete,
+    /// Against S5: a build relies on the gates alone.
+    PublishWithoutBarrier,
+    /// Against S5: a build is published without the changes before its barrier.
+    SkipLastRound,
+    /// Against S6: an index has the keys of one whose build has failed.
+    ReuseIndexId,
+    /// Against S9: a statement returns while its locks are suspended.
+    ReturnWithoutLocks,
+    /// Against S10: a build suspends the locks of changes that do not commute with writes.
+    SuspendAnyLock,
+    /// Against G2: a transaction begins before the clock has passed its token.
+    TokenNotAwaited,
+    /// Against G2: the follower reads of a session stay at their usual time, although that is before its token.
+    FollowerIgnoresToken,
+    /// Against G3: holdfast_once only looks for the entry of its key.
+    OnceWithoutClaim,
+    /// Against G3: holdfast_outcome answers "not committed", and leaves the key open.
+    OutcomeWithoutClosing,
+}

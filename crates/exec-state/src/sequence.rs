@@ -1,0 +1,335 @@
+//! Sequences: their state is stored under a key that changes outside of the transactions that use it. A node takes
+//! blocks of values and gives them to its sessions.
+//!
+//! `nextval` is evaluated without waiting: [`Sequences::draw`] returns a reserved value, or `None`. Then the caller
+//! reserves the next block ([`Sequences::fetch`]).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::env::Env;
+use base::map::HashMap;
+use bytes::Bytes;
+use catalog::{DescriptorId, SequenceDescriptor, keys};
+use datum::error::sqlstate;
+use datum::{Error, Result, Type};
+use parking_lot::Mutex;
+use proto::BoxFuture;
+use txn::{Coordinator, TxnOptions};
+
+use crate::error::{corrupt, from_txn};
+use crate::node::Node;
+
+/// The number of values that a node takes at once, unless the sequence has a larger CACHE. Values that are left when
+/// the node stops are lost, as after a crash of PostgreSQL.
+const BLOCK: i64 = 32;
+
+/// The state of a sequence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SequenceState {
+    /// last_value
+    pub last: i64,
+    /// is_called: the next value is the one after `last`, not `last` itself.
+    pub called: bool,
+}
+
+/// If a block is used up within this time, the next one is twice as large.
+const BLOCK_LASTS: Duration = Duration::from_secs(1);
+/// The size of the largest block.
+const BLOCK_MAX: i64 = 8192;
+
+#[derive(Clone, Copy)]
+struct Block {
+    next: i64,
+    left: u64,
+    increment: i64,
+}
+
+impl Block {
+    fn last(&self) -> i64 {
+        let more = self.left.saturating_sub(1) as i64;
+        self.next.wrapping_add(more.wrapping_mul(self.increment))
+    }
+}
+
+type LastBlock = Arc<tokio::sync::Mutex<Option<(i64, Duration)>>>;
+
+/// The sequences, with the values that this node has reserved. An id here is [`SequenceDescriptor::counter`].
+pub struct Sequences {
+    coordinator: Arc<Coordinator>,
+    env: Env,
+    blocks: Mutex<HashMap<DescriptorId, Block>>,
+    /// A task holds the sequence's mutex while it fetches a block. The mutex contains the size and the time of the
+    /// last block.
+    last_blocks: Mutex<HashMap<DescriptorId, LastBlock>>,
+}
+
+impl Sequences {
+    /// Sequences without reserved values.
+    pub(crate) fn new(coordinator: &Arc<Coordinator>, env: &Env) -> Sequences {
+        Sequences {
+            coordinator: coordinator.clone(),
+            env: env.clone(),
+            blocks: Mutex::default(),
+            last_blocks: Mutex::default(),
+        }
+    }
+
+    /// The next value, if one is cached.
+    pub(crate) fn draw(&self, sequence: DescriptorId) -> Option<i64> {
+        let mut blocks = self.blocks.lock();
+        let block = blocks.get_mut(&sequence)?;
+        let value = block.next;
+        block.left -= 1;
+        if block.left == 0 {
+            blocks.remove(&sequence);
+        } else {
+            block.next = value.wrapping_add(block.increment);
+        }
+        Some(value)
+    }
+
+    /// Drops the cached values, because the sequence was changed.
+    async fn forget(&self, sequence: DescriptorId) {
+        let Some(last_block) = self.last_blocks.lock().get(&sequence).cloned() else { return };
+        // A block that is being fetched may have been taken before the change.
+        let _fetched = last_block.lock().await;
+        self.blocks.lock().remove(&sequence);
+    }
+
+    /// Reserves the next block of values, unless some are left.
+    pub async fn fetch(&self, sequence: &SequenceDescriptor) -> Result<()> {
+        let id = sequence.counter;
+        let last_block = self.last_blocks.lock().entry(id).or_default().clone();
+        let mut last = last_block.lock().await;
+        // Another task may have fetched a block meanwhile.
+        if self.blocks.lock().contains_key(&id) {
+            return Ok(());
+        }
+        let now = self.env.clock().monotonic();
+        let size = match *last {
+            Some((size, at)) if now.saturating_sub(at) < BLOCK_LASTS => (size * 2).min(BLOCK_MAX),
+            _ => BLOCK,
+        };
+        *last = Some((size, now));
+        let want = sequence.cache.max(size);
+        let taken = self
+            .coordinator
+            .run(TxnOptions::default(), |txn| {
+                let sequence = sequence.clone();
+                Box::pin(async move {
+                    let key = keys::sequence(sequence.counter);
+                    let stored = txn.get(std::slice::from_ref(&key), None).await?;
+                    let state = match stored.first().and_then(Option::as_ref) {
+                        Some(bytes) => decode(bytes).map_err(txn::Error::User)?,
+                        None => initial(&sequence),
+                    };
+                    let (first, count) = take(&sequence, state, want).map_err(txn::Error::User)?;
+                    let last = first + (count - 1) * sequence.increment;
+                    txn.put(key, encode(SequenceState { last, called: true }))?;
+                    Ok((first, count))
+                })
+            })
+            .await;
+        let (first, count) = taken.map_err(|error| from_txn(&error))?;
+        let block = Block { next: first, left: count as u64, increment: sequence.increment };
+        self.blocks.lock().insert(id, block);
+        Ok(())
+    }
+
+    /// Changes a sequence's state immediately, outside of the user's transaction.
+    pub async fn set(&self, id: DescriptorId, state: SequenceState) -> Result<()> {
+        let done = self
+            .coordinator
+            .run(TxnOptions::default(), |txn| {
+                Box::pin(async move {
+                    // The read orders this change against other nodes that take a block.
+                    txn.get(&[keys::sequence(id)], None).await?;
+                    txn.put(keys::sequence(id), encode(state))
+                })
+            })
+            .await;
+        self.forget(id).await;
+        done.map_err(|error| from_txn(&error))
+    }
+
+    /// Before a change of a sequence's options: drops the cached values, and returns them to the sequence unless another
+    /// block was taken after them. Other sessions may take values meanwhile.
+    pub async fn give_back(&self, sequence: &SequenceDescriptor) -> Result<()> {
+        let block = self.blocks.lock().remove(&sequence.counter);
+        let done = self.coordinator.run(TxnOptions::default(), |txn| {
+            let sequence = sequence.clone();
+            Box::pin(async move {
+                let key = keys::sequence(sequence.counter);
+                let stored = txn.get(std::slice::from_ref(&key), None).await?;
+                let state = match stored.first().and_then(Option::as_ref) {
+                    Some(bytes) => seen(&sequence, decode(bytes).map_err(txn::Error::User)?, block),
+                    None => initial(&sequence),
+                };
+                txn.put(key, encode(state))
+            })
+        });
+        done.await.map_err(|error| from_txn(&error))
+    }
+
+    /// The state of a sequence as sessions have seen it, without the cached values. A session that continues from this
+    /// state (after a restored dump, for example) gets no value that another node may have returned.
+    pub async fn state(&self, sequence: &SequenceDescriptor) -> Result<SequenceState> {
+        let id = sequence.counter;
+        let stored = self
+            .coordinator
+            .run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
+                Box::pin(async move { txn.get(&[keys::sequence(id)], None).await })
+            })
+            .await
+            .map_err(|error| from_txn(&error))?;
+        let stored = match stored.first().and_then(Option::as_ref) {
+            Some(bytes) => decode(bytes)?,
+            None => return Ok(initial(sequence)),
+        };
+        let block = self.blocks.lock().get(&id).copied();
+        Ok(seen(sequence, stored, block))
+    }
+}
+
+impl Node {
+    /// Drops the values that this node has cached for the sequence with this counter.
+    pub fn forget_sequence_here(&self, counter: u32) -> BoxFuture<'_, ()> {
+        Box::pin(self.sequences.forget(DescriptorId(counter)))
+    }
+
+    /// After a change of a sequence: makes the other nodes drop their cached values.
+    pub fn forget_sequence_elsewhere(&self, counter: DescriptorId) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Some(gateways) = self.gateways.get() {
+                gateways.forget_sequence(counter.0).await;
+            }
+        })
+    }
+}
+
+/// A stored state without the values that are left in this node's block.
+fn seen(sequence: &SequenceDescriptor, stored: SequenceState, block: Option<Block>) -> SequenceState {
+    // Other nodes have taken values after this block.
+    let Some(block) = block.filter(|block| block.last() == stored.last) else { return stored };
+    let last = block.next.wrapping_sub(block.increment);
+    if (sequence.min..=sequence.max).contains(&last) {
+        SequenceState { last, called: true }
+    } else {
+        SequenceState { last: block.next, called: false }
+    }
+}
+
+pub fn encode(state: SequenceState) -> Bytes {
+    let mut out = vec![1];
+    base::encoding::put_i64(&mut out, state.last);
+    out.push(u8::from(state.called));
+    out.into()
+}
+
+pub fn decode(bytes: &[u8]) -> Result<SequenceState> {
+    let unknown = || corrupt("a sequence's state has an unknown format");
+    let [1, rest @ .., called] = bytes else { return Err(unknown()) };
+    let mut rest = rest;
+    let last = base::encoding::take_i64(&mut rest).map_err(|_| unknown())?;
+    if !rest.is_empty() || *called > 1 {
+        return Err(unknown());
+    }
+    Ok(SequenceState { last, called: *called == 1 })
+}
+
+/// The initial state of a new sequence.
+fn initial(sequence: &SequenceDescriptor) -> SequenceState {
+    SequenceState { last: sequence.start, called: false }
+}
+
+/// Takes up to `want` values. Returns the first one, and how many there are within the bounds.
+fn take(sequence: &SequenceDescriptor, state: SequenceState, want: i64) -> Result<(i64, i64)> {
+    let first = if !state.called {
+        state.last
+    } else {
+        let next = i128::from(state.last) + i128::from(sequence.increment);
+        if next > i128::from(sequence.max) {
+            if !sequence.cycle {
+                return Err(exhausted("maximum", sequence, sequence.max));
+            }
+            sequence.min
+        } else if next < i128::from(sequence.min) {
+            if !sequence.cycle {
+                return Err(exhausted("minimum", sequence, sequence.min));
+            }
+            sequence.max
+        } else {
+            next as i64
+        }
+    };
+    let end = if sequence.increment > 0 { sequence.max } else { sequence.min };
+    let room = (i128::from(end) - i128::from(first)) / i128::from(sequence.increment);
+    let count = i128::from(want).min(room + 1).max(1) as i64;
+    Ok((first, count))
+}
+
+fn exhausted(which: &str, sequence: &SequenceDescriptor, bound: i64) -> Error {
+    Error::new(
+        sqlstate::SEQUENCE_GENERATOR_LIMIT_EXCEEDED,
+        format!("nextval: reached {which} value of sequence \"{}\" ({bound})", sequence.name),
+    )
+}
+
+pub fn undefined(id: DescriptorId) -> Error {
+    Error::new(sqlstate::UNDEFINED_TABLE, format!("could not open relation with OID {}", id.0))
+}
+
+/// The smallest and largest value of a sequence's type.
+pub fn type_bounds(ty: Type) -> (i64, i64) {
+    match ty {
+        Type::Int2 => (i64::from(i16::MIN), i64::from(i16::MAX)),
+        Type::Int4 => (i64::from(i32::MIN), i64::from(i32::MAX)),
+        _ => (i64::MIN, i64::MAX),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sequence(increment: i64, min: i64, max: i64, cycle: bool) -> SequenceDescriptor {
+        SequenceDescriptor {
+            id: DescriptorId(1),
+            database: DescriptorId(1),
+            schema: DescriptorId(1),
+            name: "s".into(),
+            owner: "root".into(),
+            ty: Type::Int8,
+            start: if increment > 0 { min } else { max },
+            increment,
+            min,
+            max,
+            cycle,
+            cache: 1,
+            owned_by: None,
+            counter: DescriptorId(1),
+        }
+    }
+
+    #[test]
+    fn blocks_stay_within_the_bounds() {
+        let up = sequence(2, 1, 10, false);
+        assert_eq!(take(&up, initial(&up), 32).expect("some"), (1, 5));
+        let last = SequenceState { last: 9, called: true };
+        assert_eq!(take(&up, last, 32).map_err(|e| e.code()), Err("2200H"));
+        assert_eq!(take(&sequence(2, 1, 10, true), last, 2).expect("cycles"), (1, 2));
+        let down = sequence(-3, -7, -1, false);
+        assert_eq!(take(&down, initial(&down), 32).expect("some"), (-1, 3));
+        let whole = sequence(1, i64::MIN, i64::MAX, false);
+        let end = SequenceState { last: i64::MAX - 1, called: true };
+        assert_eq!(take(&whole, end, 32).expect("one"), (i64::MAX, 1));
+    }
+
+    #[test]
+    fn a_sequence_state_survives_encoding() {
+        let state = SequenceState { last: -5, called: true };
+        assert_eq!(decode(&encode(state)).expect("reads"), state);
+        assert_eq!(decode(&[2, 0]).map_err(|e| e.code()), Err("XX001"));
+    }
+}

@@ -1,0 +1,163 @@
+//! [`Dependence`]: how much of a descriptor a transaction relies on, and how its commit validates that (RC7).
+//!
+//! A serializable transaction validates the descriptor's own key, so each change conflicts with it. Under READ COMMITTED
+//! a retry seldom gives the same results, so a COMMENT must not conflict. Such a transaction validates a *marker*
+//! instead: a key that never has a value, and that DDL deletes if it breaks that kind of dependence.
+
+use base::version::Version;
+use base::{Key, Span};
+use catalog::{DescriptorId, RelationKind, keys};
+use datum::Result;
+use sql::plan::{PlanKind, Query};
+
+use super::Tx;
+
+/// What a transaction has done with an object. Each variant includes those before it. The numbers are part of keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Dependence {
+    /// It has read values of a table, and may write what it has computed from them.
+    Read = 0,
+    /// It has guards on keys of the table: it has locked rows, or checked a foreign key.
+    Lookup = 1,
+    /// It has written rows of the table, or used another kind of object for a write.
+    Write = 2,
+    /// The same, as a role whose privileges are checked. Its write must not commit after a REVOKE.
+    Granted = 3,
+    /// It relies on the whole descriptor.
+    Whole = 4,
+}
+
+impl Dependence {
+    fn key(self, id: DescriptorId) -> Key {
+        match self {
+            Dependence::Whole => keys::descriptor(id),
+            _ => keys::change_marker(id, self as u8),
+        }
+    }
+}
+
+impl Tx {
+    /// Makes the commit validate the descriptors that a query depends on.
+    pub fn add_plan_reads(&mut self, query: &Query) {
+        if self.uses_markers() {
+            self.add_plan_markers(query);
+        } else if query.writes {
+            self.add_written_table_reads(&query.depends_on);
+        } else if !self.txn.is_relaxed() || self.has_passed {
+            self.add_table_reads(&query.depends_on);
+        }
+    }
+
+    fn add_plan_markers(&mut self, query: &Query) {
+        self.needs_grants |=
+            query.writes && query.depends_on.iter().any(|(id, _)| self.catalog.role_by_id(*id).is_some());
+        for plan in if query.writes { query.nodes() } else { Vec::new() } {
+            if let Some(table) = plan.written_table() {
+                self.add_written_table_reads(&[(table.id, 0)]);
+            } else if let PlanKind::LockRows { targets, .. } = &plan.kind {
+                targets.iter().for_each(|target| self.depend_on(target.table.id, Dependence::Lookup));
+            }
+        }
+        for (id, _) in &query.depends_on {
+            if self.catalog.table_by_id(*id).is_some_and(|table| table.kind == RelationKind::Table) {
+                self.depend_on(*id, Dependence::Read);
+            } else if query.writes {
+                self.depend_on(*id, Dependence::Write);
+            }
+        }
+    }
+
+    /// Makes the commit validate that these tables or other objects have not changed in a way that matters to a write.
+    pub fn add_table_reads(&mut self, tables: &[(DescriptorId, u64)]) {
+        tables.iter().for_each(|(id, _)| self.depend_on(*id, Dependence::Write));
+    }
+
+    /// Like `add_table_reads`, for tables that are written. Also adds the tables that their foreign keys lead to, because rows
+    /// are looked up there: no other transaction may move these rows to another storage meanwhile.
+    pub fn add_written_table_reads(&mut self, tables: &[(DescriptorId, u64)]) {
+        self.add_table_reads(tables);
+        let catalog = self.catalog.clone();
+        let mut written: Vec<DescriptorId> = tables.iter().map(|(table, _)| *table).collect();
+        while let Some(id) = written.pop() {
+            let Some(table) = catalog.table_by_id(id) else { continue };
+            let is_linked = !table.foreign_keys.is_empty() || !table.referenced_by.is_empty();
+            let has_family = table.is_partition() || !table.inheritance.children.is_empty();
+            if !(is_linked || has_family) || !self.linked.insert(id) {
+                continue;
+            }
+            written.extend(&table.inheritance.children);
+            written.extend(
+                catalog
+                    .partitioned_ancestors(table)
+                    .filter(|above| !above.referenced_by.is_empty())
+                    .map(|above| above.id),
+            );
+            table.foreign_keys.iter().for_each(|key| self.depend_on(key.target, Dependence::Lookup));
+            for &child in &table.referenced_by {
+                let keys = catalog.table_by_id(child).map(|child| child.foreign_keys.as_slice());
+                // A referential action also writes the referencing table.
+                let acts = keys.unwrap_or_default().iter().any(|key| key.target == id && key.acts());
+                self.depend_on(child, if acts { Dependence::Write } else { Dependence::Lookup });
+                written.extend(acts.then_some(child));
+            }
+        }
+    }
+
+    /// Adds a dependence on an object, and on its partitions and children.
+    fn depend_on(&mut self, id: DescriptorId, dependence: Dependence) {
+        // System tables never change, but their rows come from the catalog of the snapshot.
+        if catalog::system::table_by_id(id).is_some() {
+            self.txn.has_unlisted_reads = true;
+            return;
+        }
+        let dependence = match dependence {
+            _ if !self.uses_markers() => Dependence::Whole,
+            Dependence::Write => {
+                // A writer whose privileges are checked depends on its roles, and adds these first.
+                self.needs_grants |= self.catalog.role_by_id(id).is_some();
+                if self.needs_grants { Dependence::Granted } else { Dependence::Write }
+            }
+            other => other,
+        };
+        let known = self.planned.get(&id).copied();
+        let is_new = known < Some(dependence);
+        if is_new {
+            self.planned.insert(id, dependence);
+            self.txn.add_read_with(Span::point(dependence.key(id)), &self.stored.version);
+        }
+        // A marker stays valid when the table gets a partition, which an earlier statement has not seen.
+        if is_new || known != Some(Dependence::Whole) {
+            let children = self.catalog.table_by_id(id).map(|table| table.inheritance.children.clone());
+            children.into_iter().flatten().for_each(|child| self.depend_on(child, dependence));
+        }
+    }
+
+    /// Nodes of earlier releases delete no markers.
+    fn uses_markers(&self) -> bool {
+        self.txn.is_relaxed() && self.stored.coordinator().settings().version.is_active(Version::RELEASE_0_4)
+    }
+
+    /// Makes this commit fail the open transactions with this dependence on an object, or a stronger one.
+    ///
+    /// It does not wait for the cluster version, because another node may learn of that first. It stores no value, so
+    /// nodes of earlier releases see nothing of it.
+    pub(super) fn break_dependence(&mut self, id: DescriptorId, weakest: Dependence) -> Result<()> {
+        let marked = [Dependence::Read, Dependence::Lookup, Dependence::Write, Dependence::Granted];
+        marked.into_iter().filter(|it| *it >= weakest).try_for_each(|it| self.txn.delete(it.key(id)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn markers_keep_their_keys() {
+        let id = DescriptorId(20_000);
+        assert_eq!(Dependence::Read.key(id).as_bytes(), b"\x02cm\0\0\x4e\x20\0");
+        assert_eq!(Dependence::Lookup.key(id).as_bytes(), b"\x02cm\0\0\x4e\x20\x01");
+        assert_eq!(Dependence::Write.key(id).as_bytes(), b"\x02cm\0\0\x4e\x20\x02");
+        assert_eq!(Dependence::Granted.key(id).as_bytes(), b"\x02cm\0\0\x4e\x20\x03");
+        assert_eq!(keys::change_marker_id(&Dependence::Write.key(id)), Some(id));
+    }
+}

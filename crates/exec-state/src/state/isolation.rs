@@ -1,0 +1,62 @@
+//! The isolation level of a transaction, and the setting that says whether a requested level is honoured.
+
+use base::version::Version;
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use sql::statement::IsolationLevel;
+
+use super::{SessionShared, StatementSession};
+use crate::node::Node;
+use crate::settings::{ISOLATION_LEVELS, isolation_level};
+
+/// The setting that shows the level in effect. [`Settings`](crate::settings::Settings) does not hold its value.
+pub const SETTING: &str = "transaction_isolation";
+
+/// The error 25001 for another level after a query.
+pub fn too_late() -> Error {
+    let message = "SET TRANSACTION ISOLATION LEVEL must be called before any query";
+    Error::new(sqlstate::ACTIVE_SQL_TRANSACTION, message)
+}
+
+/// Returns 55000 for `isolation_levels = 'postgresql'` while older nodes may lead ranges, or read stored settings.
+pub(crate) fn check_version(node: &Node, name: &str, value: Option<&str>) -> Result<()> {
+    let is_asked = value.is_some_and(|value| value.trim().eq_ignore_ascii_case("postgresql"));
+    if is_asked && name.eq_ignore_ascii_case(ISOLATION_LEVELS) {
+        node.require_version(Version::RELEASE_0_3, "isolation_levels = 'postgresql'")?;
+    }
+    Ok(())
+}
+
+impl SessionShared {
+    /// The level of the current transaction, or of the last one.
+    pub fn isolation(&self) -> IsolationLevel {
+        *self.isolation.lock()
+    }
+
+    /// Whether that level gives each statement a snapshot of its own.
+    pub fn is_read_committed(&self) -> bool {
+        matches!(self.isolation(), IsolationLevel::ReadCommitted | IsolationLevel::ReadUncommitted)
+    }
+
+    /// Sets the level. The caller has checked that it may.
+    pub fn set_isolation(&self, level: IsolationLevel) {
+        *self.isolation.lock() = level;
+    }
+
+    /// The level of a transaction that asks for none. `None` if all levels run as SERIALIZABLE.
+    pub fn default_isolation(&self, node: &Node) -> Option<IsolationLevel> {
+        let level = self.change_settings(|settings| settings.fast().default_isolation);
+        level.filter(|_| node.version.is_active(Version::RELEASE_0_3))
+    }
+}
+
+impl StatementSession {
+    /// Sets [`SETTING`] while a statement runs. It is too late for another level then.
+    pub(super) fn set_isolation(&self, value: Option<&str>, local: bool) -> Result<()> {
+        let is_honoured = self.shared.default_isolation(&self.node).is_some();
+        match value.and_then(isolation_level) {
+            Some(level) if is_honoured && level != self.shared.isolation() => Err(too_late()),
+            _ => self.shared.set(SETTING, value, local).map(drop),
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! The state of a session that its statements work on. Operators, DDL and routines all use it.
+//!
+//! | type | lives as long as |
+//! |---|---|
+//! | [`SessionShared`] | the session; other sessions see it too |
+//! | `Tx` | one attempt of a transaction |
+//! | `StatementSession` | one statement; its expressions see the session through it |
+
+mod async_operation;
+mod build_progress;
+pub mod builds;
+pub mod call_stack;
+mod catalog_queries;
+mod current_of;
+pub mod deferred;
+mod dependence;
+mod fixed_role;
+pub mod identity;
+mod invocation;
+pub mod isolation;
+mod last_read;
+mod listed_statement;
+mod measurements;
+mod notices;
+pub mod open_objects;
+mod own_catalog;
+mod publisher_calls;
+pub mod read_only;
+mod recorded_values;
+mod restriction;
+mod routine_cache;
+pub(crate) mod seeded_random;
+mod shared;
+mod signals;
+pub mod snapshot;
+pub mod spill_file;
+mod statement;
+mod stream_notes;
+pub mod tokens;
+mod told;
+pub mod transaction;
+mod transaction_ids;
+pub mod variable_memory;
+
+pub use build_progress::{BlockingBuild, BuildProgress};
+pub(crate) use catalog_queries::CatalogQueries;
+pub use catalog_queries::CatalogQuery;
+pub use current_of::CursorPosition;
+pub use dependence::Dependence;
+pub use fixed_role::FixedRole;
+pub use invocation::{Invocation, TransitionTable, TriggerData};
+pub use listed_statement::ListedStatement;
+pub(crate) use measurements::Measurement;
+pub use recorded_values::RecordedValues;
+pub(crate) use shared::SettingsFrame;
+pub use shared::{Activity, SessionShared};
+pub use statement::OpenPortal;
+pub use statement::{AsyncOperation, StatementSession};
+pub use transaction::{ReadsAt, Tx};

@@ -1,0 +1,454 @@
+//! The catalog of a transaction: a committed snapshot, and its own changes on top of it.
+//!
+//! ```text
+//!   committed   v41 ───────── others commit ─────────► v44 ──────────────► v45: its own commit
+//!                │ own changes                          │ the same changes
+//!   Tx::catalog  ▼ ── rebase, unless they depend on ──► ▼
+//!                     what differs between v41 and v44
+//! ```
+//! docs/internals/catalog-changes.md has the invariants C1 to C5.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::version::Version;
+use base::{Key, Timestamp};
+use catalog::{
+    Change, Descriptor, DescriptorId, Lookups, Recording, RelationKind, Reliance, Snapshot, TableDescriptor,
+    TableStatistics, encoding, keys,
+};
+use datum::Result;
+use parking_lot::Mutex;
+use proto::{LockOptions, LockStrength, LockWait};
+use txn::TxnOptions;
+
+use super::{Dependence, StatementSession, Tx};
+use crate::node::Node;
+use crate::stored_catalog::{self, changed_concurrently};
+
+/// What [`Tx::catalog`] is made of.
+pub(super) struct OwnCatalog {
+    /// The committed catalog that it is based on.
+    base: Arc<Snapshot>,
+    /// The timestamp at which that was read.
+    base_ts: Timestamp,
+    changes: OwnChanges,
+    /// The id of each descriptor that it has written or removed, in that order. A rollback leaves them.
+    written: Vec<DescriptorId>,
+    /// By position in `written`: the weakest dependence that the write breaks, if its statement has said so.
+    broken: BTreeMap<usize, Dependence>,
+    /// The last number for [`Snapshot::local`]. None is used twice, not even after a rollback to a savepoint.
+    last_local: u64,
+    /// What its DDL has read, from the first such statement on.
+    lookups: Option<Arc<Lookups>>,
+    /// The keys of the names that it has given, and has not locked yet.
+    unclaimed: Vec<Key>,
+    /// The ids that it has given to new objects.
+    new_ids: Mutex<BTreeSet<DescriptorId>>,
+    /// The earlier bases on which the client has queried the catalog.
+    queried: Vec<Arc<Snapshot>>,
+    /// It has locked the version, and `base` is the newest catalog.
+    is_newest: bool,
+}
+
+#[derive(Clone, Default)]
+struct OwnChanges {
+    descriptors: BTreeSet<DescriptorId>,
+    /// Those of them that belong to temporary objects, which only its own session sees.
+    private: BTreeSet<DescriptorId>,
+    /// The tables with new statistics. They never conflict.
+    analyzed: BTreeSet<DescriptorId>,
+}
+
+/// What a savepoint restores.
+#[derive(Clone)]
+pub(super) struct SavedCatalog {
+    catalog: Arc<Snapshot>,
+    changes: OwnChanges,
+}
+
+impl OwnCatalog {
+    pub fn new(base: Arc<Snapshot>, base_ts: Timestamp) -> OwnCatalog {
+        OwnCatalog {
+            base,
+            base_ts,
+            changes: OwnChanges::default(),
+            written: Vec::new(),
+            broken: BTreeMap::new(),
+            last_local: 0,
+            lookups: None,
+            unclaimed: Vec::new(),
+            new_ids: Mutex::default(),
+            queried: Vec::new(),
+            is_newest: false,
+        }
+    }
+
+    fn has_written_any(&self, changes: &[Change<'_>]) -> bool {
+        changes.iter().any(|change| self.changes.descriptors.contains(&change.id))
+    }
+}
+
+fn for_update(wait: Duration) -> LockOptions {
+    LockOptions::new(LockStrength::Update, LockWait::Wait(wait))
+}
+
+impl Tx {
+    /// Whether it has changed the catalog.
+    pub fn has_ddl(&self) -> bool {
+        !self.own.changes.descriptors.is_empty() || !self.own.changes.analyzed.is_empty()
+    }
+
+    /// The committed catalog on which its own changes lie.
+    pub fn committed_catalog(&self) -> &Snapshot {
+        &self.own.base
+    }
+
+    /// The descriptors that it has changed.
+    pub fn changed(&self) -> impl Iterator<Item = DescriptorId> {
+        self.own.changes.descriptors.iter().copied()
+    }
+
+    /// The descriptors that it has written or removed, in that order. The list only grows.
+    pub fn written_descriptors(&self) -> &[DescriptorId] {
+        &self.own.written
+    }
+
+    /// After a statement: notes the weakest dependence that each of its writes breaks. They begin at position `first` of
+    /// [`Tx::written_descriptors`]. A statement inside of it has noted its own writes before.
+    pub fn note_impact(&mut self, first: usize, broken_by: &dyn Fn(DescriptorId) -> Dependence) {
+        for (at, id) in self.own.written.iter().enumerate().skip(first) {
+            if self.own.base.get(*id).is_some() {
+                self.own.broken.entry(at).or_insert_with(|| broken_by(*id));
+            }
+        }
+    }
+
+    /// Makes the commit conflict with the READ COMMITTED transactions that its DDL invalidates (RC7).
+    fn break_dependences(&mut self) -> Result<()> {
+        let mut broken = BTreeSet::new();
+        for (at, id) in self.own.written.iter().enumerate() {
+            let is_shared = self.own.base.get(*id).is_some() && !self.own.changes.private.contains(id);
+            if is_shared && self.has_changed(*id) {
+                broken.insert((*id, self.own.broken.get(&at).copied().unwrap_or(Dependence::Lookup)));
+            }
+        }
+        broken.into_iter().try_for_each(|(id, weakest)| self.break_dependence(id, weakest))
+    }
+
+    /// Whether it has changed this descriptor.
+    pub(crate) fn has_changed(&self, id: DescriptorId) -> bool {
+        self.own.changes.descriptors.contains(&id)
+    }
+
+    /// Whether it has changed a part of the catalog that other sessions see.
+    fn has_shared_ddl(&self) -> bool {
+        self.own.changes.descriptors.len() > self.own.changes.private.len()
+    }
+
+    /// A number that grows with each change of the catalog by this transaction.
+    pub fn catalog_writes(&self) -> u64 {
+        self.own.last_local
+    }
+
+    /// Whether the snapshot has moved on since the catalog was read. Under READ COMMITTED, that of a cursor or of an
+    /// outer statement may be older.
+    pub fn has_moved(&self) -> bool {
+        self.own.base_ts < self.txn.read_ts()
+    }
+
+    /// Before a statement is bound: if the snapshot has moved since the catalog was read, loads the catalog again, and
+    /// keeps the transaction's own changes. Descriptors that earlier queries used are in the read set and have not
+    /// changed. Returns 40001 if its earlier DDL depends on one that has.
+    pub async fn follow_catalog(&mut self) -> Result<()> {
+        while self.has_moved() {
+            let as_of = self.txn.read_ts();
+            let committed = self.stored.at(&mut self.txn).await?;
+            self.rebase(committed)?;
+            self.own.base_ts = as_of;
+        }
+        Ok(())
+    }
+
+    /// Moves the snapshot to the present, and the catalog with it. Returns 40001 if something that the transaction has
+    /// read has changed.
+    pub async fn move_to_present(&mut self) -> Result<()> {
+        self.txn.catch_up().await?;
+        self.follow_catalog().await
+    }
+
+    /// The objects that other transactions have changed since its snapshot.
+    pub async fn changed_by_others(&mut self) -> Result<Vec<DescriptorId>> {
+        let (_, newest) = super::transaction::begin(&self.stored, TxnOptions::default()).await?;
+        if newest.version <= self.own.base.version {
+            return Ok(Vec::new());
+        }
+        Ok(self.own.base.changes_to(&newest).iter().map(|change| change.id).collect())
+    }
+
+    /// Bases its catalog on another committed one (C3).
+    fn rebase(&mut self, committed: Arc<Snapshot>) -> Result<()> {
+        let has_own = self.has_ddl() || self.own.lookups.is_some();
+        let version = self.own.base.version;
+        if committed.version == version || has_own && committed.version < version {
+            return Ok(());
+        }
+        if has_own {
+            let changes = self.own.base.changes_to(&committed);
+            if self.own.has_written_any(&changes) {
+                return Err(changed_concurrently());
+            }
+            self.own.lookups.iter().for_each(|lookups| lookups.follow(&changes, &committed));
+            self.check_lookups()?;
+            base::sometimes!("DDL followed a change of the catalog");
+        }
+        // Under READ COMMITTED, the tables that it has written may have new partitions and foreign keys.
+        self.linked.clear();
+        let former = std::mem::replace(&mut self.own.base, committed);
+        if self.txn.snapshot.catalog_queries.lock().has_version(version) {
+            self.own.queried.push(former);
+        }
+        self.lay_changes_on_base(&self.catalog.clone());
+        Ok(())
+    }
+
+    /// Temporary objects need nothing but their types, which are in the read set.
+    fn check_lookups(&self) -> Result<()> {
+        let is_stale = self.own.lookups.as_ref().is_some_and(|lookups| lookups.is_stale());
+        if is_stale && self.has_shared_ddl() { Err(changed_concurrently()) } else { Ok(()) }
+    }
+
+    /// Makes its catalog from the base, and from its own changes as `source` has them.
+    fn lay_changes_on_base(&mut self, source: &Snapshot) {
+        if !self.has_ddl() && self.own.lookups.is_none() {
+            self.catalog = self.own.base.clone();
+            return;
+        }
+        let own: Vec<_> = self.changed().map(|id| (id, source.get(id))).collect();
+        let mut next = self.own.base.with_descriptors(&own);
+        for id in &self.own.changes.analyzed {
+            source.statistics(*id).into_iter().for_each(|statistics| next.put_statistics(*id, statistics));
+        }
+        next.lookups = self.own.lookups.clone();
+        self.catalog = Arc::new(next);
+        self.change_catalog();
+    }
+
+    /// Its catalog, to be changed. No binding for the catalog so far is used again.
+    fn change_catalog(&mut self) -> &mut Snapshot {
+        self.own.last_local += 1;
+        let snapshot = Arc::make_mut(&mut self.catalog);
+        snapshot.local = self.own.last_local;
+        snapshot
+    }
+
+    /// Notes what is read of its catalog, until the result is dropped: while a DDL statement is bound (`None`), or runs.
+    pub fn record_lookups(&mut self, reliance: Option<Reliance>) -> Recording {
+        let lookups = self.own.lookups.get_or_insert_default().clone();
+        if self.catalog.lookups.is_none() {
+            self.change_catalog().lookups = Some(lookups.clone());
+        }
+        lookups.record(reliance)
+    }
+
+    /// Takes an id for a new object. Returns `false` if this attempt has used it.
+    pub fn take_id(&self, id: DescriptorId) -> bool {
+        self.own.new_ids.lock().insert(id)
+    }
+
+    /// Records a change of a descriptor. `private`: no other session can use it.
+    fn note_change(&mut self, id: DescriptorId, descriptor: &Descriptor, private: bool) {
+        self.own.written.push(id);
+        let changes = &mut self.own.changes;
+        let first = changes.descriptors.insert(id);
+        if !private {
+            changes.private.remove(&id);
+        } else if first {
+            changes.private.insert(id);
+        }
+        self.own.lookups.iter().for_each(|lookups| lookups.note_write(descriptor));
+    }
+
+    /// Whether a descriptor belongs to a temporary object that depends on nothing but types. These are added to the
+    /// read set.
+    fn is_private(&mut self, descriptor: &Descriptor) -> bool {
+        if !self.catalog.is_temporary(descriptor) {
+            return false;
+        }
+        let types: Vec<DescriptorId> = match descriptor {
+            Descriptor::Schema(_) | Descriptor::Sequence(_) => Vec::new(),
+            Descriptor::Routine(routine) => routine.dependencies(),
+            Descriptor::Table(table) if table.kind == RelationKind::Table && table.triggers.is_empty() => {
+                table.columns.iter().filter_map(|column| catalog::user_type_id(column.ty)).collect()
+            }
+            _ => return false,
+        };
+        types.into_iter().for_each(|id| self.txn.add_read(stored_catalog::read_span(id)));
+        true
+    }
+
+    /// Writes a descriptor.
+    pub fn put(&mut self, id: DescriptorId, descriptor: Descriptor) -> Result<()> {
+        stored_catalog::write(&mut self.txn, id, Some(&descriptor))?;
+        let private = self.is_private(&descriptor);
+        self.note_change(id, &descriptor, private);
+        if !self.catalog.is_temporary(&descriptor) {
+            let had = self.catalog.get(id).map(Descriptor::names).unwrap_or_default();
+            let new = descriptor.names().into_iter().filter(|name| !had.contains(name));
+            self.own.unclaimed.extend(new.filter_map(|name| keys::name_lock(&name, &descriptor)));
+        }
+        self.change_catalog().put(id, descriptor);
+        Ok(())
+    }
+
+    /// Writes descriptors that may need each other in any order. The caller locks their names.
+    pub(crate) fn put_all(&mut self, descriptors: Vec<(DescriptorId, Descriptor)>) -> Result<()> {
+        for (id, descriptor) in &descriptors {
+            stored_catalog::write(&mut self.txn, *id, Some(descriptor))?;
+            self.note_change(*id, descriptor, false);
+        }
+        self.change_catalog().put_all(descriptors);
+        Ok(())
+    }
+
+    /// Writes a table's descriptor as its next version.
+    pub fn put_table(&mut self, mut table: TableDescriptor) -> Result<Arc<TableDescriptor>> {
+        table.version = self.stored.next_version();
+        let table = Arc::new(table);
+        self.put(table.id, Descriptor::Table(table.clone()))?;
+        Ok(table)
+    }
+
+    /// Removes a descriptor.
+    pub fn remove(&mut self, id: DescriptorId) -> Result<()> {
+        let Some(descriptor) = self.catalog.get(id).cloned() else { return Ok(()) };
+        stored_catalog::write(&mut self.txn, id, None)?;
+        let private = self.is_private(&descriptor);
+        self.note_change(id, &descriptor, private);
+        self.change_catalog().remove(id);
+        Ok(())
+    }
+
+    /// Writes a table's statistics, which become visible with the next version of the catalog.
+    pub fn put_statistics(&mut self, id: DescriptorId, statistics: TableStatistics) -> Result<()> {
+        self.txn.put(keys::statistics(id), encoding::encode_statistics(&statistics)?)?;
+        self.own.changes.analyzed.insert(id);
+        self.change_catalog().put_statistics(id, Arc::new(statistics));
+        Ok(())
+    }
+
+    pub(super) fn save_catalog(&self) -> SavedCatalog {
+        SavedCatalog { catalog: self.catalog.clone(), changes: self.own.changes.clone() }
+    }
+
+    /// Takes back the changes since a savepoint. The base stays: the lookups have been tested up to it.
+    pub(super) fn restore_catalog(&mut self, saved: SavedCatalog) {
+        self.own.changes = saved.changes;
+        self.own.unclaimed.clear();
+        match saved.catalog.version == self.own.base.version {
+            true => self.catalog = saved.catalog,
+            false => self.lay_changes_on_base(&saved.catalog),
+        }
+    }
+
+    /// After a DDL statement, before its client is answered: locks the names that it has given, so that of two
+    /// transactions that create the same name, one waits here. Returns 40001 if the commit would find a conflict. A
+    /// replay then meets the other's object, and the client gets the answer for that.
+    pub async fn claim_names(&mut self, wait: Duration) -> Result<()> {
+        self.check_lookups()?;
+        let mut names = std::mem::take(&mut self.own.unclaimed);
+        if names.is_empty() {
+            return Ok(());
+        }
+        names.sort();
+        names.dedup();
+        self.txn.lock(&names, for_update(wait)).await?;
+        // The snapshot stays, because moving it would validate all rows that the statement has read.
+        let (_, newest) = super::transaction::begin(&self.stored, TxnOptions::default()).await?;
+        if newest.version <= self.own.base.version {
+            return Ok(());
+        }
+        let changes = self.own.base.changes_to(&newest);
+        let is_stale = self.own.lookups.as_ref().is_some_and(|own| own.would_be_stale(&changes, &newest));
+        if is_stale || self.own.has_written_any(&changes) { Err(changed_concurrently()) } else { Ok(()) }
+    }
+
+    /// The keys of the changed descriptors that other transactions may be changing too, without a table lock.
+    pub fn contested_keys(&self) -> Vec<Key> {
+        let is_contested = |id: &DescriptorId| match self.own.base.get(*id) {
+            Some(descriptor) => !matches!(descriptor, Descriptor::Table(_)),
+            // The id of an object's first privileges is the same in all transactions.
+            None => {
+                matches!(self.catalog.get(*id), Some(Descriptor::Access(of, _)) if self.own.base.get(*of).is_some())
+            }
+        };
+        let changes = &self.own.changes;
+        changes
+            .descriptors
+            .difference(&changes.private)
+            .copied()
+            .filter(is_contested)
+            .map(keys::descriptor)
+            .collect()
+    }
+
+    /// Waits for the other transactions that change these descriptors. A replay does so before its DDL, so it wins.
+    pub async fn queue_at(&mut self, contested: &[Key], wait: Duration) -> Result<()> {
+        self.txn.lock(contested, for_update(wait)).await
+    }
+
+    /// Before its DDL is committed: waits for others that commit DDL, and bases its changes on the newest catalog (C4).
+    pub async fn lock_catalog(&mut self, wait: Duration) -> Result<()> {
+        let version = stored_catalog::lock_version_within(&mut self.txn, wait).await?;
+        self.rebase_on_locked(version).await
+    }
+
+    async fn rebase_on_locked(&mut self, version: u64) -> Result<()> {
+        if version != self.own.base.version {
+            let newest = self.stored.locked(version, self.txn.read_ts()).await?;
+            self.rebase(newest)?;
+        }
+        self.check_lookups()?;
+        self.own.is_newest = true;
+        Ok(())
+    }
+
+    /// After [`Tx::lock_catalog`]: returns 40001 if a client's query of the catalog has another result there (C5).
+    pub fn check_catalog_queries(&self, session: &StatementSession) -> Result<()> {
+        let queries = std::mem::take(&mut *self.txn.snapshot.catalog_queries.lock());
+        let holds = |former: &Arc<Snapshot>| queries.hold(former, &self.own.base, session);
+        let is_valid = !self.has_shared_ddl() || self.own.queried.iter().all(holds);
+        if is_valid { Ok(()) } else { Err(changed_concurrently()) }
+    }
+
+    /// During an upgrade, the catalog must stay readable for the nodes of earlier releases.
+    pub(super) fn check_cluster_version(&self, node: &Node) -> Result<()> {
+        if node.version.is_active(Version::RELEASE_0_3) {
+            return Ok(());
+        }
+        for descriptor in self.changed().filter_map(|id| self.catalog.get(id)) {
+            if let Some(feature) = encoding::unknown_to_second_release(descriptor)? {
+                node.require_version(Version::RELEASE_0_3, feature)?;
+            }
+            if let Some(feature) = encoding::unknown_to_first_release(descriptor)? {
+                node.require_version(Version::PLACEMENT, feature)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes its changes of the catalog as the next version. Returns the catalog of that version.
+    pub(super) async fn publish(&mut self) -> Result<Arc<Snapshot>> {
+        if !self.own.is_newest {
+            let version = stored_catalog::lock_version(&mut self.txn).await?;
+            self.rebase_on_locked(version).await?;
+        }
+        self.break_dependences()?;
+        let ids = self.own.changes.descriptors.union(&self.own.changes.analyzed).copied().collect();
+        let mut next = self.catalog.with_descriptors(&[]);
+        next.version = stored_catalog::publish(&mut self.txn, self.own.base.version, &ids)?;
+        next.local = 0;
+        Ok(Arc::new(next))
+    }
+}

@@ -1,0 +1,433 @@
+//! [`SessionShared`]: the part of a session that other sessions may see, and that its statements share.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use advisory_locks::SessionLocks;
+use base::TxnId;
+use base::map::HashMap;
+use base::memory::Reservation;
+use base::round_trips::RoundTrips;
+use catalog::DescriptorId;
+use datum::Error;
+use parking_lot::Mutex;
+use proto::Notification;
+
+use crate::api::{Severity, Startup};
+use crate::audit::Classes;
+use crate::cancel::CancelHandle;
+use crate::counters::SessionCounters;
+use crate::node::Node;
+use crate::notify::{Channel, Listening, Mailbox};
+use crate::settings::{Identity, Settings};
+
+/// What a session is doing, for pg_stat_activity.
+#[derive(Clone, Debug, Default)]
+pub struct Activity {
+    /// Text of the running statement, or of the last one.
+    pub query: String,
+    /// When it started: microseconds since 2000-01-01 UTC.
+    pub query_start: i64,
+    /// When the state last changed.
+    pub state_change: i64,
+    /// When the transaction began, if there is one.
+    pub xact_start: Option<i64>,
+    /// active, idle, idle in transaction, idle in transaction (aborted)
+    pub state: &'static str,
+    /// The statement waits for a stored job.
+    pub awaits_job: bool,
+    /// The microseconds for which it has been active, and idle in a transaction, since they were last counted.
+    busy_times: (i64, i64),
+}
+
+/// The settings to restore at the end of a transaction.
+#[derive(Clone)]
+pub struct SettingsFrame {
+    pub(crate) at_start: Settings,
+    pub at_commit: Settings,
+    /// The channels that the session listens on after a commit, if the transaction has changed them.
+    pub channels: Option<Vec<String>>,
+}
+
+/// The part of a session that other sessions may see, and that its statements share.
+pub struct SessionShared {
+    /// Process id as the client knows it.
+    pub pid: i32,
+    /// Secret of cancel requests.
+    pub secret: i32,
+    /// Its roles at the login.
+    pub login: Arc<Identity>,
+    /// Its database.
+    pub database: DescriptorId,
+    /// The database's name.
+    pub database_name: String,
+    /// Its connection.
+    pub connection: ClientConnection,
+    /// When the session began.
+    pub started: i64,
+    /// Cancels its statements, or ends it.
+    pub cancel: CancelHandle,
+    activity: Mutex<Activity>,
+    /// See [`SessionShared::is_audited`].
+    audited: AtomicBool,
+    settings: Mutex<Settings>,
+    pub notices: Mutex<super::notices::Notices>,
+    pub(super) held_values: Mutex<super::variable_memory::HeldValues>,
+    pub(super) told: super::told::Told,
+    pub(super) build: super::build_progress::ShownBuild,
+    /// The settings at the start of the transaction, and those that apply if it commits.
+    pub frame: Mutex<Option<SettingsFrame>>,
+    pub sequences: SequenceValues,
+    /// The constraints of domains.
+    pub(crate) domains: crate::domains::DomainCache,
+    pub notifications: Notifications,
+    /// The prepared statements, by name.
+    pub prepared: Mutex<BTreeMap<String, Arc<super::ListedStatement>>>,
+    /// The source of random() after setseed().
+    pub(crate) seeded: Mutex<Option<super::seeded_random::SeededRandom>>,
+    pub advisory: SessionLocks,
+    pub table_locks: table_locks::SessionLocks,
+    pub builds: super::builds::OwnedJobs,
+    pub counters: SessionCounters,
+    /// How often its statements and commits have waited for other nodes.
+    pub round_trips: RoundTrips,
+    pub routines: RoutineState,
+    /// The current transaction, or the last one.
+    txn: Mutex<Option<TxnId>>,
+    /// See [`SessionShared::began`].
+    began: AtomicI64,
+    temporary: OnceLock<DescriptorId>,
+    /// See [`SessionShared::is_read_only`].
+    pub(super) read_only: AtomicBool,
+    /// See [`SessionShared::isolation`].
+    pub(super) isolation: Mutex<sql::statement::IsolationLevel>,
+    pub(super) transaction_ids: Mutex<super::transaction_ids::TransactionIds>,
+    /// The last imported snapshot, and when its transaction began.
+    pub imported: Mutex<Option<(base::Timestamp, i64)>>,
+    /// The timestamp of its last commit that has written something.
+    pub last_commit: Mutex<Option<base::Timestamp>>,
+    pub last_read: Mutex<super::last_read::LastRead>,
+    /// Counts the calls of functions on replication slots.
+    pub slot_calls: std::sync::atomic::AtomicU64,
+    /// COMMIT may have to empty or drop temporary tables.
+    pub on_commit: AtomicBool,
+    pub(super) role_scopes: RoleScopes,
+    /// It applies the changes of a subscription.
+    pub is_subscription: AtomicBool,
+    /// The class of an audited change that a nested session has made in the current transaction.
+    pub nested_change: Mutex<Option<crate::audit::Class>>,
+}
+
+/// The connection of a session's client.
+pub struct ClientConnection {
+    /// Peer address.
+    pub peer: String,
+    /// The connection of its client.
+    pub socket: base::env::Socket,
+    /// How the connection is encrypted.
+    pub tls: Option<security::Encrypted>,
+    /// It is a replication connection.
+    pub(crate) is_replication: bool,
+}
+
+/// What `currval` and `lastval` return.
+#[derive(Default)]
+pub struct SequenceValues {
+    pub currval: Mutex<HashMap<DescriptorId, i64>>,
+    pub lastval: Mutex<Option<DescriptorId>>,
+}
+
+/// The state of LISTEN and NOTIFY in a session.
+#[derive(Default)]
+pub struct Notifications {
+    pub mailbox: Arc<Mailbox>,
+    notification_memory: Mutex<Option<Reservation>>,
+    pub listening: Mutex<Listening>,
+}
+
+/// The routines and triggers that a session has compiled or is running.
+#[derive(Default)]
+pub struct RoutineState {
+    pub compiled: super::routine_cache::RoutineCache,
+    pub call_stack: super::call_stack::CallStack,
+    /// The number of triggers that are running.
+    pub trigger_depth: std::sync::atomic::AtomicI32,
+}
+
+/// The nested scopes in which a session acts as another role, or is restricted.
+#[derive(Default)]
+pub(super) struct RoleScopes {
+    /// The number of [`FixedRole`](super::FixedRole)s that exist.
+    pub(super) fixed_roles: std::sync::atomic::AtomicU32,
+    /// The id of the current role before the first of them.
+    pub(super) outer_role: std::sync::atomic::AtomicU32,
+    /// The number of security-restricted operations under way.
+    pub(super) restrictions: std::sync::atomic::AtomicU32,
+}
+
+impl SessionShared {
+    #[expect(clippy::too_many_arguments, reason = "called from one place")]
+    pub fn new(
+        pid: i32,
+        secret: i32,
+        database: DescriptorId,
+        database_name: String,
+        startup: &Startup,
+        started: i64,
+        settings: Settings,
+        advisory: SessionLocks,
+        table_locks: table_locks::SessionLocks,
+    ) -> SessionShared {
+        settings.apply_to(&startup.socket);
+        SessionShared {
+            pid,
+            secret,
+            login: settings.identity().clone(),
+            database,
+            database_name,
+            connection: ClientConnection {
+                peer: startup.peer.clone(),
+                socket: startup.socket.clone(),
+                tls: startup.tls.clone(),
+                is_replication: startup.is_replication,
+            },
+            started,
+            cancel: CancelHandle::new(),
+            activity: Mutex::new(Activity { state: "idle", state_change: started, ..Activity::default() }),
+            audited: AtomicBool::new(settings.fast().audit != Classes::default()),
+            settings: Mutex::new(settings),
+            notices: Mutex::default(),
+            held_values: Mutex::default(),
+            told: Default::default(),
+            build: Default::default(),
+            frame: Mutex::default(),
+            sequences: SequenceValues::default(),
+            domains: crate::domains::DomainCache::default(),
+            notifications: Notifications::default(),
+            prepared: Mutex::default(),
+            seeded: Mutex::default(),
+            advisory,
+            table_locks,
+            builds: Default::default(),
+            counters: SessionCounters::new(started),
+            round_trips: RoundTrips::default(),
+            routines: RoutineState::default(),
+            txn: Mutex::default(),
+            began: AtomicI64::new(0),
+            temporary: OnceLock::new(),
+            read_only: AtomicBool::new(false),
+            isolation: Mutex::new(sql::statement::IsolationLevel::Serializable),
+            transaction_ids: Mutex::default(),
+            imported: Mutex::default(),
+            last_commit: Mutex::default(),
+            last_read: Mutex::default(),
+            slot_calls: Default::default(),
+            on_commit: AtomicBool::new(false),
+            role_scopes: RoleScopes::default(),
+            is_subscription: AtomicBool::new(false),
+            nested_change: Mutex::default(),
+        }
+    }
+
+    /// A notification from this session on a channel of its database. Its memory counts until the transaction ends.
+    pub fn notification(&self, node: &Node, channel: &str, payload: &str) -> datum::Result<Notification> {
+        let first =
+            || node.memory.child("NOTIFY in one transaction", node.config.session_bytes_max).reservation();
+        let bytes = (size_of::<Notification>() + channel.len() + payload.len()) as u64;
+        self.notifications
+            .notification_memory
+            .lock()
+            .get_or_insert_with(first)
+            .grow(bytes)
+            .map_err(crate::error::out_of_memory)?;
+        Ok(Notification {
+            pid: self.pid,
+            database: self.database.0,
+            channel: channel.to_owned(),
+            payload: payload.to_owned(),
+        })
+    }
+
+    /// Whether its statements may need audit records: it has had an `audit_log`, or has used an audited table.
+    pub fn is_audited(&self) -> bool {
+        self.audited.load(Ordering::Relaxed)
+    }
+
+    pub fn start_auditing(&self) {
+        self.audited.store(true, Ordering::Relaxed);
+    }
+
+    /// A channel of its database.
+    pub fn channel(&self, name: &str) -> Channel {
+        (self.database.0, name.to_owned())
+    }
+
+    /// The id of the current or last transaction: it identifies the session in waits for row locks.
+    pub fn txn(&self) -> Option<TxnId> {
+        *self.txn.lock()
+    }
+
+    pub fn set_txn(&self, txn: TxnId) {
+        *self.txn.lock() = Some(txn);
+    }
+
+    /// When the current or last transaction began. No two of the session have the same time, even if the clock stands.
+    pub fn began(&self) -> i64 {
+        self.began.load(Ordering::Relaxed)
+    }
+
+    pub fn set_began(&self, now: i64) {
+        self.began.store(now.max(self.began() + 1), Ordering::Relaxed);
+    }
+
+    /// The id of the session's temporary schema. `None` until a transaction that made an object in it has committed.
+    pub fn temporary(&self) -> Option<DescriptorId> {
+        self.temporary.get().copied()
+    }
+
+    /// Sets the id of the temporary schema, if it has none. Returns the id that it has.
+    pub fn set_temporary(&self, id: DescriptorId) -> DescriptorId {
+        *self.temporary.get_or_init(|| id)
+    }
+
+    /// What the session is doing.
+    pub fn activity(&self) -> Activity {
+        self.activity.lock().clone()
+    }
+
+    /// Unless it is idle: whether it runs a statement, and when its transaction began.
+    pub(crate) fn busy_since(&self) -> Option<(bool, i64)> {
+        let Activity { state, xact_start, query_start, .. } = *self.activity.lock();
+        (state != "idle").then_some((state == "active", xact_start.unwrap_or(query_start)))
+    }
+
+    pub fn set_activity(&self, change: impl FnOnce(&mut Activity)) {
+        let mut activity = self.activity.lock();
+        let (state, since) = (activity.state, activity.state_change);
+        change(&mut activity);
+        let passed = (activity.state_change - since).max(0);
+        match state {
+            "idle" => {}
+            "active" => activity.busy_times.0 += passed,
+            _ => activity.busy_times.1 += passed,
+        }
+    }
+
+    /// The microseconds for which the session has been active, and idle in a transaction, since the last call.
+    pub(crate) fn take_busy_times(&self) -> (i64, i64) {
+        std::mem::take(&mut self.activity.lock().busy_times)
+    }
+
+    /// Counts an error for pg_stat_database, if it is a deadlock.
+    pub fn count_if_deadlock(&self, error: &Error) {
+        if error.code() == datum::error::sqlstate::DEADLOCK_DETECTED {
+            self.counters.add(system_views::Counter::Deadlocks, 1);
+        }
+    }
+
+    /// The session's settings.
+    pub fn settings(&self) -> Settings {
+        self.settings.lock().clone()
+    }
+
+    pub fn change_settings<T>(&self, change: impl FnOnce(&mut Settings) -> T) -> T {
+        change(&mut self.settings.lock())
+    }
+
+    /// Sets (`None`: resets) a setting, for the transaction only if `local`. Returns its canonical name.
+    pub fn set(&self, name: &str, value: Option<&str>, local: bool) -> datum::Result<String> {
+        let name = self.settings.lock().set(name, value)?;
+        if name == catalog::AUDIT_LOG {
+            self.start_auditing();
+        }
+        if name.starts_with("tcp_") {
+            self.settings.lock().apply_to(&self.connection.socket);
+        }
+        if name == "transaction_timeout" {
+            self.cancel.limit_transaction(self.settings.lock().fast().transaction_timeout);
+        }
+        if !local && let Some(frame) = &mut *self.frame.lock() {
+            frame.at_commit.set(&name, value)?;
+        }
+        Ok(name)
+    }
+
+    /// Applies a change that cannot fail, for the transaction only if `local`.
+    pub fn apply(&self, local: bool, change: impl Fn(&mut Settings)) {
+        change(&mut self.settings.lock());
+        if !local && let Some(frame) = &mut *self.frame.lock() {
+            change(&mut frame.at_commit);
+        }
+    }
+
+    pub fn begin_frame(&self) {
+        let settings = self.settings();
+        let mut frame = self.frame.lock();
+        if frame.is_none() {
+            self.cancel.transaction_begins(settings.fast().transaction_timeout);
+            *frame = Some(SettingsFrame { at_start: settings.clone(), at_commit: settings, channels: None });
+        }
+    }
+
+    /// Restores the settings from the start of the transaction.
+    pub fn rewind_frame(&self) {
+        self.transaction_ids.lock().rewind();
+        *self.notifications.notification_memory.lock() = None;
+        if let Some(frame) = &mut *self.frame.lock() {
+            (frame.at_commit, frame.channels) = (frame.at_start.clone(), None);
+            let mut settings = self.settings.lock();
+            let generation = settings.generation;
+            if generation != frame.at_start.generation {
+                *settings = frame.at_start.clone();
+                settings.generation = generation + 1;
+            }
+        }
+    }
+
+    pub fn end_frame(&self, committed: bool) {
+        self.cancel.transaction_ends();
+        self.advisory.end_transaction();
+        self.table_locks.end_transaction();
+        self.builds.end_transaction(committed);
+        self.transaction_ids.lock().clear();
+        *self.notifications.notification_memory.lock() = None;
+        if let Some(frame) = self.frame.lock().take() {
+            let mut settings = self.settings.lock();
+            let generation = settings.generation;
+            let next = if committed { frame.at_commit } else { frame.at_start };
+            if next.generation != generation {
+                *settings = next;
+                settings.generation = generation + 1;
+            }
+        }
+    }
+
+    pub fn notice(&self, severity: Severity, notice: Error) {
+        if self.shows(severity) {
+            self.notices.lock().push(severity, notice);
+        }
+    }
+
+    /// Whether the client wants notices of this severity.
+    pub(super) fn shows(&self, severity: Severity) -> bool {
+        let level = self.settings.lock().get("client_min_messages").unwrap_or_default();
+        match level.as_str() {
+            "error" | "fatal" | "panic" => severity == Severity::Info,
+            "warning" => matches!(severity, Severity::Info | Severity::Warning),
+            "log" => severity != Severity::Debug,
+            level if level.starts_with("debug") => true,
+            _ => !matches!(severity, Severity::Log | Severity::Debug),
+        }
+    }
+
+    /// The session's roles.
+    pub fn identity(&self) -> Arc<Identity> {
+        self.settings.lock().identity().clone()
+    }
+
+    /// SQL's session_user.
+    pub fn session_user(&self) -> String {
+        self.identity().session.name.clone()
+    }
+}

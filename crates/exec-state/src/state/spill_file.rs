@@ -1,0 +1,98 @@
+//! [`SpillFile`]: a temporary file for what a statement cannot keep in memory.
+//!
+//! A file is unlinked as soon as it is created, and lives as long as its handle. So no file is left behind if the
+//! process dies.
+
+use std::sync::Arc;
+
+use datum::{Error, Result};
+use system_views::Counter;
+
+use crate::counters::SessionCounters;
+use crate::node::Node;
+
+/// A temporary file that grows at its end. It is created by the first write.
+#[derive(Clone)]
+pub struct SpillFile {
+    /// The start of its name.
+    kind: &'static str,
+    file: Option<Arc<txn::TempFile>>,
+    len: u64,
+}
+
+impl SpillFile {
+    pub fn new(kind: &'static str) -> SpillFile {
+        SpillFile { kind, file: None, len: 0 }
+    }
+
+    /// Its size in bytes.
+    pub fn len(&self) -> u64 {
+        self.len
+    }
+
+    pub async fn append(
+        &mut self,
+        mut bytes: Vec<u8>,
+        node: &Node,
+        counters: &SessionCounters,
+    ) -> Result<()> {
+        if bytes.is_empty() {
+            return Ok(());
+        }
+        if !node.coordinator.settings().temp_room.is_there() {
+            return Err(io(std::io::ErrorKind::StorageFull.into()));
+        }
+        let file = match &self.file {
+            Some(file) => file.clone(),
+            None => self.file.insert(Arc::new(create(self.kind, node).await?)).clone(),
+        };
+        let (at, count) = (self.len, bytes.len() as u64);
+        node.env.run_blocking(move || file.write_all_at(&mut bytes, at)).await.map_err(io)?;
+        counters.add(Counter::TempFiles, u64::from(at == 0));
+        counters.add(Counter::TempBytes, count);
+        self.len += count;
+        Ok(())
+    }
+
+    pub async fn read(&self, at: u64, count: usize, node: &Node) -> Result<Vec<u8>> {
+        self.read_blocks(vec![(at, count)], node).await
+    }
+
+    /// The bytes of several blocks, each given by its position and its length.
+    pub async fn read_blocks(&self, blocks: Vec<(u64, usize)>, node: &Node) -> Result<Vec<u8>> {
+        let file = self.file.clone().ok_or_else(corrupt)?;
+        let read = move || -> std::io::Result<Vec<u8>> {
+            let (mut bytes, mut done) = (vec![0; blocks.iter().map(|(_, count)| count).sum()], 0);
+            for (at, count) in blocks {
+                file.read_exact_at(&mut bytes[done..done + count], at)?;
+                done += count;
+            }
+            Ok(bytes)
+        };
+        node.env.run_blocking(read).await.map_err(io)
+    }
+}
+
+/// Creates a temporary file, and unlinks it.
+async fn create(kind: &str, node: &Node) -> Result<txn::TempFile> {
+    let dir = node.config.temp_dir.clone();
+    let name = format!("{kind}-{:032x}", node.env.rng().next_u128());
+    let room = node.coordinator.settings().temp_room.clone();
+    let create = move || std::fs::create_dir_all(&dir).and_then(|()| room.create(&dir.join(name)));
+    node.env.run_blocking(create).await.map_err(io)
+}
+
+fn io(error: std::io::Error) -> Error {
+    let code = match error.kind() {
+        std::io::ErrorKind::StorageFull | std::io::ErrorKind::QuotaExceeded => {
+            datum::error::sqlstate::DISK_FULL
+        }
+        std::io::ErrorKind::ResourceBusy => datum::error::sqlstate::INSUFFICIENT_RESOURCES,
+        _ => datum::error::sqlstate::IO_ERROR,
+    };
+    Error::new(code, format!("temporary file: {error}"))
+}
+
+pub fn corrupt() -> Error {
+    crate::error::corrupt("a temporary file was changed")
+}

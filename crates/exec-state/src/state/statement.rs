@@ -1,0 +1,356 @@
+//! [`StatementSession`]: the session as the expressions of one statement see it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use advisory_locks::Call;
+use base::version::Version;
+use catalog::access::{Privileges, Rights};
+use catalog::{DescriptorId, SessionCatalog};
+use datum::error::sqlstate;
+use datum::semantics::Semantics;
+use datum::{Datum, Error, FormatSettings, Result, Type};
+use parking_lot::Mutex;
+use proto::{Notification, SessionSignal};
+use sql::BindContext;
+
+use super::deferred::Deferred;
+use super::measurements::{Measurement, Measurements};
+use super::{RecordedValues, SessionShared};
+use crate::builtins::void;
+use crate::cancel::CancelHandle;
+use crate::hot_rows::Guard;
+use crate::node::Node;
+use crate::sequence::SequenceState;
+use crate::statement_stats::StatementKey;
+
+/// A row of pg_cursors.
+#[derive(Clone, Debug)]
+pub struct OpenPortal {
+    /// Its name; empty for the unnamed portal.
+    pub name: String,
+    /// Its statement.
+    pub statement: String,
+    /// WITH HOLD
+    pub hold: bool,
+    /// BINARY
+    pub binary: bool,
+    /// SCROLL
+    pub scroll: bool,
+    /// When it was made: microseconds since 2000-01-01 UTC.
+    pub created: i64,
+    /// For WHERE CURRENT OF.
+    pub position: super::CursorPosition,
+}
+
+/// An operation that an expression waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AsyncOperation {
+    /// More values of a sequence.
+    Next(DescriptorId),
+    /// A change of a sequence's state: setval.
+    Set(DescriptorId, i64, bool),
+    /// The state of a sequence.
+    Look(DescriptorId),
+    /// A pause: pg_sleep.
+    Sleep(Duration),
+    /// An advisory lock call.
+    Advisory(Call),
+    /// A signal to a session, possibly of another node.
+    Signal(i32, SessionSignal),
+    /// pg_stat_statements_reset, at all nodes.
+    ResetStatements(StatementKey),
+    /// Sizes, counters or locks of all nodes.
+    Measure(Measurement),
+    /// pg_stat_reset, or the reset of one relation's counters, at all nodes.
+    ResetCounters(Option<DescriptorId>),
+    /// A call of a function on replication slots. The recorded values have its name and its arguments.
+    Publisher,
+    /// A call of a user's function. The recorded values have its arguments.
+    Routine,
+    /// A call of a function on large objects. The recorded values have its name and its arguments.
+    LargeObject,
+    /// A call of pg_logical_emit_message, recorded in the same way.
+    Message,
+    /// A call about an idempotency key or the handle of a commit, recorded in the same way.
+    ExactlyOnce,
+}
+
+/// The session as the expressions of one statement see it.
+pub struct StatementSession {
+    pub node: Arc<Node>,
+    pub shared: Arc<SessionShared>,
+    pub catalog: SessionCatalog,
+    pub rights: Arc<Rights>,
+    pub user: String,
+    pub pid: i32,
+    pub cancel: CancelHandle,
+    pub deferred: Arc<Mutex<Deferred>>,
+    pub format: Arc<FormatSettings>,
+    pub transaction_ts: i64,
+    pub statement_ts: i64,
+    /// The meaning of its expressions.
+    pub semantics: Semantics,
+    /// The first thing that the binder has met and version 0.2.0 lacks.
+    pub new_feature: Mutex<Option<String>>,
+    /// The transaction reads AS OF SYSTEM TIME.
+    pub is_as_of: bool,
+    /// The statement follows a BEGIN.
+    pub is_in_block: bool,
+    /// The statement runs in a function that is not volatile, at the snapshot of its caller.
+    pub shares_snapshot: bool,
+    /// An earlier statement of the transaction has written.
+    pub has_written: bool,
+    /// The read timestamp of the transaction, if there is one.
+    pub snapshot: Option<Arc<crate::kv::SharedSnapshot>>,
+    /// The transaction is read-only, and has neither written nor locked anything.
+    pub may_export: bool,
+    /// Notifications that this statement sends.
+    pub notifications: Mutex<Vec<Notification>>,
+    /// Which rows are locked before they are returned.
+    pub guard: Guard,
+    /// The non-deterministic values that it got.
+    pub recorded: Arc<RecordedValues>,
+    /// The open cursors and portals, for queries that read pg_cursors.
+    pub portals: Mutex<Vec<OpenPortal>>,
+    /// What it has gathered from the nodes.
+    pub(super) measured: Mutex<Option<Box<Measurements>>>,
+    /// It serves dry runs, whose expressions must have no effect.
+    pub is_dry_run: bool,
+    /// The operation that an expression waits for.
+    operation: Mutex<Option<AsyncOperation>>,
+}
+
+impl StatementSession {
+    #[expect(clippy::too_many_arguments, reason = "called from one place")]
+    pub fn new(
+        node: &Arc<Node>,
+        shared: &Arc<SessionShared>,
+        catalog: SessionCatalog,
+        rights: Arc<Rights>,
+        deferred: &Arc<Mutex<Deferred>>,
+        format: Arc<FormatSettings>,
+        transaction_ts: i64,
+        statement_ts: i64,
+        guard: Guard,
+        recorded: Arc<RecordedValues>,
+    ) -> StatementSession {
+        recorded.row_done();
+        StatementSession {
+            node: node.clone(),
+            shared: shared.clone(),
+            catalog,
+            user: rights.user.role.name.clone(),
+            rights,
+            pid: shared.pid,
+            cancel: shared.cancel.clone(),
+            deferred: deferred.clone(),
+            format,
+            transaction_ts,
+            statement_ts,
+            semantics: Semantics::Current,
+            new_feature: Mutex::default(),
+            is_as_of: false,
+            is_in_block: false,
+            shares_snapshot: false,
+            has_written: false,
+            snapshot: None,
+            may_export: false,
+            notifications: Mutex::default(),
+            guard,
+            recorded,
+            portals: Mutex::default(),
+            measured: Mutex::default(),
+            is_dry_run: false,
+            operation: Mutex::default(),
+        }
+    }
+
+    /// A copy for dry runs of the statement. What it records is not part of the statement.
+    pub fn for_dry_run(&self) -> StatementSession {
+        let copy = StatementSession::new(
+            &self.node,
+            &self.shared,
+            self.catalog.clone(),
+            self.rights.clone(),
+            &self.deferred,
+            self.format.clone(),
+            self.transaction_ts,
+            self.statement_ts,
+            self.guard,
+            Arc::default(),
+        );
+        StatementSession { semantics: self.semantics, is_as_of: self.is_as_of, is_dry_run: true, ..copy }
+    }
+
+    /// The context for binding statements and expressions. `params`: the parameter types that are known.
+    pub fn bind_context<'a>(&'a self, params: &'a [Option<Type>]) -> BindContext<'a> {
+        BindContext { params, settings: &self.format, session: self, user: &self.user }
+    }
+
+    /// Returns 55000 if a node of the cluster may be unable to bind what this session has bound.
+    pub fn check_storable(&self) -> Result<()> {
+        let Some(what) = self.new_feature.lock().take() else { return Ok(()) };
+        let allowed = self.node.require_version(Version::RELEASE_0_3, "this definition");
+        allowed.map_err(|error| error.detail(format!("Version 0.2.0 does not have the {what}.")))
+    }
+
+    /// How long to wait for a row lock.
+    pub fn lock_timeout(&self) -> Option<Duration> {
+        self.shared.change_settings(|settings| settings.fast().lock_timeout)
+    }
+
+    /// The operation that an evaluation was stopped for, if it was.
+    pub fn take_operation(&self) -> Option<AsyncOperation> {
+        self.operation.lock().take()
+    }
+
+    pub(super) fn wait_for(&self, operation: AsyncOperation) -> Error {
+        *self.operation.lock() = Some(operation);
+        if operation == AsyncOperation::Routine {
+            return Error::unsupported("a user-defined function in this place");
+        }
+        Error::internal("an expression must wait where waiting is not supported")
+    }
+
+    /// The row is evaluated again from its beginning.
+    pub fn rewind(&self) {
+        self.recorded.rewind_row();
+    }
+
+    /// The row is done: the values that it got are final.
+    pub fn row_done(&self) {
+        self.recorded.row_done();
+    }
+
+    /// The state of a sequence. The row is evaluated again once it is known.
+    pub(crate) fn sequence_state(&self, id: DescriptorId) -> Result<SequenceState> {
+        self.recorded.looked(id).ok_or_else(|| self.wait_for(AsyncOperation::Look(id)))
+    }
+
+    /// Calls a user's function. The row is evaluated again when it has returned.
+    pub fn routine(&self, args: &[Datum], types: &[Type]) -> Result<Arc<[Datum]>> {
+        self.recorded.called(args, types).ok_or_else(|| self.wait_for(AsyncOperation::Routine))
+    }
+
+    /// Calls a function on large objects. The row is evaluated again when it has returned.
+    pub(crate) fn large_object(&self, name: &str, args: &[Datum]) -> Result<Datum> {
+        self.call_in_transaction(AsyncOperation::LargeObject, name, args)
+    }
+
+    /// The same for any built-in function that needs the transaction.
+    pub(crate) fn call_in_transaction(
+        &self,
+        operation: AsyncOperation,
+        name: &str,
+        args: &[Datum],
+    ) -> Result<Datum> {
+        let call: Vec<Datum> = [Datum::text(name)].into_iter().chain(args.iter().cloned()).collect();
+        let result = self.recorded.called(&call, &[]).and_then(|result| result.first().cloned());
+        result.ok_or_else(|| self.wait_for(operation))
+    }
+
+    /// pg_sleep: the row is evaluated again when the time has passed.
+    pub(crate) fn sleep(&self, time: Duration) -> Result<Datum> {
+        if time.is_zero() || self.recorded.has_slept(time) {
+            return Ok(void());
+        }
+        Err(self.wait_for(AsyncOperation::Sleep(time)))
+    }
+
+    /// Sends a signal to the session with this process id, once. The row is evaluated again when the outcome is known.
+    pub(crate) fn signal(&self, pid: &Datum, signal: SessionSignal) -> Result<Datum> {
+        let pid = pid.as_i64().and_then(|pid| i32::try_from(pid).ok()).unwrap_or(0);
+        let found = self.recorded.signalled(pid, signal);
+        found.map(Datum::Bool).ok_or_else(|| self.wait_for(AsyncOperation::Signal(pid, signal)))
+    }
+
+    /// pg_stat_statements_reset: the row is evaluated again when all nodes have been asked.
+    pub(crate) fn reset_statements(&self, args: &[Datum]) -> Result<Datum> {
+        let arg = |at: usize| args.get(at).and_then(Datum::as_i64).unwrap_or(0);
+        let filter =
+            StatementKey { role: arg(0) as u32, database: arg(1) as u32, query_id: arg(2).cast_unsigned() };
+        match self.recorded.has_reset(filter) {
+            true => Ok(void()),
+            false => Err(self.wait_for(AsyncOperation::ResetStatements(filter))),
+        }
+    }
+
+    /// Calls an advisory lock function. The row is evaluated again when the call is done.
+    pub(crate) fn advisory(&self, name: &str, args: &[Datum]) -> Result<Datum> {
+        let call = Call::of(name, args, self.shared.database)?;
+        match self.recorded.advised(call) {
+            Some(done) => Ok(call.returns(done)),
+            None => Err(self.wait_for(AsyncOperation::Advisory(call))),
+        }
+    }
+
+    pub(crate) fn notify(&self, channel: &str, payload: &str) -> Result<()> {
+        let notification = self.shared.notification(&self.node, channel, payload)?;
+        self.notifications.lock().push(notification);
+        Ok(())
+    }
+
+    /// Returns 25006 in a read-only transaction, except for temporary sequences.
+    fn check_writable(&self, what: &str, id: DescriptorId) -> Result<()> {
+        let snapshot = &self.catalog.snapshot;
+        let schema = snapshot.sequence_by_id(id).and_then(|sequence| snapshot.schema_by_id(sequence.schema));
+        if !self.shared.is_read_only() || schema.is_some_and(|schema| schema.temporary.is_some()) {
+            return Ok(());
+        }
+        Err(super::read_only::refused(what))
+    }
+
+    /// The caller checks the privileges: an identity column needs none.
+    pub(crate) fn nextval(&self, id: DescriptorId) -> Result<i64> {
+        self.check_writable("nextval()", id)?;
+        self.shared.table_locks.keep_locks();
+        let Some(counter) = self.catalog.snapshot.sequence_by_id(id).map(|sequence| sequence.counter) else {
+            return Err(match self.catalog.snapshot.table_by_id(id) {
+                Some(table) => {
+                    Error::new(sqlstate::WRONG_OBJECT_TYPE, format!("\"{}\" is not a sequence", table.name))
+                }
+                None => crate::sequence::undefined(id),
+            });
+        };
+        let Some(value) = self.recorded.next(counter, || self.node.sequences.draw(counter)) else {
+            return Err(self.wait_for(AsyncOperation::Next(id)));
+        };
+        self.note_current_value(id, value)?;
+        Ok(value)
+    }
+
+    /// For currval and lastval. A function that the row calls later may change them again.
+    fn note_current_value(&self, id: DescriptorId, value: i64) -> Result<()> {
+        let note = || {
+            self.shared.sequences.currval.lock().insert(id, value);
+            *self.shared.sequences.lastval.lock() = Some(id);
+            Ok(Datum::Null)
+        };
+        self.recorded.once_in_row("nextval", note).map(drop)
+    }
+
+    pub(crate) fn setval(&self, id: DescriptorId, value: i64, called: bool) -> Result<i64> {
+        self.rights.require(id, Privileges::UPDATE)?;
+        self.check_writable("setval()", id)?;
+        let Some(sequence) = self.catalog.snapshot.sequence_by_id(id) else {
+            return Err(crate::sequence::undefined(id));
+        };
+        if value < sequence.min || value > sequence.max {
+            return Err(Error::new(
+                sqlstate::NUMERIC_VALUE_OUT_OF_RANGE,
+                format!(
+                    "setval: value {value} is out of bounds for sequence \"{}\" ({}..{})",
+                    sequence.name, sequence.min, sequence.max
+                ),
+            ));
+        }
+        if !self.recorded.was_set(sequence.counter, value, called) {
+            return Err(self.wait_for(AsyncOperation::Set(sequence.counter, value, called)));
+        }
+        if called {
+            self.note_current_value(id, value)?;
+        }
+        Ok(value)
+    }
+}

@@ -1,0 +1,312 @@
+//! [`StatementStats`]: how often each statement has run at this node, and for how long.
+//!
+//! A statement that is known takes the read lock of one shard, and adds to atomic counters. Only a new one takes the
+//! write lock. A full shard drops the statements that were used least. Nothing is stored on disk.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicI64, AtomicU64};
+use std::time::Duration;
+
+use base::NodeId;
+use base::map::HashMap;
+use parking_lot::RwLock;
+use proto::BoxFuture;
+use serde::{Deserialize, Serialize};
+
+use crate::gateways::Gathered;
+use crate::node::Node;
+
+const SHARDS: usize = 40;
+/// A node keeps 5,000 statements, as PostgreSQL does.
+const SHARD_ENTRIES_MAX: usize = 125;
+/// A full shard drops this many at once.
+const EVICTED: usize = 12;
+/// At each eviction, earlier calls lose weight. So statements that no longer run leave in the end.
+const DECAY: f64 = 0.95;
+/// Longer texts are cut.
+pub const TEXT_BYTES_MAX: usize = 2048;
+
+/// What the calls of a row have in common. In a filter, 0 matches all.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct StatementKey {
+    /// The OID of the current role.
+    pub role: u32,
+    /// The OID of the database.
+    pub database: u32,
+    /// See [`sql::Parsed::fingerprint`].
+    pub query_id: u64,
+}
+
+impl StatementKey {
+    fn matches(&self, key: &StatementKey) -> bool {
+        [0, key.role].contains(&self.role)
+            && [0, key.database].contains(&self.database)
+            && [0, key.query_id].contains(&self.query_id)
+    }
+}
+
+/// The statistics of one statement. Times are in milliseconds.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct StatementRow {
+    /// Which statement.
+    pub key: StatementKey,
+    /// Its text without constants.
+    pub text: String,
+    /// How often it has succeeded.
+    pub calls: u64,
+    /// The rows that it has returned or changed.
+    pub rows: u64,
+    /// The time of all calls.
+    pub total_ms: f64,
+    /// The shortest call.
+    pub min_ms: f64,
+    /// The longest call.
+    pub max_ms: f64,
+    /// The sum of the squared times.
+    squares: f64,
+}
+
+impl StatementRow {
+    /// The mean time of a call.
+    pub fn mean_ms(&self) -> f64 {
+        // Rounding, or a call that is being counted, must not move it past these.
+        (self.total_ms / self.calls.max(1) as f64).max(self.min_ms).min(self.max_ms)
+    }
+
+    /// The standard deviation of the times.
+    pub fn stddev_ms(&self) -> f64 {
+        match self.calls {
+            0 | 1 => 0.0,
+            calls => (self.squares / calls as f64 - self.mean_ms().powi(2)).max(0.0).sqrt(),
+        }
+    }
+
+    fn add(&mut self, other: &StatementRow) {
+        self.calls = self.calls.saturating_add(other.calls);
+        self.rows = self.rows.saturating_add(other.rows);
+        self.total_ms += other.total_ms;
+        self.squares += other.squares;
+        self.min_ms = self.min_ms.min(other.min_ms);
+        self.max_ms = self.max_ms.max(other.max_ms);
+    }
+}
+
+/// The statistics of one node, or of several.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct StatementReport {
+    /// The statements.
+    pub rows: Vec<StatementRow>,
+    /// How often statements were dropped for lack of room.
+    pub evictions: u64,
+    /// The last full reset or start of a node: microseconds since 2000-01-01 UTC.
+    pub since: i64,
+}
+
+/// One run of a portal.
+#[derive(Clone, Copy)]
+pub struct Sample {
+    /// The time of its earlier runs, if the client fetches its rows in pieces. They all are one call.
+    pub earlier: Option<Duration>,
+    pub took: Duration,
+    pub rows: u64,
+}
+
+#[derive(Default)]
+struct Entry {
+    text: String,
+    calls: AtomicU64,
+    rows: AtomicU64,
+    nanos: AtomicU64,
+    min_nanos: AtomicU64,
+    max_nanos: AtomicU64,
+    /// The bits of an `f64`, in squared milliseconds.
+    squares: AtomicU64,
+    /// The weight of its calls at the last eviction, and their number then.
+    usage: (f64, u64),
+}
+
+fn millis(nanos: u64) -> f64 {
+    nanos as f64 / 1e6
+}
+
+impl Entry {
+    fn add(&self, Sample { earlier, took, rows }: Sample) {
+        let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+        let before = earlier.map_or(0, nanos);
+        let whole = before.saturating_add(nanos(took));
+        if earlier.is_none() {
+            self.calls.fetch_add(1, Relaxed);
+        }
+        self.nanos.fetch_add(nanos(took), Relaxed);
+        if rows > 0 {
+            self.rows.fetch_add(rows, Relaxed);
+        }
+        if whole < self.min_nanos.load(Relaxed) {
+            self.min_nanos.fetch_min(whole, Relaxed);
+        }
+        if whole > self.max_nanos.load(Relaxed) {
+            self.max_nanos.fetch_max(whole, Relaxed);
+        }
+        let more = millis(whole).powi(2) - millis(before).powi(2);
+        self.squares.update(Relaxed, Relaxed, |sum| (f64::from_bits(sum) + more).to_bits());
+    }
+
+    fn row(&self, key: StatementKey) -> StatementRow {
+        StatementRow {
+            key,
+            text: self.text.clone(),
+            calls: self.calls.load(Relaxed),
+            rows: self.rows.load(Relaxed),
+            total_ms: millis(self.nanos.load(Relaxed)),
+            min_ms: millis(self.min_nanos.load(Relaxed)),
+            max_ms: millis(self.max_nanos.load(Relaxed)),
+            squares: f64::from_bits(self.squares.load(Relaxed)),
+        }
+    }
+}
+
+/// Aligned, so that two locks do not share a cache line.
+#[derive(Default)]
+#[repr(align(64))]
+struct Shard(RwLock<HashMap<StatementKey, Entry>>);
+
+/// The counters and times of the statements that have run at this node, in shards.
+pub struct StatementStats {
+    shards: Vec<Shard>,
+    evictions: AtomicU64,
+    since: AtomicI64,
+}
+
+impl StatementStats {
+    pub(crate) fn new(now: i64) -> StatementStats {
+        let shards = std::iter::repeat_with(Shard::default).take(SHARDS).collect();
+        StatementStats { shards, evictions: AtomicU64::new(0), since: AtomicI64::new(now) }
+    }
+
+    /// Counts a run. `text` is called only for a new statement.
+    pub fn add(&self, key: StatementKey, sample: Sample, text: impl FnOnce() -> String) {
+        let mixed = key.query_id ^ u64::from(key.role) << 8 ^ u64::from(key.database) << 32;
+        let shard = &self.shards[(mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize % SHARDS].0;
+        if let Some(entry) = shard.read().get(&key) {
+            return entry.add(sample);
+        }
+        if sample.earlier.is_some() {
+            // The beginning of this call was reset or evicted.
+            return;
+        }
+        let new = Entry { text: text(), min_nanos: AtomicU64::new(u64::MAX), ..Entry::default() };
+        let mut entries = shard.write();
+        if entries.len() >= SHARD_ENTRIES_MAX && !entries.contains_key(&key) {
+            evict(&mut entries);
+            self.evictions.fetch_add(1, Relaxed);
+        }
+        entries.entry(key).or_insert(new).add(sample);
+    }
+}
+
+fn evict(entries: &mut HashMap<StatementKey, Entry>) {
+    let mut by_usage = Vec::with_capacity(entries.len());
+    for (key, entry) in entries.iter_mut() {
+        let (calls, (weight, counted)) = (*entry.calls.get_mut(), entry.usage);
+        entry.usage = (weight * DECAY + (calls - counted) as f64, calls);
+        by_usage.push((entry.usage.0, *key));
+    }
+    by_usage.sort_unstable_by(|a, b| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1)));
+    for (_, key) in by_usage.iter().take(EVICTED) {
+        entries.remove(key);
+    }
+}
+
+impl Node {
+    /// The statistics of the statements of this node's sessions.
+    pub fn statements_here(&self) -> StatementReport {
+        let stats = &self.statement_stats;
+        let mut rows = Vec::new();
+        for shard in &stats.shards {
+            rows.extend(shard.0.read().iter().map(|(key, entry)| entry.row(*key)));
+        }
+        StatementReport { rows, evictions: stats.evictions.load(Relaxed), since: stats.since.load(Relaxed) }
+    }
+
+    /// The sums of all nodes that answer, in the order of their keys.
+    pub fn statements(&self) -> BoxFuture<'_, Gathered<StatementReport>> {
+        Box::pin(async move {
+            let Gathered { found: others, missing } = match self.gateways.get() {
+                Some(gateways) => gateways.statements().await,
+                None => Gathered::default(),
+            };
+            let mut all = self.statements_here();
+            for other in others {
+                all.rows.extend(other.rows);
+                all.evictions = all.evictions.saturating_add(other.evictions);
+                all.since = all.since.max(other.since);
+            }
+            all.rows.sort_by_key(|row| row.key);
+            all.rows.dedup_by(|later, first| {
+                let is_same = later.key == first.key;
+                if is_same {
+                    first.add(later);
+                }
+                is_same
+            });
+            Gathered { found: all, missing }
+        })
+    }
+
+    /// Forgets the statements of this node that match a filter.
+    pub fn reset_statements_here(&self, filter: StatementKey) {
+        let stats = &self.statement_stats;
+        stats.shards.iter().for_each(|shard| shard.0.write().retain(|key, _| !filter.matches(key)));
+        if filter == StatementKey::default() {
+            stats.evictions.store(0, Relaxed);
+            stats.since.store(self.now(), Relaxed);
+        }
+    }
+
+    /// The same at all nodes. Returns those that have not answered.
+    pub(crate) async fn reset_statements(&self, filter: StatementKey) -> Vec<NodeId> {
+        self.reset_statements_here(filter);
+        match self.gateways.get() {
+            Some(gateways) => gateways.reset_statements(filter).await,
+            None => Vec::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(query_id: u64) -> StatementKey {
+        StatementKey { role: 10, database: 5, query_id }
+    }
+
+    fn sample(millis: u64) -> Sample {
+        Sample { earlier: None, took: Duration::from_millis(millis), rows: 1 }
+    }
+
+    #[test]
+    fn the_times_of_two_nodes_add_up() {
+        let row = |times: &[u64]| {
+            let entry = Entry { min_nanos: AtomicU64::new(u64::MAX), ..Entry::default() };
+            times.iter().for_each(|time| entry.add(sample(*time)));
+            entry.row(key(1))
+        };
+        let mut sum = row(&[4, 4, 4, 9]);
+        sum.add(&row(&[5, 5, 7, 2]));
+        assert_eq!((sum.calls, sum.total_ms, sum.min_ms, sum.max_ms), (8, 40.0, 2.0, 9.0));
+        assert_eq!((sum.mean_ms(), sum.stddev_ms()), (5.0, 2.0));
+    }
+
+    #[test]
+    fn many_rare_statements_do_not_evict_a_frequent_one() {
+        let stats = StatementStats::new(0);
+        (0..100).for_each(|_| stats.add(key(0), sample(1), String::new));
+        (1..30_000).for_each(|id| stats.add(key(id), sample(1), String::new));
+        let kept: usize = stats.shards.iter().map(|shard| shard.0.read().len()).sum();
+        assert!((4_000..=5_000).contains(&kept), "{kept}");
+        let calls =
+            stats.shards.iter().find_map(|shard| Some(shard.0.read().get(&key(0))?.calls.load(Relaxed)));
+        assert_eq!(calls, Some(100));
+    }
+}

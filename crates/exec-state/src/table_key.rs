@@ -1,0 +1,132 @@
+//! [`TableKey`]: a key of a table, decoded for error messages and SHOW RANGES.
+
+use base::Key;
+use base::encoding::{take_u8, take_u32};
+use catalog::access::Rights;
+use catalog::{ColumnId, IndexDescriptor, SessionCatalog, Snapshot, TableDescriptor, layout::TABLE_PREFIX};
+use datum::{Datum, FormatSettings, Type};
+use sql::deparse::{self, Style};
+
+/// A key of a table, or a prefix of one.
+pub struct TableKey<'c> {
+    pub table: &'c TableDescriptor,
+    /// `None`: the key is a prefix of all keys of the table.
+    pub index: Option<&'c IndexDescriptor>,
+    /// The bucket, if the index has buckets.
+    pub bucket: Option<u8>,
+    /// The values in the order of the index, with their types. An entry of a secondary index ends with the primary key.
+    pub values: Vec<(Datum, Type)>,
+}
+
+impl<'c> TableKey<'c> {
+    /// `None` if it is not a key of the session's database, or of a table that its catalog does not have.
+    pub fn decode(key: &Key, catalog: &'c SessionCatalog) -> Option<TableKey<'c>> {
+        let mut rest = key.as_bytes().strip_prefix(&[TABLE_PREFIX])?;
+        let storage = take_u32(&mut rest).ok()?;
+        let table = catalog.snapshot.tables(catalog.database).find(|table| table.storage_id == storage)?;
+        if rest.is_empty() {
+            return Some(TableKey { table, index: None, bucket: None, values: Vec::new() });
+        }
+        let index = table.index(take_u32(&mut rest).ok()?)?;
+        let layout = catalog::layout::row_layout(table, index.id)?;
+        let bucket = layout.buckets.and_then(|_| take_u8(&mut rest).ok());
+        let mut values = Vec::with_capacity(layout.key.len());
+        for column in &layout.key {
+            if rest.is_empty() {
+                break;
+            }
+            let value = column.decode(&mut rest).ok()?;
+            values.push((value, column.ty));
+        }
+        Some(TableKey { table, index: Some(index), bucket, values })
+    }
+
+    /// The text `(a, b)=(1, 2)` of an index's key, as PostgreSQL shows it. `None` for a prefix, and for the hidden key of
+    /// a table without a primary key.
+    pub fn text(&self, settings: &FormatSettings) -> Option<String> {
+        let index = self.index.filter(|index| !index.name.is_empty() && index.is_ordered())?;
+        let values = self.values.get(..index.keys.len())?;
+        Some(index_key(self.table, index, values.iter().map(|(value, ty)| show(value, *ty, settings))))
+    }
+}
+
+/// The text `(a, b)=(1, 2)` of an index's key with these values.
+pub fn index_key(
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    values: impl Iterator<Item = String>,
+) -> String {
+    let name = |n| deparse::index_column(table, index, n, Style::of(true)).unwrap_or_default();
+    let names: Vec<String> = (1..=index.keys.len()).map(name).collect();
+    format!("({})=({})", names.join(", "), values.collect::<Vec<_>>().join(", "))
+}
+
+/// A value as the details of PostgreSQL's errors show it: without quotes, so that users find what they have stored.
+pub fn show(datum: &Datum, ty: Type, settings: &FormatSettings) -> String {
+    match datum {
+        Datum::Null => "null".to_owned(),
+        // A key in a nondeterministic collation does not have the text.
+        key if datum::collation::key::is_key(key) => "…".to_owned(),
+        value => datum::text::to_string(value, ty, settings),
+    }
+}
+
+/// The text `(keys)=(values)` of an index with the names of functions in place of their ids.
+pub fn with_routine_names(mut text: String, catalog: &SessionCatalog) -> String {
+    let keys = text.split(")=(").next().unwrap_or_default();
+    let ids = keys.split("\"#").skip(1).filter_map(|rest| rest.split_once("\"(")?.0.parse().ok());
+    let routines: Vec<_> =
+        ids.filter_map(|id| catalog.snapshot.routine_by_id(catalog::DescriptorId(id))).collect();
+    for routine in routines {
+        text = text.replacen(
+            &sql::stored_routine_name(routine.id),
+            &system_views::routine_name(catalog, routine),
+            1,
+        );
+    }
+    text
+}
+
+/// Whether the user may read the keys of an index. An expression may use any column.
+pub fn may_see_index(table: &TableDescriptor, index: &IndexDescriptor, rights: &Rights) -> bool {
+    let mut columns = catalog::layout::key_columns(index);
+    if columns.len() < index.keys.len() {
+        columns = table.columns.iter().map(|column| column.id).collect();
+    }
+    rights.may_see(table.id, &columns)
+}
+
+/// A key for people: `/table/index/value/…` if it belongs to a table of this database, else its bytes in hex.
+pub fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> String {
+    if *key == Key::MIN {
+        return "<min>".to_owned();
+    }
+    if *key == Key::MAX {
+        return "<max>".to_owned();
+    }
+    let Some(TableKey { table, index, bucket, values }) = TableKey::decode(key, catalog) else {
+        let bytes: String = key.as_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
+        return format!("/\\x{bytes}");
+    };
+    let values = values.iter().map(|(value, ty)| match value {
+        Datum::Null => "NULL".to_owned(),
+        value => show(value, *ty, format),
+    });
+    let bucket = bucket.map(|bucket| format!("bucket {bucket}"));
+    let names = [Some(table.name.clone()), index.map(|index| index.name.clone()), bucket];
+    names.into_iter().flatten().chain(values).map(|part| format!("/{part}")).collect()
+}
+
+/// Whether a table has a unique index over exactly these columns, so that a foreign key can reference them.
+pub fn can_be_referenced(catalog: &Snapshot, table: &TableDescriptor, columns: &[ColumnId]) -> bool {
+    table.indexes.iter().any(|index| {
+        let keys = catalog::layout::key_columns(index);
+        index.unique
+            && catalog.is_complete_index(table, index.oid)
+            && index.has_equality_of(table)
+            && index.predicate.is_none()
+            && keys.len() == index.keys.len()
+            && keys.len() == columns.len()
+            && keys.iter().all(|id| columns.contains(id))
+    })
+}
