@@ -160,7 +160,7 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("notify-once", "--faults isolation,one-way,pause --workloads notify", || {
         std::mem::forget(server::planted::plant(server::planted::Bug::NotifyOnce));
     }),
-    ("notify-twice", "--faults isolation,one-way,pause --workloads notify", || {
+    ("notify-twice", "--faults lost-answers --fault-gap 400 --workloads notify", || {
         std::mem::forget(server::planted::plant(server::planted::Bug::NotifyTwice));
     }),
     ("forward-ignores-validation", "--faults hand-over --workloads on-call,append", || {
@@ -261,7 +261,7 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("outcome-without-closing", "--faults hand-over --workloads payments", || {
         exec(exec::planted::Bug::OutcomeWithoutClosing)
     }),
-    ("status-from-newest-version", "--faults kill,one-way --workloads payments", || {
+    ("status-from-newest-version", "--faults lost-answers --fault-gap 400 --workloads payments", || {
         txn(txn::planted::Bug::StatusFromNewestVersion)
     }),
     ("doomed-commits", "--workloads claims", || exec(exec::planted::Bug::DoomedCommits)),

@@ -47,11 +47,6 @@ pub fn run(args: &[String]) -> Result<()> {
     }
 }
 
-/// Runs the worlds of these seeds.
-pub fn run_seeds(seeds: Range<u64>) -> Result<()> {
-    many(&for_tests("sim")?, seeds, &parse(&[])?)
-}
-
 fn parse(args: &[String]) -> Result<Options> {
     let jobs = std::thread::available_parallelism().map_or(1, |n| n.get());
     let mut options = Options { jobs, ..Options::default() };
