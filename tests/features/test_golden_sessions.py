@@ -3,7 +3,11 @@
 import subprocess
 
 import pytest
-from conftest import ROOT
+
+from harness import ROOT
+
+# The landing check has these sessions in thresholds/test_golden.py. Here they run with the defaults, and keep their order.
+pytestmark = pytest.mark.long
 
 TESTDATA = ROOT / "crates" / "exec" / "testdata"
 SESSIONS = """

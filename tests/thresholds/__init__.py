@@ -1,0 +1,1 @@
+"""Runs tests with tiny thresholds that are drawn from a seed. See docs/contributing/thresholds.md."""

@@ -1,0 +1,61 @@
+"""The golden sessions of `exec` give their recorded answers on three nodes with tiny thresholds."""
+
+import os
+import subprocess
+import zlib
+
+import pytest
+
+import harness
+from harness import ROOT
+
+from . import registry
+from .suites import PARTS
+from .transcripts import difference
+
+LANDING_SEED = 1
+SEED = int(os.environ.get(registry.SEED) or LANDING_SEED)
+TESTDATA = ROOT / "crates/exec/testdata"
+# `past` moves the clocks by hand, and `zones` asks for more replicas than there are nodes.
+ONLY_IN_PROCESS = {"past", "zones"}
+SESSIONS = sorted({path.stem for path in TESTDATA.glob("*.sql")} - ONLY_IN_PROCESS)
+STEP = int(os.environ.get(PARTS, "1"))
+ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
+
+
+@pytest.fixture(scope="module")
+def nodes():
+    env = registry.draw(SEED, os.environ.get(registry.PINS, ""))
+    # The answers were recorded with privileges checked, which only a secure node does.
+    with harness.cluster(3, secure=True, localities=["zone=a", "zone=b", "zone=c"], env=env) as nodes:
+        nodes.await_replicas()
+        nodes.pin_leases()
+        yield nodes
+
+
+@pytest.fixture
+def url(nodes, name):
+    """An empty database. The seed chooses whether the session runs on the leaseholder or on another node."""
+    leader = nodes.leader()
+    node = nodes[(nodes.index(leader) + zlib.crc32(f"{name} {SEED}".encode())) % 3]
+    if name == "dumps":
+        # It expects the schema `public` to have PostgreSQL's OID, as it has in the first database.
+        yield node.url()
+        return
+    with leader.connect() as admin:
+        roles = set(admin.execute(ROLES))
+        admin.execute("CREATE DATABASE golden")
+        yield node.url("golden")
+        admin.execute("DROP DATABASE golden WITH (FORCE)")
+        for (role,) in set(admin.execute(ROLES)) - roles:
+            admin.execute(f"DROP ROLE {role}")
+
+
+@pytest.mark.parametrize("name", SESSIONS[SEED % STEP :: STEP])
+def test_session(url, name):
+    script = (TESTDATA / f"{name}.sql").read_text()
+    # The command is that of record.sh.
+    command = ["psql", "-X", "-A", "-a", "-v", "VERBOSITY=verbose", url]
+    done = subprocess.run(command, input=script, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=400)
+    if diff := difference(script, (TESTDATA / f"{name}.out").read_text(), done.stdout):
+        pytest.fail(f"{diff}\n\nTo find the cause: cargo xtask thresholds golden --seed {SEED} -k {name} --blame", pytrace=False)
