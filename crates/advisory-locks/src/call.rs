@@ -117,7 +117,11 @@ impl SessionLocks {
                 continue;
             }
             let cycle = Box::pin(self.manager.cycle(self.pid)).await.unwrap_or_else(|error| {
-                tracing::debug!(%error, "cannot check for a deadlock between nodes; will try again");
+                tracing::debug!(
+                    target: crate::LOG_TARGET,
+                    %error,
+                    "cannot check for a deadlock between nodes; will try again"
+                );
                 None
             });
             if cycle.as_ref().zip(seen.as_ref()).is_some_and(|(now, earlier)| now.confirms(earlier)) {

@@ -48,6 +48,9 @@ pub use manager::Manager;
 pub use manager::{Announcement, Peers, Usage};
 pub use session::SessionLocks;
 
+/// The filter `HOLDFAST_LOG=exec=debug` shows the log lines of this crate too.
+const LOG_TARGET: &str = "exec::advisory";
+
 /// The identity of an advisory lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct LockKey {

@@ -5,7 +5,6 @@ use std::hash::Hasher as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::jobs::{JobId, Jobs, NewJob, Standing};
 use catalog::zone::{self, ZoneConfig};
 use catalog::{Descriptor, DescriptorId, Reservation, ReservedZone, Snapshot, encoding, keys};
 use datum::error::sqlstate;
@@ -20,6 +19,7 @@ use exec_state::state::builds::records::{Checkpoint, Details, Origin};
 use exec_state::state::builds::{Build, Draft, OwnedJob};
 use exec_state::state::{BuildProgress, SessionShared, Tx};
 use exec_state::table_locks::{Fence, Locker, Mode, Wait};
+use jobs::{JobId, Jobs, NewJob, Standing};
 use proto::BoxFuture;
 use siphasher::sip128::{Hasher128 as _, SipHasher13};
 use tokio::time::timeout;
@@ -173,7 +173,7 @@ impl<'a> Partner<'a> {
         let job = NewJob {
             kind: super::KIND,
             description,
-            details: ::jobs::encode(&details),
+            details: jobs::encode(&details),
             protected: Some(start.min(self.tx.txn.read_ts())),
             is_routine: false,
         };
@@ -202,9 +202,9 @@ impl<'a> Partner<'a> {
                 self.tell(format!("job {} is paused", id.0), hint);
             }
             was_paused = is_paused;
-            match standing.map_err(::jobs::Error::from).and_then(|standing| checkpoint_of(id, standing)) {
-                Ok(bytes) if matches!(::jobs::decode(&bytes), Ok(Checkpoint::Following(_))) => return Ok(()),
-                Ok(_) | Err(::jobs::Error::Interrupted(_)) => {}
+            match standing.map_err(jobs::Error::from).and_then(|standing| checkpoint_of(id, standing)) {
+                Ok(bytes) if matches!(jobs::decode(&bytes), Ok(Checkpoint::Following(_))) => return Ok(()),
+                Ok(_) | Err(jobs::Error::Interrupted(_)) => {}
                 Err(error) => return Err(error.into_sql()),
             }
             if self.shown.is_some()
@@ -278,7 +278,7 @@ impl<'a> Partner<'a> {
                 match Jobs::commit_in(self.tx.txn.inner(), job.id).await.map_err(|error| from_txn(&error))? {
                     Standing::Running(_) | Standing::Paused(_) => {}
                     ended => {
-                        let error = checkpoint_of(job.id, ended).err().map(::jobs::Error::into_sql);
+                        let error = checkpoint_of(job.id, ended).err().map(jobs::Error::into_sql);
                         return Err(fail(
                             self.node,
                             self.shared,

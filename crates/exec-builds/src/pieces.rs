@@ -3,7 +3,6 @@
 //! A copy writes without reading, so it can be repeated. Two rows with the same unique key leave one entry, which the
 //! comparison finds.
 
-use ::jobs::{PieceRun, Result, decode, encode};
 use base::map::HashSet;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
@@ -11,6 +10,7 @@ use exec_state::error::corrupt;
 use exec_state::key_sums::{Sums, hash};
 use exec_state::state::builds::records::Checkpoint;
 use futures::{StreamExt as _, TryStreamExt as _};
+use jobs::{PieceRun, Result, decode, encode};
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 
@@ -60,7 +60,7 @@ pub fn run<'a>(context: &'a BuildContext, run: &'a PieceRun) -> BoxFuture<'a, Re
     Box::pin(async move {
         let Checkpoint::Copying(copying) = decode(run.job_checkpoint().map_or(&[][..], |bytes| bytes))?
         else {
-            return Err(::jobs::Error::Replaced);
+            return Err(jobs::Error::Replaced);
         };
         let parts: Vec<Part> = decode(run.input())?;
         let progress = run.checkpoint().map(|bytes| decode(bytes)).transpose()?.unwrap_or_default();

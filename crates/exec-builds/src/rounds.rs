@@ -7,7 +7,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::jobs::{JobId, Jobs, Result, Standing, decode, encode};
 use base::map::{HashMap, HashSet};
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
@@ -22,6 +21,7 @@ use exec_state::planted::{self, Bug};
 use exec_state::state::SessionShared;
 use exec_state::state::builds::OwnedJob;
 use exec_state::state::builds::records::{Checkpoint, Following, OpenRound, Work};
+use jobs::{JobId, Jobs, Result, Standing, decode, encode};
 use txn::{ExportOptions, ExportStream, TxnOptions};
 
 use super::context::BuildContext;
@@ -65,7 +65,7 @@ impl Follower<'_> {
         let mut current = 0;
         match self.try_round(jobs, &mut current).await {
             Ok(round) => Ok(Some(round)),
-            Err(::jobs::Error::Interrupted(error)) if error.code() != sqlstate::DISK_FULL => {
+            Err(jobs::Error::Interrupted(error)) if error.code() != sqlstate::DISK_FULL => {
                 tracing::debug!(%error, "a round of a schema change is tried again");
                 tokio::time::sleep(AGAIN_AFTER).await;
                 Ok(None)
@@ -105,12 +105,11 @@ impl Follower<'_> {
 pub(super) fn checkpoint_of(JobId(id): JobId, standing: Standing) -> Result<Bytes> {
     Err(match standing {
         Standing::Running(checkpoint) => return Ok(checkpoint.unwrap_or_default()),
-        Standing::Paused(_) => ::jobs::Error::Interrupted(Error::new(
-            sqlstate::LOCK_NOT_AVAILABLE,
-            format!("job {id} is paused"),
-        )),
-        Standing::Committed => ::jobs::Error::Failed(super::partner::committed_elsewhere(JobId(id))),
-        Standing::Stopped(error) => ::jobs::Error::Failed(
+        Standing::Paused(_) => {
+            jobs::Error::Interrupted(Error::new(sqlstate::LOCK_NOT_AVAILABLE, format!("job {id} is paused")))
+        }
+        Standing::Committed => jobs::Error::Failed(super::partner::committed_elsewhere(JobId(id))),
+        Standing::Stopped(error) => jobs::Error::Failed(
             error.unwrap_or_else(|| Error::new(sqlstate::QUERY_CANCELED, format!("job {id} was canceled"))),
         ),
     })
@@ -306,7 +305,7 @@ impl JobRound<'_> {
         let mut txn = coordinator.wait_begin(TxnOptions::default()).await?;
         txn.begin_statement()?;
         if checkpoint_of(self.id, Jobs::standing_in(&mut txn, self.id).await?)? != self.stored {
-            return Err(::jobs::Error::Interrupted(serialization_failure()));
+            return Err(jobs::Error::Interrupted(serialization_failure()));
         }
         let Delta { removed, replaced, added, rows } = delta;
         let keys: Vec<Key> = removed.iter().chain(&replaced).chain(&added).map(|it| it.key.clone()).collect();

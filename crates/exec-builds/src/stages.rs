@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use ::jobs::{NewPiece, Result, Run, Stage, decode, encode};
 use base::{NodeId, Span};
 use bytes::Bytes;
 use exec_state::error::from_kv;
 use exec_state::key_sums::{Sums, bucket};
 use exec_state::state::builds::records::{Checkpoint, Copying, Following, Position};
+use jobs::{NewPiece, Result, Run, Stage, decode, encode};
 use proto::{BoxFuture, RangeStatus};
 
 use super::context::BuildContext;

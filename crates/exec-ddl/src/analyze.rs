@@ -60,7 +60,7 @@ impl Ddl<'_> {
     /// The counters of all nodes, with those of this transaction.
     async fn counted(&mut self) -> CounterReport {
         let (node, database) = (self.node, self.database());
-        let mut all = Box::pin(node.cluster_counters(database.0)).await.found;
+        let mut all = node.cluster_counters(database.0).await.found;
         for (id, counts) in self.shared.counters.of_transaction().counts {
             all.counts.entry(id).or_default().add(&counts);
         }

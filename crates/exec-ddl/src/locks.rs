@@ -19,7 +19,6 @@ use datum::Result;
 use datum::error::sqlstate;
 use exec_builds::Partner;
 use exec_operators::Cx;
-use exec_operators::dml::erased;
 use exec_state::state::{StatementSession, Tx};
 use exec_state::table_locks::Mode::{
     self, AccessExclusive, Exclusive, Share, ShareRowExclusive, ShareUpdateExclusive,
@@ -230,7 +229,7 @@ pub(super) async fn use_rows(tables: &[(DescriptorId, bool)], cx: &mut Cx<'_>) -
         return Ok(());
     }
     let why = why_blocking(tx);
-    erased(Partner::new(cx.node, &shared, tx, runner).use_rows(tables, &why)).await
+    Partner::new(cx.node, &shared, tx, runner).use_rows(tables, &why).await
 }
 
 /// Why the current statement reads rows itself.

@@ -2,7 +2,6 @@
 //!
 //! This only changes the table's descriptor. The schedule follows at the commit ([`exec_state::row_ttl`]).
 
-use ::jobs::Recurrence;
 use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
@@ -11,6 +10,7 @@ use datum::volatility::Volatility;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use exec_state::api::Severity;
 use exec_state::expressions::{default_value, over_table, rewritten};
+use jobs::Recurrence;
 use sql::deparse::quote_string;
 use sql_eval::{EvalContext, Expr};
 

@@ -30,7 +30,7 @@ pub(super) fn call<'a>(cx: &'a mut Cx<'_>) -> BoxFuture<'a, Result<()>> {
         let result = match name.as_str().unwrap_or_default() {
             ONCE => once(argument, &session, cx).await.map(|()| void()),
             OUTCOME => Box::pin(outcome(argument, &session, cx)).await.map(shown),
-            _ => Box::pin(session.node.commit_status(argument.as_str().unwrap_or_default())).await.map(shown),
+            _ => session.node.commit_status(argument.as_str().unwrap_or_default()).await.map(shown),
         };
         session.recorded.note_called(name.clone(), Arc::from([result?]));
         Ok(())

@@ -52,6 +52,7 @@ impl KeptRows {
     }
 
     /// How many rows there are.
+    #[expect(clippy::len_without_is_empty, reason = "readers compare it with their position")]
     pub fn len(&self) -> usize {
         self.len
     }
@@ -86,7 +87,11 @@ impl KeptRows {
             if bytes < page_bytes && next < self.len {
                 continue;
             }
-            self.pages.push(Page { first, at: self.file.len() + start as u64, bytes: encoded.len() - start });
+            self.pages.push(Page {
+                first,
+                at: self.file.size() + start as u64,
+                bytes: encoded.len() - start,
+            });
             (first, start, bytes) = (next, encoded.len(), 0);
             if start as u64 >= WRITTEN_PAGES.get() * page_bytes || next == self.len {
                 self.file.append(std::mem::take(&mut encoded), node, &self.session.counters).await?;

@@ -103,7 +103,7 @@ impl Partitions {
         }
         let mut blocks = Vec::with_capacity(std::mem::take(&mut self.buffered));
         for part in self.parts.iter_mut().filter(|part| !part.buffer.is_empty()) {
-            part.blocks.push_back((self.file.len() + blocks.len() as u64, part.buffer.len()));
+            part.blocks.push_back((self.file.size() + blocks.len() as u64, part.buffer.len()));
             blocks.extend(std::mem::take(&mut part.buffer));
         }
         self.file.append(blocks, cx.node, cx.counters()).await?;

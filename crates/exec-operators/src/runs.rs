@@ -58,7 +58,7 @@ impl Run {
                 self.at += 4 + length;
                 return take_row(row).map(Some);
             }
-            let left = self.file.len() - self.read;
+            let left = self.file.size() - self.read;
             if left == 0 {
                 return if rest.is_empty() { Ok(None) } else { Err(corrupt()) };
             }

@@ -84,7 +84,7 @@ impl Operator for VirtualScan<'_> {
             }
             let (objects, mut report) = (keys.select(&session.catalog), ClusterReport::default());
             for topic in topics {
-                Box::pin(view_state::gather(&session, *topic, &objects, &mut report)).await?;
+                view_state::gather(&session, *topic, &objects, &mut report).await?;
             }
             let batch = (table.rows)(&VirtualContext {
                 catalog: &session.catalog,

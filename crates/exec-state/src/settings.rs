@@ -73,7 +73,7 @@ const fn r(name: &'static str, default: &'static str, kind: Kind, description: &
 }
 
 /// The version that is reported to clients.
-pub const SERVER_VERSION: &str = "15.8";
+pub(crate) const SERVER_VERSION: &str = "15.8";
 /// The setting that says whether transactions run at the level that they ask for.
 pub const ISOLATION_LEVELS: &str = "isolation_levels";
 /// The setting that has a causality token.

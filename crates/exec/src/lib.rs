@@ -50,10 +50,10 @@ pub use exec_operators::dml::replica::{ReplicaChanges, RowAddress, RowKey, has_r
 pub use exec_operators::index_check;
 pub use exec_state::{
     CancelHandle, ClientGone, Completion, Credentials, Field, Format, Gateways, Gathered, KeyNames,
-    LoginCatalog, Node, NodeConfig, NodeParts, Observer, QUERY_BYTES_MAX, Roles, Rows, Services, Severity,
-    Sink, Startup, TxnStatus, api, audit, backups, blocking, cancel, changefeeds, connections, counters,
-    from_postgres, jobs, locks, may_be_at, node, notify, planted, process_id, publisher, restore, row_ttl,
-    sequence, settings, state, statement_stats, subscriptions, telemetry, to_postgres,
+    LoginCatalog, Node, NodeConfig, NodeParts, Observer, QUERY_BYTES_MAX, Rows, Services, Severity, Sink,
+    Startup, TxnStatus, api, audit, backups, blocking, cancel, connections, counters, from_postgres, jobs,
+    locks, may_be_at, notify, planted, process_id, publisher, restore, row_ttl, settings, state,
+    statement_stats, subscriptions, telemetry, to_postgres,
 };
 pub use session::{OwnerSession, ReplicaSession, ReplicaTable, Session};
 pub use system_views::IndexBuild;

@@ -184,7 +184,11 @@ impl Manager {
             let manager = self.clone();
             self.env.spawn("advisory-renewal", async move {
                 if let Ok(Err(error)) = tokio::time::timeout(LEASE, manager.renew()).await {
-                    tracing::debug!(%error, "cannot renew the lease of advisory locks; will try again");
+                    tracing::debug!(
+                        target: crate::LOG_TARGET,
+                        %error,
+                        "cannot renew the lease of advisory locks; will try again"
+                    );
                 }
             });
         }
@@ -208,6 +212,7 @@ impl Manager {
         if locks > 0 {
             base::sometimes!("a node ended the holders of its advisory locks");
             tracing::warn!(
+                target: crate::LOG_TARGET,
                 locks,
                 "the lease of this node's advisory locks has expired; ending their sessions"
             );

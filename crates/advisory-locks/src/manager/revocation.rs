@@ -84,7 +84,12 @@ impl Manager {
                 Ok(true) => return,
                 Ok(false) => {}
                 Err(error) => {
-                    tracing::debug!(%node, %error, "cannot free the advisory locks of a node; will try again");
+                    tracing::debug!(
+                        target: crate::LOG_TARGET,
+                        %node,
+                        %error,
+                        "cannot free the advisory locks of a node; will try again"
+                    );
                     tokio::time::sleep(LOOK_EVERY).await;
                 }
             }
@@ -117,7 +122,11 @@ impl Manager {
                 && self.records.revoke(node, challenge).await?
             {
                 base::sometimes!("the advisory locks of a lost node were freed");
-                tracing::warn!(%node, "a node has not renewed the lease of its advisory locks; freeing them");
+                tracing::warn!(
+                    target: crate::LOG_TARGET,
+                    %node,
+                    "a node has not renewed the lease of its advisory locks; freeing them"
+                );
             }
         } else {
             *sighting = None;

@@ -190,7 +190,7 @@ impl SessionShared {
 
     async fn append_notices(&self, node: &Node, memory: &Account) -> Result<()> {
         let mut file = self.notices.lock().file.clone().unwrap_or_else(|| SpillFile::new("notices"));
-        if file.len() > FILE_BYTES_MAX {
+        if file.size() > FILE_BYTES_MAX {
             let message = format!("the notices of a statement are limited to {FILE_BYTES_MAX} bytes");
             return Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message)
                 .hint("A higher client_min_messages suppresses them."));
@@ -198,7 +198,7 @@ impl SessionShared {
         // A single long notice makes the block larger, and exists three times while it is encoded.
         let excess_bytes = self.notices.lock().newest_bytes.saturating_sub(2 * BLOCK_BYTES.get());
         let _copies = memory.reserve(3 * excess_bytes as u64).map_err(out_of_memory)?;
-        let (block, bytes) = self.notices.lock().encode_newest(file.len());
+        let (block, bytes) = self.notices.lock().encode_newest(file.size());
         file.append(bytes, node, &self.counters).await?;
         // Only the statement adds notices, and it has waited here.
         let mut notices = self.notices.lock();

@@ -369,7 +369,7 @@ impl Tx {
             node.garbage.notify_one();
             // Sessions may have logged in since DROP DATABASE looked for them.
             for database in dropped_databases {
-                Box::pin(async { node.terminate(&node.sessions_in(database).await).await }).await;
+                node.terminate(&node.sessions_in(database).await).await;
             }
         }
         if let Some(outgoing) = outgoing {

@@ -102,7 +102,7 @@ impl Session {
         if !is_between || !self.has_online_changes() {
             return Ok(false);
         }
-        exec_operators::dml::erased(self.partner()?.resume()).await
+        self.partner()?.resume().await
     }
 
     /// Runs a statement online, if that was chosen. `None` if it must run in the blocking way.

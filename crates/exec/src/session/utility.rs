@@ -526,9 +526,7 @@ impl Session {
             let mut ddl = self.ddl_context(&explain.statement, params).await?;
             ddl.state.profile = Some(Default::default());
             let before = clock.monotonic();
-            let run: proto::BoxFuture<'_, Result<()>> =
-                Box::pin(ddl.run_explained(&explain.statement, query.clone()));
-            run.await?;
+            ddl.run_explained(&explain.statement, query.clone()).await?;
             let (profile, took) =
                 (ddl.state.profile.take().unwrap_or_default(), clock.monotonic().saturating_sub(before));
             drop(ddl);
