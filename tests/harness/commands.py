@@ -4,12 +4,15 @@ import fcntl
 import hashlib
 import os
 import pathlib
+import shutil
 import subprocess
 import tempfile
 from typing import IO, Any
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
+# Debian's `psql` is a Perl script that finds this program, which takes longer than most statements.
+PSQL = shutil.which("/usr/lib/postgresql/15/bin/psql") or "psql"
 
 
 def default_binary() -> str:
@@ -34,7 +37,7 @@ def holdfast(*arguments: object, binary: str | None = None, timeout: float | Non
 
 def psql(url: str, *arguments: str | pathlib.Path, check: bool = True, stdin: str | None = None) -> str:
     """Runs psql and returns its output. With `check=False` it may fail, and its errors are returned too."""
-    command = ["psql", "-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1", url, *arguments]
+    command = [PSQL, "-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1", url, *arguments]
     done = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=120)
     if check:
         assert done.returncode == 0, done.stderr
