@@ -81,6 +81,11 @@ impl Write for Change<'_> {
         let anchor = &self.request.anchor;
         set.key(anchor, Mode::Exclusive);
         self.keys.iter().filter(|key| *key != anchor).for_each(|key| set.key(key, Mode::Exclusive));
+        if self.request.new.is_none() {
+            // T5a: each removal stores the record threshold. If two were evaluated at the same time, the one with the
+            // lower threshold could enter the log last. The latch ends with the evaluation.
+            set.whole_range(Mode::Exclusive);
+        }
     }
 
     fn footprint(&self) -> Footprint {
