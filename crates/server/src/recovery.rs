@@ -12,11 +12,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use admission::Admission;
 use base::env::Env;
 use base::metrics::{Gauge, Registry};
-use base::{Span, Timestamp};
-use futures::StreamExt as _;
+use base::{Key, Span, Timestamp, TxnId};
 use hybrid_clock::Clock;
+use proto::TxnRecord;
 use replica::Store;
 use storage::mvcc::{LeftoverPage, Reader};
 use storage::{Engine, Health};
@@ -24,14 +25,14 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use txn::Coordinator;
 
-/// The number of records collected concurrently.
-const COLLECT_AT_ONCE: usize = 32;
-/// The pause after a pass is at least this many times the duration of the pass.
+/// The pause after a pass over intents is at least this many times the duration of the pass.
 const REST: u32 = 20;
 
 base::threshold! {
     /// The abandoned intents or transaction records that recovery reads at once.
     PAGE: usize = 1_000, Count "commit.recovery_page", drawn 2..=16;
+    /// The old transaction records that are resolved and removed together.
+    COLLECTED_TOGETHER: usize = 256, Count "commit.collected_records", drawn 1..=8;
 }
 
 /// The task that recovers abandoned intents and collects old transaction records.
@@ -41,6 +42,7 @@ pub struct Recovery {
     data: Arc<dyn Engine>,
     clock: Clock,
     env: Env,
+    admission: Admission,
     recover_after: Duration,
     collect_after: Duration,
     intents: Gauge,
@@ -57,6 +59,8 @@ pub struct Parts {
     pub clock: Clock,
     /// The environment, for reads that may block.
     pub env: Env,
+    /// Paces the collection of records.
+    pub admission: Admission,
     /// Younger intents are left to their coordinator.
     pub recover_after: Duration,
     /// Younger records are kept (T5a).
@@ -81,6 +85,7 @@ impl Recovery {
             data: parts.data,
             clock: parts.clock,
             env: parts.env,
+            admission: parts.admission,
             recover_after: parts.recover_after,
             collect_after: parts.collect_after,
             intents: gauge(
@@ -117,7 +122,12 @@ impl Recovery {
                     // Unknown, so assume that something is left.
                     (Err(_), _) => 1,
                 };
-                let pause = pause.max(begun.elapsed() * REST);
+                let pause = match what {
+                    Leftovers::Intents => pause.max(begun.elapsed() * REST),
+                    // Each commit over several ranges leaves a record. If a longer pass led to a longer pause, the next
+                    // pass would be longer still, and a steady load would outrun the collection.
+                    Leftovers::Records => pause,
+                };
                 // An error means that the store has been dropped, because the node is stopping.
                 if left == 0 && written.changed().await.is_err() {
                     return;
@@ -145,7 +155,7 @@ impl Recovery {
         }
         let before = self.ago(self.recover_after);
         // Pending open commits of other nodes. Their intents may be millions, and are not read.
-        let open: Arc<parking_lot::Mutex<Vec<base::TxnId>>> = Arc::default();
+        let open: Arc<parking_lot::Mutex<Vec<TxnId>>> = Arc::default();
         let mut left = 0;
         for span in spans {
             let (live, skipped) = (self.coordinator.live().clone(), open.clone());
@@ -174,25 +184,33 @@ impl Recovery {
     /// One pass over the records of these spans. Returns how many are left.
     pub async fn collect(&self, spans: &[Span]) -> u64 {
         let before = self.ago(self.collect_after);
+        // A batch takes records of several ranges, so that many small ranges do not cost a round trip each.
+        let mut batch = Vec::new();
         let mut left = 0;
         for span in spans {
             let read = move |reader: &Reader, span: &Span| reader.old_records(span, before, PAGE.get());
             let mut pages = Pages::new(self, span, read);
             while let Some(page) = pages.next(&mut left).await {
-                let collecting = futures::stream::iter(page)
-                    .map(|(anchor, txn, record)| self.coordinator.collect_record(anchor, txn, record))
-                    .buffer_unordered(COLLECT_AT_ONCE);
-                tokio::pin!(collecting);
-                while let Some(collected) = collecting.next().await {
-                    match collected {
-                        Ok(gone) => left -= u64::from(gone),
-                        Err(error) => tracing::debug!(%error, "cannot collect an old transaction record yet"),
+                for record in page {
+                    batch.push(record);
+                    if batch.len() >= COLLECTED_TOGETHER.get() {
+                        left -= self.collect_batch(std::mem::take(&mut batch)).await;
                     }
                 }
             }
         }
+        if !batch.is_empty() {
+            left -= self.collect_batch(batch).await;
+        }
         self.records.set(left as i64);
         left
+    }
+
+    /// Returns how many of the records were removed.
+    async fn collect_batch(&self, records: Vec<(Key, TxnId, TxnRecord)>) -> u64 {
+        // The batch queues with other bulk work. It keeps no permit, because it waits for other nodes (A3).
+        drop(self.admission.turn().await);
+        self.coordinator.collect_records(records).await
     }
 }
 

@@ -8,7 +8,7 @@
 //! No request waits for this: readers read through the intents of decided transactions, and writers resolve the ones
 //! they meet. The queue is bounded. If it is full, the intents are left to the transactions that meet them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -160,8 +160,8 @@ impl IntentResolver {
 }
 
 impl Coordinator {
-    /// Resolves all intents of one piece with one command.
-    async fn resolve_together(&self, jobs: Vec<Cleanup>) {
+    /// Resolves all intents of one piece with one command. Returns the transactions that may still have intents.
+    pub(crate) async fn resolve_together(&self, jobs: Vec<Cleanup>) -> BTreeSet<TxnId> {
         let mut pieces: BTreeMap<Piece, Vec<ResolveRequest>> = BTreeMap::new();
         for Cleanup { txn, decision, spans, .. } in jobs {
             for (piece, spans) in spans {
@@ -173,25 +173,35 @@ impl Coordinator {
             .into_values()
             .flat_map(|of| of.chunks(GATHERED_MAX.get()).map(<[_]>::to_vec).collect::<Vec<_>>())
             .collect();
+        let unresolved = Mutex::new(BTreeSet::new());
         let resolving = futures::stream::iter(commands).for_each_concurrent(COMMANDS_AT_ONCE, |all| async {
             match self.send_idempotent(Request::ResolveAll(all.clone())).await {
                 Ok(_) => {}
                 // The spans lie in several ranges by now.
                 Err(KvError::RangeChanged { .. }) => {
                     for ResolveRequest { txn, spans, decision, .. } in all {
-                        self.resolve_or_leave(txn, &spans, decision).await;
+                        if !self.resolve_or_leave(txn, &spans, decision).await {
+                            unresolved.lock().insert(txn);
+                        }
                     }
                 }
-                Err(error) => tracing::debug!(%error, "intents are left to the transactions that meet them"),
+                Err(error) => {
+                    tracing::debug!(%error, "intents are left to the transactions that meet them");
+                    unresolved.lock().extend(all.iter().map(|request| request.txn));
+                }
             }
         });
         resolving.await;
+        unresolved.into_inner()
     }
 
-    async fn resolve_or_leave(&self, txn: TxnId, spans: &[Span], decision: Decision) {
-        if let Err(error) = self.resolve_spans(txn, spans, decision).await {
+    /// Returns whether the intents were resolved.
+    pub(crate) async fn resolve_or_leave(&self, txn: TxnId, spans: &[Span], decision: Decision) -> bool {
+        let resolved = self.resolve_spans(txn, spans, decision).await;
+        if let Err(error) = &resolved {
             tracing::debug!(%txn, %error, "intents are left to the transactions that meet them");
         }
+        resolved.is_ok()
     }
 
     /// Single keys share a request. A wider span can have many intents, so it gets its own.

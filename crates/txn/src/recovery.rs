@@ -5,11 +5,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base::{Key, Span, Timestamp, TxnId};
+use futures::StreamExt as _;
+use futures::future::join_all;
 use proto::{ClearSpanRequest, Decision, Intent, KvError, RecordRequest, Request, TxnRecord};
 
 use crate::coordinator::Coordinator;
 use crate::error::Error;
+use crate::intent_resolver::Cleanup;
 use crate::push::{PushError, Waiter};
+use crate::transaction::by_piece;
+
+/// The number of records that are prepared for their removal concurrently.
+const PREPARED_AT_ONCE: usize = 32;
 
 impl Coordinator {
     /// Decides the abandoned transactions among the owners of these intents, and resolves their intents. Intents of
@@ -40,38 +47,79 @@ impl Coordinator {
         }
     }
 
-    /// Removes a record, once all intents that depend on it are resolved. The caller has read the record, and knows
-    /// that the longest deadline of a commit has passed since its `birth`. The range makes sure that the record
-    /// cannot be created again (T5a). Returns whether it was removed.
+    /// Removes records, each once all intents that depend on it are resolved. Returns how many were removed; the others
+    /// are left for a later call.
     ///
-    /// # Errors
-    /// If the KV layer cannot do it now.
-    pub async fn collect_record(&self, anchor: Key, txn: TxnId, record: TxnRecord) -> Result<bool, Error> {
-        let collected = match &record {
+    /// The caller has read the records with their anchors, and knows that the longest deadline of a commit has passed
+    /// since their births. The range makes sure that a record cannot be created again (T5a).
+    ///
+    /// The records of small transactions share their resolution requests. All removals are then sent at once, so they
+    /// share log entries. The caller limits the number of records.
+    pub async fn collect_records(&self, records: Vec<(Key, TxnId, TxnRecord)>) -> u64 {
+        let mut preparing = futures::stream::iter(records)
+            .map(|(anchor, txn, record)| self.prepare_removal(anchor, txn, record))
+            .buffer_unordered(PREPARED_AT_ONCE);
+        let mut removals = Vec::new();
+        let mut cleanups = Vec::new();
+        while let Some(prepared) = preparing.next().await {
+            if let Some((removal, cleanup)) = prepared {
+                removals.push(removal);
+                cleanups.extend(cleanup);
+            }
+        }
+        let unresolved = self.resolve_together(cleanups).await;
+        // T5a: an intent that outlived its record would count as aborted.
+        removals.retain(|removal| !unresolved.contains(&removal.txn));
+        let removing = removals.into_iter().map(|removal| self.send_idempotent(Request::Record(removal)));
+        let mut removed = 0;
+        for answer in join_all(removing).await {
+            match answer {
+                Ok(_) => removed += 1,
+                // The record is too young to be removed.
+                Err(KvError::RecordMismatch(_)) => {}
+                Err(error) => tracing::debug!(%error, "cannot remove an old transaction record yet"),
+            }
+        }
+        removed
+    }
+
+    /// Returns the request that removes a record, and the resolutions that must succeed before it is sent. Returns
+    /// `None` if the record must stay for now.
+    async fn prepare_removal(
+        &self,
+        anchor: Key,
+        txn: TxnId,
+        record: TxnRecord,
+    ) -> Option<(RecordRequest, Option<Cleanup>)> {
+        let cleanup = match &record {
             // No reader has recovered this transaction, and its coordinator's deadline has passed. Decide it now; the
             // record is removed at a later call.
             TxnRecord::Staging { birth, .. } => {
-                self.decide(txn, &anchor, *birth).await.map_err(|e| e.into_error(Timestamp::ZERO))?;
-                return Ok(false);
+                if let Err(error) = self.decide(txn, &anchor, *birth).await {
+                    let error = error.into_error(Timestamp::ZERO);
+                    tracing::debug!(%txn, %error, "cannot decide an old transaction yet");
+                }
+                return None;
             }
+            TxnRecord::Committed { commit_ts, spans, .. } if spans.iter().all(Span::is_point) => {
+                let keys: Vec<Key> = spans.iter().map(|span| span.start.clone()).collect();
+                let pieces = by_piece(self, keys).await.into_iter();
+                let spans = pieces
+                    .map(|(piece, keys)| (piece, keys.into_iter().map(Span::point).collect()))
+                    .collect();
+                Some(Cleanup { txn, decision: Decision::Committed(*commit_ts), spans, bytes: 0 })
+            }
+            // A wider span can have many intents and cross ranges, so it shares no request.
             TxnRecord::Committed { commit_ts, spans, .. } => {
-                self.resolve_spans(txn, spans, Decision::Committed(*commit_ts)).await
+                if !self.resolve_or_leave(txn, spans, Decision::Committed(*commit_ts)).await {
+                    return None;
+                }
+                None
             }
             // A transaction that still meets one of its intents learns from the threshold that it is aborted.
-            TxnRecord::Aborted { .. } => Ok(()),
+            TxnRecord::Aborted { .. } => None,
         };
-        let removed = match collected {
-            Ok(()) => {
-                let request = RecordRequest { txn, anchor, expect: Some(record), new: None };
-                self.send_idempotent(Request::Record(request)).await.map(|_| true)
-            }
-            Err(error) => Err(error),
-        };
-        match removed {
-            // The record is too young to be removed.
-            Err(KvError::RecordMismatch(_)) => Ok(false),
-            removed => removed.map_err(|e| PushError::Kv(e).into_error(Timestamp::ZERO)),
-        }
+        Some((RecordRequest { txn, anchor, expect: Some(record), new: None }, cleanup))
     }
 
     /// Removes everything in a span that no transaction reading at or above `read_below` uses. Reads below that are

@@ -1,5 +1,7 @@
 //! Recovery over ranges in one process, with a clock that the test controls.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use base::env::{Blocking, PhysicalClock};
 use base::memory::Account;
 use base::{Key, NodeId, ProcessId, TxnId};
@@ -18,10 +20,26 @@ const RECOVER_AFTER: Duration = Duration::from_secs(5);
 struct Cluster {
     engine: MemEngine,
     kv: LocalKv,
+    sender: Arc<Counting>,
     wall: ManualClock,
     coordinator: Arc<Coordinator>,
     recovery: Recovery,
     all: Vec<Span>,
+}
+
+/// Counts the requests that resolve intents.
+struct Counting {
+    kv: LocalKv,
+    resolutions: AtomicUsize,
+}
+
+impl KvSender for Counting {
+    fn send(&self, request: Request) -> proto::BoxFuture<'_, Result<Response, proto::KvError>> {
+        if matches!(request, Request::Resolve(_) | Request::ResolveAll(_)) {
+            self.resolutions.fetch_add(1, Ordering::Relaxed);
+        }
+        self.kv.send(request)
+    }
 }
 
 struct NoClock;
@@ -42,8 +60,9 @@ fn cluster(collect_after: Duration) -> Cluster {
     let clock = wall.hybrid(OFFSET);
     let kv = LocalKv::over(Arc::new(engine.clone()), clock.clone(), &[key("m")], range::Settings::default());
     let env = Env::new(Arc::new(NoClock), 1, Blocking::Inline);
+    let sender = Arc::new(Counting { kv: kv.clone(), resolutions: AtomicUsize::new(0) });
     let coordinator = Coordinator::new(txn::Parts {
-        sender: Arc::new(kv.clone()),
+        sender: sender.clone(),
         partition: Arc::new(kv.clone()),
         clock: clock.clone(),
         env: env.clone(),
@@ -60,12 +79,13 @@ fn cluster(collect_after: Duration) -> Cluster {
         data: Arc::new(engine.clone()),
         clock,
         env,
+        admission: Admission::unpaced(1_000),
         recover_after: RECOVER_AFTER,
         collect_after,
         metrics: Registry::default(),
     });
     let all = kv.descriptors().into_iter().map(|descriptor| descriptor.span).collect();
-    Cluster { engine, kv, wall, coordinator, recovery, all }
+    Cluster { engine, kv, sender, wall, coordinator, recovery, all }
 }
 
 fn key(text: &str) -> Key {
@@ -220,4 +240,46 @@ async fn a_span_with_abandoned_intents_can_be_cleared() {
         1,
         "the intent outside the span is decided, but still there"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn old_records_share_their_requests_and_their_wait_for_the_log() {
+    let cluster = cluster(retention());
+    for row in 0..200 {
+        cluster.commit(&[&format!("a{row}"), &format!("x{row}")]).await.unwrap();
+    }
+    cluster.coordinator.settled().await;
+    cluster.wall.advance(retention() * 2);
+    cluster.sender.resolutions.store(0, Ordering::Relaxed);
+    cluster.kv.hold(&key("a"));
+    let releasing = async {
+        // The clock is paused, so this ends when the collection can do nothing more.
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        let queued = cluster.kv.queued(&key("a"));
+        cluster.kv.release(&key("a"));
+        queued
+    };
+    let (left, queued) = tokio::join!(cluster.recovery.collect(&cluster.all), releasing);
+    assert_eq!(left, 0);
+    assert_eq!(queued, 200, "no removal waits until another one is applied");
+    assert_eq!(
+        cluster.sender.resolutions.load(Ordering::Relaxed),
+        4,
+        "two ranges, 128 transactions in a request"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn t5a_a_failed_resolution_keeps_only_the_records_that_need_it() {
+    let cluster = cluster(retention());
+    cluster.kv.split(&key("t")).unwrap();
+    cluster.abandon(1, &["a", "n"], 2).await;
+    cluster.abandon(2, &["b", "x"], 2).await;
+    cluster.wall.advance(retention() * 2);
+    assert_eq!(cluster.recovery.collect(&cluster.all).await, 2, "the first pass decides them");
+    cluster.kv.set_lease(&key("x"), false);
+    assert_eq!(cluster.recovery.collect(&cluster.all).await, 1);
+    cluster.kv.set_lease(&key("x"), true);
+    assert_eq!(cluster.recovery.collect(&cluster.all).await, 0);
+    assert_eq!(["a", "n", "b", "x"].map(|k| cluster.versions(k)), [1, 1, 1, 1]);
 }

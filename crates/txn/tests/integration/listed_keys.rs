@@ -108,10 +108,10 @@ async fn the_removal_of_a_record_leaves_no_intent() {
     for (rows, value_bytes, _) in CASES {
         let done = Committed::new(rows, value_bytes, true).await;
         assert!(done.has_intents());
-        done.sender.refuses.store(false, Ordering::SeqCst);
         done.clock.advance(Duration::from_secs(86_400));
-        let (anchor, id, record) = done.record();
-        assert!(done.gateway.collect_record(anchor, id, record).await.unwrap());
+        assert_eq!(done.gateway.collect_records(vec![done.record()]).await, 0, "resolutions are refused");
+        done.sender.refuses.store(false, Ordering::SeqCst);
+        assert_eq!(done.gateway.collect_records(vec![done.record()]).await, 1);
         assert!(!done.has_intents(), "{rows:?}");
         let mut txn = done.gateway.begin(TxnOptions::default()).unwrap();
         txn.begin_statement().unwrap();
