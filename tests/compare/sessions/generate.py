@@ -57,7 +57,8 @@ DDL = [
     "ALTER TABLE small ADD CONSTRAINT f{n} FOREIGN KEY (id) REFERENCES large",
     "COMMENT ON TABLE {t} IS '{n}'",
 ]
-# Each migration has one of these, so that it is online.
+# Each migration has one of these. Most migrations of applications only add columns.
+ADD_COLUMN = "ALTER TABLE {t} ADD COLUMN c{n} int"
 BUILDS = ["CREATE INDEX i{n} ON large (v)", "ALTER TABLE large ADD COLUMN c{n} int DEFAULT floor(random())"]
 
 
@@ -75,7 +76,7 @@ def schedule(rng: random.Random) -> list[Step]:
     sessions = SESSIONS[: rng.choice([2, 3])]
     left = {name: transaction(rng) + transaction(rng) for name in sessions}
     if rng.random() < 2 / 3:
-        body = [rng.choice(BUILDS), *rng.choices(4 * DDL + WRITES, k=rng.randint(1, 2))]
+        body = [rng.choice(BUILDS + 3 * [ADD_COLUMN]), *rng.choices(4 * DDL + 12 * [ADD_COLUMN] + WRITES, k=rng.randint(1, 2))]
         left["a"] = block(rng, rng.sample(body, len(body)))
     # Applications tend to use their tables in one order, and rely on having no deadlock then.
     if rng.random() < 0.5:
