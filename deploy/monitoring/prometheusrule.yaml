@@ -109,6 +109,14 @@ spec:
           annotations:
             summary: "A check on {{ $labels.instance }} has found damaged data."
             runbook_url: docs/operate/runbooks/inconsistent-data.md
+        - alert: HoldfastInvariantViolated
+          # The second part sees a violation from before the first scrape.
+          expr: increase(holdfast_invariant_violations_total[1h]) > 0 or (holdfast_invariant_violations_total > 0 and time() - process_start_time_seconds < 3600)
+          labels:
+            severity: critical
+          annotations:
+            summary: "{{ $labels.instance }} has detected a violation of an internal invariant."
+            runbook_url: docs/operate/runbooks/violated-invariant.md
     - name: holdfast-sql
       rules:
         - alert: HoldfastQueryMemoryHigh

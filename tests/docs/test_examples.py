@@ -24,7 +24,7 @@ def result_of(session, statements):
     return "".join(" | ".join(map(str, row)) + "\n" for row in cursor) if cursor.description else ""
 
 
-@pytest.mark.parametrize("name", ["sql/joins.md", "sql/locks.md", "sql/query-plans.md"])
+@pytest.mark.parametrize("name", ["operate/cluster-settings.md", "sql/joins.md", "sql/locks.md", "sql/query-plans.md"])
 def test_the_example_has_the_results_that_the_page_shows(fresh_node, name):
     page = DOCS / name
     [example] = re.findall(r"^## Example\n(.*?)^## ", page.read_text(), re.M | re.S)

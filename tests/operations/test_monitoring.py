@@ -147,6 +147,8 @@ CASES = [
     ("WritesStalled", 'holdfast_storage_write_stalled{engine="data"}', "0x22 1 0x6", "1x30", {}),
     ("DataInconsistent", 'holdfast_check_ranges_total{result="inconsistent"}', "0x30", "0x10 1x19", {}),
     ("DataInconsistent", 'holdfast_check_tables_total{result="inconsistent"}', "0x30", "0x10 1x19", {}),
+    ("InvariantViolated", "holdfast_invariant_violations_total", "0x30", "0x10 1x19", {}),
+    ("InvariantViolated", "holdfast_invariant_violations_total", "0x30", "1x30", {"process_start_time_seconds": "1x30"}),
     ("QueryMemoryHigh", "holdfast_memory_reserved_bytes", "60x30", "75x30", {"holdfast_memory_limit_bytes": "100x30", "holdfast_memory_withheld_bytes": "20x30"}),
     ("ProcessMemoryHigh", "holdfast_process_memory_limit_bytes", "0x30", "100x30", {"process_resident_memory_bytes": "95x30"}),
     ("ConnectionsHigh", "holdfast_sql_connections", "80x30", "95x30", {"holdfast_sql_connections_limit": "100x30"}),
