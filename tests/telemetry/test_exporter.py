@@ -119,3 +119,12 @@ def test_a_collector_that_fails_causes_one_warning(start, collector):
 def test_wrong_options_are_refused(tmp_path, flag, value):
     status, said = holdfast("start", "--insecure", "--data-dir", tmp_path / "data", flag, value)
     assert status == 2 and flag in said and said.count("\n") == 1, said
+
+
+@pytest.mark.long
+def test_a_cluster_setting_replaces_the_sample_ratio(start, collector):
+    node = start(flags=["--otlp-endpoint", collector.url, "--trace-sample-ratio", "0"])
+    node.sql("SET CLUSTER SETTING sql.trace.samples_per_million = 1000000")
+    node.sql("SELECT 'sampled'")
+    assert node.stop() == 0
+    assert collector.statement("sampled").trace_id
