@@ -14,6 +14,9 @@ use crate::state::put_threshold;
 impl Write for ClearSpanRequest {
     fn latches(&self, set: &mut LatchSet) {
         set.span(&self.span, Mode::Exclusive);
+        // T8: this command stores the GC threshold. Another one that has read a lower threshold must not enter the log
+        // after it.
+        set.whole_range(Mode::Exclusive);
     }
 
     fn footprint(&self) -> Footprint {
