@@ -103,11 +103,13 @@ impl Core {
     pub(crate) async fn take_back(&self, of: &Footprint) -> Suspended<'_> {
         self.read_leases.inner.lock().writers += 1;
         let suspended = Suspended(&self.read_leases);
-        for granted in self.read_leases.on(of) {
+        // All holders are asked at once, so the writer waits for one round trip however many gateways there are.
+        let asking = self.read_leases.on(of).into_iter().map(|granted| async move {
             let relied = self.ask_back(&granted).await;
             self.ts_cache.bump_keys(std::slice::from_ref(&granted.key), relied, None);
             self.read_leases.forget(&granted);
-        }
+        });
+        futures::future::join_all(asking).await;
         suspended
     }
 

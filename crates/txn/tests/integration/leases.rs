@@ -206,3 +206,36 @@ async fn a_commit_does_not_begin_again_before_a_change_of_the_leased_key() {
     assert!(matches!(&error, Error::Conflict { key: changed, .. } if *changed == key("table")), "{error:?}");
     assert_eq!(w.gate.checks.load(Ordering::Relaxed), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn all_gateways_are_asked_for_their_leases_at_once() {
+    const ROUND_TRIP: Duration = Duration::from_millis(50);
+    const START: u64 = 1_000_000_000_000;
+    /// Each has relied on its lease for as many milliseconds as its id says.
+    struct DistantGateways;
+    impl range::Coordinators for DistantGateways {
+        fn return_lease(&self, node: NodeId, _: ProcessId, _: Key) -> BoxFuture<'_, Option<Timestamp>> {
+            Box::pin(async move {
+                tokio::time::sleep(ROUND_TRIP).await;
+                Some(Timestamp::new(START + node.0 * 1_000_000, 0))
+            })
+        }
+    }
+    let began = Instant::now();
+    let physical = move || START + u64::try_from(began.elapsed().as_nanos()).unwrap();
+    let clock = Clock::in_memory(Arc::new(physical), Duration::from_millis(250));
+    let coordinators = Arc::new(DistantGateways);
+    let settings = range::Settings { coordinators, read_lease: LEASE, ..Default::default() };
+    let kv = LocalKv::new(clock.clone(), &[], settings);
+    for holder in [3, 9, 4, 5].map(NodeId) {
+        let request = proto::ReadLeaseRequest { key: key("version"), holder, process: ProcessId(1) };
+        assert!(matches!(kv.send(Request::ReadLease(request)).await, Ok(Response::ReadLease(Some(_)))));
+    }
+    let writer =
+        support::coordinator(2, Arc::new(kv.clone()), Arc::new(kv), clock, Settings::default(), None);
+    let mut txn = writer.begin(TxnOptions::default()).unwrap();
+    txn.put(key("version"), Bytes::from_static(b"2")).unwrap();
+    let commit_ts = txn.commit().await.unwrap().commit_ts.unwrap();
+    assert!(commit_ts > Timestamp::new(START + 9_000_000, 0), "T1");
+    assert!((ROUND_TRIP..2 * ROUND_TRIP).contains(&began.elapsed()), "{:?}", began.elapsed());
+}
