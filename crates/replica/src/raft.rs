@@ -42,7 +42,7 @@ pub(crate) use group::{Group, GroupConfig, GroupError, Leadership, Outcome};
 pub(crate) use log_store::LogStore;
 pub(crate) use log_writer::LogWriter;
 pub(crate) use network::NoTransport;
-pub use network::{Message, Reply, Transport, TransportError};
+pub use network::{Message, MessageKind, Reply, Transport, TransportError};
 pub(crate) use snapshot::{Staging, range_spans, recover_snapshots};
 pub use snapshot_rate::SNAPSHOT_RATE;
 pub(crate) use snapshot_rate::SnapshotRate;

@@ -18,6 +18,7 @@ pub mod admin_calls;
 mod advisory_peers;
 pub mod batches;
 pub mod bootstrap;
+mod call_counts;
 pub mod call_service;
 pub mod calls;
 pub mod deadlocks;

@@ -48,6 +48,34 @@ pub struct TransportError {
 /// A message from one replica of a range to another.
 pub struct Message(pub(super) Request);
 
+/// What a [`Message`] is for, in metrics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageKind {
+    /// It carries log entries.
+    Append,
+    /// An append without entries: it renews the lease, or tells how far the log is committed.
+    Heartbeat,
+    /// A vote, a pre-vote or a transfer of the leadership.
+    Election,
+    /// A piece of a snapshot, or its end.
+    Snapshot,
+    /// It is about the existence of a replica, or about a lost log.
+    Other,
+}
+
+impl Message {
+    /// What this message is for.
+    pub fn kind(&self) -> MessageKind {
+        match &self.0 {
+            Request::Append(append, _) if append.entries.is_empty() => MessageKind::Heartbeat,
+            Request::Append(..) => MessageKind::Append,
+            Request::Vote(..) | Request::PreVote(_) | Request::Transfer(_) => MessageKind::Election,
+            Request::Piece(_) | Request::Snapshot(..) => MessageKind::Snapshot,
+            Request::Here(_) | Request::Which(_) | Request::LogLost => MessageKind::Other,
+        }
+    }
+}
+
 /// The answer to a [`Message`].
 pub struct Reply(pub(super) Response);
 

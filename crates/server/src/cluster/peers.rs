@@ -1,17 +1,21 @@
 //! [`Peers`]: calls to the other nodes of the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
+use base::metrics::Registry;
 use base::round_trips::RoundTrip;
 use base::version::Version;
 use base::{NodeId, ProcessId};
 use exec::Gathered;
 use proto::ClusterView;
 use proto::wire::message::{decode, encode};
+use replica::Message;
 use rpc::{CallError, Network, NodeEntry};
 use serde::de::DeserializeOwned;
 
+use super::call_counts::CallCounts;
 use super::calls::{Call, Relayed};
 
 /// Timeout of calls that only look something up.
@@ -21,49 +25,58 @@ const ASK_ALL_WITHIN: Duration = Duration::from_secs(2);
 
 /// The other nodes. Cheap to clone; all clones share the connections.
 #[derive(Clone)]
-pub struct Peers(Network);
+pub struct Peers {
+    network: Network,
+    counts: Arc<CallCounts>,
+}
 
 impl Peers {
     /// The nodes that this network connects to.
-    pub fn new(network: Network) -> Peers {
-        Peers(network)
+    pub fn new(network: Network, metrics: &Registry) -> Peers {
+        Peers { network, counts: Arc::new(CallCounts::new(metrics)) }
     }
 
     /// This node.
     pub fn me(&self) -> &NodeEntry {
-        self.0.me()
+        self.network.me()
     }
 
     /// The connections.
     pub fn network(&self) -> &Network {
-        &self.0
+        &self.network
     }
 
     /// Whether a run of a node's process has ended.
     pub fn is_gone(&self, node: NodeId, process: ProcessId) -> bool {
         let me = self.me();
-        if node == me.node { process != me.process } else { self.0.is_gone(node, process) }
+        if node == me.node { process != me.process } else { self.network.is_gone(node, process) }
     }
 
     /// The other nodes that can be reached now.
     pub fn live(&self) -> Vec<NodeId> {
         let me = self.me().node;
-        let nodes = self.0.nodes().into_iter().map(|entry| entry.node);
-        nodes.filter(|node| *node != me && self.0.is_live(*node)).collect()
+        let nodes = self.network.nodes().into_iter().map(|entry| entry.node);
+        nodes.filter(|node| *node != me && self.network.is_live(*node)).collect()
     }
 
     /// All listed nodes, this one included. Of two with one address, the later has replaced the earlier.
     pub fn members(&self) -> BTreeSet<NodeId> {
-        let nodes = self.0.nodes().into_iter().map(|entry| (entry.addr, entry.node));
+        let nodes = self.network.nodes().into_iter().map(|entry| (entry.addr, entry.node));
         nodes.collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
     /// Calls another node, over the direct connection only.
     pub async fn call<T: DeserializeOwned>(&self, to: NodeId, call: &Call) -> Result<T, CallError> {
+        self.counts.of(call).inc();
         self.call_since(to, call.since(), call).await
     }
 
-    /// [`Peers::call`], for a call that contains a message of this version.
+    /// Counts a message between replicas. [`Peers::call_since`], which sends it, sees only its bytes.
+    pub fn count_raft(&self, message: &Message) {
+        self.counts.of_raft(message.kind()).inc();
+    }
+
+    /// [`Peers::call`], for a call that contains a message of this version. The caller counts it.
     pub async fn call_since<T: DeserializeOwned>(
         &self,
         to: NodeId,
@@ -71,7 +84,7 @@ impl Peers {
         call: &Call,
     ) -> Result<T, CallError> {
         let _trip = RoundTrip::begin();
-        decode_reply(to, &self.0.call(to, since, &encode(call)).await?)
+        decode_reply(to, &self.network.call(to, since, &encode(call)).await?)
     }
 
     /// Calls another node. If there is no connection to it, tries to relay the call through each of the other nodes.
@@ -79,7 +92,7 @@ impl Peers {
         let direct = self.call(to, call).await;
         let Err(CallError::NotSent(_)) = direct else { return direct };
         // Without a connection, only the cluster version says what the node understands.
-        if !self.0.version().is_active(call.since()) {
+        if !self.network.version().is_active(call.since()) {
             return direct;
         }
         for relay in self.live() {
@@ -116,9 +129,9 @@ impl Peers {
 
     /// Passes on a call from one node to another.
     pub async fn relay(&self, to: NodeId, message: &[u8]) -> Relayed {
-        self.0.traffic().relayed_calls.inc();
+        self.network.traffic().relayed_calls.inc();
         // The first node has checked the version.
-        match self.0.call(to, Version::OLDEST, message).await {
+        match self.network.call(to, Version::OLDEST, message).await {
             Ok(answer) => Relayed::Answer(answer),
             Err(CallError::NotSent(_) | CallError::TooOld(_)) => Relayed::NotSent,
             Err(CallError::Lost(_)) => Relayed::Lost,
@@ -128,7 +141,7 @@ impl Peers {
 
 impl ClusterView for Peers {
     fn is_live(&self, node: NodeId) -> bool {
-        self.0.is_live(node)
+        self.network.is_live(node)
     }
 }
 

@@ -125,6 +125,7 @@ impl Transport for RaftTransport {
         let peers = self.0.clone();
         Box::pin(async move {
             let error = |why: String| TransportError { node: to, why };
+            peers.count_raft(&message);
             let encoded = message.encode();
             let within = within + Duration::from_secs(encoded.len() as u64 / BYTES_PER_SECOND_MIN);
             let call = Call::Raft { range, message: encoded.into() };

@@ -28,7 +28,7 @@ pub fn cluster_gauges(
     let offset = metrics.float_gauge("clock_offset_seconds", &[], help);
     let help = "The value of --max-offset. A node stops at an offset of 40 % of it.";
     metrics.float_gauge("clock_offset_max_seconds", &[], help).set(max_offset.as_secs_f64());
-    let peers = Peers::new(network.clone());
+    let peers = Peers::new(network.clone(), metrics);
     move || {
         let (network, nodes) = (peers.network(), peers.members());
         let connected = nodes.iter().filter(|node| network.is_live(**node)).count();

@@ -386,7 +386,7 @@ impl Start {
         let rediscovering =
             rediscovery::run(env.child(), identity.cluster, network.clone(), join, self.stop());
         self.spawn("rediscovery", rediscovering);
-        Ok(Member { identity, processes, history, clock, steady, peers: Peers::new(network) })
+        Ok(Member { identity, processes, history, clock, steady, peers: Peers::new(network, &self.metrics) })
     }
 
     /// Opens the replicas of this node, and waits until their ranges are served.
@@ -812,7 +812,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let accepting =
             listen::sql(sql_port.listener, gateway.clone(), sessions.clone(), stop_accepting.clone());
         self.spawn("sql-listener", accepting);
-        let readiness = Arc::new(Readiness::new(Peers::new(network.clone()), store.clone(), lag));
+        let readiness = Arc::new(Readiness::new(status.peers.clone(), store.clone(), lag));
         let watched = readiness.clone();
         self.spawn_until_stop("readiness", async move { watched.await_reached().await });
         let failure = store.failure();

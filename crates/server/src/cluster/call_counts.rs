@@ -1,0 +1,113 @@
+//! [`CallCounts`]: the calls that this node makes to other nodes, counted by what they are for.
+
+use base::metrics::{Counter, Registry};
+use replica::MessageKind;
+
+use super::calls::Call;
+
+/// One counter for each kind. They are registered in advance, so a call costs one atomic addition.
+pub struct CallCounts {
+    advisory_lock: Counter,
+    clock: Counter,
+    closed_timestamp: Counter,
+    deadlock: Counter,
+    job: Counter,
+    notification: Counter,
+    placement: Counter,
+    raft_append: Counter,
+    raft_election: Counter,
+    raft_heartbeat: Counter,
+    raft_other: Counter,
+    raft_snapshot: Counter,
+    range: Counter,
+    range_lookup: Counter,
+    read_lease: Counter,
+    relay: Counter,
+    repair: Counter,
+    session: Counter,
+    status: Counter,
+    table_lock: Counter,
+    txn_status: Counter,
+}
+
+impl CallCounts {
+    /// Registers the counters, or finds those that are registered.
+    pub fn new(metrics: &Registry) -> CallCounts {
+        let help = "Calls that this node has made or tried to make to other nodes.";
+        let counter = |kind: &str| metrics.counter("rpc_calls_total", &[("kind", kind)], help);
+        CallCounts {
+            advisory_lock: counter("advisory_lock"),
+            clock: counter("clock"),
+            closed_timestamp: counter("closed_timestamp"),
+            deadlock: counter("deadlock"),
+            job: counter("job"),
+            notification: counter("notification"),
+            placement: counter("placement"),
+            raft_append: counter("raft_append"),
+            raft_election: counter("raft_election"),
+            raft_heartbeat: counter("raft_heartbeat"),
+            raft_other: counter("raft_other"),
+            raft_snapshot: counter("raft_snapshot"),
+            range: counter("range"),
+            range_lookup: counter("range_lookup"),
+            read_lease: counter("read_lease"),
+            relay: counter("relay"),
+            repair: counter("repair"),
+            session: counter("session"),
+            status: counter("status"),
+            table_lock: counter("table_lock"),
+            txn_status: counter("txn_status"),
+        }
+    }
+
+    /// The counter of a call.
+    pub fn of(&self, call: &Call) -> &Counter {
+        match call {
+            Call::Range { .. }
+            | Call::TracedRange { .. }
+            | Call::Guarded { .. }
+            | Call::Batches { .. }
+            | Call::ForwardedCommit { .. } => &self.range,
+            Call::Raft { .. } => &self.raft_other,
+            Call::Relay { .. } => &self.relay,
+            Call::Closed(_) => &self.closed_timestamp,
+            Call::Descriptors => &self.range_lookup,
+            Call::IsLive(_) | Call::AwaitEnd(..) | Call::Promise(..) => &self.txn_status,
+            Call::GiveBack(..) => &self.read_lease,
+            Call::Waits | Call::WaitReport(_) | Call::WaitRuling(_) => &self.deadlock,
+            Call::TableLocks(_) => &self.table_lock,
+            Call::AdvisoryRequests(_) | Call::HasAdvisoryLease => &self.advisory_lock,
+            Call::Notify(_) | Call::OfferNotifications(..) => &self.notification,
+            Call::ExchangeClocks => &self.clock,
+            Call::Without(..)
+            | Call::WithoutVoteOf(..)
+            | Call::Placement(_)
+            | Call::Move(_)
+            | Call::ReadyToMerge(..)
+            | Call::Locality
+            | Call::Ties => &self.placement,
+            Call::Repair(_) => &self.repair,
+            Call::WakeJobs | Call::Folder(..) => &self.job,
+            Call::Signal(..) | Call::Sessions | Call::ForgetSequence(_) => &self.session,
+            Call::Statuses(_)
+            | Call::Loads
+            | Call::RangeLog
+            | Call::Inspect(_)
+            | Call::Followers(_)
+            | Call::IsStopping
+            | Call::Measure(_)
+            | Call::WritePressure => &self.status,
+        }
+    }
+
+    /// The counter of a message between replicas, whose [`Call`] has only bytes.
+    pub fn of_raft(&self, kind: MessageKind) -> &Counter {
+        match kind {
+            MessageKind::Append => &self.raft_append,
+            MessageKind::Heartbeat => &self.raft_heartbeat,
+            MessageKind::Election => &self.raft_election,
+            MessageKind::Snapshot => &self.raft_snapshot,
+            MessageKind::Other => &self.raft_other,
+        }
+    }
+}
