@@ -56,6 +56,7 @@ fn main() -> ExitCode {
             Err(error) => Err(error),
         },
         Command::Import(options) => import::run(&options),
+        Command::Workload(command) => workload::run(command),
         Command::Node(command) => node::run(command),
         Command::Cert(command) => cert::run(&command),
         Command::Backup(command) => backup::run(command),
@@ -77,7 +78,10 @@ fn main() -> ExitCode {
 fn exit_status(error: &anyhow::Error) -> u8 {
     if error.downcast_ref::<options::WrongOption>().is_some() {
         2
-    } else if error.is::<debug::Inconsistent>() || error.is::<backup::Damage>() {
+    } else if error.is::<debug::Inconsistent>()
+        || error.is::<backup::Damage>()
+        || error.is::<workload::Inconsistent>()
+    {
         3
     } else {
         1

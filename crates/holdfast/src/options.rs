@@ -36,6 +36,9 @@ pub enum Command {
     Sql(Box<crate::sql::SqlOptions>),
     /// Load a dump of MySQL, SQLite, SQL Server or PostgreSQL, a SQLite database file, or a CSV file.
     Import(Box<import::Options>),
+    /// Measure a cluster or a PostgreSQL server with TPC-C or a simpler workload.
+    #[command(subcommand)]
+    Workload(workload::Command),
     /// List the nodes of a cluster, stop a node, or remove nodes from the cluster.
     #[command(subcommand)]
     Node(NodeCommand),

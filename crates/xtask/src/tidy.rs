@@ -42,6 +42,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("catalog", 4),
     ("proto", 4),
     ("table-locks", 4),
+    ("workload", 5),
     ("storage", 5),
     ("rpc", 5),
     ("sql-parser", 5),
