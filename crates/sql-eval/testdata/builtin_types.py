@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes src/builtin/registry.rs: the functions, operators and aggregates of the types in src/builtin.
+"""Makes src/builtin/registry.rs: the functions, operators and aggregates of the types in `datum::builtin`.
 
     PGHOST=... PGPORT=... PGUSER=... python3 testdata/builtin_types.py [--missing]
 
@@ -17,7 +17,8 @@ from typing import Any
 Row = dict[str, Any]
 
 SOURCES = Path(__file__).resolve().parent.parent / "src" / "builtin"
-CODE = "\n".join(path.read_text() for path in sorted(SOURCES.rglob("*.rs")) if path.name != "registry.rs")
+TYPES = SOURCES.parents[2] / "datum" / "src" / "builtin"
+CODE = "\n".join(path.read_text() for path in sorted(TYPES.rglob("*.rs")))
 PLAIN = {
     "bool": "Bool", "int2": "Int2", "int4": "Int4", "int8": "Int8", "float4": "Float4", "float8": "Float8",
     "numeric": "Numeric", "text": "Text", "bytea": "Bytea", "date": "Date", "timestamp": "Timestamp",
@@ -25,6 +26,7 @@ PLAIN = {
 }  # fmt: skip
 POLYMORPHIC = {"anyrange": "AnyRange", "anymultirange": "AnyMultirange", "anyelement": "AnyElement"}
 BUILTIN = {name: variant for variant, name in re.findall(r'\(\s*Builtin::(\w+),\s*"(\w+)",\s*\d+,', CODE)}
+del BUILTIN["xid8"]  # src/builtin/xid8.rs has its own table.
 COMPARISONS = {"=": "Eq", "<>": "Ne", "<": "Lt", "<=": "Le", ">": "Gt", ">=": "Ge"}
 # Types whose comparison operators are no B-tree order.
 UNORDERED = {"point", "box", "path", "polygon", "circle", "lseg", "line"}
@@ -176,21 +178,23 @@ def main() -> None:
     (SOURCES / "registry.rs").write_text(f"{HEAD}{body}}};\n")
 
 
-HEAD = """//! The functions, operators and aggregates of the types in [`crate::builtin`].
+HEAD = """//! The functions, operators and aggregates of the types in [`datum::builtin`].
 //!
 //! Made by `testdata/builtin_types.py` from the catalog of a PostgreSQL 15; not to be edited.
 
-use super::{Builtin as B, Part};
+use datum::builtin::Builtin as B;
+use datum::types::Type::{self, Builtin};
+use datum::volatility::Volatility::{Immutable, Stable};
+
+use super::Part;
 use crate::aggregate::{AggregateFunction, AggregateKind};
 use crate::function::ArgType::{AnyElement, AnyMultirange, AnyRange, Exact};
 use crate::function::Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
-use crate::function::ReturnType::Exact as Returns;
-use crate::function::Volatility::{Immutable, Stable};
-use crate::function::{ReturnType, SetFunction};
+use crate::function::ReturnType::{self, Exact as Returns};
+use crate::function::SetFunction;
 use crate::functions::registry::Code::Plain;
 use crate::functions::registry::{f, o};
 use crate::functions::{compare, misc};
-use crate::types::Type::{self, Builtin};
 
 #[rustfmt::skip]
 pub(super) static PART: Part = Part {

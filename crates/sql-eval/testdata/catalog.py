@@ -25,7 +25,7 @@ TYPES = {
     'regconfig': 'RegConfig', 'regdictionary': 'RegDictionary', 'regrole': 'RegRole', 'regcollation': 'RegCollation', 'int2vector': 'Int2Vector', 'oidvector': 'OidVector', 'xid': 'Xid',
     'pg_node_tree': 'NodeTree', 'record': 'Record', 'void': 'Void', 'unknown': 'Unknown',
 }
-POLY = {'anyelement': 'AnyElement', 'anynonarray': 'AnyElement', 'anycompatible': 'AnyElement',
+POLY = {'anyelement': 'AnyElement', 'anynonarray': 'AnyNonArray', 'anycompatible': 'AnyElement',
         'anycompatiblenonarray': 'AnyElement', 'anyarray': 'AnyArray', 'anycompatiblearray': 'AnyArray', 'anyenum': 'AnyEnum',
         '"any"': 'Any'}
 
@@ -54,7 +54,7 @@ def ret(t):
 scalar, typed, session = {}, {}, {}
 for path in sorted(glob.glob(os.path.join(src, '*.rs'))):
     mod = os.path.basename(path)[:-3]
-    if mod in ('registry', 'mod'):
+    if mod in ('registry', 'mod', 'internal', 'large_objects', 'record_image'):  # The last three have their own tables.
         continue
     text = open(path).read()
     for block in re.findall(r'^scalars! \{\n(.*?)^\}', text, re.S | re.M):
@@ -247,15 +247,17 @@ out.append('''//! The registry's table: one line per overload of a function or o
 //!
 //! Made by `testdata/catalog.py` from the catalog of a PostgreSQL 15; not to be edited.
 
+use Code::{Plain, Typed};
+use datum::types::Type;
+use datum::volatility::Volatility::{self, Immutable, Stable, Volatile};
+
 use crate::aggregate::{AggregateFunction, AggregateKind, Regression, Spread};
-use crate::function::ArgType::{Any, AnyArray, AnyElement, AnyEnum, Exact};
-use crate::function::Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
-use crate::function::Volatility::{Immutable, Stable, Volatile};
-use crate::function::{ArgType, Comparison, Function, ReturnType, ScalarFn, SetFunction, TypedFn, Volatility};
+use crate::function::ArgType::{self, Any, AnyArray, AnyElement, AnyEnum, AnyNonArray, Exact};
+use crate::function::Comparison::{self, Eq, Ge, Gt, Le, Lt, Ne};
+use crate::function::{Function, ReturnType, ScalarFn, SetFunction, TypedFn};
 use crate::functions::{
     MODS
 };
-use crate::types::Type;
 use crate::window::{WindowFunction, WindowKind};
 
 /// An operator as the table has it.
@@ -288,11 +290,10 @@ pub(crate) enum Code {
     Plain(ScalarFn),
     Typed(TypedFn),
 }
-use Code::{Plain, Typed};
 
 /// Typed functions called without types work from what the values show.
-fn untyped(args: &[crate::Datum], _: &crate::EvalContext<'_>) -> crate::Result<crate::Datum> {
-    Err(crate::Error::internal(format!("a polymorphic function of {} arguments needs their types", args.len())))
+fn untyped(args: &[datum::Datum], _: &crate::EvalContext<'_>) -> datum::Result<datum::Datum> {
+    Err(datum::Error::internal(format!("a polymorphic function of {} arguments needs their types", args.len())))
 }
 
 #[allow(clippy::too_many_arguments)]
