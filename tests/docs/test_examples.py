@@ -12,6 +12,17 @@ import pytest
 
 from docs.manual import DOCS
 
+PAGES = [
+    "operate/cluster-settings.md",
+    "sql/collations.md",
+    "sql/joins.md",
+    "sql/large-objects.md",
+    "sql/locks.md",
+    "sql/query-plans.md",
+    "sql/tables.md",
+    "sql/text-search.md",
+    "sql/transactions.md",
+]
 STEP = re.compile(r"(?P<block>```sql\n(?:-- session (?P<session>\w)\n)?(?P<sql>[^`]*);\n```\n)(?:```text\n[^`]*```\n)?")
 
 
@@ -24,7 +35,7 @@ def result_of(session, statements):
     return "".join(" | ".join(map(str, row)) + "\n" for row in cursor) if cursor.description else ""
 
 
-@pytest.mark.parametrize("name", ["operate/cluster-settings.md", "sql/joins.md", "sql/locks.md", "sql/query-plans.md"])
+@pytest.mark.parametrize("name", PAGES)
 def test_the_example_has_the_results_that_the_page_shows(fresh_node, name):
     page = DOCS / name
     [example] = re.findall(r"^## Example\n(.*?)^## ", page.read_text(), re.M | re.S)

@@ -62,6 +62,8 @@ for path in sorted(glob.glob(os.path.join(src, '*.rs'))):
             scalar[m.group(1)] = f'{mod}::{m.group(1)}'
     for block in re.findall(r'^session! \{\n(.*?)^\}', text, re.S | re.M):
         for m in re.finditer(r'^    (\w+);', block, re.M):
+            if re.match('lo_|loread|lowrite', m.group(1)):  # In the table of large_objects.rs.
+                continue
             session[m.group(1)] = f'{mod}::{m.group(1)}'
     for m in re.finditer(r'^pub\(crate\) fn (\w+)\(\s*_?args: &\[Datum\],\s*_?\w*: &\[Type\]', text, re.M):
         typed[m.group(1)] = f'{mod}::{m.group(1)}'
