@@ -442,7 +442,8 @@ for line in open(os.path.join(data, 'procs.tsv')):
         k = agg_kind(name, argl)
         if k is None or name == 'array_agg' and args == 'anyarray':
             continue
-        poly = [arg(a) for a in argl]
+        # One overload of array_agg takes both elements and arrays.
+        poly = ['AnyElement'] if name == 'array_agg' else [arg(a) for a in argl]
         partial = not k.startswith(KEEPS)
         aggs.append((name, int(oid), f'    AggregateFunction {{ name: "{name}", oid: {oid}, args: &[{", ".join(poly)}], ret: {ret(result)}, partial: {b(partial)}, kind: AggregateKind::{k} }},'))
         # uuid has no min and max in PostgreSQL 15, nor has bytea; nothing to add.
