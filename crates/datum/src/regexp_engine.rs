@@ -162,7 +162,8 @@ impl<'t> Captures<'t> {
         Some(Match { start: span.start, text: &self.text[span] })
     }
 
-    pub fn len(&self) -> usize {
+    /// The number of groups, including group 0.
+    pub fn group_count(&self) -> usize {
         self.groups.len()
     }
 }

@@ -96,17 +96,17 @@ fn start_offset(s: &str, start: i32) -> Result<Option<usize>> {
 fn substring(s: &str, pattern: &str) -> Result<Option<String>> {
     let regex = compile(pattern, "")?;
     let Some(captures) = regex.first(s)? else { return Ok(None) };
-    let group = usize::from(captures.len() > 1);
+    let group = usize::from(captures.group_count() > 1);
     Ok(captures.get(group).map(|m| m.as_str().to_string()))
 }
 
 /// Groups of a match as regexp_match gives them: the whole match if the pattern has none.
 pub(crate) fn groups(captures: &Captures<'_>) -> Datum {
     let text = |m: Option<Match<'_>>| m.map_or(Datum::Null, |m| Datum::text(m.as_str()));
-    let items = if captures.len() == 1 {
+    let items = if captures.group_count() == 1 {
         vec![text(captures.get(0))]
     } else {
-        (1..captures.len()).map(|group| text(captures.get(group))).collect()
+        (1..captures.group_count()).map(|group| text(captures.get(group))).collect()
     };
     Datum::array(Type::Text, items)
 }
