@@ -1,6 +1,7 @@
 """Decides whether Holdfast has done with a schedule what PostgreSQL can do, and shrinks a schedule where it has not."""
 
 import itertools
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -11,6 +12,8 @@ from .play import History, Server
 ORDERS_MAX = 8
 # How often it plays the same order again.
 REPEATS = 8
+BUILD = re.compile(r"CREATE INDEX|ADD CONSTRAINT|random\(\)| TYPE ")
+COMMUTING = re.compile(r"BEGIN|SAVEPOINT|ROLLBACK TO|COMMENT|CREATE INDEX|ADD COLUMN|ADD CONSTRAINT")
 DEADLOCK = "not compared: PostgreSQL has a deadlock, whose victim is open"
 
 
@@ -50,9 +53,10 @@ class Servers:
             return "the same outcome"
         # Holdfast must not cause a deadlock by choosing another order.
         if not ours.has_deadlock() and len(ours.answers) == len(steps):
-            for order in itertools.islice(other_orders(ours), ORDERS_MAX):
-                if agree(ours, self.postgres.play(order)):
-                    return "the outcome of another order"
+            for overtaken in [[], *overtaken_steps(ours)]:
+                for order in itertools.islice(other_orders(ours, overtaken), ORDERS_MAX):
+                    if agree(ours, self.postgres.play(order)):
+                        return "the outcome of writers before a build" if overtaken else "the outcome of another order"
         # If one step lets two waiting sessions go on, they race.
         for _ in range(REPEATS if len(theirs.waited) > 1 else 0):
             again = self.postgres.play(theirs.sent)
@@ -84,14 +88,28 @@ def agree(ours: History, theirs: History) -> bool:
         ours.answers.get(step) == theirs.answers.get(step) or has_passed_a_migration(step) for step in theirs.sent)
 
 
-def other_orders(history: History) -> Iterator[list[Step]]:
-    """Orders in which steps that have waited are sent only when their answers came: first all of them, then fewer."""
+def other_orders(history: History, overtaken: list[Step]) -> Iterator[list[Step]]:
+    """Orders in which steps that have waited are sent only when their answers came: first all of them, then fewer.
+
+    The `overtaken` steps are all sent when the last of them was answered, after any step that was answered with it.
+    """
     waited = [step for step in history.answers if step in history.waited]
     for count in range(len(waited), 0, -1):
         for late in itertools.combinations(waited, count):
-            places = {step: 2 * at for at, step in enumerate(history.sent)}
-            places.update({step: 2 * history.sent_before_answer[step] - 1 for step in late})
+            places = {step: 3 * at for at, step in enumerate(history.sent)}
+            places.update({step: 3 * history.sent_before_answer[step] - 2 for step in late})
+            places.update({step: 3 * history.sent_before_answer[overtaken[-1]] - 1 for step in overtaken})
             yield sorted(places, key=places.__getitem__)
+
+
+def overtaken_steps(history: History) -> Iterator[list[Step]]:
+    """docs/sql/schema-changes.md: during a build, writers go before a migration that has only added things so far."""
+    migration = [step for step in history.sent if step.session == "a"]
+    for at, step in enumerate(migration):
+        if at > 1 and BUILD.search(step.sql):
+            yield migration[: at + 1]
+        if not COMMUTING.search(step.sql):
+            return
 
 
 def parts(steps: list[Step]) -> Iterator[list[Step]]:
