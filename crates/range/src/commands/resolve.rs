@@ -19,9 +19,9 @@ use crate::read::Extent;
 
 base::threshold! {
     /// A command that resolves intents takes no more single keys once their values have this size.
-    BYTES_PER_COMMAND: usize = 1 << 20, Bytes "range.resolved_value_bytes", drawn 128..=(16 << 10);
+    BYTES_PER_COMMAND: usize = 1 << 20, Bytes "range.resolved_value_bytes", drawn (1 << 10)..=(16 << 10);
     /// A command resolves no more intents once its effect has this size. The values in a span are not known before.
-    pub(super) EFFECT_BYTES: usize = 4 << 20, Bytes "range.resolved_effect_bytes", drawn 512..=(32 << 10);
+    pub(super) EFFECT_BYTES: usize = 4 << 20, Bytes "range.resolved_effect_bytes", drawn (2 << 10)..=(32 << 10);
 }
 
 /// Keys with intents of one transaction.
