@@ -26,6 +26,7 @@ mod planted;
 mod process;
 mod progress;
 mod session;
+mod thresholds;
 mod time;
 mod webhook;
 mod workload;
@@ -36,7 +37,6 @@ use std::rc::Rc;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::time::Duration;
 
-use base::thresholds::{Draw, DrawError};
 use clap::Parser;
 
 /// Simulates a cluster with faults and checks the results that its clients get.
@@ -84,7 +84,7 @@ struct Options {
     /// Let the clients split ranges all the time, as they do for one seed in eight.
     #[arg(long)]
     many_splits: bool,
-    /// Give all thresholds their defaults, as `--original` does. Otherwise they are drawn from the seed.
+    /// Give all thresholds their defaults, as `--original` does. Otherwise runs with a fast network draw them.
     #[arg(long)]
     default_thresholds: bool,
     /// Fix some thresholds, such as `sql.batch_rows=3,txn.*=default`. By default, those of HOLDFAST_TEST_THRESHOLDS.
@@ -135,12 +135,6 @@ fn processor_time() -> Duration {
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-fn draw_thresholds(options: &Options) -> Result<(), DrawError> {
-    let has_defaults = options.default_thresholds || options.original;
-    let pins = options.pin.clone().unwrap_or(Draw::from_environment()?.pins);
-    Draw { seed: (!has_defaults).then_some(options.seed), pins }.apply()
-}
-
 fn main() -> ExitCode {
     let options = Options::parse();
     if !cfg!(debug_assertions) {
@@ -158,7 +152,7 @@ fn main() -> ExitCode {
         eprintln!("{why}");
         return ExitCode::from(2);
     }
-    if let Err(why) = draw_thresholds(&options) {
+    if let Err(why) = thresholds::draw(&options) {
         eprintln!("{why}");
         return ExitCode::from(2);
     }

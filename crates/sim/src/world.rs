@@ -13,7 +13,7 @@ use crate::faults::{Dice, Outage, Plan, clock_jump};
 use crate::journal::Journal;
 use crate::net::Network;
 use crate::process::Process;
-use crate::{Options, invariants, panics, progress, time, workload};
+use crate::{Options, invariants, panics, progress, thresholds, time, workload};
 
 const CLIENTS: [&str; 5] = ["c1", "c2", "c3", "c4", "c5"];
 /// How long faults happen, after the tables have been created.
@@ -31,10 +31,8 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     admission::checker::watch();
     let rng = Rng::new(options.seed);
     let temp = tempfile::tempdir().map_err(|e| format!("cannot create a temporary directory: {e}"))?;
-    // A value is drawn even if an option replaces it, so that the option changes no other choice.
-    let latency_max = Duration::from_millis(options.latency.unwrap_or([2, 10, 50][rng.below(3) as usize]));
     let hosts = NODES.into_iter().chain(["clients"]).collect();
-    let network = Network::new(hosts, latency_max, rng.child());
+    let network = Network::new(hosts, latency_max(options, &rng), rng.child());
     // A fourth node can replace one that is away for long.
     let nodes = options.nodes.unwrap_or(3 + rng.below(2)) as usize;
     let dead_after = Duration::from_secs([3, 300][rng.below(2) as usize]);
@@ -167,14 +165,22 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     }
     let (succeeded, failed) = shared.steps.get();
     let (took, faults) = (time::now().as_secs(), plan.kinds());
-    let summary =
-        format!("{names} with faults {faults}: {succeeded} steps succeeded, {failed} failed, in {took} s");
+    let drawn = if thresholds::are_drawn() { "drawn thresholds and " } else { "" };
+    let summary = format!(
+        "{names} with {drawn}faults {faults}: {succeeded} steps succeeded, {failed} failed, in {took} s"
+    );
     if options.original || !options.faults.is_empty() || !options.workloads.is_empty() {
         return Ok(summary);
     }
     // The clients of the workloads expect no more faults.
     drop(clients);
     Ok(format!("{summary}; {}", check_progress(&mut cluster, Outage::of_seed(options.seed))?))
+}
+
+/// The first choice of a run. Like the others, it is drawn even if an option replaces it, so that the option changes no
+/// later choice.
+pub fn latency_max(options: &Options, rng: &Rng) -> Duration {
+    Duration::from_millis(options.latency.unwrap_or([2, 10, 50][rng.below(3) as usize]))
 }
 
 /// Advances the whole simulation by one tick.

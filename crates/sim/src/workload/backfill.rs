@@ -9,6 +9,7 @@ use futures::future::LocalBoxFuture;
 use super::count::Count;
 use super::{Workload, number};
 use crate::session::{Failure, Rows, Session};
+use crate::thresholds::scaled;
 
 /// Enough for a scan to lock the table after its first conflict.
 const ROWS: u64 = 1_000;
@@ -41,7 +42,8 @@ fn check_index(rows: &Rows) -> Result<(), Failure> {
 impl Backfill {
     async fn long_statement(&self, session: &Session) -> Result<(), Failure> {
         let rng = &session.rng;
-        let update = format!("UPDATE filled SET n = n + 1 WHERE k % {STRIDE} = {}", rng.below(STRIDE));
+        let stride = scaled(STRIDE);
+        let update = format!("UPDATE filled SET n = n + 1 WHERE k % {stride} = {}", rng.below(stride));
         let (sql, increments) = match rng.below(8) {
             0 => ("CREATE INDEX IF NOT EXISTS by_n ON filled (n)".to_owned(), 0),
             1 => ("DROP INDEX IF EXISTS by_n".to_owned(), 0),
@@ -69,15 +71,17 @@ impl Workload for Backfill {
                 .to_owned(),
             "CREATE TABLE IF NOT EXISTS filled_sums (n bigint)".to_owned(),
             format!(
-                "INSERT INTO filled SELECT k, 0, 0 FROM generate_series(1, {ROWS}) k WHERE NOT EXISTS (SELECT FROM filled)"
+                "INSERT INTO filled SELECT k, 0, 0 FROM generate_series(1, {}) k WHERE NOT EXISTS (SELECT FROM filled)",
+                scaled(ROWS)
             ),
-            format!("ALTER TABLE filled SPLIT AT VALUES ({})", ROWS / 2),
+            format!("ALTER TABLE filled SPLIT AT VALUES ({})", scaled(ROWS) / 2),
         ]
     }
 
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
-            let increment = format!("UPDATE filled SET n = n + 1 WHERE k = {}", 1 + session.rng.below(ROWS));
+            let increment =
+                format!("UPDATE filled SET n = n + 1 WHERE k = {}", 1 + session.rng.below(scaled(ROWS)));
             match session.rng.below(100) {
                 0..3 => self.long_statement(session).await,
                 3 => check_index(&session.ask(SUMS).await?),
@@ -92,13 +96,13 @@ impl Workload for Backfill {
     }
 
     fn split(&self, rng: &Rng) -> String {
-        format!("ALTER TABLE filled SPLIT AT VALUES ({})", rng.below(ROWS))
+        format!("ALTER TABLE filled SPLIT AT VALUES ({})", rng.below(scaled(ROWS)))
     }
 
     fn final_statements(&self) -> Vec<String> {
         // The first one waits for ever if a lock is left.
-        let write = "UPDATE filled SET n = n WHERE k % 500 = 0";
-        [write, SUMS, "SELECT coalesce(max(n), 0) FROM filled_sums"].map(str::to_owned).to_vec()
+        let write = format!("UPDATE filled SET n = n WHERE k % {} = 0", scaled(ROWS) / 2);
+        [write.as_str(), SUMS, "SELECT coalesce(max(n), 0) FROM filled_sums"].map(str::to_owned).to_vec()
     }
 
     fn check(&self, answers: &[Rows]) -> Result<(), String> {

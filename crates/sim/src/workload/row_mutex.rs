@@ -9,6 +9,7 @@ use futures::future::LocalBoxFuture;
 
 use super::{Workload, linger};
 use crate::session::{Failure, Outcome, Rows, Session};
+use crate::thresholds::scaled;
 
 /// The last row is the mutex. A holder of all rows has so many locks that the last ones are packed.
 const ROWS: u64 = 1_200;
@@ -37,7 +38,7 @@ impl RowMutex {
         session.ask("SELECT xmin FROM row_mutex LIMIT 0").await?;
         let work = async || {
             session.ask("SET LOCAL lock_timeout = '1s'").await?;
-            let first = if rng.below(8) == 0 { 1 } else { ROWS };
+            let first = if rng.below(8) == 0 { 1 } else { scaled(ROWS) };
             let asked = self.event();
             session.ask(&format!("SELECT FROM row_mutex WHERE k >= {first} FOR UPDATE")).await?;
             let granted = self.event();
@@ -58,7 +59,10 @@ impl Workload for RowMutex {
     fn tables(&self) -> Vec<String> {
         vec![
             "CREATE TABLE IF NOT EXISTS row_mutex (k int PRIMARY KEY)".to_owned(),
-            format!("INSERT INTO row_mutex SELECT generate_series(1, {ROWS}) EXCEPT SELECT k FROM row_mutex"),
+            format!(
+                "INSERT INTO row_mutex SELECT generate_series(1, {}) EXCEPT SELECT k FROM row_mutex",
+                scaled(ROWS)
+            ),
         ]
     }
 
@@ -67,7 +71,10 @@ impl Workload for RowMutex {
     }
 
     fn split(&self, rng: &Rng) -> String {
-        format!("ALTER TABLE row_mutex SPLIT AT VALUES ({})", rng.below(4) * 30 + rng.below(2) * (ROWS - 100))
+        format!(
+            "ALTER TABLE row_mutex SPLIT AT VALUES ({})",
+            rng.below(4) * 30 + rng.below(2) * (scaled(ROWS) - 100)
+        )
     }
 
     fn final_statements(&self) -> Vec<String> {

@@ -34,6 +34,33 @@ fn an_unknown_outcome_treated_as_failure_is_found() {
     is_found("unknown-is-failed", 20, &["--faults", "isolation", "--workloads", "append"]);
 }
 
+/// T7.
+#[test]
+fn a_split_that_forgets_reads_is_found() {
+    is_found(
+        "split-forgets-reads",
+        5,
+        &["--faults", "clock-jump", "--workloads", "set,register", "--many-splits"],
+    );
+}
+
+/// T7a.
+#[test]
+fn a_vote_within_the_lease_is_found() {
+    let options = "--faults turncoat --workloads register --nodes 3 --latency 2 --max-offset 100";
+    is_found("vote-within-lease", 5, &options.split(' ').collect::<Vec<_>>());
+}
+
+/// T7a.
+#[test]
+fn a_lease_that_a_learner_renews_is_found() {
+    is_found(
+        "learners-renew-lease",
+        5,
+        &["--faults", "lone-learner", "--workloads", "register", "--nodes", "4"],
+    );
+}
+
 /// RE1.
 #[test]
 fn a_leader_that_stays_behind_a_closed_port_is_found() {

@@ -113,12 +113,18 @@ impl Source {
         let other = (key + 1 + rng.below(KEYS - 1)) % KEYS;
         let (table, both) =
             (if rng.below(3) == 0 { "late" } else { "items" }, format!("k IN ({key}, {other})"));
-        let set_unique = |value: String| format!("UPDATE {schema}.accounts SET u = {value} WHERE {both}");
+        // Unique keys are checked for each batch, which may have one row. So both values first move to `-1 - u`.
+        let set_unique = |value: String| {
+            format!(
+                "UPDATE {schema}.accounts SET u = -1 - u WHERE {both}; \
+                 UPDATE {schema}.accounts SET u = {value} WHERE {both}"
+            )
+        };
         match rng.below(200) {
             0..70 => self.transfer(key, other),
-            70..90 => set_unique(format!("(SELECT sum(u) FROM {schema}.accounts WHERE {both}) - u")),
+            70..90 => set_unique(format!("u - 1 - (SELECT sum(u) FROM {schema}.accounts WHERE {both})")),
             90..110 => set_unique(format!(
-                "CASE k WHEN {key} THEN (SELECT u FROM {schema}.accounts WHERE k = {other}) ELSE {} END",
+                "CASE k WHEN {key} THEN (SELECT -1 - u FROM {schema}.accounts WHERE k = {other}) ELSE {} END",
                 KEYS + number
             )),
             110..170 => self.upsert(table, key, key, number),

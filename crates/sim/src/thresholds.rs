@@ -1,0 +1,37 @@
+//! Draws the thresholds of the nodes from the seed, so that the small tables of a run reach the code for large data.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use base::env::Rng;
+use base::thresholds::{Draw, DrawError};
+
+use crate::{Options, world};
+
+/// With tiny batches, a statement needs a round trip for every few rows. On a slower network it would miss the time
+/// limits of a run, so such runs test the defaults.
+const LATENCY_MAX: Duration = Duration::from_millis(10);
+
+static ARE_DRAWN: AtomicBool = AtomicBool::new(false);
+
+/// Sets the thresholds of the process. Call it before a node starts.
+///
+/// # Errors
+/// If a pin is wrong.
+pub fn draw(options: &Options) -> Result<(), DrawError> {
+    let is_fast = world::latency_max(options, &Rng::new(options.seed)) <= LATENCY_MAX;
+    let are_drawn = is_fast && !options.default_thresholds && !options.original;
+    ARE_DRAWN.store(are_drawn, Ordering::Relaxed);
+    let pins = options.pin.clone().unwrap_or(Draw::from_environment()?.pins);
+    Draw { seed: are_drawn.then_some(options.seed), pins }.apply()
+}
+
+/// Whether this run has drawn its thresholds.
+pub fn are_drawn() -> bool {
+    ARE_DRAWN.load(Ordering::Relaxed)
+}
+
+/// The size of a table that needs `rows` to exceed a default threshold. A tenth is enough for most drawn ones.
+pub fn scaled(rows: u64) -> u64 {
+    if are_drawn() { rows / 10 } else { rows }
+}
