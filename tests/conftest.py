@@ -98,7 +98,7 @@ def shared():
     def find(*parts):
         path = ROOT.parent.joinpath("shared", *parts)
         if not path.exists():
-            pytest.skip(f"{path} is not there")
+            pytest.skip(f"{path} is not there")  # noqa: TID251
         return path
 
     return find

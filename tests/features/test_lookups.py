@@ -1,6 +1,5 @@
 """Ordinary lookups read few rows, give PostgreSQL's answers, and show nothing that a policy hides."""
 
-
 import psycopg
 import pytest
 

@@ -39,7 +39,7 @@ def pytest_runtest_setup(item: pytest.Item) -> Generator[None, None, None]:
     except Missing as missing:
         if item.config.getoption("--require-programs"):
             raise
-        pytest.skip(str(missing))
+        pytest.skip(str(missing))  # noqa: TID251
 
 
 pytest_runtest_call = pytest_runtest_setup
