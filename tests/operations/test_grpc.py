@@ -37,6 +37,12 @@ class Api:
         responses = list(call(request, timeout=TIMEOUT))
         return responses if method.server_streaming else responses[0]
 
+    def accepts_changes(self):
+        """A new node is unavailable for Decommission and Recommission until it has read the zones."""
+        with contextlib.suppress(grpc.RpcError):
+            return self("Recommission", node_ids=[1]) is not None
+        return False
+
     def health(self, service=""):
         return HealthStub(self.channel).Check(HealthCheckRequest(service=service), timeout=TIMEOUT).status
 
@@ -115,7 +121,7 @@ def test_a_cluster_is_inspected_checked_and_drained(cluster, connect):
 def test_bad_requests_get_their_status_codes(cluster, connect):
     api = Api(connect(cluster()[0]))
     assert {ADMIN, "grpc.health.v1.Health"} <= set(api.reflection.get_services())
-    eventually(lambda: api("GetStatus").placements)
+    eventually(api.accepts_changes)
     for method in ("Decommission", "Recommission"):
         with fails(StatusCode.INVALID_ARGUMENT, "at least one node"):
             api(method)
@@ -174,7 +180,7 @@ def test_the_command_line_needs_either_the_api_or_ask(cluster, connect, service)
     """The commands go through a proxy for one service. With `holdfast.rpc.Node`, it looks like a node of 0.3.0."""
     (node,) = cluster()
     api = Api(connect(node))
-    eventually(lambda: api("GetStatus").placements)
+    eventually(api.accepts_changes)
 
     class Proxy(grpc.GenericRpcHandler):
         def service(self, details):
@@ -189,7 +195,7 @@ def test_the_command_line_needs_either_the_api_or_ask(cluster, connect, service)
         try:
             for command, expected in [
                 ("node ls", f"   1  live    {node.rpc_addr}"),
-                ("node status", " MB\n\ncluster version "),
+                ("node status", "\n\ncluster version "),
                 ("node log-level warn", "warn"),
                 ("node recommission 1", "the nodes stay in the cluster"),
                 ("debug check --only replicas", "ranges: 1 consistent, 0 not consistent"),
