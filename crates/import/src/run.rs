@@ -18,12 +18,20 @@ use crate::{csv, detect, existing, mssql, mysql, postgres, sqlite};
 
 const IMPORTED: &str = "this file has already been imported. To import it once more, add --again";
 
+/// The stack of the thread that reads a dump. The parser's trees are cloned and dropped recursively, and the deepest
+/// one that is accepted overflows the default of 2 MiB in an unoptimised build.
+pub(crate) const STACK_BYTES: usize = 32 << 20;
+
 /// Imports the files.
 ///
 /// # Errors
 /// If a file cannot be read, or the database does not take it. The message names the file and the line.
 pub fn run(options: &Options) -> Result<()> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(2)
+        .thread_stack_size(STACK_BYTES)
+        .enable_all()
+        .build()?;
     let done = runtime.block_on(async {
         let mut has_imported = false;
         for (at, path) in options.files.iter().enumerate() {

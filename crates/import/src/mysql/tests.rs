@@ -2,15 +2,16 @@
 
 use super::Source;
 use crate::input::Input;
+use crate::run::STACK_BYTES;
 use crate::start::Start;
 use crate::testing::load;
 
-/// Loads a dump from a temporary file.
+/// Loads a dump from a temporary file, with as much stack as `holdfast import` has.
 fn load_text(dump: &str) -> String {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), dump).unwrap();
-    load(&mut Source::new(Input::open(file.path()).unwrap(), Start::fixed()).unwrap())
-        .unwrap_or_else(|error| format!("error: {error:#}"))
+    let loading = || load(&mut Source::new(Input::open(file.path()).unwrap(), Start::fixed()).unwrap());
+    stacker::grow(STACK_BYTES, loading).unwrap_or_else(|error| format!("error: {error:#}"))
 }
 
 #[test]
