@@ -20,7 +20,7 @@ def test_t3_a_violation_is_logged_and_counted_and_harms_no_data(cluster):
     except Broken as error:
         if "HOLDFAST_TEST_PLANT" not in str(error):
             raise
-        pytest.skip("a release binary has no planted bugs")
+        pytest.skip("a release binary has no planted bugs")  # noqa: TID251
 
     node.logs("invariant violated: T3", lambda: node.sql("INSERT INTO t VALUES ('a private'), ('z private')"))
     assert node.metrics()[VIOLATIONS] > 0
