@@ -17,7 +17,8 @@ def main() -> int:
     parser.add_argument("--seeds", type=positive, default=1, metavar="N", help="the number of seeds")
     parser.add_argument("--from", "--seed", dest="first", type=int, default=0, metavar="SEED", help="the first seed")
     parser.add_argument("-k", dest="filter", metavar="NAME", help="runs only the tests with this in their name")
-    parser.add_argument("--parts", type=positive, default=1, metavar="N", help="divides the golden sessions among N consecutive seeds")
+    parser.add_argument("--parts", type=positive, default=1, metavar="N", help="divides the small golden sessions among N seeds")
+    parser.add_argument("--large-parts", type=positive, default=1, metavar="N", help="the same for those with thousands of rows")
     parser.add_argument("--jobs", type=positive, default=1, metavar="N", help="runs N clusters at a time")
     parser.add_argument("--postgres", metavar="URL", help="a PostgreSQL 15; without it, `compare` and `sessions` do not run")
     parser.add_argument("--blame", action="store_true", help="repeats a run that fails until it knows which thresholds cause that")
@@ -26,7 +27,7 @@ def main() -> int:
     if options.write_list:
         registry.PAGE.write_text(registry.page())
         return 0
-    os.environ[PARTS] = str(options.parts)
+    os.environ[PARTS] = f"{options.parts},{options.large_parts}"
     suites = {}
     for name in options.suites or [name for name, suite in SUITES.items() if options.postgres or not suite.needs_postgres]:
         suite = SUITES.get(name, Suite([*PYTEST, name]))

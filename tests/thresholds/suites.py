@@ -10,7 +10,7 @@ from harness import ROOT
 
 from .registry import PINS, draw
 
-# With N in this variable, a seed plays each Nth golden session.
+# With "N,M" in this variable, a seed plays each Nth of the small golden sessions, and each Mth of the large ones.
 PARTS = "HOLDFAST_TEST_GOLDEN_PARTS"
 # Beyond these limits other sessions wait or conflict in another way, so a test of who waits keeps their defaults.
 SAME_WAITS = "contention.*=default,ddl.online_rows=default"

@@ -18,9 +18,17 @@ SEED = int(os.environ.get(registry.SEED) or LANDING_SEED)
 TESTDATA = ROOT / "crates/exec/testdata"
 # `past` moves the clocks by hand, and `zones` asks for more replicas than there are nodes.
 ONLY_IN_PROCESS = {"past", "zones"}
-SESSIONS = sorted({path.stem for path in TESTDATA.glob("*.sql")} - ONLY_IN_PROCESS)
-STEP = int(os.environ.get(PARTS, "1"))
+# These have thousands of rows or calls, which take long with tiny thresholds.
+LARGE = ["bigger", "effects", "functions_writing", "inverted_indexes", "plan_safety", "table_counters", "table_samples", "temporary", "windows"]
+SMALL = sorted({path.stem for path in TESTDATA.glob("*.sql")} - ONLY_IN_PROCESS - set(LARGE))
 ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
+
+
+def sessions():
+    """The sessions that this seed plays."""
+    small_step, large_step = map(int, os.environ.get(PARTS, "1,1").split(","))
+    large = [pytest.param(name, marks=pytest.mark.long) for name in LARGE]
+    return SMALL[SEED % small_step :: small_step] + large[SEED % large_step :: large_step]
 
 
 @pytest.fixture(scope="module")
@@ -51,7 +59,7 @@ def url(nodes, name):
             admin.execute(f"DROP ROLE {role}")
 
 
-@pytest.mark.parametrize("name", SESSIONS[SEED % STEP :: STEP])
+@pytest.mark.parametrize("name", sessions())
 def test_session(url, name):
     script = (TESTDATA / f"{name}.sql").read_text()
     # The command is that of record.sh.

@@ -8,8 +8,8 @@ from .suites import PARTS, SUITES
 # The tests that find these bugs are older than the fixes, and were written for something else.
 @pytest.mark.long
 @pytest.mark.parametrize("bug, suite, test, seed, symptom", [
-    ("FullLockTableRefuses", "golden", "bigger", 1, "too many row locks"),
-    ("NotifyIgnoresAnswer", "writers", "test_a_replayed_transaction_has_each_effect_once", 1, "== ['5', 'end']"),
+    ("FullLockTableRefuses", "golden", "bigger", 4, "too many row locks"),
+    ("NotifyIgnoresAnswer", "writers", "test_a_replayed_transaction_has_each_effect_once", 9, "== ['5', 'end']"),
 ], ids=["full_lock_table", "lost_notifications"])
 def test_only_a_draw_finds_the_bug(monkeypatch, bug, suite, test, seed, symptom):
     monkeypatch.setenv("HOLDFAST_TEST_PLANT", bug)
