@@ -46,6 +46,8 @@ pub struct SharedSnapshot {
     pub read_ts: Mutex<Timestamp>,
     /// Other transactions read at `read_ts` too, so it must not move in later statements.
     pub is_exported: AtomicBool,
+    /// A function has returned `read_ts` in the current statement.
+    pub(crate) is_shown: AtomicBool,
     /// What the client has read of the catalog.
     pub(crate) catalog_queries: Mutex<crate::state::CatalogQueries>,
 }
@@ -106,6 +108,7 @@ impl Txn {
             snapshot: Arc::new(SharedSnapshot {
                 read_ts: Mutex::new(inner.read_ts().unwrap_or_default()),
                 is_exported: AtomicBool::new(false),
+                is_shown: AtomicBool::new(false),
                 catalog_queries: Mutex::default(),
             }),
             inner,
@@ -273,6 +276,27 @@ impl Txn {
         }
     }
 
+    /// Like `note_locking`, for a read of rows that began at `before_ts`.
+    ///
+    /// A read moves the snapshot when it meets an uncertain version. If a query has already put the old timestamp into
+    /// its result, the new rows would not belong to that timestamp. The move then counts as a conflict, so that the
+    /// query runs again. Transactions that lock or write are exempt, because they must follow the newest versions.
+    fn note_rows<T>(
+        &mut self,
+        result: txn::Result<T>,
+        lock: Option<LockOptions>,
+        before_ts: Timestamp,
+    ) -> Result<T> {
+        let rows = self.note_locking(result, lock)?;
+        if self.read_ts() != before_ts && self.snapshot.is_shown.swap(false, Ordering::Relaxed) {
+            let only_reads = lock.is_none() && !self.locks && !self.usage.is_writing && !self.has_writes();
+            if only_reads {
+                return Err(self.conflict_at(Key::MIN));
+            }
+        }
+        Ok(rows)
+    }
+
     /// Returns the conflict that the last operation failed with.
     pub fn take_conflict(&mut self) -> Option<txn::Error> {
         self.conflict.take()
@@ -289,6 +313,7 @@ impl Txn {
         if self.snapshot.is_exported.load(Ordering::Relaxed) && !is_new {
             self.inner.fix_snapshot();
         }
+        self.snapshot.is_shown.store(false, Ordering::Relaxed);
         self.fresh = is_new || self.inner.read_ts().is_none();
         let begun = self.inner.begin_statement();
         self.note(begun)
@@ -428,8 +453,9 @@ impl Txn {
         } else {
             self.note_keys(keys);
         }
+        let before_ts = self.read_ts();
         let got = self.inner.get_with(keys, GetOptions { lock, ..GetOptions::default() }).await;
-        self.note_locking(got, lock)
+        self.note_rows(got, lock, before_ts)
     }
 
     /// The same without a lock, for reads that do not affect the transaction's outcome: they do not go into the read
@@ -547,11 +573,12 @@ impl Txn {
             self.wait_for_last_txn(lock).await;
         }
         let start = scan.remaining().filter(|_| scan.is_tracked()).map(|span| span.start.clone());
+        let before_ts = self.read_ts();
         let page = scan.next_page(&mut self.inner).await;
         if let Some(start) = start {
             self.usage.read(&start, scan.last_examined().max(1));
         }
-        self.note_locking(page, scan.lock())
+        self.note_rows(page, scan.lock(), before_ts)
     }
 
     /// All raw rows of a span, including own writes. Only for small spans.

@@ -7,6 +7,7 @@ use datum::{Datum, Error, Result};
 
 use super::{SessionShared, StatementSession};
 use crate::error::from_txn;
+use crate::kv::SharedSnapshot;
 
 impl StatementSession {
     /// pg_export_snapshot()
@@ -16,13 +17,13 @@ impl StatementSession {
                 .hint("Start the transaction with BEGIN READ ONLY."));
         };
         snapshot.is_exported.store(true, Ordering::Relaxed);
-        Ok(Datum::text(identifier(*snapshot.read_ts.lock())))
+        Ok(Datum::text(identifier(show(snapshot))))
     }
 
     /// The read timestamp, in the format that AS OF SYSTEM TIME takes.
     pub(crate) fn logical_timestamp(&self) -> Result<Datum> {
         let at = match &self.snapshot {
-            Some(snapshot) => *snapshot.read_ts.lock(),
+            Some(snapshot) => show(snapshot),
             None => self.node.coordinator.clock().now().map_err(|error| from_txn(&error.into()))?,
         };
         // The client may begin a changefeed there, or restore to that time.
@@ -46,6 +47,12 @@ impl SessionShared {
         let (read_ts, began) = (*self.imported.lock())?;
         (began == self.began() && self.busy_since().is_some()).then_some(read_ts)
     }
+}
+
+/// The read timestamp, for the result of the current statement.
+fn show(snapshot: &SharedSnapshot) -> Timestamp {
+    snapshot.is_shown.store(true, Ordering::Relaxed);
+    *snapshot.read_ts.lock()
 }
 
 /// What SET TRANSACTION SNAPSHOT takes for a timestamp.

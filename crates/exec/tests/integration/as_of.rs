@@ -35,6 +35,23 @@ async fn a_logical_timestamp_can_be_stored_and_read_at() {
     assert_eq!(client.code("SELECT n FROM t AS OF SYSTEM TIME '-1s'").await, "42601");
 }
 
+/// An uncertain version moved the snapshot in the middle of a query, whose first rows then had an older timestamp.
+#[tokio::test]
+async fn all_rows_of_a_query_have_the_same_logical_timestamp() {
+    let world = World::new().await;
+    let mut reader = world.client().await;
+    let mut writer = world.client().await;
+    writer.run("CREATE TABLE t (n int); CREATE TABLE u (n int); INSERT INTO t VALUES (1)").await;
+    reader.run("BEGIN").await;
+    assert_eq!(reader.one("SELECT n FROM t").await, "1");
+    // This write is within the reader's uncertainty interval.
+    writer.run("INSERT INTO u VALUES (2)").await;
+    let rows =
+        "SELECT cluster_logical_timestamp() AS ts FROM t UNION ALL SELECT cluster_logical_timestamp() FROM u";
+    let counts = format!("SELECT count(*) || ' ' || count(DISTINCT ts) FROM ({rows}) s");
+    assert_eq!(reader.one(&counts).await, "2 1");
+}
+
 #[tokio::test]
 async fn a_prepared_statement_evaluates_system_time_each_time() {
     let world = World::new().await;
