@@ -17,7 +17,7 @@ use proto::{
 };
 use tokio::sync::oneshot;
 
-use super::answer::{Answer, TASK_ENDED};
+use super::answer::{Answer, TASK_ENDED, not_sent};
 use super::deferred;
 use super::machine::{Setup, number};
 use super::prepares::{Division, ReadAhead};
@@ -56,7 +56,6 @@ type Pending = Pin<Box<dyn Future<Output = Event> + Send>>;
 
 /// Commits in a separate task, and waits for the answer.
 pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
-    let id = txn.id();
     let coordinator = txn.coordinator.clone();
     let started = tokio::time::Instant::now();
     let (answer, received) = Answer::new();
@@ -67,7 +66,7 @@ pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
         drop(busy);
     };
     coordinator.env.spawn("commit", round_trips::inherit(trace::scope(span.context(), committing)));
-    let result = received.await.unwrap_or_else(|_| Err(Error::unknown(id, TASK_ENDED)));
+    let result = received.await.unwrap_or_else(|_| Err(not_sent(TASK_ENDED.to_owned())));
     let metrics = &coordinator.metrics;
     match &result {
         Ok(_) => metrics.commit_seconds.observe(started.elapsed()),
