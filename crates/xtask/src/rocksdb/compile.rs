@@ -91,14 +91,15 @@ impl Unit {
 /// Divides the files of this list into units.
 fn units(variant: Variant, list: &str) -> Vec<Unit> {
     // Larger units take less time in all, but need more memory and leave cores idle. -Og compiles as fast as -O0.
-    let (level, files_per_unit) = match variant {
-        Variant::Development => ("-Og", 44),
-        Variant::Optimised => ("-O3", 16),
+    let (flags, files_per_unit) = match variant {
+        // At this level GCC cannot inline what xxHash demands, and would fail.
+        Variant::Development => (vec!["-Og", "-DXXH_NO_INLINE_HINTS=1"], 44),
+        Variant::Optimised => (vec!["-O3"], 16),
     };
     let unit = |name: &str, files: &[&str]| Unit {
         name: name.to_owned(),
         text: files.iter().map(|file| format!("#include \"{file}\"\n")).collect(),
-        flags: vec![level],
+        flags: flags.clone(),
     };
     // The crate has its own `build_version.cc`.
     let mut files: Vec<&str> =
