@@ -108,7 +108,7 @@ def test_gin_indexes_equal_their_table_while_they_are_built(trio, urls):
             f"UPDATE doc SET tags[2] = {tag} WHERE tags @> ARRAY[{one % 7}] AND id % 3 = 0",
             f"UPDATE doc SET id = {draw.randrange(45)} WHERE id = {one}",
             f"DELETE FROM doc WHERE id = {one}",
-            "DROP INDEX IF EXISTS by_tag; CREATE INDEX by_tag ON doc USING gin (tags)",
+            "DROP INDEX IF EXISTS by_tag; CREATE INDEX IF NOT EXISTS by_tag ON doc USING gin (tags)",
         ]))
         assert c.execute(compare.format(tag)).fetchone() == (True,)
 
