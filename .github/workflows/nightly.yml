@@ -24,6 +24,6 @@ jobs:
             ~/.cargo/registry/cache
             ~/.cargo/registry/index
             ~/.cache/holdfast/rocksdb-*
-          key: ${{ runner.os }}-${{ hashFiles('Cargo.lock', 'crates/xtask/src/rocksdb.rs') }}
+          key: ${{ runner.os }}-optimised-${{ hashFiles('Cargo.lock', 'crates/xtask/src/rocksdb.rs') }}
           restore-keys: ${{ runner.os }}-
       - run: cargo xtask test --long
