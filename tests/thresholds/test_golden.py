@@ -19,7 +19,8 @@ TESTDATA = ROOT / "crates/exec/testdata"
 # `past` moves the clocks by hand, and `zones` asks for more replicas than there are nodes.
 ONLY_IN_PROCESS = {"past", "zones"}
 # These have thousands of rows or calls, which take long with tiny thresholds.
-LARGE = ["bigger", "effects", "functions_writing", "inverted_indexes", "plan_safety", "table_counters", "table_samples", "temporary", "windows"]
+LARGE = ["bigger", "effects", "functions_writing", "inverted_indexes", "plan_safety", "plpgsql_control",
+         "table_counters", "table_samples", "temporary", "windows"]
 SMALL = sorted({path.stem for path in TESTDATA.glob("*.sql")} - ONLY_IN_PROCESS - set(LARGE))
 ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
 

@@ -219,7 +219,7 @@ impl<'e> Cx<'e> {
         if let Some(run) = &self.state.dry_run {
             run.spend(STEP_WORK)?;
         }
-        admission::yield_point().await;
+        crate::stack::yield_point().await;
         Ok(())
     }
 }

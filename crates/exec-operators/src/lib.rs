@@ -82,7 +82,7 @@ pub(crate) use one_by_one::OneByOne;
 pub use past_scan::{PastQuery, PastScan};
 pub use routines::{Calls, RoutineRunner, TxHandle};
 pub use running::Running;
-pub use stack::Deep;
+pub use stack::{Deep, yield_point};
 use virtual_scan::{CatalogScans, virtual_rows};
 
 base::threshold! {

@@ -604,7 +604,7 @@ impl<'a> Frame<'a> {
         let checked = self.session.shared.cancel.check();
         async move {
             checked?;
-            admission::yield_point().await;
+            exec_operators::yield_point().await;
             Ok(())
         }
     }
