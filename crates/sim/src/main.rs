@@ -93,6 +93,9 @@ struct Options {
     /// Choose workloads, faults and settings as release 0.2.0 did, so that an older seed keeps its meaning.
     #[arg(long)]
     original: bool,
+    /// End the run after this many simulated milliseconds, without the checks that would follow.
+    #[arg(long, value_name = "MS")]
+    until: Option<u64>,
     /// Print all events, even if the run succeeds.
     #[arg(long)]
     events: bool,
@@ -163,7 +166,13 @@ fn main() -> ExitCode {
     panics::remember();
     let _running = exit_after(LENGTH_MAX, options.seed);
     let journal = Rc::new(journal::Journal::default());
-    let outcome = world::run(&options, &journal);
+    if let Some(until) = options.until {
+        time::end_at(Duration::from_millis(until));
+    }
+    let outcome = match world::run(&options, &journal) {
+        Err(_) if time::is_up() => Ok("cut short by --until, without a failure".to_owned()),
+        outcome => outcome,
+    };
     if options.events || outcome.is_err() {
         journal.print();
     }
@@ -176,6 +185,7 @@ fn main() -> ExitCode {
             ExitCode::SUCCESS
         }
         Err(why) => {
+            println!("failed at millisecond {}", time::now().as_millis());
             let arguments: Vec<String> = std::env::args().skip(1).collect();
             println!("seed {}: {why}\nto repeat: cargo xtask sim {}", options.seed, arguments.join(" "));
             ExitCode::FAILURE

@@ -186,9 +186,12 @@ pub fn latency_max(options: &Options, rng: &Rng) -> Duration {
 /// Advances the whole simulation by one tick.
 ///
 /// # Errors
-/// If an invariant is violated, or the run takes too long.
+/// If an invariant is violated, the run takes too long, or [`time::is_up`].
 pub fn step(cluster: &mut Cluster, clients: &mut Process) -> Result<(), String> {
     time::advance();
+    if time::is_up() {
+        return Err("the time is up".to_owned());
+    }
     let now = time::now();
     cluster.network.tick();
     let ticked = cluster.tick();

@@ -1,8 +1,10 @@
 //! `cargo xtask sim --planted`: tries seeds with each planted bug until one fails.
 //!
-//! A failure counts as a finding only if the *control run* succeeds: the same seed and options without the bug.
+//! A failure counts as a finding only if the *control run* succeeds: the same seed and options without the bug. Runs are
+//! deterministic, so a failure in which the bug has no part comes again at the same time. The control run therefore ends
+//! a little after that time.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Read, Write};
 use std::ops::Range;
@@ -22,6 +24,9 @@ const SEEDS_MAX: u64 = 100;
 /// The exit code of the simulator if one of its checks has failed.
 const VIOLATION: i32 = 1;
 
+/// For how many simulated milliseconds a control run goes on after the time of the finding.
+const CONTROL_MARGIN_MS: u64 = 2_000;
+
 /// A planted bug, and the options of the runs that look for it.
 struct Bug {
     name: String,
@@ -38,7 +43,8 @@ impl Bug {
 /// How a run has ended.
 enum Outcome {
     Held,
-    Violation(String),
+    /// The finding, and its simulated time in milliseconds.
+    Violation(String, u64),
     /// It says nothing about the bug: for example, it has reached the limit of real time.
     Aborted(String),
 }
@@ -49,8 +55,8 @@ enum Verdict {
     NotFound(String),
 }
 
-/// The seeds and options whose control runs have succeeded. Many bugs share theirs.
-type Controls = Mutex<BTreeSet<(u64, Vec<String>)>>;
+/// The seeds and options whose control runs have succeeded, and up to which millisecond. Many bugs share theirs.
+type Controls = Mutex<BTreeMap<(u64, Vec<String>), u64>>;
 
 /// Searches for several bugs at a time, and prints a line for each.
 pub(super) fn search(binary: &Path, options: &Options) -> Result<()> {
@@ -121,18 +127,22 @@ fn look_for(
     let mut planted = vec!["--plant".to_owned(), bug.name.clone()];
     planted.extend_from_slice(&bug.options);
     for seed in seeds.clone() {
-        let finding = match simulate(seed, &planted)? {
+        let (finding, until_ms) = match simulate(seed, &planted)? {
             Outcome::Held => continue,
-            Outcome::Violation(finding) => finding,
+            Outcome::Violation(finding, at_ms) => (finding, at_ms + CONTROL_MARGIN_MS),
             Outcome::Aborted(why) => return Ok(Verdict::NotFound(why)),
         };
         let control = (seed, bug.options.clone());
-        let has_held = controls.lock().unwrap_or_else(PoisonError::into_inner).contains(&control);
-        if !has_held && let Outcome::Violation(why) | Outcome::Aborted(why) = simulate(seed, &bug.options)? {
-            let options = bug.options.join(" ");
-            return Ok(Verdict::NotFound(format!("`{options}` fails without the bug too: {why}")));
+        let held_ms = controls.lock().unwrap_or_else(PoisonError::into_inner).get(&control).copied();
+        if held_ms < Some(until_ms) {
+            let mut options = vec!["--until".to_owned(), until_ms.to_string()];
+            options.extend_from_slice(&bug.options);
+            if let Outcome::Violation(why, _) | Outcome::Aborted(why) = simulate(seed, &options)? {
+                let options = bug.options.join(" ");
+                return Ok(Verdict::NotFound(format!("`{options}` fails without the bug too: {why}")));
+            }
+            controls.lock().unwrap_or_else(PoisonError::into_inner).insert(control, until_ms);
         }
-        controls.lock().unwrap_or_else(PoisonError::into_inner).insert(control);
         return Ok(Verdict::Found(finding));
     }
     Ok(Verdict::NotFound(format!("{} seeds have succeeded", seeds.end - seeds.start)))
@@ -141,9 +151,11 @@ fn look_for(
 fn simulate(binary: &Path, seed: u64, options: &[String]) -> Result<Outcome> {
     let run = Run::of(binary, seed, options)?;
     let lines: Vec<&str> = run.conclusion().take_while(|line| !line.starts_with("to repeat")).collect();
-    Ok(match run.status.code() {
-        Some(0) => Outcome::Held,
-        Some(VIOLATION) => Outcome::Violation(lines.join(" ")),
+    let at_ms =
+        run.output.lines().find_map(|line| line.strip_prefix("failed at millisecond ")?.parse::<u64>().ok());
+    Ok(match (run.status.code(), at_ms) {
+        (Some(0), _) => Outcome::Held,
+        (Some(VIOLATION), Some(at_ms)) => Outcome::Violation(lines.join(" "), at_ms),
         _ => Outcome::Aborted(lines.join(" ")),
     })
 }
@@ -155,14 +167,14 @@ mod tests {
     /// `outcome` gets the seed, and whether the bug is planted.
     fn verdict(outcome: fn(u64, bool) -> Outcome) -> Verdict {
         let bug = Bug { name: "bug".to_owned(), options: Vec::new() };
-        look_for(&bug, 0..5, &Controls::default(), |seed, options| Ok(outcome(seed, !options.is_empty())))
+        look_for(&bug, 0..5, &Controls::default(), |seed, options| Ok(outcome(seed, options[0] == "--plant")))
             .unwrap()
     }
 
     #[test]
     fn the_first_violation_that_needs_the_bug_is_the_finding() {
         let found = verdict(|seed, is_planted| match (seed, is_planted) {
-            (3.., true) => Outcome::Violation(seed.to_string()),
+            (3.., true) => Outcome::Violation(seed.to_string(), 0),
             _ => Outcome::Held,
         });
         assert_eq!(found, Verdict::Found("3".to_owned()));
@@ -172,7 +184,7 @@ mod tests {
     fn other_failures_are_no_findings() {
         let outcomes: [fn(u64, bool) -> Outcome; 3] = [
             |_, _| Outcome::Held,
-            |_, _| Outcome::Violation(String::new()),
+            |_, _| Outcome::Violation(String::new(), 0),
             |_, is_planted| if is_planted { Outcome::Aborted(String::new()) } else { Outcome::Held },
         ];
         for outcome in outcomes {
