@@ -1,5 +1,6 @@
 """The golden sessions of `exec` give their recorded answers on three nodes with tiny thresholds."""
 
+import contextlib
 import os
 import subprocess
 import zlib
@@ -22,6 +23,10 @@ ONLY_IN_PROCESS = {"past", "zones"}
 LARGE = ["bigger", "effects", "functions_writing", "inverted_indexes", "plan_safety", "plpgsql_control",
          "table_counters", "table_samples", "temporary", "windows"]
 SMALL = sorted({path.stem for path in TESTDATA.glob("*.sql")} - ONLY_IN_PROCESS - set(LARGE))
+# Unique keys are checked for each batch, as docs/sql/compatibility.md says. A session in which a row takes the key of a
+# later row needs both in one batch, and gets a cluster of its own.
+NEEDS_WHOLE_BATCHES = {"referential_actions"}
+WHOLE_BATCHES = "sql.batch_*=default,sql.scan_page_bytes=default,sql.nested_loop_pairs=default,pushdown.*=default"
 ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
 
 
@@ -32,14 +37,29 @@ def sessions():
     return SMALL[SEED % small_step :: small_step] + large[SEED % large_step :: large_step]
 
 
-@pytest.fixture(scope="module")
-def nodes():
-    env = registry.draw(SEED, os.environ.get(registry.PINS, ""))
+@contextlib.contextmanager
+def drawn_cluster(pins=""):
+    env = registry.draw(SEED, os.environ.get(registry.PINS, ""), pins)
     # The answers were recorded with privileges checked, which only a secure node does.
     with harness.cluster(3, secure=True, localities=["zone=a", "zone=b", "zone=c"], env=env) as nodes:
         nodes.await_replicas()
         nodes.pin_leases()
         yield nodes
+
+
+@pytest.fixture(scope="module")
+def shared_nodes():
+    with drawn_cluster() as nodes:
+        yield nodes
+
+
+@pytest.fixture
+def nodes(request, name):
+    if name in NEEDS_WHOLE_BATCHES:
+        with drawn_cluster(WHOLE_BATCHES) as nodes:
+            yield nodes
+    else:
+        yield request.getfixturevalue("shared_nodes")
 
 
 @pytest.fixture

@@ -8,6 +8,8 @@ ROW_COUNT = re.compile(r"\((\d+) rows?\)")
 ONLINE_NOTICE = re.compile(r'^NOTICE:  00000: writers of table ".*" wait until this transaction ends\nDETAIL:  .*\n', re.M)
 # It also shows the row that has failed it, where a blocking change and PostgreSQL show none.
 ONLINE_DETAIL = re.compile(r"^(ALTER .*\n(?:NOTICE: .*\n)*ERROR: .*\n)DETAIL:  Failing row contains .*\n", re.M)
+# A join that spills returns its rows in another order, so another one may be the first to violate a constraint.
+MERGE_DETAIL = re.compile(r"^(MERGE .*\nERROR: .*\nDETAIL:  Failing row contains ).*", re.M)
 ERROR_POSITION = re.compile(r"^LINE \d+: .*\n *\^\n", re.M)
 # On real nodes, the size of a table shrinks for a moment after a large commit, while its intents are resolved.
 SIZE_CHECK = re.compile(r"^SELECT .*relation_size\(.*\n.*\n[tf|]+\n\(1 row\)\n", re.M)
@@ -21,9 +23,13 @@ def difference(script: str, recorded: str, printed: str) -> str:
         # These were not recorded with psql, which shortens the line that it quotes.
         recorded = ERROR_POSITION.sub("", recorded)
         printed = ERROR_POSITION.sub("", printed)
-    expected = with_sorted_rows(script, SIZE_CHECK.sub("", recorded))
-    found = with_sorted_rows(script, SIZE_CHECK.sub("", printed))
+    expected = with_sorted_rows(script, without_varying_parts(recorded))
+    found = with_sorted_rows(script, without_varying_parts(printed))
     return "\n".join(difflib.unified_diff(expected, found, "recorded", "printed", lineterm=""))
+
+
+def without_varying_parts(output: str) -> str:
+    return MERGE_DETAIL.sub(r"\1", SIZE_CHECK.sub("", output))
 
 
 def with_sorted_rows(script: str, output: str) -> list[str]:
