@@ -71,9 +71,11 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("updates-in-key-order", "--faults hand-over --workloads stream --max-offset 250", || {
         change_streams(change_streams::planted::Bug::UpdatesInKeyOrder)
     }),
-    ("no-fencing", "--faults isolation --workloads stream --max-offset 250", || {
-        publisher(publisher::planted::Bug::NoFencing)
-    }),
+    (
+        "no-fencing",
+        "--faults isolation --fault-length 8000 --fault-gap 2000 --nodes 3 --workloads stream --max-offset 250",
+        || publisher(publisher::planted::Bug::NoFencing),
+    ),
     ("snapshot-off-boundary", "--faults hand-over --workloads stream --max-offset 250", || {
         publisher(publisher::planted::Bug::SnapshotOffBoundary)
     }),
@@ -143,11 +145,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("split-resets-log", "--faults power --fault-gap 400 --workloads set --many-splits", || {
         replica::plant(replica::Bug::SplitResetsLog)
     }),
-    (
-        "snapshot-without-records",
-        "--faults isolation --fault-length 1500 --fault-gap 1500 --nodes 3 --workloads append --raft-log-bytes 4000",
-        || replica::plant(replica::Bug::SnapshotWithoutRecords),
-    ),
+    ("snapshot-without-records", "--faults departure --nodes 4 --workloads append", || {
+        replica::plant(replica::Bug::SnapshotWithoutRecords)
+    }),
     ("apply-in-spite-of-gap", "--faults unruly --workloads bank,counter", || {
         replica::plant(replica::Bug::ApplyInSpiteOfGap)
     }),

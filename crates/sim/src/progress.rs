@@ -71,8 +71,12 @@ pub fn check(
         driver.cluster.transfer_leaderships(node);
         driver.wait(PAUSE)?;
     }
-    let holder =
-        driver.run(None, at_victim.clone().open(if is_victim_out { probes::HOLDER } else { &[] }))?;
+    let mut holders = Vec::new();
+    if is_victim_out {
+        for statements in [probes::ADVISORY_HOLDER, probes::HOLDER] {
+            holders.push(driver.run(None, at_victim.clone().open(statements))?);
+        }
+    }
     driver.clients.spawn(at_victim.clone().keep_writing());
     driver.wait(PAUSE.mul_f64(dice.rng.next_f64()))?;
 
@@ -85,7 +89,7 @@ pub fn check(
         driver.run(Some(&mut fault), async move { prober.await_readiness(false, time::now()).await })?;
     }
     if outage.fate != Fate::Lost {
-        holder.hang_up();
+        holders.iter().for_each(Session::hang_up);
         fault.end(driver.cluster);
         driver.run(None, async move {
             at_victim.round().await?;

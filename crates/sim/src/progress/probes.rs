@@ -10,17 +10,17 @@ pub const TABLES: &[&str] = &[
 ];
 
 /// A session at the victim runs these before the fault, and then stays idle with its locks.
-pub const HOLDER: &[&str] = &[
-    "SELECT pg_advisory_lock(71, 0)",
-    "BEGIN",
-    "LOCK TABLE probe_gate IN EXCLUSIVE MODE",
-    "SELECT n FROM probe_rows WHERE k = 3 FOR UPDATE",
-];
+pub const HOLDER: &[&str] =
+    &["BEGIN", "LOCK TABLE probe_gate IN EXCLUSIVE MODE", "SELECT n FROM probe_rows WHERE k = 3 FOR UPDATE"];
+
+/// Another idle session runs this. A node that is cut off ends the sessions that have advisory locks. If that freed the
+/// locks of [`HOLDER`] too, it would hide that the other nodes cannot take them away.
+pub const ADVISORY_HOLDER: &[&str] = &["SELECT pg_advisory_lock(71, 0)"];
 
 /// A commit over two ranges. The victim repeats it all the time, so that the fault may leave its intents behind.
 pub const WRITE: &str = "UPDATE probe_rows SET n = n + 1 WHERE k < 3";
 
-/// Needs the advisory lock of the holder, which is free only when the lease of its node has ended.
+/// Needs the lock of [`ADVISORY_HOLDER`], which is free only when the lease of its node has ended.
 pub const ADVISORY_LOCK: &str = "SELECT pg_advisory_xact_lock(71, 0)";
 
 /// What each healthy node must be able to run.
