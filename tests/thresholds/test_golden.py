@@ -14,19 +14,23 @@ from . import registry
 from .suites import PARTS
 from .transcripts import difference
 
-LANDING_SEED = 1
+# This draw has small batches, early spills and pushdown, but no online schema changes, which take a second each.
+LANDING_SEED = 4
 SEED = int(os.environ.get(registry.SEED) or LANDING_SEED)
 TESTDATA = ROOT / "crates/exec/testdata"
-# `past` moves the clocks by hand, and `zones` asks for more replicas than there are nodes.
-ONLY_IN_PROCESS = {"past", "zones"}
+# `past` moves the clocks by hand, `timeouts` needs answers within 2 ms, and `zones` asks for more replicas than there are nodes.
+ONLY_IN_PROCESS = {"past", "timeouts", "zones"}
 # These have thousands of rows or calls, which take long with tiny thresholds.
 LARGE = ["bigger", "effects", "functions_writing", "inverted_indexes", "plan_safety", "plpgsql_control",
          "table_counters", "table_samples", "temporary", "windows"]
 SMALL = sorted({path.stem for path in TESTDATA.glob("*.sql")} - ONLY_IN_PROCESS - set(LARGE))
-# Unique keys are checked for each batch, as docs/sql/compatibility.md says. A session in which a row takes the key of a
-# later row needs both in one batch, and gets a cluster of its own.
-NEEDS_WHOLE_BATCHES = {"referential_actions"}
-WHOLE_BATCHES = "sql.batch_*=default,sql.scan_page_bytes=default,sql.nested_loop_pairs=default,pushdown.*=default"
+# These sessions show a documented effect of a threshold. Each gets a cluster of its own, with these pins.
+OWN_PINS = {
+    # A serial column that is added online has gaps.
+    "objects": "ddl.online_rows=default",
+    # A row can take the unique key of a later row only if both are in one batch.
+    "referential_actions": "sql.batch_*=default,sql.scan_page_bytes=default,sql.nested_loop_pairs=default,pushdown.*=default",
+}
 ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
 
 
@@ -55,8 +59,8 @@ def shared_nodes():
 
 @pytest.fixture
 def nodes(request, name):
-    if name in NEEDS_WHOLE_BATCHES:
-        with drawn_cluster(WHOLE_BATCHES) as nodes:
+    if name in OWN_PINS:
+        with drawn_cluster(OWN_PINS[name]) as nodes:
             yield nodes
     else:
         yield request.getfixturevalue("shared_nodes")

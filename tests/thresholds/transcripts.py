@@ -7,7 +7,7 @@ ROW_COUNT = re.compile(r"\((\d+) rows?\)")
 # An online schema change tells its client who waits. It has the usual notices too, and these are compared.
 ONLINE_NOTICE = re.compile(r'^NOTICE:  00000: writers of table ".*" wait until this transaction ends\nDETAIL:  .*\n', re.M)
 # It also shows the row that has failed it, where a blocking change and PostgreSQL show none.
-ONLINE_DETAIL = re.compile(r"^(ALTER .*\n(?:NOTICE: .*\n)*ERROR: .*\n)DETAIL:  Failing row contains .*\n", re.M)
+ONLINE_DETAIL = re.compile(r"^((?:ALTER|CREATE TABLE .* PARTITION OF) .*\n(?:NOTICE: .*\n)*ERROR: .*\n)DETAIL:  Failing row contains .*\n", re.M)
 # A join that spills returns its rows in another order, so another one may be the first to violate a constraint.
 MERGE_DETAIL = re.compile(r"^(MERGE .*\nERROR: .*\nDETAIL:  Failing row contains ).*", re.M)
 ERROR_POSITION = re.compile(r"^LINE \d+: .*\n *\^\n", re.M)
