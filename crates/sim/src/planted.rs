@@ -118,7 +118,7 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("schema-change-without-scan", "--faults hand-over --workloads changefeed", || {
         changefeeds(changefeeds::planted::Bug::SchemaChangeWithoutScan)
     }),
-    ("condemn-after-one-look", "--faults lossy,held --workloads deadlocks", || {
+    ("condemn-after-one-look", "--faults clock-jump --nodes 3 --latency 50 --workloads deadlocks", || {
         std::mem::forget(lock_waits::planted::plant(lock_waits::planted::Bug::CondemnAfterOneLook));
     }),
     (
@@ -142,15 +142,19 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("purge-beyond-durable", "--faults hand-over --workloads counter,append --raft-log-bytes 4000", || {
         replica::plant(replica::Bug::PurgeBeyondDurable)
     }),
-    ("split-resets-log", "--faults power --fault-gap 400 --workloads set --many-splits", || {
-        replica::plant(replica::Bug::SplitResetsLog)
-    }),
+    (
+        "split-resets-log",
+        "--faults power --fault-length 300 --fault-gap 4000 --workloads set --many-splits",
+        || replica::plant(replica::Bug::SplitResetsLog),
+    ),
     ("snapshot-without-records", "--faults departure --nodes 4 --workloads append", || {
         replica::plant(replica::Bug::SnapshotWithoutRecords)
     }),
-    ("apply-in-spite-of-gap", "--faults unruly --workloads bank,counter", || {
-        replica::plant(replica::Bug::ApplyInSpiteOfGap)
-    }),
+    (
+        "apply-in-spite-of-gap",
+        "--faults unruly --fault-length 1000 --fault-gap 1 --latency 10 --workloads counter",
+        || replica::plant(replica::Bug::ApplyInSpiteOfGap),
+    ),
     ("learners-renew-lease", "--faults lone-learner --workloads register --nodes 4", || {
         replica::plant(replica::Bug::LearnersRenewLease)
     }),
