@@ -57,6 +57,8 @@ class Servers:
                 for order in itertools.islice(other_orders(ours, overtaken), ORDERS_MAX):
                     if agree(ours, self.postgres.play(order)):
                         return "the outcome of writers before a build" if overtaken else "the outcome of another order"
+            if any(agree(ours, self.postgres.play(order)) for order in orders_of_failed_builds(ours)):
+                return "the outcome of a failed build before open writers"
         # If one step lets two waiting sessions go on, they race.
         for _ in range(REPEATS if len(theirs.waited) > 1 else 0):
             again = self.postgres.play(theirs.sent)
@@ -110,6 +112,20 @@ def overtaken_steps(history: History) -> Iterator[list[Step]]:
             yield migration[: at + 1]
         if not COMMUTING.search(step.sql):
             return
+
+
+def orders_of_failed_builds(history: History) -> Iterator[list[Step]]:
+    """docs/sql/schema-changes.md: a build fails on a committed row at once. So open blocks count as begun after it."""
+    for at, failed in enumerate(history.sent):
+        if BUILD.search(failed.sql) and history.answers[failed][0].startswith("ERROR 23"):
+            blocks: dict[str, list[Step]] = {}
+            for step in history.sent[:at]:
+                if step.sql in ("COMMIT", "ROLLBACK"):
+                    blocks.pop(step.session, None)
+                elif step.session != failed.session and (step.sql == "BEGIN" or step.session in blocks):
+                    blocks.setdefault(step.session, []).append(step)
+            begun = sorted(history.sent[: at + 1], key=lambda step: step in blocks.get(step.session, []))
+            yield begun + history.sent[at + 1 :]
 
 
 def parts(steps: list[Step]) -> Iterator[list[Step]]:
