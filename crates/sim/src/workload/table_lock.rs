@@ -10,13 +10,15 @@ use base::env::Rng;
 use futures::future::LocalBoxFuture;
 use tokio::time::sleep;
 
-use super::Workload;
+use super::{Workload, linger};
 use crate::net::Host;
 use crate::session::{Failure, Outcome, Rows, Session};
 
 const MODES: [&str; 4] = ["SHARE", "SHARE ROW EXCLUSIVE", "EXCLUSIVE", "ACCESS EXCLUSIVE"];
 /// Long enough for other nodes to take the holder's node for dead.
 const LONG_HOLD: Duration = Duration::from_secs(12);
+/// The time in which the fault `ambush` cuts its target off.
+const AMBUSH_WITHIN: Duration = Duration::from_millis(5);
 /// Long enough for a node that was cut off to return.
 const RETURN: Duration = Duration::from_secs(10);
 
@@ -29,6 +31,9 @@ pub struct TableLock {
     is_held_long: Cell<bool>,
     /// Its node, during [`LONG_HOLD`].
     target: Cell<Option<Host>>,
+    /// That node was cut off at once. Then the other clients only write rows: a stronger lock would lift the holder's
+    /// barrier, and so hide whether the writers respect it.
+    is_ambushed: Cell<bool>,
     /// Orders what the clients have seen.
     events: Cell<u64>,
     /// From the answer to LOCK TABLE until COMMIT was sent, for those that committed.
@@ -68,7 +73,7 @@ impl TableLock {
                 session.ask("SELECT count(*) FROM lock_tally").await?;
             }
             if *self.is_slow.get_or_init(|| rng.below(3) > 0) && !self.is_held_long.replace(true) {
-                self.hold_long(session.node(), from).await;
+                self.hold_long(session, from).await;
                 self.is_held_long.set(false);
             }
             sleep(Duration::from_millis(rng.below(80))).await;
@@ -88,19 +93,22 @@ impl TableLock {
     }
 
     /// If a writer gets in, the holder's node is cut off. The holder then tries to commit when it has returned.
-    async fn hold_long(&self, node: Host, from: u64) {
-        self.target.set(Some(node));
-        sleep(LONG_HOLD).await;
+    async fn hold_long(&self, session: &Session, from: u64) {
+        self.target.set(Some(session.node()));
+        sleep(AMBUSH_WITHIN).await;
+        self.is_ambushed.set(session.is_cut_off());
+        sleep(LONG_HOLD - AMBUSH_WITHIN).await;
         self.target.set(None);
         if self.writes.borrow().iter().any(|write| write.from > from) {
             sleep(RETURN).await;
         }
+        self.is_ambushed.set(false);
     }
 
     async fn write(&self, session: &Session) -> Result<(), Failure> {
         let (k, from) = (session.rng.below(8), self.event());
         let what = match session.rng.below(12) {
-            0 => "TRUNCATE locked".to_owned(),
+            0 if !self.is_ambushed.get() => "TRUNCATE locked".to_owned(),
             1..4 => format!("INSERT INTO locked (k) VALUES ({k}), (100) ON CONFLICT (k) DO UPDATE SET n = 1"),
             _ => format!("INSERT INTO locked (k) VALUES ({k}) ON CONFLICT (k) DO UPDATE SET n = 2"),
         };
@@ -125,6 +133,10 @@ impl Workload for TableLock {
 
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
+            if self.is_ambushed.get() {
+                linger(&session.rng, 500).await;
+                return self.write(session).await;
+            }
             let other = match session.rng.below(24) {
                 // A second holder lifts the barrier of the first, which would hide what the writers do.
                 0..5 if !self.is_held_long.get() || session.rng.below(8) == 0 => {
