@@ -40,6 +40,8 @@ pub(super) async fn carrier(
 /// Makes the plan an anchored one, unless this part is all of it.
 pub(super) async fn anchor(txn: &mut Transaction, plan: &mut Plan, part: usize) {
     if plan.parts.len() == 1 && plan.elsewhere.is_empty() {
+        // Its size may have made it a staged plan, whose prepare would write the provisional values.
+        plan.form = Form::OneRange;
         return;
     }
     base::sometimes!("a commit was anchored at its counters");
