@@ -14,8 +14,8 @@ from . import registry
 from .suites import PARTS
 from .transcripts import difference
 
-# This draw has small batches, early spills and pushdown, but no online schema changes, which take a second each.
-LANDING_SEED = 4
+# This draw has tiny batches, pages and commits, but no online schema changes, which take a second each.
+LANDING_SEED = 1
 SEED = int(os.environ.get(registry.SEED) or LANDING_SEED)
 TESTDATA = ROOT / "crates/exec/testdata"
 # `past` moves the clocks by hand, `timeouts` needs answers within 2 ms, and `zones` asks for more replicas than there are nodes.

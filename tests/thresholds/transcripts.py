@@ -6,6 +6,8 @@ import re
 ROW_COUNT = re.compile(r"\((\d+) rows?\)")
 # An online schema change tells its client who waits. It has the usual notices too, and these are compared.
 ONLINE_NOTICE = re.compile(r'^NOTICE:  00000: writers of table ".*" wait until this transaction ends\nDETAIL:  .*\n', re.M)
+# On a busy machine it reports that it needs another attempt.
+PAUSE_NOTICE = re.compile(r"^NOTICE:  00000: a pause of \d+ ms is too short .*\nHINT:  .*\n", re.M)
 # It also shows the row that has failed it, where a blocking change and PostgreSQL show none.
 ONLINE_DETAIL = re.compile(r"^((?:ALTER|CREATE TABLE .* PARTITION OF) .*\n(?:NOTICE: .*\n)*ERROR: .*\n)DETAIL:  Failing row contains .*\n", re.M)
 # A join that spills returns its rows in another order, so another one may be the first to violate a constraint.
@@ -18,7 +20,9 @@ SOURCE_LOCATION = re.compile(r"^LOCATION: .*\n", re.M)
 
 def difference(script: str, recorded: str, printed: str) -> str:
     """A diff of the two outputs of a script. It is empty if they agree."""
-    printed = ONLINE_DETAIL.sub(r"\1", ONLINE_NOTICE.sub("", SOURCE_LOCATION.sub("", printed)))
+    for addition in (SOURCE_LOCATION, ONLINE_NOTICE, PAUSE_NOTICE):
+        printed = addition.sub("", printed)
+    printed = ONLINE_DETAIL.sub(r"\1", printed)
     if "recorded-by-hand" in script.partition("\n")[0]:
         # These were not recorded with psql, which shortens the line that it quotes.
         recorded = ERROR_POSITION.sub("", recorded)
