@@ -24,8 +24,6 @@ ONLY_IN_PROCESS = {"past", "timeouts", "zones"}
 LARGE = ["bigger", "effects", "functions_writing", "inverted_indexes", "plan_safety", "plpgsql_control",
          "table_counters", "table_samples", "temporary", "windows"]
 SMALL = sorted({path.stem for path in TESTDATA.glob("*.sql")} - ONLY_IN_PROCESS - set(LARGE))
-# An INSERT that is too wide for the path of single rows runs again, and so skips a value of its sequence.
-PINS = "txn.single_row_bytes=default"
 # These sessions show a documented effect of a threshold. Each gets a cluster of its own, with these pins.
 OWN_PINS = {
     # A serial column that is added online has gaps.
@@ -45,7 +43,7 @@ def sessions():
 
 @contextlib.contextmanager
 def drawn_cluster(pins=""):
-    env = registry.draw(SEED, PINS, os.environ.get(registry.PINS, ""), pins)
+    env = registry.draw(SEED, os.environ.get(registry.PINS, ""), pins)
     # The answers were recorded with privileges checked, which only a secure node does.
     with harness.cluster(3, secure=True, localities=["zone=a", "zone=b", "zone=c"], env=env) as nodes:
         nodes.await_replicas()

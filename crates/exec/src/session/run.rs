@@ -247,7 +247,10 @@ impl Session {
                 Ok(Some(pushed)) => match Box::pin(self.run_pushed(portal, pushed, output)).await {
                     Err((error, _))
                         if super::single_row::must_run_at_gateway(&error)
-                            && self.shared.advisory.rewind() => {}
+                            && self.shared.advisory.rewind() =>
+                    {
+                        self.recorded.rewind()
+                    }
                     Ok(completion) => {
                         output.sink.stop();
                         return Ok(completion);
