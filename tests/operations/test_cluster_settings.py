@@ -163,3 +163,12 @@ def test_a_value_survives_a_crash_of_all_nodes_and_reaches_a_new_one(cluster, co
     nodes[-1].sql(f"RESET CLUSTER SETTING {SLOW}")
     with nodes[0].connect() as session:
         eventually(lambda: not logs_slow_statements(nodes[0], session))
+
+
+def test_a_maximum_below_the_minimum_of_one_zone_does_not_block_the_others(session):
+    session.execute("CREATE TABLE wide (k int); CREATE TABLE other (k int)")
+    session.execute("ALTER TABLE wide CONFIGURE ZONE USING range_min_bytes = 100000000")
+    session.execute("SET CLUSTER SETTING kv.range_split.max_bytes = '64MB'")
+    session.execute("ALTER TABLE other CONFIGURE ZONE USING gc.ttlseconds = 7200")
+    assert error_of(session, "ALTER TABLE other CONFIGURE ZONE USING range_min_bytes = 100000000").sqlstate == "22023"
+    session.execute("RESET CLUSTER SETTING kv.range_split.max_bytes")

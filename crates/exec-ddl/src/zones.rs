@@ -25,6 +25,7 @@ impl Ddl<'_> {
             }
             self.node.check_localities(&new).await?;
         }
+        let before = self.tx.catalog.clone();
         match (old, config == ZoneConfig::default()) {
             (None, true) => return Ok(()),
             (Some((id, _)), true) => self.tx.remove(id)?,
@@ -36,8 +37,12 @@ impl Ddl<'_> {
                 self.put(id, Descriptor::Zone(of, config.into()))?;
             }
         }
-        // Other objects may inherit what has changed.
+        // Other objects may inherit what has changed. A zone that stays the same is not checked: a cluster setting may
+        // have put its maximum below its minimum.
         let (catalog, flags) = (self.catalog(), &self.node.default_zone());
-        catalog.zone_configs().try_for_each(|(of, _)| catalog.zone(of, flags, 0).check())
+        catalog.zone_configs().try_for_each(|(of, _)| {
+            let zone = catalog.zone(of, flags, 0);
+            if zone == before.zone(of, flags, 0) { Ok(()) } else { zone.check() }
+        })
     }
 }
