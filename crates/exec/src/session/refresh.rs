@@ -100,8 +100,7 @@ impl Session {
         // The plan must still be valid there, and at the commit.
         let (tx, _) = self.parts()?;
         tx.add_plan_reads(&refresh.query);
-        tx.txn.catch_up().await?;
-        tx.follow_catalog().await?;
+        tx.move_to_present().await?;
         let read_ts = tx.txn.read_ts();
         if read_ts < certain {
             return Ok(None);

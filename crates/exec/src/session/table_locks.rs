@@ -52,11 +52,7 @@ impl Session {
         }
         let now = &self.parts()?.0.catalog;
         // Most changes are barriers, or concern other tables.
-        let is_used = |id| {
-            bound.weak_locks.get().is_some_and(|weak| weak.has(id))
-                || bound.plan().is_some_and(|query| query.depends_on.iter().any(|(used, _)| *used == id))
-        };
-        match before.changes_to(now).iter().any(|change| is_used(change.id)) {
+        match before.changes_to(now).iter().any(|change| uses(bound, change.id)) {
             true => Err(table_changed()),
             false => Ok(()),
         }
@@ -95,7 +91,9 @@ impl Session {
             // If the snapshot could not move, the client would see a table as it was before a migration, and then no
             // replay could save a later write. So the transaction is replayed now, before the client sees that.
             let has_stayed = noted != Noted::Held && locker.tx.txn.read_ts() == snapshot;
-            if has_stayed && may_replay && locker.tx.changed_by_others().await?.iter().any(|id| weak.has(*id))
+            if has_stayed
+                && may_replay
+                && locker.tx.changed_by_others().await?.iter().any(|id| uses(bound, *id))
             {
                 return Err(table_changed());
             }
@@ -180,4 +178,10 @@ impl Session {
 
 fn table_changed() -> Error {
     serialization_failure().detail("A table has changed while the statement waited for its lock.")
+}
+
+/// Whether a statement must be bound again if this object changes.
+fn uses(bound: &Bound, id: catalog::DescriptorId) -> bool {
+    bound.weak_locks.get().is_some_and(|weak| weak.has(id))
+        || bound.plan().is_some_and(|query| query.depends_on.iter().any(|(used, _)| *used == id))
 }
