@@ -34,6 +34,7 @@
 //!   03 <storage> <index> …         rows of a table (its first index) and entries of its other indexes
 //!   03 <storage> <part> <oid> …    the large objects of a database. No table has the same storage
 //!   03 <storage> 4 …               in that storage too: its idempotency keys (`idempotency`)
+//!   04 <place> <storage> <index> … rows and entries in a shard (`table_spans`)
 //! ```
 //! The keys under `02 a` change outside of the transactions that use them (ids, sequences). They lie below all keys
 //! that transactions read, because a large read set joins neighbouring spans, which must not cover them. Ids have four
@@ -185,7 +186,8 @@ pub fn moved_row(row: &Key) -> Key {
 /// The same for any number of rows in the table of this row.
 pub fn moved_rows(row: &Key) -> Key {
     let mut key = apart(b'v');
-    key.extend(row.as_bytes().iter().take(1 + size_of::<u32>()));
+    let storage = crate::KeyOwner::of(row.as_bytes()).map_or(0, |owner| owner.storage);
+    key.extend_from_slice(&layout::table_prefix(storage));
     Key::from(key)
 }
 
@@ -217,6 +219,11 @@ pub fn departures() -> Key {
 /// The smallest key of a row. Smaller keys belong to the system.
 pub fn first_row() -> Key {
     Key::from(vec![TABLE_PREFIX])
+}
+
+/// The keys of all rows, in and outside of shards.
+pub fn all_rows() -> Span {
+    Span::new(first_row(), Key::from(vec![layout::SHARD_PREFIX + 1]))
 }
 
 /// A sequence's state.
@@ -336,12 +343,12 @@ pub fn all_garbage() -> Span {
     Span::prefix(Key::from(system(b'g', 0)))
 }
 
-/// All keys of an index.
+/// One part of a storage that has no shards. For a table, use [`crate::TableDescriptor::index_spans`].
 pub fn index_span(storage: u32, index: IndexId) -> Span {
     Span::prefix(Key::from(layout::index_prefix(storage, index)))
 }
 
-/// All keys of a table with all of its indexes.
+/// All keys of a storage that has no shards. For a table, use [`crate::TableDescriptor::spans`].
 pub fn storage_span(storage: u32) -> Span {
     Span::prefix(Key::from(layout::table_prefix(storage)))
 }

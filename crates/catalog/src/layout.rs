@@ -4,13 +4,14 @@
 //!   01 …                         routing: range descriptors
 //!   02 …                         system tables: nodes, users, descriptors, statistics, sequences, jobs
 //!   03 storage_id index_id …     user tables: u32 and u32, big endian, then the key columns
+//!   04 place storage_id …        the same in a shard: see `table_spans`
 //! ```
 //! A decoded row has the table's columns in order; the row of an index with expression keys has one more column for
 //! each of them, in order of the keys.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use datum::row::{KeyCollation, KeyColumn, ValueColumn};
-use datum::{Buckets, Datum, RowLayout};
+use datum::{Buckets, Datum, RowLayout, Shards};
 
 use crate::{ColumnId, IndexDescriptor, IndexId, IndexKey, IndexKeyKind, TableDescriptor};
 
@@ -20,8 +21,10 @@ pub const ROUTING_PREFIX: u8 = 0x01;
 pub const SYSTEM_PREFIX: u8 = 0x02;
 /// First byte of user tables' keys.
 pub const TABLE_PREFIX: u8 = 0x03;
+/// First byte of their keys in shards.
+pub const SHARD_PREFIX: u8 = 0x04;
 
-/// The prefix of all keys of this index.
+/// The prefix of all keys of an index outside of shards.
 pub fn index_prefix(storage_id: u32, index: IndexId) -> Bytes {
     let mut out = BytesMut::with_capacity(9);
     out.put_u8(TABLE_PREFIX);
@@ -30,7 +33,7 @@ pub fn index_prefix(storage_id: u32, index: IndexId) -> Bytes {
     out.freeze()
 }
 
-/// The prefix of all keys of this table, for all its indexes.
+/// The prefix of all keys of a storage outside of shards.
 pub fn table_prefix(storage_id: u32) -> Bytes {
     let mut out = BytesMut::with_capacity(5);
     out.put_u8(TABLE_PREFIX);
@@ -166,8 +169,10 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
     }
     let columns = descriptor.keys.len() as u32;
     let buckets = descriptor.buckets.map(|count| Buckets { count, columns });
+    let sharding = table.sharding.zip(table.shard_key(descriptor));
     Some(RowLayout {
-        prefix: index_prefix(table.storage_id, index),
+        prefix: table.index_spans(index).start().bytes().clone(),
+        shards: sharding.map(|(sharding, at)| Shards { count: sharding.shard_count, column: at as u32 }),
         buckets,
         key,
         unique_prefix,

@@ -32,6 +32,7 @@ pub mod system;
 mod system_ids;
 pub mod system_tables;
 mod table_layout;
+mod table_spans;
 #[doc(hidden)]
 pub mod testing;
 pub mod user_types;
@@ -53,6 +54,7 @@ pub use snapshot::{Relation, Snapshot};
 pub use streams::{KeyedChange, Published, RowFilter};
 pub use subset::Subset;
 pub use table_layout::{IndexExprs, IndexLayout, TableLayout};
+pub use table_spans::{KeyOwner, Place, TableSpans};
 
 /// The error for stored bytes that cannot be decoded.
 pub fn corrupt(what: impl Into<String>) -> Error {

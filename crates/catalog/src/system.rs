@@ -76,6 +76,7 @@ fn describe(table: &SystemTable) -> TableDescriptor {
         triggers: Default::default(),
         referenced_by: Vec::new(),
         storage_id: 0,
+        sharding: None,
         inheritance: Default::default(),
         materialized: None,
         comments: Vec::new(),

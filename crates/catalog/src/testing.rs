@@ -70,6 +70,7 @@ pub fn table() -> TableDescriptor {
         triggers: Default::default(),
         referenced_by: vec![DescriptorId(16384)],
         storage_id: 16386,
+        sharding: None,
         inheritance: Default::default(),
         materialized: None,
         comments: vec![(0, "hello".into())],

@@ -14,11 +14,13 @@
 //! scale of numeric, the sign of -0, the parts of an interval).
 
 use base::encoding::DecodeError;
+use base::{Key, Span};
 use bytes::Bytes;
 
 use crate::batch::Batch;
 use crate::collation::{self, Rules};
 use crate::error::{Error, Result, sqlstate};
+use crate::shards::{Shards, stored_hash};
 use crate::types::Type;
 use crate::value::Datum;
 use crate::{Interval, Jsonb, codec, key};
@@ -131,24 +133,19 @@ impl Buckets {
     /// Their number if a statement does not say it.
     pub const DEFAULT: u16 = 16;
 
-    /// The bucket for the encoded columns: FNV-1a with the final mix of MurmurHash3. Stored keys contain the result, so
-    /// this never changes.
+    /// The bucket for the encoded columns. Stored keys contain the result, so this never changes.
     fn of(self, columns: &[u8]) -> u8 {
-        let mut hash = 0xcbf2_9ce4_8422_2325_u64;
-        for byte in columns {
-            hash = (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
-        }
-        hash = (hash ^ (hash >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd);
-        hash ^= hash >> 33;
-        (hash % u64::from(self.count.max(1))) as u8
+        (stored_hash(columns) % u64::from(self.count.max(1))) as u8
     }
 }
 
 /// How rows are encoded in keys and values.
 #[derive(Clone, Debug)]
 pub struct RowLayout {
-    /// The prefix of every key.
+    /// The prefix of every key. With shards it is that of the first shard: see [`RowLayout::spans`].
     pub prefix: Bytes,
+    /// The shards, if the index lies in shards.
+    pub shards: Option<Shards>,
     /// The buckets of the index, if it has any.
     pub buckets: Option<Buckets>,
     /// Columns in the key, in order.
@@ -179,30 +176,85 @@ impl RowLayout {
             check_type(&row[column.ordinal as usize], column.ty)?;
         }
         self.encode_columns(columns.iter().map(|column| &row[column.ordinal as usize]), out)?;
+        if let Some(shards) = self.shards {
+            let column = &self.key[shards.column as usize];
+            set_shard(&mut out[start..], shards.of(&row[column.ordinal as usize], column)?);
+        }
         check_key_size(&out[start..])
     }
 
     /// The prefix and the first `values.len()` key columns: a bound of a scan. All keys of rows that have these
-    /// values begin with it, and no others do. XX000 if the bucket depends on more columns: see
+    /// values begin with it, and no others do. XX000 if the shard or bucket depends on more columns: see
     /// [`RowLayout::key_prefixes`].
     pub fn encode_key_prefix(&self, values: &[Datum]) -> Result<Vec<u8>> {
         let mut out = Vec::with_capacity(self.prefix.len() + 9 * values.len() + 8);
         out.extend_from_slice(&self.prefix);
         self.encode_columns(values.iter(), &mut out)?;
+        if self.shards.is_some() {
+            let unknown = || Error::internal("the shard of an incomplete key is unknown");
+            set_shard(&mut out, self.shard_of(values)?.ok_or_else(unknown)?);
+        }
         Ok(out)
     }
 
-    /// As [`RowLayout::encode_key_prefix`], but one prefix for each bucket that can contain such rows.
+    /// As [`RowLayout::encode_key_prefix`], but one prefix for each shard and bucket that can contain such rows, in the
+    /// order of their keys.
     pub fn key_prefixes(&self, values: &[Datum]) -> Result<Vec<Vec<u8>>> {
-        let Some(buckets) = self.buckets.filter(|buckets| values.len() < buckets.columns as usize) else {
+        let buckets = self.buckets.filter(|buckets| values.len() < buckets.columns as usize);
+        if buckets.is_none() && self.shards.is_none_or(|shards| values.len() > shards.column as usize) {
             return Ok(vec![self.encode_key_prefix(values)?]);
-        };
-        let mut columns = Vec::with_capacity(9 * values.len() + 8);
-        for (column, value) in self.key.iter().zip(values) {
-            column.encode(value, &mut columns)?;
         }
-        let with = |bucket: u16| [&self.prefix[..], &[bucket as u8], &columns].concat();
-        Ok((0..buckets.count).map(with).collect())
+        let mut columns = Vec::with_capacity(9 * values.len() + 8);
+        let endings: Vec<Vec<u8>> = if let Some(buckets) = buckets {
+            for (column, value) in self.key.iter().zip(values) {
+                column.encode(value, &mut columns)?;
+            }
+            (0..buckets.count).map(|bucket| [&[bucket as u8][..], &columns[..]].concat()).collect()
+        } else {
+            self.encode_columns(values.iter(), &mut columns)?;
+            vec![columns]
+        };
+        let mut prefixes = Vec::new();
+        for shard in self.shard_of(values)?.map_or(0..self.span_count(), |shard| shard..shard + 1) {
+            let prefix = self.prefix_in(shard);
+            prefixes.extend(endings.iter().map(|ending| [&prefix[..], &ending[..]].concat()));
+        }
+        Ok(prefixes)
+    }
+
+    /// All keys of the index, in their order: one span, or one in each shard.
+    pub fn spans(&self) -> Vec<Span> {
+        (0..self.span_count()).map(|shard| Span::prefix(Key::from(self.prefix_in(shard)))).collect()
+    }
+
+    /// Whether the key is one of this index.
+    pub fn contains(&self, key: &[u8]) -> bool {
+        if self.shards.is_none() {
+            return key.starts_with(&self.prefix);
+        }
+        let shard = Shards::KEY_BYTES;
+        key.starts_with(&self.prefix[..shard.start])
+            && key.get(shard.end..).is_some_and(|rest| rest.starts_with(&self.prefix[shard.end..]))
+    }
+
+    /// The shard of the rows with these first key columns. `None` without shards, or if it depends on a later column.
+    pub fn shard_of(&self, values: &[Datum]) -> Result<Option<u16>> {
+        let Some(shards) = self.shards else { return Ok(None) };
+        let at = shards.column as usize;
+        values.get(at).map(|value| shards.of(value, &self.key[at])).transpose()
+    }
+
+    /// The prefix of the keys in a shard. Without shards it is the prefix of all keys.
+    pub fn prefix_in(&self, shard: u16) -> Vec<u8> {
+        let mut prefix = self.prefix.to_vec();
+        if self.shards.is_some() {
+            set_shard(&mut prefix, shard);
+        }
+        prefix
+    }
+
+    fn span_count(&self) -> u16 {
+        self.shards.map_or(1, |shards| shards.count)
     }
 
     /// Appends the bucket and the first key columns.
@@ -313,6 +365,10 @@ impl RowLayout {
             _ => self.key.len(),
         }
     }
+}
+
+fn set_shard(key: &mut [u8], shard: u16) {
+    key[Shards::KEY_BYTES].copy_from_slice(&shard.to_be_bytes());
 }
 
 /// Appends a NULL to an encoded value. Its column id is the next after that of the last entry.

@@ -93,6 +93,7 @@ impl Ddl<'_> {
             triggers: Default::default(),
             referenced_by: Vec::new(),
             storage_id: id.0,
+            sharding: None,
             inheritance: Default::default(),
             materialized: None,
             comments: Vec::new(),

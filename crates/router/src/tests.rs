@@ -332,7 +332,7 @@ proptest! {
             let world = Arc::new(World::new(ranges(&cuts, 1, 1, &[1])));
             let (router, _) = router(&world, ranges(&cuts, 1, 1, &[1]), 1);
             let layout = datum::RowLayout {
-                prefix: Bytes::new(), buckets: None, key: vec![], unique_prefix: None, value: vec![], width: 1,
+                prefix: Bytes::new(), shards: None, buckets: None, key: vec![], unique_prefix: None, value: vec![], width: 1,
             };
             let group_by = vec![sql_eval::Expr::Column(0, datum::Type::Int4); group_columns];
             let output = sql_eval::program::Output::Partial { group_by, aggregates: vec![] };

@@ -43,6 +43,7 @@ fn layout() -> Arc<RowLayout> {
         |at: u32| ValueColumn { ordinal: at, id: at + 1, ty: COLUMNS[at as usize].1, missing: Datum::Null };
     Arc::new(RowLayout {
         prefix: b"table/index/".to_vec().into(),
+        shards: None,
         buckets: None,
         key: vec![KeyColumn::plain(0, Type::Int8), KeyColumn::plain(1, Type::Int4)],
         unique_prefix: None,

@@ -158,6 +158,7 @@ static LAYOUT: LazyLock<RowLayout> = LazyLock::new(|| {
     let column = |i: usize| (i as u32, types[i]);
     RowLayout {
         prefix: Bytes::from_static(b"\x89"),
+        shards: None,
         buckets: None,
         key: (0..3)
             .map(column)

@@ -60,6 +60,8 @@ pub struct TableDescriptor {
     pub referenced_by: Vec<DescriptorId>,
     /// Identifies its current rows: part of every key. TRUNCATE assigns a new one.
     pub storage_id: u32,
+    /// Its distribution column and group.
+    pub sharding: Option<super::Sharding>,
     /// Its parents, children and partitions.
     pub inheritance: super::Inheritance,
     /// The query, if it is a materialized view.

@@ -63,8 +63,15 @@ mod tests {
     fn a_row_is_the_same_with_and_without_xmin() {
         let value = vec![ValueColumn { ordinal: 0, id: 1, ty: Type::Int4, missing: Datum::Null }];
         let prefix = bytes::Bytes::new();
-        let plain =
-            RowLayout { prefix, buckets: None, key: Vec::new(), unique_prefix: None, value, width: 1 };
+        let plain = RowLayout {
+            prefix,
+            shards: None,
+            buckets: None,
+            key: Vec::new(),
+            unique_prefix: None,
+            value,
+            width: 1,
+        };
         let versioned = layout_with_xmin(&plain);
         let decoded = |layout: &RowLayout, value: &[u8]| {
             let mut row = Vec::new();

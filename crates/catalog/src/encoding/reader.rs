@@ -195,6 +195,7 @@ impl<'a> Reader<'a> {
             triggers: Default::default(),
             referenced_by: self.list(|r| r.id())?,
             storage_id: self.small()?,
+            sharding: None,
             inheritance: Default::default(),
             materialized: None,
             comments: self.list(|r| Ok((r.small()?, r.text()?)))?,

@@ -12,12 +12,14 @@ use super::reader::Reader;
 use super::table_sections::{EXCLUSION, INDEX_METHOD, MATERIALIZED};
 use super::writer::Writer;
 use crate::corrupt;
-use crate::descriptor::{ColumnId, TableDescriptor};
+use crate::descriptor::{ColumnId, Sharding, TableDescriptor};
 
 /// The options of row TTL, as names and values.
 const ROW_TTL: u8 = 50;
 /// The ids of the commutative columns.
 const COUNTERS: u8 = 55;
+/// The id of the distribution column, the number of the group, and the number of shards.
+const SHARDING: u8 = 60;
 
 impl Writer {
     /// Writes the sections that the table needs.
@@ -37,6 +39,12 @@ impl Writer {
             self.byte(COUNTERS);
             self.list(&counters, |w, id| w.uint(u64::from(*id)));
         }
+        if let Some(sharding) = table.sharding {
+            self.byte(SHARDING);
+            self.uint(u64::from(sharding.column));
+            self.uint(u64::from(sharding.group));
+            self.uint(u64::from(sharding.shard_count));
+        }
         Ok(())
     }
 }
@@ -55,6 +63,7 @@ impl Reader<'_> {
                 tag @ (NOT_VALID | DELETE_COLUMNS) => self.constraint_option(tag, &mut table)?,
                 ROW_TTL => table.ttl.options = self.pairs()?,
                 REPLICA_IDENTITY => table.replica_identity = self.replica_identity()?,
+                SHARDING => table.sharding = Some(self.sharding()?),
                 COUNTERS => {
                     for id in self.list(|r| r.small())? {
                         let column = table.columns.iter_mut().find(|column| column.id == id);
@@ -66,6 +75,16 @@ impl Reader<'_> {
             }
         }
         Ok(table)
+    }
+
+    fn sharding(&mut self) -> Result<Sharding> {
+        let column = self.small()?;
+        match (u16::try_from(self.uint()?), u16::try_from(self.uint()?)) {
+            (Ok(group), Ok(shard_count @ 1..=datum::Shards::MAX)) => {
+                Ok(Sharding { column, group, shard_count })
+            }
+            _ => Err(corrupt("descriptor has an invalid group of shards")),
+        }
     }
 }
 

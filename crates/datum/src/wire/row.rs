@@ -3,6 +3,7 @@
 use base::encoding::DecodeError;
 
 use super::{Decoded, Wire, put_list};
+use crate::Shards;
 use crate::collation::Rules;
 use crate::row::{Buckets, KeyCollation, KeyColumn, RowLayout, ValueColumn};
 
@@ -51,18 +52,33 @@ impl Wire for RowLayout {
         put_list(&self.key, out);
         self.unique_prefix.put(out);
         put_list(&self.value, out);
+        if let Some(shards) = self.shards {
+            (SHARDED, u32::from(shards.count), shards.column).put(out);
+        }
         (self.width | buckets_to_bits(self.buckets)).put(out);
     }
 
     fn take(input: &mut &[u8]) -> Decoded<RowLayout> {
         let mut layout = RowLayout {
             prefix: Wire::take(input)?,
+            shards: None,
             buckets: None,
             key: Wire::take(input)?,
             unique_prefix: Wire::take(input)?,
             value: Wire::take(input)?,
             width: Wire::take(input)?,
         };
+        if layout.width == SHARDED {
+            let (count, column, width): (u32, u32, u32) = Wire::take(input)?;
+            if !(1..=u32::from(Shards::MAX)).contains(&count)
+                || column as usize >= layout.key.len()
+                || layout.prefix.len() < Shards::KEY_BYTES.end
+            {
+                return Err(DecodeError("invalid shards"));
+            }
+            layout.shards = Some(Shards { count: count as u16, column });
+            layout.width = width;
+        }
         layout.buckets = buckets_from_bits(layout.width);
         layout.width &= WIDTH_BITS;
         // All code that uses a layout relies on these conditions.
@@ -81,6 +97,9 @@ impl Wire for RowLayout {
         Ok(layout)
     }
 }
+
+/// Stands for the width if the shards and the real width follow. Earlier versions refuse a table that is so wide.
+const SHARDED: u32 = u32::MAX;
 
 /// More columns than any table or index has.
 const WIDTH_MAX: u32 = 1 << 16;

@@ -241,6 +241,7 @@ proptest! {
         let hashed = unique.unwrap_or(in_key as u32);
         let layout = RowLayout {
             prefix: Bytes::from_static(b"\x89\x8a"),
+            shards: None,
             buckets: buckets.filter(|_| hashed > 0).map(|count| Buckets { count, columns: hashed }),
             key: (0..in_key)
                 .map(|i| KeyColumn { ordinal: i as u32, ty: columns[i].0, desc: columns[i].1, nulls_first: columns[i].2, order: None })
@@ -292,6 +293,7 @@ proptest! {
 fn layout(value: &[(u32, Type, Datum)]) -> RowLayout {
     RowLayout {
         prefix: Bytes::new(),
+        shards: None,
         buckets: None,
         key: vec![KeyColumn::plain(0, Type::Int8)],
         unique_prefix: None,
@@ -344,6 +346,7 @@ fn added_columns_read_as_missing_and_dropped_ones_are_skipped() {
 fn equal_values_share_a_key_and_keep_their_form() {
     let layout = RowLayout {
         prefix: Bytes::new(),
+        shards: None,
         buckets: None,
         key: vec![KeyColumn::plain(0, Type::Numeric)],
         unique_prefix: None,
@@ -362,6 +365,7 @@ fn equal_values_share_a_key_and_keep_their_form() {
 fn unique_indexes_keep_the_rest_in_the_value_unless_there_are_nulls() {
     let layout = RowLayout {
         prefix: Bytes::new(),
+        shards: None,
         buckets: None,
         key: vec![KeyColumn::plain(0, Type::Text), KeyColumn::plain(1, Type::Int8)],
         unique_prefix: Some(1),

@@ -76,6 +76,7 @@ mod tests {
     fn scan() -> Request {
         let layout = RowLayout {
             prefix: Bytes::from_static(b"\x03abc"),
+            shards: None,
             buckets: None,
             key: Vec::new(),
             unique_prefix: None,

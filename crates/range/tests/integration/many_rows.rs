@@ -35,6 +35,7 @@ fn layout(is_old: bool) -> Arc<RowLayout> {
     };
     Arc::new(RowLayout {
         prefix: bytes::Bytes::from_static(b"t/"),
+        shards: None,
         buckets: None,
         key: vec![KeyColumn::plain(0, Type::Int8)],
         unique_prefix: None,

@@ -23,6 +23,7 @@ fn layout() -> Arc<RowLayout> {
     let prefix = bytes::Bytes::from_static(b"t/");
     Arc::new(RowLayout {
         prefix,
+        shards: None,
         buckets: None,
         key: vec![key],
         unique_prefix: None,

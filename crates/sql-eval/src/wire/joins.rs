@@ -121,6 +121,7 @@ mod tests {
         };
         let layout = RowLayout {
             prefix: Default::default(),
+            shards: None,
             buckets: None,
             key: vec![KeyColumn::plain(0, Type::Int4)],
             unique_prefix: None,

@@ -285,6 +285,7 @@ fn layout() -> Arc<RowLayout> {
     let value = |ordinal, ty| ValueColumn { ordinal, id: ordinal + 1, ty, missing: Datum::Null };
     Arc::new(RowLayout {
         prefix: bytes::Bytes::from_static(b"t"),
+        shards: None,
         buckets: None,
         key: vec![key],
         unique_prefix: None,

@@ -130,6 +130,7 @@ impl TestCatalog {
             triggers: Default::default(),
             referenced_by: Vec::new(),
             storage_id: id.0,
+            sharding: None,
             inheritance: Default::default(),
             materialized: None,
             comments: Vec::new(),

@@ -73,6 +73,7 @@ impl Generator {
         };
         let layout = RowLayout {
             prefix: bytes::Bytes::from_static(b"t"),
+            shards: None,
             buckets: None,
             key: (0..3).map(key).collect(),
             unique_prefix: (rng.below(3) == 0).then_some(1),
