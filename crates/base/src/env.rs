@@ -3,6 +3,7 @@
 //! Production code gets time, randomness, network, threads and tasks only from an [`Env`]. So the simulator can run a
 //! whole cluster in one thread from one seed. Only [`os`] reads the real clock and the real entropy.
 
+mod cpu;
 mod net;
 pub mod os;
 mod socket;
@@ -18,6 +19,7 @@ use rand::rngs::OsRng;
 use rand::{Rng as _, RngCore, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
+pub use cpu::{Cpu, CpuReading, ModelCpu};
 pub use net::{Io, Listener, Net, NoNet, Stream};
 pub use socket::{Keepalive, Socket};
 
@@ -58,12 +60,21 @@ pub struct Env {
     blocking: Blocking,
     lag: Option<Arc<dyn Lag>>,
     net: Arc<dyn Net>,
+    cpu: Arc<dyn Cpu>,
 }
 
 impl Env {
-    /// An environment of these parts, without a network.
+    /// An environment of these parts, without a network, and with the model of one core.
     pub fn new(clock: Arc<dyn PhysicalClock>, seed: u64, blocking: Blocking) -> Env {
-        Env { clock, rng: Rng::new(seed), system_rng: None, blocking, lag: None, net: Arc::new(NoNet) }
+        Env {
+            clock,
+            rng: Rng::new(seed),
+            system_rng: None,
+            blocking,
+            lag: None,
+            net: Arc::new(NoNet),
+            cpu: Arc::new(ModelCpu::new(1.0)),
+        }
     }
 
     /// The same environment, in which blocking work on the calling thread takes as long as `lag` says.
@@ -79,6 +90,16 @@ impl Env {
     /// The same environment with this network.
     pub fn with_net(self, net: Arc<dyn Net>) -> Env {
         Env { net, ..self }
+    }
+
+    /// The same environment with these processors.
+    pub fn with_cpu(self, cpu: Arc<dyn Cpu>) -> Env {
+        Env { cpu, ..self }
+    }
+
+    /// The processors.
+    pub fn cpu(&self) -> &Arc<dyn Cpu> {
+        &self.cpu
     }
 
     /// The network.
