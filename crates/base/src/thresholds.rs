@@ -33,13 +33,13 @@ pub use draw::{Draw, DrawError, PINS_VARIABLE, SEED_VARIABLE};
 /// ```
 ///
 /// The first paragraph of the comment is the description in the manual. Without `drawn`, tests keep the default.
-/// Without `settable`, an operator cannot change the value.
+/// Without `settable`, an operator cannot change the value. `pinned` has values that a test gets only by name.
 #[macro_export]
 macro_rules! threshold {
     ($(
         $(#[doc = $doc:literal])+
         $visibility:vis $item:ident: $type:ty = $default:expr, $unit:ident $name:literal
-        $(, drawn $drawn:expr)? $(, settable $settable:expr)?;
+        $(, drawn $drawn:expr)? $(, settable $settable:expr)? $(, pinned $pinned:expr)?;
     )+) => {$(
         $(#[doc = $doc])+
         $visibility static $item: $crate::thresholds::Threshold<$type> =
@@ -48,7 +48,7 @@ macro_rules! threshold {
                 $crate::thresholds::Unit::$unit,
                 $default,
                 &[$($doc),+],
-            )$(.drawn_from($drawn))?$(.settable_to($settable))?;
+            )$(.drawn_from($drawn))?$(.settable_to($settable))?$(.pinned_to($pinned))?;
         $crate::inventory::submit! { $crate::thresholds::Registration(|| $item.entry()) }
     )+};
 }
@@ -91,6 +91,8 @@ pub struct Entry {
     pub drawn: Option<RangeInclusive<u64>>,
     /// The values that an operator may set.
     pub settable: Option<RangeInclusive<u64>>,
+    /// Further values that a test may pin. No seed draws them.
+    pub pinned: Option<RangeInclusive<u64>>,
     comment: &'static [&'static str],
     /// The default, or the value that a test has drawn.
     initial: AtomicU64,
@@ -174,6 +176,12 @@ macro_rules! threshold_type {
                 self
             }
 
+            #[doc(hidden)]
+            pub const fn pinned_to(mut self, range: RangeInclusive<$type>) -> Self {
+                self.entry.pinned = Some(Self::numbers(range));
+                self
+            }
+
             const fn number($value: $type) -> u64 {
                 $to_number
             }
@@ -243,6 +251,7 @@ impl Entry {
             default,
             drawn: None,
             settable: None,
+            pinned: None,
             comment,
             initial,
             current,

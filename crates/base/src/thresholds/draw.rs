@@ -134,7 +134,7 @@ fn matches(pattern: &str, name: &str) -> bool {
 
 /// A pin may have any value between the least and the greatest one that the declaration names.
 fn check_range(entry: &Entry, value: u64) -> Result<u64, DrawError> {
-    let ranges = || entry.drawn.iter().chain(&entry.settable);
+    let ranges = || entry.drawn.iter().chain(&entry.settable).chain(&entry.pinned);
     let least = ranges().map(|range| *range.start()).fold(entry.default, u64::min);
     let most = ranges().map(|range| *range.end()).fold(entry.default, u64::max);
     if !(least..=most).contains(&value) {
