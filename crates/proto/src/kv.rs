@@ -449,7 +449,8 @@ pub enum Response {
     },
     /// For [`Request::Recover`]: the intent of that prepare, if it exists.
     Recovered(Option<Intent>),
-    /// For [`Request::Resolve`] and [`Request::ResolveAll`]: the number of intents.
+    /// For [`Request::Resolve`] and [`Request::ResolveAll`]: the number of intents. For a [`Request::Record`] that
+    /// has resolved some: how many of the first spans of the record have no intent of the transaction any more.
     Resolved(u64),
     /// For [`Request::Gc`]: the number of removed versions.
     Collected(u64),

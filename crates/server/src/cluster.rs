@@ -6,7 +6,7 @@
 //! - A data directory that is an older copy: `old_copy`, `disk_history`.
 //! - The addresses of the other nodes after a restart: `rediscovery`.
 //! - Calls to other nodes: `peers` for all of them, `range_transport`, `batches`, `forwarded_commits`, `range_status`,
-//!   `leaders` and `txn_status` on top of it.
+//!   `bundles`, `leaders` and `txn_status` on top of it.
 //! - Lines in the log about nodes and quorums that are lost: `outage_log`.
 //! - Calls from other nodes: `call_service`. `calls` has the messages of both.
 //! - Signals and notifications for sessions at other nodes: `gateways`, `notifications`.
@@ -18,6 +18,7 @@ pub mod admin_calls;
 mod advisory_peers;
 pub mod batches;
 pub mod bootstrap;
+pub mod bundles;
 mod call_counts;
 pub mod call_service;
 pub mod calls;
@@ -37,6 +38,7 @@ pub mod notifications;
 pub mod old_copy;
 pub mod outage_log;
 pub mod peers;
+pub mod range_request;
 pub mod range_status;
 pub mod range_transport;
 pub mod rediscovery;

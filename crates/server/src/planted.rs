@@ -3,6 +3,8 @@
 base::planted_bugs! {
     /// Against W1: the commands of a forwarded commit are sent although a validation has failed.
     ForwardIgnoresValidation,
+    /// Against BU1: all requests of a bundle get the outcome of the first one.
+    BundleSharesOutcome,
     /// Against NT1: notifications count as delivered although their call has failed.
     NotifyOnce,
     /// Against NT1: a node delivers the notifications of a repeated message again.

@@ -167,6 +167,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("notify-twice", "--faults lost-answers --fault-gap 400 --workloads notify", || {
         std::mem::forget(server::planted::plant(server::planted::Bug::NotifyTwice));
     }),
+    ("bundle-shares-outcome", "--faults hand-over --workloads bank,append", || {
+        server(server::planted::Bug::BundleSharesOutcome)
+    }),
     ("forward-ignores-validation", "--faults hand-over --workloads on-call,append", || {
         server(server::planted::Bug::ForwardIgnoresValidation)
     }),

@@ -23,8 +23,8 @@ use crate::coordinator::Coordinator;
 
 /// Large jobs that run at once.
 const LARGE_AT_ONCE: usize = 4;
-/// Commands for small jobs that run at once.
-const COMMANDS_AT_ONCE: usize = 16;
+/// Commands for small jobs that run at once. Those for one node share a call if they begin together.
+const COMMANDS_AT_ONCE: usize = 64;
 
 base::threshold! {
     /// The clean-up of a larger commit does not share its commands with others.
@@ -47,6 +47,16 @@ pub struct Cleanup {
     pub spans: Vec<(Piece, Vec<Span>)>,
     /// The approximate number of bytes written there.
     pub bytes: u64,
+}
+
+impl Cleanup {
+    /// Leaves out spans whose intents were resolved together with the record.
+    pub(crate) fn leave_out(&mut self, resolved: &[Span]) {
+        self.spans.retain_mut(|(_, spans)| {
+            spans.retain(|span| !resolved.contains(span));
+            !spans.is_empty()
+        });
+    }
 }
 
 pub(crate) struct IntentResolver {
@@ -174,7 +184,7 @@ impl Coordinator {
             .flat_map(|of| of.chunks(GATHERED_MAX.get()).map(<[_]>::to_vec).collect::<Vec<_>>())
             .collect();
         let unresolved = Mutex::new(BTreeSet::new());
-        let resolving = futures::stream::iter(commands).for_each_concurrent(COMMANDS_AT_ONCE, |all| async {
+        let resolving = futures::stream::iter(commands).map(|all| async {
             match self.send_idempotent(Request::ResolveAll(all.clone())).await {
                 Ok(_) => {}
                 // The spans lie in several ranges by now.
@@ -191,7 +201,7 @@ impl Coordinator {
                 }
             }
         });
-        resolving.await;
+        resolving.buffer_unordered(COMMANDS_AT_ONCE).count().await;
         unresolved.into_inner()
     }
 

@@ -500,6 +500,9 @@ impl Transaction {
             if unlocking.is_none() {
                 round_trips::leave();
             }
+            // BU3: after a commit with intents, the answers may be waiting for the records of other transactions. The
+            // commit itself keeps this one pending until its record is written.
+            let live = live.filter(|_| committed.is_none());
             let pieces = by_piece(&coordinator, keys.into_keys().collect()).await;
             let left =
                 pieces.into_iter().filter(|(piece, _)| Some(*piece) != except || *piece == UNKNOWN_PIECE);

@@ -2,6 +2,7 @@
 //!
 //! The command that writes COMMITTED also resolves the intents of a small transaction in the anchor's range. That saves
 //! a log entry. A command is applied as a whole, so no intent is gone while the record is undecided (T3).
+//! Its answer says which ones, so that the coordinator sends no resolution for them.
 
 use std::sync::Arc;
 
@@ -104,23 +105,31 @@ impl Write for Change<'_> {
 
     fn evaluate(&self, eval: &mut Evaluation<'_>) -> Result<Response, KvError> {
         let response = compare_and_set(self.request, eval)?;
-        let Some((commit_ts, _)) = proven_commit(self.request).filter(|_| !eval.batch.is_empty()) else {
+        let Some((commit_ts, spans)) = proven_commit(self.request).filter(|_| !eval.batch.is_empty()) else {
             return Ok(response);
         };
         // The evidence has committed the transaction already, and its client knows. A request that has to wait for
         // the record sends it again, without patience.
         eval.patient = true;
         let mut bytes = 0;
-        for key in &self.keys {
+        let mut resolved = &self.keys[..];
+        for (position, key) in self.keys.iter().enumerate() {
             let intent = eval.reader.intent(key.as_bytes()).map_err(|e| eval.error(e))?;
             let Some(intent) = intent.filter(|intent| intent.txn.id == self.request.txn) else { continue };
             bytes += key.as_bytes().len() + intent.value.as_ref().map_or(0, |value| value.len());
             if bytes > INTENT_BYTES_MAX.get() {
+                resolved = &self.keys[..position];
                 break;
             }
             eval.resolve(key, &intent, Decision::Committed(commit_ts));
         }
-        Ok(response)
+        // The anchor is the first key of the transaction, so the keys in this range are the first of the record.
+        let leading =
+            spans.iter().zip(resolved).take_while(|(span, key)| span.is_point() && span.start == **key);
+        Ok(match leading.count() {
+            0 => response,
+            count => Response::Resolved(count as u64),
+        })
     }
 }
 

@@ -67,6 +67,7 @@ impl CallCounts {
             | Call::TracedRange { .. }
             | Call::Guarded { .. }
             | Call::Batches { .. }
+            | Call::Bundle(_)
             | Call::ForwardedCommit { .. } => &self.range,
             Call::Raft { .. } => &self.raft_other,
             Call::Relay { .. } => &self.relay,

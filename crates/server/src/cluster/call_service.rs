@@ -13,6 +13,7 @@ use range::WaitGraph;
 use replica::Message;
 
 use super::batches::BatchService;
+use super::bundles;
 use super::calls::Call;
 use super::forwarded_commits;
 use super::gateways::OtherGateways;
@@ -132,6 +133,7 @@ impl Handlers {
             Call::Batches { batches, begun, is_traced } => {
                 encode(&Box::pin(self.batches.answer(from, batches, begun, is_traced)).await)
             }
+            Call::Bundle(bundle) => encode(&Box::pin(bundles::answer(store, from, bundle)).await),
             Call::ForwardedCommit { validations, commands, is_traced } => encode(
                 &Box::pin(forwarded_commits::answer(store, from, (validations, commands), is_traced)).await,
             ),

@@ -10,10 +10,11 @@ use replica::Closed;
 use serde::{Deserialize, Serialize};
 
 use super::batches::Batches;
-use super::forwarded_commits::RangeRequest;
+use super::bundles::Bundle;
 use super::inspection::Inspection;
 use super::measurement::Measurement;
 use super::notifications::{Ages, Notices};
+use super::range_request::RangeRequest;
 use crate::external_io::FolderCall;
 use crate::placement::overview::Summary;
 use crate::placement::plan::Move;
@@ -159,6 +160,8 @@ pub enum Call {
     OfferNotifications(Notices, Ages),
     /// `bool`: whether the node has a lease for its advisory locks.
     HasAdvisoryLease,
+    /// `Vec<Option<(Result<Response, KvError>, Vec<SpanRecord>)>>`: sends requests of commits to replicas of the node.
+    Bundle(Bundle),
 }
 
 impl Call {
@@ -215,6 +218,7 @@ impl Call {
             | Call::Batches { .. }
             | Call::ForwardedCommit { .. }
             | Call::Guarded { .. } => Version::RELEASE_0_3,
+            Call::Bundle(_) => Version::RELEASE_0_4,
             Call::OfferNotifications(..) => Version::RELEASE_0_4,
             Call::HasAdvisoryLease => Version::RELEASE_0_4,
         }

@@ -1,41 +1,18 @@
 //! Forwarded commits between nodes. The called node sends the commands to its replicas only after all validations have
 //! succeeded (W1), as the coordinator would. It keeps nothing and repeats nothing.
 
+use base::NodeId;
 use base::trace::{self, Kind, Recording, SpanRecord};
-use base::{NodeId, RangeId};
 use futures::future::{join_all, try_join_all};
-use proto::{ForwardOutcome, ForwardedCommit, Guard, KvError, Request, Response};
+use proto::{ForwardOutcome, ForwardedCommit};
 use replica::Store;
 use rpc::CallError;
-use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::calls::Call;
 use super::peers::Peers;
+use super::range_request::RangeRequest;
 use crate::planted::{self, Bug};
-
-/// A request to one replica, with the guards that its own encoding lacks.
-#[derive(Serialize, Deserialize)]
-pub struct RangeRequest {
-    range: RangeId,
-    request: Request,
-    guards: Option<Vec<Guard>>,
-}
-
-impl RangeRequest {
-    fn new((range, mut request): (RangeId, Request)) -> RangeRequest {
-        let guards = request.guards_mut().and_then(Option::take);
-        RangeRequest { range, request, guards }
-    }
-
-    async fn send(self, store: &Store, gateway: NodeId) -> Result<Response, KvError> {
-        let RangeRequest { range, mut request, guards } = self;
-        if let Some(place) = request.guards_mut() {
-            *place = guards;
-        }
-        store.send_from(gateway, range, request).await
-    }
-}
 
 /// Sends a forwarded commit to another node.
 pub(super) async fn call(peers: &Peers, node: NodeId, commit: ForwardedCommit) -> ForwardOutcome {
@@ -83,7 +60,10 @@ async fn commit(
     validations: Vec<RangeRequest>,
     commands: Vec<RangeRequest>,
 ) -> ForwardOutcome {
-    let send = |request: RangeRequest| request.send(store, gateway);
+    let send = |request: RangeRequest| {
+        let (range, request) = request.into_parts();
+        store.send_from(gateway, range, request)
+    };
     let validating: Vec<_> = validations.into_iter().map(send).collect();
     if let Err(error) = try_join_all(validating).await
         && !planted::on(Bug::ForwardIgnoresValidation)

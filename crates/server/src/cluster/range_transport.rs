@@ -14,6 +14,7 @@ use router::{DescriptorSource, Seek};
 use rpc::CallError;
 
 use super::batches::{self, Batches};
+use super::bundles::Bundler;
 use super::calls::Call;
 use super::forwarded_commits;
 use super::peers::Peers;
@@ -23,6 +24,8 @@ use super::traced_requests;
 pub struct RangeTransport {
     /// The other nodes.
     pub peers: Peers,
+    /// Lets requests to one node share a call.
+    pub bundler: Bundler,
     /// The replicas of this node.
     pub store: Store,
 }
@@ -43,11 +46,15 @@ impl RangeSender for RangeTransport {
         Box::pin(async move {
             let begun = request.begun_mut().and_then(Option::take);
             let begun = begun.and_then(|begun| self.peers.network().shown_since(node, begun.ts));
-            let called = match trace::current() {
-                Some(parent) => {
+            let bundled = self.bundler.send(&self.peers, node, range, &request).await;
+            let called = match (bundled, trace::current()) {
+                (Some(answer), _) => Ok(answer),
+                (None, Some(parent)) => {
                     Box::pin(traced_requests::call(&self.peers, node, (range, request, begun), parent)).await
                 }
-                None => self.peers.call_around(node, &Call::range(range, request, begun, false)).await,
+                (None, None) => {
+                    self.peers.call_around(node, &Call::range(range, request, begun, false)).await
+                }
             };
             match called {
                 Ok(answer) => {

@@ -59,7 +59,8 @@ pub(super) async fn answer(
     (answer, recording.finish().spans)
 }
 
-fn name(request: &Request) -> &'static str {
+/// What a trace calls the request.
+pub(super) fn name(request: &Request) -> &'static str {
     match request {
         Request::Get(_) => "Get",
         Request::Scan(_) => "Scan",

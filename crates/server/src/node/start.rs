@@ -518,7 +518,11 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
     ) -> Result<Sql, StartError> {
         let Member { identity, processes: (_, process), clock, peers, .. } = member;
         let LocalRanges { status, waits, txns, gateways, overview, .. } = ranges;
-        let transport = Arc::new(RangeTransport { peers: peers.clone(), store: status.store.clone() });
+        let transport = Arc::new(RangeTransport {
+            peers: peers.clone(),
+            bundler: Default::default(),
+            store: status.store.clone(),
+        });
         let router = Router::new(
             identity.node,
             transport.clone(),

@@ -680,6 +680,13 @@ impl Machine {
     fn on_recorded(&mut self, answer: Result<Response, KvError>) {
         let Some(Command::Record { new, .. }) = self.current_command(Sent::Record).cloned() else { return };
         match answer {
+            Ok(Response::Resolved(count)) => {
+                self.on_record(Some(new));
+                let resolved: Vec<Span> = self.spans().into_iter().take(count as usize).collect();
+                if let Some(cleanup) = &mut self.clean {
+                    cleanup.leave_out(&resolved);
+                }
+            }
             Ok(_) => self.on_record(Some(new)),
             // The record as found: from an earlier send, or from another node.
             Err(KvError::RecordMismatch(found)) => self.on_record(found),

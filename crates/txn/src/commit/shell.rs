@@ -386,14 +386,17 @@ async fn write_committed(
         _ = wanted => {}
     }
     let again = async {
-        // Only the answer to the first send counts: the answer to this one depends on it.
-        drop(coordinator.send(request).await);
-        pending().await
+        // BU3: the first answer may be waiting for the records of other transactions. A success of this send proves
+        // as much (T10), and a failure says nothing about the first.
+        match coordinator.send(request).await {
+            Ok(response) => response,
+            Err(_) => pending().await,
+        }
     };
     tokio::select! {
         biased;
         answer = first => answer,
-        never = again => never,
+        response = again => Ok(response),
     }
 }
 
@@ -427,6 +430,11 @@ fn request(
         Command::Lock => deferred::lock_request(txn),
         Command::Prepare { part: i, at, stage, deadline } => {
             let (reads, writes) = part(i)?;
+            // The buffer has only a provisional value for such a row.
+            let is_final =
+                txn.deferred.is_empty() || !writes.iter().any(|write| txn.deferred.contains(&write.key));
+            base::check_invariant!(is_final, "G6: a prepare of {} carries no deferred update", txn_ref.id)
+                .map_err(|violation| Error::Corrupt(violation.to_string()))?;
             Request::Prepare(PrepareRequest {
                 txn: txn_ref,
                 start_ts,

@@ -97,7 +97,9 @@ async fn small_prepares_are_resolved_by_their_keys() {
         assert_eq!(spans.iter().filter(|span| span.is_point()).count(), points, "{rows:?}");
         let mut resolved = done.sender.spans.lock().clone();
         resolved.sort_by(|a, b| a.start.cmp(&b.start));
-        assert_eq!(resolved, spans, "{rows:?}");
+        // The record resolves the keys in its own range, if they are few and small.
+        let with_record = if rows[0] <= 3 && value_bytes == 10 { rows[0] } else { 0 };
+        assert_eq!(resolved, spans[with_record..], "{rows:?}");
         assert!(!done.has_intents(), "{rows:?}");
     }
 }
