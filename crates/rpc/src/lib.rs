@@ -22,6 +22,7 @@ mod outbox;
 mod packet;
 pub mod planted;
 mod reachability;
+mod round_trip;
 mod routes;
 mod send_window;
 mod server_conn;

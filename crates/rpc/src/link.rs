@@ -8,6 +8,7 @@ use std::time::Duration;
 use base::NodeId;
 use base::env::Stream;
 use base::map::HashMap;
+use base::metrics::Counter;
 use base::version::Version;
 use bytes::Bytes;
 use hybrid_clock::Timestamp;
@@ -23,6 +24,7 @@ use crate::node_directory::NodeEntry;
 use crate::observed_clocks::ObservedClocks;
 use crate::outbox::Outbox;
 use crate::packet::{self, ASK_FOR_CALLERS, Kind, malformed};
+use crate::round_trip::RoundTrips;
 use crate::routes::Callers;
 use crate::versions::Versions;
 
@@ -52,6 +54,8 @@ pub(crate) struct Conn {
     pub there: Mutex<Versions>,
     /// The nodes that have a connection to the other node.
     pub callers: Mutex<Vec<NodeId>>,
+    /// Those of its pings.
+    pub round_trips: Mutex<RoundTrips>,
     outbox: Outbox,
     next: AtomicU64,
     waiting: Mutex<Waiting>,
@@ -89,14 +93,14 @@ impl Drop for Call<'_> {
 
 impl Conn {
     fn new(version: Version, there: Versions) -> Conn {
-        let (callers, next, waiting) = Default::default();
+        let (callers, round_trips, next, waiting) = Default::default();
         let outbox = Outbox::new(version);
-        Conn { version, there: Mutex::new(there), callers, outbox, next, waiting }
+        Conn { version, there: Mutex::new(there), callers, round_trips, outbox, next, waiting }
     }
 
     /// Sends a message and waits for the answer; `None` if the connection breaks first. `here` is the greatest time
-    /// that the clock of this node has shown.
-    pub async fn call(&self, message: &[u8], here: Timestamp) -> Option<Bytes> {
+    /// that the clock of this node has shown. With a counter of `frames`, the message is part of a batch.
+    pub async fn call(&self, message: &[u8], here: Timestamp, frames: Option<&Counter>) -> Option<Bytes> {
         let (answer, answered) = oneshot::channel();
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         {
@@ -107,8 +111,16 @@ impl Conn {
             waiting.calls.insert(id, Pending { answer, here, fragments: Vec::new() });
         }
         let _call = Call { conn: self, id };
-        self.outbox.push_message(Kind::Call, id, message);
+        match frames {
+            Some(frames) => frames.add(u64::from(self.outbox.push_batched(Kind::Call, id, message))),
+            None => self.outbox.push_message(Kind::Call, id, message),
+        }
         answered.await.ok()
+    }
+
+    /// Adds a message without an answer to the batch.
+    pub fn post(&self, message: &[u8], frames: &Counter) {
+        frames.add(u64::from(self.outbox.push_batched(Kind::Post, 0, message)));
     }
 
     /// See [`ObservedClocks::since`].
@@ -306,6 +318,14 @@ impl Link {
             for frame in frames {
                 match frame.kind {
                     Kind::Answer => conn.answer(frame.id, frame.body, clock),
+                    Kind::Batch => {
+                        for answer in packet::split_frames(frame.body)? {
+                            if answer.kind != Kind::Answer {
+                                return Err(malformed("a frame of unexpected kind in a batch"));
+                            }
+                            conn.answer(answer.id, answer.body, clock);
+                        }
+                    }
                     Kind::Fragment => {
                         conn.outbox.push(Kind::FragmentAck, frame.id, &[]);
                         if let Some(pending) = conn.waiting.lock().calls.get_mut(&frame.id) {
@@ -318,7 +338,12 @@ impl Link {
                     }
                     Kind::FragmentAck => conn.outbox.acknowledged(),
                     // The id is the time of this clock when the ping was sent.
-                    Kind::Pong => shared.compare_clocks(self.node, frame.id, physical(&frame.body)?),
+                    Kind::Pong => {
+                        let round_trip =
+                            Duration::from_nanos(shared.clock.physical().saturating_sub(frame.id));
+                        conn.round_trips.lock().record(round_trip);
+                        shared.compare_clocks(self.node, frame.id, physical(&frame.body)?);
+                    }
                     Kind::NodeDirectory => shared.learn(decode(&frame.body).map_err(io::Error::other)?),
                     Kind::Versions => {
                         *conn.there.lock() = decode(&frame.body).map_err(io::Error::other)?;

@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::env::{Env, Stream};
+use base::metrics::Counter;
 use base::version::{ClusterVersion, Version};
 use base::{NodeId, ProcessId};
 use bytes::Bytes;
@@ -439,7 +440,45 @@ impl Network {
         if conn.version < since {
             return Err(CallError::TooOld(to));
         }
-        conn.call(message, self.0.shared.clock.last()).await.ok_or(CallError::Lost(to))
+        conn.call(message, self.0.shared.clock.last(), None).await.ok_or(CallError::Lost(to))
+    }
+
+    /// [`Network::call`] for a message that needs little CPU time. All such messages that wait for a node travel in one
+    /// frame, and so do their answers. Each has its own outcome, and none waits for another. `frames` counts the
+    /// frames. A node before version 7 gets one for each message.
+    ///
+    /// # Errors
+    /// See [`CallError`].
+    pub async fn call_batched(
+        &self,
+        to: NodeId,
+        since: Version,
+        message: &[u8],
+        frames: &Counter,
+    ) -> Result<Bytes, CallError> {
+        let Some(conn) = self.batching_conn(to, since) else {
+            frames.inc();
+            return self.call(to, since, message).await;
+        };
+        conn.call(message, self.0.shared.clock.last(), Some(frames)).await.ok_or(CallError::Lost(to))
+    }
+
+    /// Adds a message without an answer to the frame of [`Network::call_batched`]. It is lost if the node cannot be
+    /// reached, or does not know it.
+    pub fn post(&self, to: NodeId, since: Version, message: &[u8], frames: &Counter) {
+        if let Some(conn) = self.batching_conn(to, since) {
+            conn.post(message, frames);
+        }
+    }
+
+    fn batching_conn(&self, to: NodeId, since: Version) -> Option<Arc<Conn>> {
+        self.usable_conn(to).filter(|conn| conn.version >= since.max(Version::RELEASE_0_4))
+    }
+
+    /// The shortest round trip of the last pings to a node. `None` without a connection of at least this version.
+    pub fn round_trip(&self, node: NodeId, since: Version) -> Option<Duration> {
+        let conn = self.conn(node).filter(|conn| conn.version >= since)?;
+        Some(conn.round_trips.lock().shortest())
     }
 
     /// The cluster version, which says what formats may be written.

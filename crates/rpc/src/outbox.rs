@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   small frames     ping, heartbeat, …  ── all of them ─────────────────┐
+//!   the batch        appends of all ranges ── as one frame ──────────────┤
 //!   large messages   [■■■■■■] [■■] [■■■] ── one fragment, each in turn ──┴─► next packet
 //!                                           while the SendWindow is open
 //! ```
@@ -18,7 +19,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::packet::{Frame, Kind, add_frame};
+use crate::packet::{Frame, Kind, add_frame, write_frame};
 use crate::send_window::SendWindow;
 
 base::threshold! {
@@ -26,6 +27,8 @@ base::threshold! {
     SMALL_BYTES_MAX: usize = 16 << 10, Bytes "rpc.small_message_bytes", drawn 128..=(4 << 10);
     /// A large message is sent in fragments of this size.
     FRAGMENT_BYTES: usize = 64 << 10, Bytes "rpc.fragment_bytes", drawn 512..=(8 << 10);
+    /// How often a connection lets the tasks run that are ready, so that they can add to a batch. It waits for no timer.
+    BATCH_YIELDS: usize = 1, Count "rpc.batch_yields", drawn 0..=2;
 }
 
 /// Frames and messages that wait until the connection is ready for the next packet.
@@ -37,6 +40,8 @@ pub(crate) struct Outbox {
 struct Queues {
     /// The next packet, with the small frames.
     packet: Vec<u8>,
+    /// The body of the batch in the next packet.
+    batch: Vec<u8>,
     /// The unsent rest of each large message.
     large: VecDeque<Frame>,
     /// `None` if the other node knows no fragments.
@@ -47,7 +52,7 @@ impl Outbox {
     /// The outbox of a connection of this version.
     pub fn new(version: Version) -> Outbox {
         let window = (version >= Version::RELEASE_0_4).then(|| SendWindow::new(Instant::now()));
-        let queues = Queues { packet: Vec::new(), large: VecDeque::new(), window };
+        let queues = Queues { packet: Vec::new(), batch: Vec::new(), large: VecDeque::new(), window };
         Outbox { queues: Mutex::new(queues), changed: Notify::new() }
     }
 
@@ -67,9 +72,28 @@ impl Outbox {
         self.changed.notify_one();
     }
 
+    /// Adds a message to the batch, unless it is a large call or answer. Returns whether it has begun a new frame.
+    pub fn push_batched(&self, kind: Kind, id: u64, body: &[u8]) -> bool {
+        if kind != Kind::Post && body.len() > SMALL_BYTES_MAX.get() {
+            self.push_message(kind, id, body);
+            return true;
+        }
+        let mut queues = self.queues.lock();
+        let is_first = queues.batch.is_empty();
+        write_frame(&mut queues.batch, kind, id, body);
+        drop(queues);
+        if is_first {
+            self.changed.notify_one();
+        }
+        is_first
+    }
+
     /// Sends no more of the large message of this call, which was cancelled.
     pub fn withdraw(&self, id: u64) {
-        self.queues.lock().large.retain(|message| message.id != id);
+        let mut queues = self.queues.lock();
+        // The frame that cancels a call must not overtake it.
+        queues.close_batch();
+        queues.large.retain(|message| message.id != id);
     }
 
     /// The other node has acknowledged the oldest fragment.
@@ -88,8 +112,16 @@ impl Outbox {
     /// Waits for the frames of the next packet. [`crate::packet::seal`] completes it.
     pub async fn take(&self) -> Vec<u8> {
         loop {
+            // tokio runs a task that was just woken before all others, so most batches would have one message.
+            let has_batch = !self.queues.lock().batch.is_empty();
+            if has_batch {
+                for _ in 0..BATCH_YIELDS.get() {
+                    tokio::task::yield_now().await;
+                }
+            }
             let (mut packet, large) = {
                 let mut queues = self.queues.lock();
+                queues.close_batch();
                 (std::mem::take(&mut queues.packet), queues.next_large())
             };
             if let Some(frame) = large {
@@ -104,6 +136,14 @@ impl Outbox {
 }
 
 impl Queues {
+    /// Moves the batch into the packet.
+    fn close_batch(&mut self) {
+        let batch = std::mem::take(&mut self.batch);
+        if !batch.is_empty() {
+            add_frame(&mut self.packet, Kind::Batch, 0, &batch);
+        }
+    }
+
     /// The next frame of a large message, if one may be sent.
     fn next_large(&mut self) -> Option<Frame> {
         let Some(window) = &mut self.window else { return self.large.pop_front() };
@@ -160,6 +200,17 @@ mod tests {
         outbox.withdraw(1);
         first.iter().for_each(|_| outbox.acknowledged());
         assert!(drain(&outbox).await.is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_batch_has_the_small_calls_and_precedes_their_cancellation() {
+        let outbox = Outbox::new(Version::RELEASE_0_4);
+        assert!(outbox.push_batched(Kind::Call, 1, b"first"));
+        assert!(outbox.push_batched(Kind::Call, 2, &b"large".repeat(4000)));
+        assert!(!outbox.push_batched(Kind::Call, 3, b"second"));
+        outbox.withdraw(3);
+        outbox.push(Kind::Cancel, 3, &[]);
+        assert_eq!(drain(&outbox).await, [(Kind::Batch, 0), (Kind::Cancel, 3), (Kind::LastFragment, 2)]);
     }
 
     #[tokio::test]

@@ -56,6 +56,11 @@ pub(crate) enum Kind {
     LastFragment = 12,
     /// Acknowledges one fragment of either kind.
     FragmentAck = 13,
+    /// Its body is a sequence of frames: calls and posts, or in the other direction answers. One task handles all calls,
+    /// and answers each as soon as it ends. Since version 7.
+    Batch = 14,
+    /// A message without an answer. Only in a batch.
+    Post = 15,
 }
 
 impl Kind {
@@ -75,6 +80,8 @@ impl Kind {
             Fragment,
             LastFragment,
             FragmentAck,
+            Batch,
+            Post,
         ];
         all.into_iter().find(|kind| *kind as u8 == number).ok_or_else(|| malformed("a frame of unknown kind"))
     }
@@ -98,6 +105,11 @@ pub(crate) fn add_frame(packet: &mut Vec<u8>, kind: Kind, id: u64, body: &[u8]) 
     if packet.is_empty() {
         packet.resize(HEAD + CLOCK, 0);
     }
+    write_frame(packet, kind, id, body);
+}
+
+/// Appends a frame to a packet that has its header, or to the body of a batch.
+pub(crate) fn write_frame(packet: &mut Vec<u8>, kind: Kind, id: u64, body: &[u8]) {
     packet.reserve(FRAME_HEAD + body.len());
     packet.push(kind as u8);
     packet.extend_from_slice(&id.to_be_bytes());
@@ -156,6 +168,11 @@ pub(crate) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<(Tim
     let clock = rest.split_to(CLOCK);
     let clock =
         Timestamp::from_bytes(clock[..].try_into().map_err(|_| malformed("a packet without a clock"))?);
+    Ok((clock, split_frames(rest)?))
+}
+
+/// The frames after the header of a packet, or in the body of a batch.
+pub(crate) fn split_frames(mut rest: Bytes) -> io::Result<Vec<Frame>> {
     let mut frames = Vec::new();
     while !rest.is_empty() {
         if rest.len() < FRAME_HEAD {
@@ -169,7 +186,7 @@ pub(crate) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<(Tim
         }
         frames.push(Frame { kind: Kind::of(head[0])?, id, body: rest.split_to(length) });
     }
-    Ok((clock, frames))
+    Ok(frames)
 }
 
 #[cfg(test)]
@@ -192,6 +209,17 @@ mod tests {
         let call = Frame { kind: Kind::Call, id: 7, body: Bytes::from_static(b"question") };
         let cancel = Frame { kind: Kind::Cancel, id: u64::MAX, body: Bytes::new() };
         assert_eq!(frames, [call, cancel]);
+    }
+
+    #[test]
+    fn a_batch_keeps_its_bytes() {
+        let recorded = Bytes::from_static(&[15, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, b'a']);
+        let mut batch = Vec::new();
+        write_frame(&mut batch, Kind::Post, 0, b"a");
+        assert_eq!(batch[..], recorded[..]);
+        assert!(split_frames(recorded.slice(..13)).is_err());
+        let post = Frame { kind: Kind::Post, id: 0, body: Bytes::from_static(b"a") };
+        assert_eq!(split_frames(recorded).expect("frames"), [post]);
     }
 
     #[tokio::test]

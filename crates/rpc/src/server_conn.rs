@@ -7,21 +7,40 @@ use std::sync::atomic::AtomicU64;
 use base::env::Stream;
 use base::map::HashMap;
 use base::version::Version;
+use bytes::Bytes;
+use futures::StreamExt as _;
+use futures::future::{AbortHandle, abortable};
+use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
+use proto::BoxFuture;
 use proto::wire::message::{decode, encode};
 use tokio::io::{BufReader, ReadHalf};
 use tokio::sync::{Notify, watch};
-use tokio::task::AbortHandle;
 
 use crate::link::send;
 use crate::network::Shared;
 use crate::node_directory::NodeEntry;
 use crate::outbox::Outbox;
-use crate::packet::{ASK_FOR_CALLERS, Kind, malformed, reassemble};
+use crate::packet::{ASK_FOR_CALLERS, Kind, malformed, reassemble, split_frames};
 use crate::versions::Versions;
 
-/// The tasks of the calls in progress.
-type Calls = Mutex<HashMap<u64, AbortHandle>>;
+/// The calls in progress.
+type Calls = Mutex<HashMap<u64, Running>>;
+
+/// Where a call runs.
+enum Running {
+    Alone(tokio::task::AbortHandle),
+    InBatch(AbortHandle),
+}
+
+impl Running {
+    fn abort(&self) {
+        match self {
+            Running::Alone(task) => task.abort(),
+            Running::InBatch(call) => call.abort(),
+        }
+    }
+}
 
 /// Aborts all calls when the connection ends, because their answers cannot be sent.
 struct AbortOnDrop(Arc<Calls>);
@@ -142,7 +161,15 @@ async fn receive(
                             calls.lock().remove(&id);
                         }
                     });
-                    running.insert(id, task.abort_handle());
+                    running.insert(id, Running::Alone(task.abort_handle()));
+                }
+                Kind::Batch => {
+                    let mut batch = begin_batch(shared, from, frame.body, outbox, &calls)?;
+                    let guard = PanicGuard(panicked.clone());
+                    tokio::spawn(async move {
+                        let _guard = guard;
+                        while batch.next().await.is_some() {}
+                    });
                 }
                 Kind::Cancel => {
                     fragments.remove(&frame.id);
@@ -162,4 +189,38 @@ async fn receive(
             }
         }
     }
+}
+
+/// The work for each message of a batch. A call is answered as soon as it ends, and can be cancelled alone (AP4).
+fn begin_batch(
+    shared: &Shared,
+    from: &NodeEntry,
+    body: Bytes,
+    outbox: &Arc<Outbox>,
+    calls: &Arc<Calls>,
+) -> io::Result<FuturesUnordered<BoxFuture<'static, ()>>> {
+    let batch: FuturesUnordered<BoxFuture<'static, ()>> = FuturesUnordered::new();
+    for frame in split_frames(body)? {
+        match frame.kind {
+            Kind::Post => {
+                let handling = shared.service.call(from.node, frame.body);
+                batch.push(Box::pin(async move { drop(handling.await) }));
+            }
+            Kind::Call => {
+                let id = frame.id;
+                let (answering, handle) = abortable(shared.service.call(from.node, frame.body));
+                calls.lock().insert(id, Running::InBatch(handle));
+                let outbox = outbox.clone();
+                let calls = calls.clone();
+                batch.push(Box::pin(async move {
+                    if let Ok(answer) = answering.await {
+                        outbox.push_batched(Kind::Answer, id, &answer);
+                        calls.lock().remove(&id);
+                    }
+                }));
+            }
+            _ => return Err(malformed("a frame of unexpected kind in a batch")),
+        }
+    }
+    Ok(batch)
 }

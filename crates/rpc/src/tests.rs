@@ -476,3 +476,24 @@ async fn admin_calls_are_answered_on_the_same_port() {
     let error = ask(&env, &addr, b"who".to_vec(), WITHIN).await.expect_err("the node has stopped");
     assert_eq!(error.addr, addr);
 }
+
+#[tokio::test]
+async fn calls_share_a_frame_and_end_one_by_one() {
+    for (version, expected) in [(Version::RELEASE_0_4, 1), (Version::RELEASE_0_3, 3)] {
+        let one = Node::with_versions(1, Versions::only(version), Vec::new()).await;
+        let two = Node::with_versions(2, Versions::at(version), vec![one.network.me().clone()]).await;
+        two.call(1, b"connected").await;
+        let frames = base::metrics::Counter::default();
+        let call =
+            |message: &'static [u8]| two.network.call_batched(NodeId(1), Version::INITIAL, message, &frames);
+        let (first, second) = tokio::select! {
+            biased;
+            answer = call(b"wait") => panic!("{answer:?}"),
+            answers = futures::future::join(call(b"first"), call(b"second")) => answers,
+        };
+        assert!(first.expect("an answer").ends_with(b"first"));
+        assert!(second.expect("an answer").ends_with(b"second"));
+        assert_eq!(frames.get(), expected);
+        tokio::time::timeout(WITHIN, one.echo.dropped.notified()).await.expect("the slow call is cancelled");
+    }
+}
