@@ -21,7 +21,7 @@ pub struct Config {
     /// than the pause between the heartbeats of a few quiescent ranges, so that small clusters do not hibernate.
     pub hibernate_after: Duration,
     /// How many entries of a range are in flight at once. Further commands wait and share the next entry. A few
-    /// entries hide the latency of a sync; many would make each entry small.
+    /// entries hide the latency of a sync; many would make each entry small. With a distant quorum there are more.
     pub entries_in_flight_max: usize,
     /// An entry takes more commands up to this size. A larger command gets an entry of its own.
     pub entry_bytes_max: usize,
@@ -56,6 +56,9 @@ pub(crate) fn rounded(duration: Duration) -> String {
 base::threshold! {
     /// The log entries of a range that are in flight at once.
     ENTRIES_IN_FLIGHT_MAX: usize = 4, Count "raft.entries_in_flight", drawn 1..=3;
+    /// From this round trip on, a follower gets several appends at once, and a quorum more entries in flight.
+    pub(crate) DISTANT_ROUND_TRIP: Duration = Duration::from_millis(2), Time "raft.pipeline_round_trip",
+        drawn Duration::ZERO..=Duration::from_millis(1);
     /// The size up to which commands share a log entry.
     ENTRY_BYTES_MAX: usize = 1 << 20, Bytes "raft.entry_bytes", drawn 256..=(16 << 10);
     /// How long a command that nobody waits for tries to share a log entry with another.

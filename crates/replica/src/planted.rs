@@ -21,6 +21,12 @@ pub enum Bug {
     PurgeBeyondDurable,
     /// Acknowledge an entry that is written but not synced.
     AcknowledgeBeforeSync,
+    /// Report a commit notice to Raft as successful while the entries before it are in flight (AP1).
+    AcknowledgeInFlight,
+    /// Handle pipelined appends in the order of their arrival (AP2).
+    AppendOutOfOrder,
+    /// The same, and conclude from the refusal of such an append that the follower has lost its log (AP3).
+    CondemnOvertakenAppend,
     /// Answer before the effect can be read (T10).
     AnswerBeforeApply,
     /// Let a later leader of a new range take the handoff state of the parent, which is for the first leader only

@@ -6,6 +6,8 @@
 //!   propose(9) ─┘     │ at most `entries_in_flight_max` entries; meanwhile further commands share the next one
 //! ```
 //!
+//! A range with a distant quorum has more entries in flight ([`Pace`]).
+//!
 //! A deferrable command ([`Effect::patient`]) waits for the next command, to share its entry. It does not wait long,
 //! and stops waiting when another request needs it. This saves one of three entries for a transaction over two ranges.
 //!
@@ -19,6 +21,8 @@
 //!
 //! Locks: never hold `queue` while an entry is handed to Raft or a fate is reported. Both may call back into this
 //! module.
+
+mod pace;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -36,6 +40,7 @@ use range::{Done, Effect, Fate, Proposer};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use self::pace::Pace;
 use crate::lease::Lease;
 use crate::metrics::Metrics;
 use crate::raft::{EntryTrace, Group, Leadership, Outcome};
@@ -56,6 +61,10 @@ pub(crate) trait Log: Send + Sync + 'static {
     }
     /// The leader, if this replica does not lead.
     fn leader_hint(&self) -> Option<NodeId>;
+    /// See [`Group::quorum_round_trip`].
+    fn quorum_round_trip(&self) -> Option<Duration> {
+        None
+    }
     /// Asks every follower to acknowledge this leader.
     fn heartbeat(&self) -> BoxFuture<'_, ()>;
 }
@@ -73,6 +82,10 @@ impl Log for Group {
         done: Box<dyn FnOnce(Outcome) + Send>,
     ) {
         Group::propose_traced(self, term, proposal, Some(trace), done);
+    }
+
+    fn quorum_round_trip(&self) -> Option<Duration> {
+        Group::quorum_round_trip(self)
     }
 
     fn leader_hint(&self) -> Option<NodeId> {
@@ -141,6 +154,9 @@ struct Queue {
     hurried: bool,
     /// A task will call `hurry` soon.
     timed: bool,
+    pace: Pace,
+    /// A task will send the next entry when the pace allows it.
+    paced: bool,
     /// A command was not applied. New commands fail until no entry is in flight.
     broken: bool,
 }
@@ -154,11 +170,16 @@ struct Pending {
 }
 
 impl Queue {
-    /// Whether an entry should be sent now: the limit allows one more, and some command does not wait.
-    fn is_due(&self, limits: &Limits) -> bool {
-        !self.pending.is_empty()
-            && self.entries_in_flight < limits.entries_in_flight_max
-            && (self.hurried || self.pending.iter().any(|pending| !pending.patient))
+    /// Whether some command does not wait for another one.
+    fn wants_entry(&self) -> bool {
+        !self.pending.is_empty() && (self.hurried || self.pending.iter().any(|pending| !pending.patient))
+    }
+
+    /// When an entry above the usual number may be sent. Such entries do not raise the limit of bytes in flight.
+    fn next_paced_entry(&self, limits: &Limits) -> Option<Instant> {
+        let bytes_max = limits.entries_in_flight_max.saturating_mul(limits.entry_bytes_max);
+        let extra = self.entries_in_flight.saturating_sub(limits.entries_in_flight_max);
+        self.pace.next_entry(extra).filter(|_| self.bytes_in_flight < bytes_max)
     }
 }
 
@@ -209,9 +230,23 @@ impl RaftProposer {
         loop {
             let (proposal, in_flight) = {
                 let mut queue = self.queue.lock();
-                if queue.sending || !queue.is_due(&self.parts.limits) {
+                if queue.sending || !queue.wants_entry() {
                     return;
                 }
+                if queue.entries_in_flight >= self.parts.limits.entries_in_flight_max {
+                    if queue.pace.is_stale() {
+                        drop(queue);
+                        let round_trip = self.parts.log.quorum_round_trip();
+                        self.queue.lock().pace.update(round_trip);
+                        continue;
+                    }
+                    let Some(next) = queue.next_paced_entry(&self.parts.limits) else { return };
+                    if next > Instant::now() {
+                        drop(queue);
+                        return self.send_at(next);
+                    }
+                }
+                queue.pace.proposed();
                 queue.sending = true;
                 queue.entries_in_flight += 1;
                 self.take_entry(&mut queue)
@@ -252,6 +287,21 @@ impl RaftProposer {
         let proposer = self.this.upgrade().expect("a caller holds it");
         let trace = (!spans.is_empty()).then(|| Arc::new(EntryTrace::new(spans)));
         (proposal, InFlight { proposer, waiting, bytes, sent: Instant::now(), trace })
+    }
+
+    /// Calls `send_pending` at this time, unless that is scheduled already.
+    fn send_at(&self, at: Instant) {
+        if std::mem::replace(&mut self.queue.lock().paced, true) {
+            return;
+        }
+        let this = self.this.clone();
+        self.parts.env.spawn("pace", async move {
+            tokio::time::sleep_until(at).await;
+            if let Some(this) = this.upgrade() {
+                this.queue.lock().paced = false;
+                this.send_pending();
+            }
+        });
     }
 
     /// Calls `hurry` after a pause, unless that is scheduled already.

@@ -16,10 +16,12 @@
 //!   - [`Group::truncate`] orders snapshots and purges, not openraft's policy;
 //!   - vote, log and applied state are in our own encodings (`proto::wire::replication`).
 
+mod append_order;
 mod campaign;
 mod codec;
 mod commit_notifier;
 mod entry_trace;
+mod follower_nodes;
 mod group;
 mod instance;
 mod lent_machine;
@@ -38,6 +40,7 @@ mod types;
 mod watch;
 
 pub(crate) use entry_trace::EntryTrace;
+pub(crate) use follower_nodes::FollowerNodes;
 pub(crate) use group::{Group, GroupConfig, GroupError, Leadership, Outcome};
 pub(crate) use log_store::LogStore;
 pub(crate) use log_writer::LogWriter;

@@ -69,6 +69,10 @@ impl Log for FaultyProposer {
         self.disturb(done, move |log, done| log.propose_traced(term, proposal, trace, done));
     }
 
+    fn quorum_round_trip(&self) -> Option<Duration> {
+        self.log.quorum_round_trip()
+    }
+
     fn leader_hint(&self) -> Option<NodeId> {
         self.log.leader_hint()
     }

@@ -187,6 +187,7 @@ impl Replica {
             staging,
             transport: shared.transport.clone(),
             snapshot_rate: shared.snapshot_rate.clone(),
+            follower_nodes: shared.follower_nodes.clone(),
             lease: lease.clone(),
             quiescent: quiescence.flag(),
             hibernating: shared.metrics.hibernating.clone(),

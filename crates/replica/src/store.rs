@@ -42,7 +42,9 @@ use crate::missing_spans;
 use crate::pending_splits::{self, PendingSplits};
 use crate::planted::{Bug, Bugs};
 use crate::quiescence::{Beat, HeartbeatRotation};
-use crate::raft::{LogGrown, LogWriter, NoTransport, SnapshotRate, Transport, beginning, recover_snapshots};
+use crate::raft::{
+    FollowerNodes, LogGrown, LogWriter, NoTransport, SnapshotRate, Transport, beginning, recover_snapshots,
+};
 use crate::range_locks::RangeLocks;
 use crate::replica::{Candidates, Replica};
 
@@ -150,6 +152,7 @@ pub(crate) struct Shared {
     /// these: a pass over thousands of idle replicas misses the CPU's cache for each one.
     pub(crate) active: Mutex<BTreeSet<RangeId>>,
     pub(crate) snapshot_rate: Arc<SnapshotRate>,
+    pub(crate) follower_nodes: Arc<FollowerNodes>,
     failure: watch::Sender<Option<String>>,
 }
 
@@ -298,6 +301,7 @@ impl Store {
             metrics,
             log_grown: Arc::new(LogGrown::new(parts.config.log_bytes_max)),
             snapshot_rate: Arc::new(snapshot_rate),
+            follower_nodes: Arc::default(),
             config: parts.config,
             pending_splits: Arc::new(PendingSplits::new()),
             neighbours: Neighbours::default(),

@@ -1,5 +1,6 @@
 //! Tests of whole stores, on engines that can crash.
 
+mod appends;
 mod consistency;
 mod crash;
 mod expired_lease;

@@ -22,6 +22,7 @@ pub mod bundles;
 mod call_counts;
 pub mod call_service;
 pub mod calls;
+mod commit_notices;
 pub mod deadlocks;
 pub mod disk_history;
 pub mod first_use;

@@ -1,109 +1,96 @@
-//! [`CommitNotifier`]: tells followers the commit index without a message for each commit.
+//! [`CommitNotifier`]: tells a follower the commit index without a message for each commit.
 //!
-//! openraft's leader sends the commit index as soon as an entry is committed. No client waits for that message: it
-//! only lets the follower apply the entry a little earlier. Later entries carry the same index. So the message is
-//! deferred, and mostly never sent.
+//! openraft's leader sends the commit index as soon as an entry is committed. No client waits for that notice: it
+//! only lets the follower apply the entry a little earlier. Later entries carry the same index. So the notice is
+//! deferred ([`super::follower_nodes`]), and in a busy range never sent.
 //!
 //! ```text
 //!   entries 7 ──────────────────► follower       "7 is committed" ─┐ deferred
 //!   entries 8 ──────────────────► follower ◄──── is dropped here ──┘
-//!   entries 9, 8 is committed ──► follower       if no entries follow, it is sent after [`DEFER_FOR`]
+//!   entries 9, 8 is committed ──► follower
 //! ```
 //!
 //! Entries carry a new commit index only once in [`DEFER_FOR`], so the follower applies many entries in one batch.
 //!
-//! openraft sees a deferred message as successful. That claims only what the follower has acknowledged before: that it
-//! has every entry up to the one that the message names. It renews no lease.
+//! openraft sees a deferred notice as successful. That claims only what the follower has acknowledged before: that it
+//! has every entry up to the one that the notice names (AP1). It renews no lease.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::entry::RaftEntry as _;
+use openraft::EntryPayload;
 use openraft::raft::AppendEntriesRequest;
-use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::types::{RaftLogId, RaftVote, Types};
+use super::types::{RaftEntry, RaftLogId, RaftVote, Types};
 
 base::threshold! {
-    /// A follower learns of a commit within twice this time. Reads at closed timestamps are seconds behind anyway.
-    DEFER_FOR: Duration = Duration::from_millis(20), Time "raft.commit_notice_delay",
+    /// How long a commit index waits for the next entries of its range. Reads at closed timestamps are seconds behind anyway.
+    pub(super) DEFER_FOR: Duration = Duration::from_millis(20), Time "raft.commit_notice_delay",
         drawn Duration::from_millis(2)..=Duration::from_millis(10);
 }
 
-/// The deferred message for one follower. Clones share it.
-#[derive(Clone, Default)]
-pub(super) struct CommitNotifier(Arc<Mutex<State>>);
-
+/// What one follower has been told.
 #[derive(Default)]
-struct State {
-    /// The last entry that the follower has accepted, and from which leader.
+pub(super) struct CommitNotifier {
+    /// The last entry that the follower has accepted, and from which leader. `None` while a request is in flight.
     taken: Option<(RaftVote, RaftLogId)>,
-    waiting: Option<AppendEntriesRequest<Types>>,
     /// The last commit index that was sent with entries, and since when.
     told: Option<(Option<RaftLogId>, Instant)>,
-    /// A task will send the deferred message.
-    timed: bool,
-}
-
-/// What to do with a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RequestAction {
-    /// Send it: it contains something new.
-    Send,
-    /// It is deferred, and the caller must start a task that calls [`CommitNotifier::next`].
-    Defer,
-    /// It is deferred, and a task exists.
-    Nothing,
+    /// The last entry that followers should apply soon, until later entries have told them to.
+    awaited: Option<RaftLogId>,
 }
 
 impl CommitNotifier {
-    /// Decides whether a request is sent now, and with which commit index.
-    pub(super) fn judge(&self, request: &mut AppendEntriesRequest<Types>) -> RequestAction {
-        let mut state = self.0.lock();
-        let known = state
-            .taken
-            .as_ref()
-            .is_some_and(|(vote, last)| *vote == request.vote && request.prev_log_id.as_ref() == Some(last));
-        if !known || !request.entries.is_empty() {
-            // It contains the commit index too, or openraft sends another request when its entries are committed.
-            state.waiting = None;
-            let is_open = request.entries.last().map(|entry| entry.log_id()) > request.leader_commit;
-            match state.told {
-                Some((told, since)) if known && is_open && since.elapsed() < DEFER_FOR.get() => {
-                    request.leader_commit = told;
-                }
-                _ => state.told = Some((request.leader_commit, Instant::now())),
+    /// Whether the follower has acknowledged all entries before this request. Only then may a notice be deferred.
+    pub(super) fn is_caught_up(&self, request: &AppendEntriesRequest<Types>) -> bool {
+        self.taken.is_some_and(|(vote, last)| vote == request.vote && request.prev_log_id == Some(last))
+    }
+
+    /// Whether something waits for the follower to get the next notice.
+    pub(super) fn is_urgent(&self) -> bool {
+        self.awaited.is_some()
+    }
+
+    /// A request is sent now. Decides which commit index it carries.
+    pub(super) fn sends(&mut self, request: &mut AppendEntriesRequest<Types>) {
+        // openraft sends another request when these entries are committed.
+        let is_open = request.entries.last().map(|entry| entry.log_id) > request.leader_commit;
+        match self.told {
+            Some((told, since))
+                if self.is_caught_up(request) && is_open && since.elapsed() < DEFER_FOR.get() =>
+            {
+                request.leader_commit = told;
             }
-            return RequestAction::Send;
+            _ => self.told = Some((request.leader_commit, Instant::now())),
         }
-        state.waiting = Some(request.clone());
-        if std::mem::replace(&mut state.timed, true) { RequestAction::Nothing } else { RequestAction::Defer }
+        let awaited = request.entries.iter().rfind(|entry| is_awaited(entry)).map(|entry| entry.log_id);
+        self.awaited = awaited.or(self.awaited).filter(|id| Some(*id) > request.leader_commit);
+        self.taken = None;
     }
 
     /// The last entry of a request, to be handed to [`CommitNotifier::answered`].
     pub(super) fn last_of(request: &AppendEntriesRequest<Types>) -> Option<(RaftVote, RaftLogId)> {
-        request.entries.last().map(|entry| (request.vote, entry.log_id()))
+        request.entries.last().map(|entry| (request.vote, entry.log_id))
     }
 
-    /// A request has ended. `taken` is its last entry if the follower has accepted all of it.
-    pub(super) fn answered(&self, taken: Option<(RaftVote, RaftLogId)>) {
-        self.0.lock().taken = taken;
+    /// The follower has accepted all requests, up to this entry.
+    pub(super) fn answered(&mut self, taken: Option<(RaftVote, RaftLogId)>) {
+        self.taken = taken;
     }
+}
 
-    /// The deferred message, after [`DEFER_FOR`]. Call this until it returns `None`.
-    pub(super) async fn next(&self) -> Option<AppendEntriesRequest<Types>> {
-        tokio::time::sleep(DEFER_FOR.get()).await;
-        let mut state = self.0.lock();
-        let next = state.waiting.take();
-        state.timed = next.is_some();
-        next
-    }
+/// Whether an entry does more than write keys. For example, a new range has no quorum until a follower applies its split.
+fn is_awaited(entry: &RaftEntry) -> bool {
+    let EntryPayload::Normal(proposal) = &entry.payload else { return true };
+    proposal.0.transfer.is_some()
+        || proposal.0.check.is_some()
+        || proposal.0.commands.iter().any(|command| command.split.is_some() || command.merge.is_some())
 }
 
 #[cfg(test)]
 mod tests {
     use openraft::Entry;
+    use openraft::entry::RaftEntry as _;
     use proto::wire::replication::{LogId, Vote};
 
     use super::*;
@@ -125,53 +112,28 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_commit_index_is_sent_with_the_next_entries_or_a_moment_later() {
-        let commit_notifier = CommitNotifier::default();
-        assert_eq!(
-            commit_notifier.judge(&mut request(1, 4, 0, 4)),
-            RequestAction::Send,
-            "the follower's log is not known yet"
-        );
+    async fn a_notice_is_deferred_only_after_an_acknowledgement() {
+        let mut notifier = CommitNotifier::default();
+        assert!(!notifier.is_caught_up(&request(1, 4, 0, 4)), "the follower's log is not known yet");
         let mut entries = request(1, 4, 1, 4);
-        assert_eq!(commit_notifier.judge(&mut entries), RequestAction::Send);
-        commit_notifier.answered(CommitNotifier::last_of(&entries));
-        assert_eq!(commit_notifier.judge(&mut request(1, 5, 0, 5)), RequestAction::Defer);
-        let mut entries = request(1, 5, 2, 5);
-        assert_eq!(
-            commit_notifier.judge(&mut entries),
-            RequestAction::Send,
-            "it replaces the deferred message"
-        );
-        commit_notifier.answered(CommitNotifier::last_of(&entries));
-        assert_eq!(
-            commit_notifier.judge(&mut request(1, 7, 0, 6)),
-            RequestAction::Nothing,
-            "a task exists already"
-        );
-        assert_eq!(commit_notifier.judge(&mut request(1, 7, 0, 7)), RequestAction::Nothing);
-        assert_eq!(commit_notifier.next().await.and_then(|notice| notice.leader_commit), Some(id(7)));
-        assert!(commit_notifier.next().await.is_none());
-        assert_eq!(commit_notifier.judge(&mut request(1, 7, 0, 7)), RequestAction::Defer);
-        assert_eq!(
-            commit_notifier.judge(&mut request(2, 7, 0, 7)),
-            RequestAction::Send,
-            "the follower must hear of a new leader"
-        );
-        commit_notifier.answered(None);
-        assert_eq!(
-            commit_notifier.judge(&mut request(1, 7, 0, 7)),
-            RequestAction::Send,
-            "the follower may be unreachable"
-        );
+        notifier.sends(&mut entries);
+        assert!(!notifier.is_caught_up(&request(1, 5, 0, 5)), "the entry is in flight");
+        notifier.answered(CommitNotifier::last_of(&entries));
+        assert!(notifier.is_caught_up(&request(1, 5, 0, 5)));
+        assert!(notifier.is_urgent(), "it is the first entry of a leader");
+        assert!(!notifier.is_caught_up(&request(2, 5, 0, 5)), "the follower must hear of a new leader");
+        notifier.sends(&mut request(1, 5, 0, 5));
+        assert!(!notifier.is_urgent());
+        assert!(!notifier.is_caught_up(&request(1, 5, 0, 5)), "the follower may be unreachable");
     }
 
     #[tokio::test(start_paused = true)]
     async fn entries_carry_a_new_commit_index_only_now_and_then() {
-        let commit_notifier = CommitNotifier::default();
-        let send = |prev, committed| {
+        let mut notifier = CommitNotifier::default();
+        let mut send = |prev, committed| {
             let mut entries = request(1, prev, 1, committed);
-            assert_eq!(commit_notifier.judge(&mut entries), RequestAction::Send);
-            commit_notifier.answered(CommitNotifier::last_of(&entries));
+            notifier.sends(&mut entries);
+            notifier.answered(CommitNotifier::last_of(&entries));
             entries.leader_commit.map(|id| id.index)
         };
         assert_eq!([send(4, 4), send(5, 5), send(6, 6)], [Some(4); 3]);

@@ -22,6 +22,7 @@ use proto::wire::replication::{LogId, Proposal};
 use super::campaign::{Campaign, Voting};
 use super::codec::{log_id_from, log_id_to, stored_membership_to, vote_to};
 use super::entry_trace::EntryTrace;
+use super::follower_nodes::FollowerNodes;
 use super::instance::{self, Instance, LeadershipWatch, Running};
 use super::log_retention::LogRetention;
 use super::log_store::LogStore;
@@ -61,6 +62,8 @@ pub(crate) struct GroupConfig<'a> {
     pub(crate) transport: Arc<dyn Transport>,
     /// Limits the snapshots of this node.
     pub(crate) snapshot_rate: Arc<SnapshotRate>,
+    /// What the leaders of this node share for each other node.
+    pub(crate) follower_nodes: Arc<FollowerNodes>,
     /// Renewed by the acknowledgements of followers.
     pub(crate) lease: Arc<Lease>,
     /// Sent to the followers with every message.
@@ -184,6 +187,8 @@ impl Group {
             range,
             log_retention: log_retention.clone(),
             snapshot_rate: with.snapshot_rate,
+            follower_nodes: with.follower_nodes,
+            bugs: with.bugs.clone(),
             transport: with.transport,
             lease: with.lease,
             quiescent: with.quiescent,
@@ -280,6 +285,16 @@ impl Group {
     pub(crate) fn all_voters(&self) -> Vec<NodeId> {
         let all: BTreeSet<NodeId> = self.voters().into_iter().flatten().collect();
         all.into_iter().collect()
+    }
+
+    /// The round trip to the nearest followers that form a quorum with this replica, and take pipelined appends.
+    pub(crate) fn quorum_round_trip(&self) -> Option<Duration> {
+        let voters = self.all_voters();
+        let others = voters.iter().filter(|node| **node != self.node);
+        let mut round_trips: Vec<Duration> =
+            others.filter_map(|node| self.instance.round_trip(*node)).collect();
+        round_trips.sort_unstable();
+        round_trips.get((voters.len() / 2).checked_sub(1)?).copied()
     }
 
     /// Whether this replica is the only voter.
@@ -624,6 +639,7 @@ impl Group {
                 Response::Transfer(Err(TransferLeaderError::VoteChanged { expected, actual }))
             }
             Request::Append(r, _) => Response::Append(self.instance.append(r).await?),
+            Request::Pipelined(r, _) => Response::Append(self.instance.append_in_order(r).await?),
             Request::Vote(mut r, transfer) => {
                 let _voting = Voting::begin(&self.campaign);
                 let raft = raft().await?;

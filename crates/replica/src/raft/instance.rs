@@ -30,6 +30,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use super::append_order::{AppendOrder, Segment};
 use super::codec::{log_id_to, vote_to};
 use super::lent_machine::{Lender, LentMachine};
 use super::log_store::LogStore;
@@ -37,6 +38,7 @@ use super::network::{Appended, Peers};
 use super::runtime::scope;
 use super::state_machine::StateMachine;
 use super::types::{RaftLogId, RaftVote, Types};
+use crate::planted::Bug;
 
 /// A running instance. It does not hibernate while anybody has this.
 pub(super) type Running = Arc<openraft::Raft<Types, LentMachine>>;
@@ -64,6 +66,7 @@ struct Shared {
     parts: Parts,
     slot: Mutex<Slot>,
     view: watch::Sender<View>,
+    order: AppendOrder,
 }
 
 struct Slot {
@@ -161,7 +164,7 @@ impl Instance {
             bound_until: None,
             task: None,
         };
-        let shared = Arc::new(Shared { parts, slot: Mutex::new(slot), view });
+        let shared = Arc::new(Shared { parts, slot: Mutex::new(slot), view, order: AppendOrder::default() });
         let mut slot = shared.slot.lock();
         slot.task = Some(shared.parts.peers.env.spawn("raft-instance", shared.clone().run(raft, lender)));
         drop(slot);
@@ -230,6 +233,20 @@ impl Instance {
         self.0.parts.scoped(raft.handle_transfer_leader(request)).await.ok()
     }
 
+    /// See [`super::Transport::round_trip`].
+    pub(super) fn round_trip(&self, to: NodeId) -> Option<Duration> {
+        self.0.parts.peers.transport.round_trip(to)
+    }
+
+    /// AP2: handles pipelined entries after those before them.
+    pub(super) async fn append_in_order(&self, message: AppendEntriesRequest<Types>) -> Option<Appended> {
+        let bugs = &self.0.parts.peers.bugs;
+        if !bugs.has(Bug::AppendOutOfOrder) && !bugs.has(Bug::CondemnOvertakenAppend) {
+            self.0.order.wait_for_turn(Segment::of(&message)).await;
+        }
+        self.append(message).await
+    }
+
     /// Handles entries or a heartbeat of a leader. A heartbeat that changes nothing does not end a hibernation.
     pub(super) async fn append(&self, message: AppendEntriesRequest<Types>) -> Option<Appended> {
         let is_known =
@@ -238,7 +255,10 @@ impl Instance {
             return Some(Appended::Success);
         }
         let raft = self.running().await?;
-        let answer = Appended::of(&self.0.parts.scoped(raft.append_entries(message)).await.ok()?);
+        let segment = Segment::of(&message);
+        let appending =
+            async { Some(Appended::of(&self.0.parts.scoped(raft.append_entries(message)).await.ok()?)) };
+        let answer = self.0.order.hand_over(segment, Box::pin(appending)).await?;
         if !matches!(answer, Appended::HigherVote(_)) {
             self.0.slot.lock().heard = Some(Instant::now());
         }

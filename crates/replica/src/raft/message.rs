@@ -18,10 +18,11 @@ use serde::{Deserialize, Serialize};
 
 use super::codec::{entry_from, entry_to, log_id_from, log_id_to, vote_from, vote_to};
 use super::network::{Appended, Head, Message, Piece, Reply, Request, Response};
+use super::types::Types;
 
 #[derive(Serialize, Deserialize)]
 enum Sent {
-    Append { vote: Vote, prev: Option<LogId>, entries: Vec<Bytes>, committed: Option<LogId>, quiescent: bool },
+    Append(SentAppend),
     Vote { vote: Vote, last: Option<LogId>, transfer: bool },
     PreVote { vote: Vote, last: Option<LogId> },
     Transfer { vote: Vote, to: u64, last: Option<LogId> },
@@ -30,6 +31,42 @@ enum Sent {
     Here(NodeId),
     Which(NodeId),
     LogLost,
+    Pipelined(SentAppend),
+}
+
+#[derive(Serialize, Deserialize)]
+struct SentAppend {
+    vote: Vote,
+    prev: Option<LogId>,
+    entries: Vec<Bytes>,
+    committed: Option<LogId>,
+    quiescent: bool,
+}
+
+impl SentAppend {
+    fn new(request: &AppendEntriesRequest<Types>, quiescent: bool) -> SentAppend {
+        SentAppend {
+            vote: vote_from(&request.vote),
+            prev: request.prev_log_id.as_ref().map(log_id_from),
+            entries: request.entries.iter().map(|entry| entry_from(entry).encode().into()).collect(),
+            committed: request.leader_commit.as_ref().map(log_id_from),
+            quiescent,
+        }
+    }
+
+    fn into_request(
+        self,
+        variant: fn(AppendEntriesRequest<Types>, bool) -> Request,
+    ) -> Result<Request, WireError> {
+        let entry = |bytes: Bytes| entry_to(Entry::decode_shared(bytes)?).map_err(malformed);
+        let request = AppendEntriesRequest {
+            vote: vote_to(self.vote),
+            prev_log_id: self.prev.map(log_id_to),
+            entries: self.entries.into_iter().map(entry).collect::<Result<_, WireError>>()?,
+            leader_commit: self.committed.map(log_id_to),
+        };
+        Ok(variant(request, self.quiescent))
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -66,6 +103,7 @@ impl Message {
             | Request::Here(_)
             | Request::Which(_) => Version::INITIAL,
             Request::LogLost => Version::PLACEMENT,
+            Request::Pipelined(..) => Version::RELEASE_0_4,
         }
     }
 
@@ -73,13 +111,8 @@ impl Message {
     pub fn encode(&self) -> Vec<u8> {
         let id = |id: &Option<_>| id.as_ref().map(log_id_from);
         encode(&match &self.0 {
-            Request::Append(r, quiescent) => Sent::Append {
-                vote: vote_from(&r.vote),
-                prev: id(&r.prev_log_id),
-                entries: r.entries.iter().map(|entry| entry_from(entry).encode().into()).collect(),
-                committed: id(&r.leader_commit),
-                quiescent: *quiescent,
-            },
+            Request::Append(r, quiescent) => Sent::Append(SentAppend::new(r, *quiescent)),
+            Request::Pipelined(r, quiescent) => Sent::Pipelined(SentAppend::new(r, *quiescent)),
             Request::Vote(r, transfer) => {
                 Sent::Vote { vote: vote_from(&r.vote), last: id(&r.last_log_id), transfer: *transfer }
             }
@@ -112,16 +145,8 @@ impl Message {
     pub fn decode(bytes: &[u8]) -> Result<Message, WireError> {
         let id = |id: Option<LogId>| id.map(log_id_to);
         Ok(Message(match decode(bytes)? {
-            Sent::Append { vote, prev, entries, committed, quiescent } => {
-                let entry = |bytes: Bytes| entry_to(Entry::decode_shared(bytes)?).map_err(malformed);
-                let request = AppendEntriesRequest {
-                    vote: vote_to(vote),
-                    prev_log_id: id(prev),
-                    entries: entries.into_iter().map(entry).collect::<Result<_, WireError>>()?,
-                    leader_commit: id(committed),
-                };
-                Request::Append(request, quiescent)
-            }
+            Sent::Append(append) => append.into_request(Request::Append)?,
+            Sent::Pipelined(append) => append.into_request(Request::Pipelined)?,
             Sent::Vote { vote, last, transfer } => {
                 Request::Vote(VoteRequest::new(vote_to(vote), id(last)), transfer)
             }
@@ -230,12 +255,19 @@ mod tests {
         for sent in recorded.check("message", decode::<Sent>, encode) {
             let message = Message::decode(&encode(&sent)).expect("a message");
             assert_eq!((message.encode(), message.since()), (encode(&sent), Version::INITIAL));
+            if matches!(sent, Sent::Append(_)) {
+                // A pipelined append differs only in the number of its variant.
+                let mut bytes = encode(&sent);
+                bytes[0] = 9;
+                let pipelined = Message::decode(&bytes).expect("a message");
+                assert_eq!((pipelined.encode(), pipelined.since()), (bytes, Version::RELEASE_0_4));
+            }
         }
         for answered in recorded.check("reply", decode::<Answered>, encode) {
             let reply = Reply::decode(&encode(&answered)).expect("a reply");
             assert_eq!(reply.for_receiver(|_| false).map(|reply| reply.encode()), Some(encode(&answered)));
         }
-        recorded.has_variants::<Sent>(&["LogLost"]);
+        recorded.has_variants::<Sent>(&["LogLost", "Pipelined"]);
         recorded.has_variants::<Answered>(&["LogLost", "Unapplied"]);
     }
 

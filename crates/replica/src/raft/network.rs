@@ -4,6 +4,8 @@
 //! A transport does not look into messages. Each message of a leader is stamped before it is sent, and the
 //! acknowledgement of the follower renews the lease (T7a).
 
+mod append_stream;
+
 use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
@@ -13,6 +15,7 @@ use std::time::Duration;
 use base::env::{Env, Rng};
 use base::{NodeId, RangeId};
 use bytes::Bytes;
+use futures::stream::{BoxStream, Stream};
 use openraft::OptionalSend;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::impls::EmptyNode;
@@ -25,7 +28,9 @@ use openraft::type_config::alias::SnapshotOf;
 use proto::wire::replication::Applied;
 use proto::{BoxFuture, RangeDescriptor};
 
-use super::commit_notifier::{CommitNotifier, RequestAction};
+use self::append_stream::{Answer, AppendStream};
+use super::commit_notifier::CommitNotifier;
+use super::follower_nodes::{FollowerNode, FollowerNodes};
 use super::log_retention::LogRetention;
 use super::snapshot::{Pieces, RangeSnapshot};
 use super::snapshot_progress::SnapshotProgress;
@@ -34,6 +39,7 @@ use super::types::{RaftLogId, RaftVote, Types};
 use crate::closed_ts::Closed;
 use crate::incoming_snapshots::Claim;
 use crate::lease::Lease;
+use crate::planted::{Bug, Bugs};
 
 /// Why a message got no reply. The message may have arrived.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -68,7 +74,7 @@ impl Message {
     pub fn kind(&self) -> MessageKind {
         match &self.0 {
             Request::Append(append, _) if append.entries.is_empty() => MessageKind::Heartbeat,
-            Request::Append(..) => MessageKind::Append,
+            Request::Append(..) | Request::Pipelined(..) => MessageKind::Append,
             Request::Vote(..) | Request::PreVote(_) | Request::Transfer(_) => MessageKind::Election,
             Request::Piece(_) | Request::Snapshot(..) => MessageKind::Snapshot,
             Request::Here(_) | Request::Which(_) | Request::LogLost => MessageKind::Other,
@@ -82,6 +88,8 @@ pub struct Reply(pub(super) Response);
 pub(super) enum Request {
     /// The flag says whether the range is quiescent: its leader will be silent for longer than a lease.
     Append(AppendEntriesRequest<Types>, bool),
+    /// An append that was sent before the one before it was answered. The receiver waits for that one.
+    Pipelined(AppendEntriesRequest<Types>, bool),
     /// The flag says whether the leader of the term before has transferred its leadership to the candidate.
     Vote(VoteRequest<Types>, bool),
     PreVote(VoteRequest<Types>),
@@ -214,7 +222,7 @@ impl Message {
     /// If a leader sends it: the leader, and whether the range is quiescent.
     pub(crate) fn from_leader(&self) -> Option<(NodeId, bool)> {
         match &self.0 {
-            Request::Append(request, quiescent) => {
+            Request::Append(request, quiescent) | Request::Pipelined(request, quiescent) => {
                 Some((NodeId(request.vote.leader_id.voted_for), *quiescent))
             }
             _ => None,
@@ -224,7 +232,9 @@ impl Message {
     /// If a leader sends it: the commit index.
     pub(crate) fn committed(&self) -> Option<u64> {
         match &self.0 {
-            Request::Append(request, _) => request.leader_commit.as_ref().map(|id| id.index),
+            Request::Append(request, _) | Request::Pipelined(request, _) => {
+                request.leader_commit.as_ref().map(|id| id.index)
+            }
             _ => None,
         }
     }
@@ -275,6 +285,12 @@ impl Reply {
         matches!(&self.0, Response::Append(answer) if !matches!(answer, Appended::HigherVote(_)))
     }
 
+    /// Whether it refuses entries because the one before them is missing.
+    #[cfg(test)]
+    pub(crate) fn is_conflict(&self) -> bool {
+        matches!(self.0, Response::Append(Appended::Conflict))
+    }
+
     /// Whether it grants a vote or a pre-vote.
     pub(crate) fn grants(&self) -> bool {
         matches!(&self.0, Response::Vote(answer) if answer.vote_granted)
@@ -285,6 +301,7 @@ impl fmt::Debug for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
             Request::Append(r, _) => write!(f, "append {r}"),
+            Request::Pipelined(r, _) => write!(f, "pipelined append {r}"),
             Request::Vote(r, _) => write!(f, "vote {r}"),
             Request::PreVote(r) => write!(f, "pre-vote {r}"),
             Request::Transfer(r) => write!(f, "transfer {r}"),
@@ -307,6 +324,14 @@ pub trait Transport: Send + Sync + 'static {
         message: Message,
         within: Duration,
     ) -> BoxFuture<'static, Result<Reply, TransportError>>;
+
+    /// The round trip to a node that takes pipelined appends and [`Transport::tell_committed`]. `None` for other nodes.
+    fn round_trip(&self, _to: NodeId) -> Option<Duration> {
+        None
+    }
+
+    /// Sends appends without entries that need no reply, to a node that has a [`Transport::round_trip`]. They may get lost.
+    fn tell_committed(&self, _to: NodeId, _notices: Vec<(RangeId, Message)>) {}
 
     /// Sends closed timestamps of ranges to a node that has replicas of them. The message may get lost.
     fn tell_closed(&self, to: NodeId, closed: Vec<Closed>);
@@ -375,6 +400,8 @@ pub(super) struct Peers {
     pub(super) hibernation: Arc<Hibernation>,
     pub(super) log_retention: LogRetention,
     pub(super) snapshot_rate: Arc<SnapshotRate>,
+    pub(super) follower_nodes: Arc<FollowerNodes>,
+    pub(super) bugs: Bugs,
     pub(super) env: Env,
 }
 
@@ -394,6 +421,8 @@ pub(super) struct Peer {
     /// Makes ids of snapshots.
     rng: Rng,
     commit_notifier: CommitNotifier,
+    follower: Arc<FollowerNode>,
+    bugs: Bugs,
 }
 
 impl RaftNetworkFactory<Types> for Peers {
@@ -426,6 +455,8 @@ impl Peers {
             env,
             rng,
             commit_notifier: CommitNotifier::default(),
+            follower: self.follower_nodes.get(node, &self.transport, &self.env),
+            bugs: self.bugs.clone(),
         }
     }
 }
@@ -445,6 +476,16 @@ impl Peer {
         rpc: AppendEntriesRequest<Types>,
         within: Duration,
     ) -> impl Future<Output = Result<Appended, Unreachable<Types>>> + Send + use<> {
+        self.append_as(rpc, within, false)
+    }
+
+    /// [`Peer::append`], possibly behind entries that are still in flight.
+    fn append_as(
+        &self,
+        rpc: AppendEntriesRequest<Types>,
+        within: Duration,
+        is_pipelined: bool,
+    ) -> impl Future<Output = Result<Appended, Unreachable<Types>>> + Send + use<> {
         use Appended::{Conflict, Partial, Success};
         let (node, range, term, lease) = (self.node, self.range, rpc.vote.leader_id.term, self.lease.clone());
         let (transport, log_retention) = (self.transport.clone(), self.log_retention.clone());
@@ -453,9 +494,12 @@ impl Peer {
         let has_prev = move |log_retention: &LogRetention| {
             prev.is_some_and(|prev| log_retention.has_acknowledged(node, term, prev))
         };
+        // AP3: only an acknowledgement from before the sending counts.
         let expected = has_prev(&log_retention);
+        let condemns = is_pipelined && self.bugs.has(Bug::CondemnOvertakenAppend);
         let sent = lease.stamp();
-        let message = Message(Request::Append(rpc, self.quiescent.load(Ordering::Relaxed)));
+        let variant = if is_pipelined { Request::Pipelined } else { Request::Append };
+        let message = Message(variant(rpc, self.quiescent.load(Ordering::Relaxed)));
         let calling = self.transport.call(node, range, message, within);
         async move {
             match calling.await.map_err(|e| Unreachable::new(&e))? {
@@ -465,15 +509,16 @@ impl Peer {
                 }
                 // The follower has lost entries, unless it was reset meanwhile. openraft would send the following
                 // entries forever.
-                Reply(Response::Append(Conflict)) if expected && has_prev(&log_retention) => {
+                Reply(Response::Append(Conflict)) if condemns || (expected && has_prev(&log_retention)) => {
                     tracing::warn!(%range, %node, ?prev, "a follower has lost acknowledged log entries");
                     log_retention.has_lost_log(node);
                     // If this message is lost, the next heartbeat detects the same.
                     let _lost = transport.call(node, range, Message(Request::LogLost), within).await;
                     Err(log_lost(node))
                 }
-                // The follower has acknowledged the entry since the message was sent, for example with a snapshot.
-                Reply(Response::Append(Conflict)) if has_prev(&log_retention) => {
+                // The follower has acknowledged the entry since the message was sent, for example with a snapshot. Or it
+                // may still do so, because the entry is in flight.
+                Reply(Response::Append(Conflict)) if is_pipelined || has_prev(&log_retention) => {
                     Err(Unreachable::from_string(format!("an answer of {node} is outdated")))
                 }
                 Reply(response @ (Response::Append(_) | Response::Unapplied)) => {
@@ -489,17 +534,46 @@ impl Peer {
         }
     }
 
-    /// Sends the deferred commit index later.
-    fn send_deferred(&self, within: Duration) {
-        let (transport, node, range) = (self.transport.clone(), self.node, self.range);
-        let (commit_notifier, quiescent) = (self.commit_notifier.clone(), self.quiescent.clone());
-        self.env.spawn("commit-notices", async move {
-            while let Some(notice) = commit_notifier.next().await {
-                let message = Message(Request::Append(notice, quiescent.load(Ordering::Relaxed)));
-                // If it is lost, the next heartbeat contains the commit index.
-                let _lost = transport.call(node, range, message, within).await;
+    /// Sends entries. `is_pipelined`: those before them are still in flight.
+    fn send_entries(
+        &mut self,
+        mut rpc: AppendEntriesRequest<Types>,
+        is_pipelined: bool,
+    ) -> BoxFuture<'static, Answer> {
+        let waiting = Waiting::begin(&self.hibernation);
+        self.commit_notifier.sends(&mut rpc);
+        self.follower.accompany(self.range);
+        let conclude = self.conclusion(&rpc);
+        let sending = self.append_as(rpc, REPLY_WAIT_MAX, is_pipelined);
+        Box::pin(async move {
+            let _waiting = waiting;
+            match sending.await {
+                Ok(answer) => conclude(answer).map_err(RPCError::Unreachable),
+                Err(error) => Err(RPCError::Unreachable(error)),
             }
-        });
+        })
+    }
+
+    /// A function that notes the follower's answer to this request, and translates it for openraft.
+    fn conclusion(
+        &self,
+        rpc: &AppendEntriesRequest<Types>,
+    ) -> impl FnOnce(Appended) -> Result<AppendResult<Types>, Unreachable<Types>> + Send + use<> {
+        let (node, log_retention) = (self.node, self.log_retention.clone());
+        let (term, prev, all) = (rpc.vote.leader_id.term, rpc.prev_log_id, rpc.last_log_id());
+        move |answer: Appended| match (answer, prev) {
+            (Appended::Success, _) => {
+                // A heartbeat says nothing about a follower whose log is not known yet.
+                if let Some(all) = all {
+                    log_retention.has(node, term, all.index);
+                }
+                Ok(Ok(all))
+            }
+            (Appended::Partial(upto), _) if (prev..=all).contains(&upto) => Ok(Ok(upto)),
+            (Appended::Conflict, Some(log_id)) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
+            (Appended::HigherVote(vote), _) => Ok(Err(AppendError::HigherVote(vote))),
+            (Appended::Partial(_) | Appended::Conflict, _) => Err(mismatch(node)),
+        }
     }
 
     /// Sends a snapshot piece by piece.
@@ -570,46 +644,39 @@ impl RaftNetworkV2<Types> for Peer {
         mut rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        if !rpc.entries.is_empty() {
+            return self.send_entries(rpc, false).await;
+        }
         let _waiting = Waiting::begin(&self.hibernation);
-        let (term, prev, all) = (rpc.vote.leader_id.term, rpc.prev_log_id, rpc.last_log_id());
-        match self.commit_notifier.judge(&mut rpc) {
-            RequestAction::Send => {}
-            RequestAction::Nothing => return Ok(Ok(all)),
-            RequestAction::Defer => {
-                self.send_deferred(option.hard_ttl());
-                return Ok(Ok(all));
-            }
+        if self.commit_notifier.is_caught_up(&rpc) {
+            let acknowledged = rpc.prev_log_id;
+            self.follower.defer(self.range, rpc, self.quiescent.clone(), self.commit_notifier.is_urgent());
+            return Ok(Ok(acknowledged));
         }
-        let last = CommitNotifier::last_of(&rpc);
-        // Until the follower has answered, its log is not known.
-        self.commit_notifier.answered(None);
-        let answer = if rpc.entries.is_empty() {
-            // The answer of a distant follower still renews the lease, also if nobody waits for it any more.
-            let sending = self.env.spawn("heartbeat", self.append(rpc, self.lease.length()));
-            let sent = if self.beats {
-                // openraft sends the next heartbeat only when this one has ended, and it must leave within the lease.
-                tokio::time::timeout(option.hard_ttl(), sending).await.map_err(|e| Unreachable::new(&e))?
-            } else {
-                sending.await
-            };
-            sent.map_err(|_| Unreachable::from_string("closed"))??
+        self.commit_notifier.sends(&mut rpc);
+        let conclude = self.conclusion(&rpc);
+        // The answer of a distant follower still renews the lease, also if nobody waits for it any more.
+        let sending = self.env.spawn("heartbeat", self.append(rpc, self.lease.length()));
+        let sent = if self.beats {
+            // openraft sends the next heartbeat only when this one has ended, and it must leave within the lease.
+            tokio::time::timeout(option.hard_ttl(), sending).await.map_err(|e| Unreachable::new(&e))?
         } else {
-            self.append(rpc, REPLY_WAIT_MAX).await?
+            sending.await
         };
-        match (answer, prev) {
-            (Appended::Success, _) => {
-                self.commit_notifier.answered(last);
-                // A heartbeat says nothing about a follower whose log is not known yet.
-                if let Some(all) = all {
-                    self.log_retention.has(self.node, term, all.index);
-                }
-                Ok(Ok(all))
-            }
-            (Appended::Partial(upto), _) if (prev..=all).contains(&upto) => Ok(Ok(upto)),
-            (Appended::Conflict, Some(log_id)) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
-            (Appended::HigherVote(vote), _) => Ok(Err(AppendError::HigherVote(vote))),
-            (Appended::Partial(_) | Appended::Conflict, _) => Err(mismatch(self.node).into()),
-        }
+        let answer = sent.map_err(|_| Unreachable::from_string("closed"))??;
+        conclude(answer).map_err(RPCError::Unreachable)
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Answer>, RPCError<Types>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
+    {
+        let answers = AppendStream::answers(self, Box::pin(input), option);
+        Box::pin(std::future::ready(Ok(answers)))
     }
 
     async fn vote(
@@ -703,6 +770,8 @@ mod tests {
         let mut peers = Peers {
             hibernation: Arc::default(),
             range: R1,
+            follower_nodes: Arc::default(),
+            bugs: Bugs::default(),
             transport: Arc::new(Empty),
             lease: Arc::new(Lease::new(clock.clone(), hybrid, NodeId(1), within)),
             quiescent: Arc::default(),

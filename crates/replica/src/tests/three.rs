@@ -48,6 +48,16 @@ struct From {
 }
 
 impl Transport for From {
+    fn round_trip(&self, _: NodeId) -> Option<Duration> {
+        Some((self.network.0.lock().delay + Duration::from_millis(1)) * 2)
+    }
+
+    fn tell_committed(&self, to: NodeId, notices: Vec<(RangeId, Message)>) {
+        for (range, notice) in notices {
+            tokio::spawn(self.call(to, range, notice, Duration::from_secs(1)));
+        }
+    }
+
     fn call(
         &self,
         to: NodeId,

@@ -7,6 +7,8 @@ use super::calls::Call;
 
 /// One counter for each kind. They are registered in advance, so a call costs one atomic addition.
 pub struct CallCounts {
+    /// Appends with entries. Those that share a frame are one call.
+    pub appends: Counter,
     advisory_lock: Counter,
     clock: Counter,
     closed_timestamp: Counter,
@@ -36,6 +38,11 @@ impl CallCounts {
         let help = "Calls that this node has made or tried to make to other nodes.";
         let counter = |kind: &str| metrics.counter("rpc_calls_total", &[("kind", kind)], help);
         CallCounts {
+            appends: metrics.counter(
+                "raft_appends_total",
+                &[],
+                "Appends with entries that this node has sent.",
+            ),
             advisory_lock: counter("advisory_lock"),
             clock: counter("clock"),
             closed_timestamp: counter("closed_timestamp"),
@@ -70,6 +77,7 @@ impl CallCounts {
             | Call::Bundle(_)
             | Call::ForwardedCommit { .. } => &self.range,
             Call::Raft { .. } => &self.raft_other,
+            Call::Committed(_) => &self.raft_append,
             Call::Relay { .. } => &self.relay,
             Call::Closed(_) => &self.closed_timestamp,
             Call::Descriptors => &self.range_lookup,

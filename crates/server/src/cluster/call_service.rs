@@ -15,6 +15,7 @@ use replica::Message;
 use super::batches::BatchService;
 use super::bundles;
 use super::calls::Call;
+use super::commit_notices;
 use super::forwarded_commits;
 use super::gateways::OtherGateways;
 use super::inspection::Inspected;
@@ -148,6 +149,10 @@ impl Handlers {
                 let understands = |version| self.ranges.peers.network().understands(from, version);
                 let reply = reply.and_then(|reply| reply.for_receiver(understands));
                 encode(&reply.map(|reply| Bytes::from(reply.encode())))
+            }
+            Call::Committed(notices) => {
+                Box::pin(commit_notices::receive(store, notices)).await;
+                Vec::new()
             }
             Call::Relay { to, message } => encode(&self.ranges.peers.relay(to, &message).await),
             Call::IsLive(txn) => encode(&self.txns.local_txn(&txn)),

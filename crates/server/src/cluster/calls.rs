@@ -162,6 +162,8 @@ pub enum Call {
     HasAdvisoryLease,
     /// `Vec<Option<(Result<Response, KvError>, Vec<SpanRecord>)>>`: sends requests of commits to replicas of the node.
     Bundle(Bundle),
+    /// No answer: appends without entries, which tell the node how far the logs of these ranges are committed.
+    Committed(Vec<(RangeId, Bytes)>),
 }
 
 impl Call {
@@ -219,6 +221,7 @@ impl Call {
             | Call::ForwardedCommit { .. }
             | Call::Guarded { .. } => Version::RELEASE_0_3,
             Call::Bundle(_) => Version::RELEASE_0_4,
+            Call::Committed(_) => Version::RELEASE_0_4,
             Call::OfferNotifications(..) => Version::RELEASE_0_4,
             Call::HasAdvisoryLease => Version::RELEASE_0_4,
         }

@@ -8,10 +8,11 @@ use base::metrics::Registry;
 use base::round_trips::RoundTrip;
 use base::version::Version;
 use base::{NodeId, ProcessId};
+use bytes::Bytes;
 use exec::Gathered;
 use proto::ClusterView;
 use proto::wire::message::{decode, encode};
-use replica::Message;
+use replica::MessageKind;
 use rpc::{CallError, Network, NodeEntry};
 use serde::de::DeserializeOwned;
 
@@ -71,9 +72,27 @@ impl Peers {
         self.call_since(to, call.since(), call).await
     }
 
-    /// Counts a message between replicas. [`Peers::call_since`], which sends it, sees only its bytes.
-    pub fn count_raft(&self, message: &Message) {
-        self.counts.of_raft(message.kind()).inc();
+    /// Sends a call that contains a message between replicas, of this kind and version. The appends of all ranges that
+    /// wait for a node travel in one frame.
+    pub async fn call_raft(
+        &self,
+        to: NodeId,
+        kind: MessageKind,
+        since: Version,
+        call: &Call,
+    ) -> Result<Option<Bytes>, CallError> {
+        let calls = self.counts.of_raft(kind);
+        if kind != MessageKind::Append {
+            calls.inc();
+            return self.call_since(to, since, call).await;
+        }
+        self.counts.appends.inc();
+        decode_reply(to, &self.network.call_batched(to, since, &encode(call), calls).await?)
+    }
+
+    /// Adds a message without an answer to the frame of appends. It may get lost.
+    pub fn post(&self, to: NodeId, call: &Call) {
+        self.network.post(to, call.since(), &encode(call), self.counts.of(call));
     }
 
     /// [`Peers::call`], for a call that contains a message of this version. The caller counts it.

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
+use base::version::Version;
 use base::{NodeId, RangeId, Span, Timestamp, trace};
-use bytes::Bytes;
 use proto::{
     BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, RangeDescriptor, RangeSender,
     Request, Response,
@@ -16,6 +16,7 @@ use rpc::CallError;
 use super::batches::{self, Batches};
 use super::bundles::Bundler;
 use super::calls::Call;
+use super::commit_notices;
 use super::forwarded_commits;
 use super::peers::Peers;
 use super::traced_requests;
@@ -122,6 +123,14 @@ const BYTES_PER_SECOND_MIN: u64 = 64 << 10;
 pub struct RaftTransport(pub Peers);
 
 impl Transport for RaftTransport {
+    fn round_trip(&self, to: NodeId) -> Option<Duration> {
+        self.0.network().round_trip(to, Version::RELEASE_0_4)
+    }
+
+    fn tell_committed(&self, to: NodeId, notices: Vec<(RangeId, Message)>) {
+        commit_notices::send(&self.0, to, notices);
+    }
+
     fn call(
         &self,
         to: NodeId,
@@ -132,11 +141,10 @@ impl Transport for RaftTransport {
         let peers = self.0.clone();
         Box::pin(async move {
             let error = |why: String| TransportError { node: to, why };
-            peers.count_raft(&message);
             let encoded = message.encode();
             let within = within + Duration::from_secs(encoded.len() as u64 / BYTES_PER_SECOND_MIN);
             let call = Call::Raft { range, message: encoded.into() };
-            let calling = peers.call_since::<Option<Bytes>>(to, message.since(), &call);
+            let calling = peers.call_raft(to, message.kind(), message.since(), &call);
             let answer = tokio::time::timeout(within, calling).await;
             let reply = answer
                 .map_err(|_| error(format!("no answer within {} ms", within.as_millis())))?
