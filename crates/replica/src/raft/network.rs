@@ -39,6 +39,7 @@ use super::types::{RaftLogId, RaftVote, Types};
 use crate::closed_ts::Closed;
 use crate::incoming_snapshots::Claim;
 use crate::lease::Lease;
+use crate::node_heartbeat::{NodeHeartbeat, NodeHeartbeatReply};
 use crate::planted::{Bug, Bugs};
 
 /// Why a message got no reply. The message may have arrived.
@@ -332,6 +333,16 @@ pub trait Transport: Send + Sync + 'static {
 
     /// Sends appends without entries that need no reply, to a node that has a [`Transport::round_trip`]. They may get lost.
     fn tell_committed(&self, _to: NodeId, _notices: Vec<(RangeId, Message)>) {}
+
+    /// Sends the heartbeats of many ranges in one call, over the direct connection. The future gives `None` if there is no
+    /// reply. There is no future if the node is not known to understand the call.
+    fn node_heartbeat(
+        &self,
+        _to: NodeId,
+        _heartbeat: NodeHeartbeat,
+    ) -> Option<BoxFuture<'static, Option<NodeHeartbeatReply>>> {
+        None
+    }
 
     /// Sends closed timestamps of ranges to a node that has replicas of them. The message may get lost.
     fn tell_closed(&self, to: NodeId, closed: Vec<Closed>);
@@ -632,6 +643,10 @@ fn log_lost(node: NodeId) -> Unreachable<Types> {
     Unreachable::from_string(format!("{node} has lost acknowledged log entries"))
 }
 
+fn promised() -> Unreachable<Types> {
+    Unreachable::from_string("this replica has promised its leader not to stand")
+}
+
 fn mismatch(node: NodeId) -> Unreachable<Types> {
     Unreachable::from_string(format!("{node} sent an answer of the wrong type"))
 }
@@ -644,6 +659,10 @@ impl RaftNetworkV2<Types> for Peer {
         mut rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        // LP5
+        if self.beats && self.lease.take_local_answer(self.node) {
+            return Ok(Ok(rpc.prev_log_id));
+        }
         if !rpc.entries.is_empty() {
             return self.send_entries(rpc, false).await;
         }
@@ -685,6 +704,10 @@ impl RaftNetworkV2<Types> for Peer {
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let transfer = rpc.leadership_transfer_from.is_some();
+        // LP2: a candidate counts its own vote.
+        if !self.lease.may_vote(rpc.vote.leader_id.term, transfer) {
+            return Err(promised().into());
+        }
         match self.call(Request::Vote(rpc, transfer), option.hard_ttl()).await? {
             Response::Vote(answer) => Ok(answer),
             _ => Err(mismatch(self.node).into()),
@@ -697,6 +720,7 @@ impl RaftNetworkV2<Types> for Peer {
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         match self.call(Request::PreVote(rpc), option.hard_ttl()).await? {
+            Response::Vote(_) if self.lease.is_promised() => Err(promised().into()),
             Response::Vote(answer) => Ok(answer),
             _ => Err(mismatch(self.node).into()),
         }

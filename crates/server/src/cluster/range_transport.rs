@@ -9,7 +9,7 @@ use proto::{
     BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, RangeDescriptor, RangeSender,
     Request, Response,
 };
-use replica::{Closed, Message, Reply, Store, Transport, TransportError};
+use replica::{Closed, Message, NodeHeartbeat, NodeHeartbeatReply, Reply, Store, Transport, TransportError};
 use router::{DescriptorSource, Seek};
 use rpc::CallError;
 
@@ -152,6 +152,14 @@ impl Transport for RaftTransport {
                 .ok_or_else(|| error("the node has no replica of the range".to_owned()))?;
             Reply::decode(&reply).map_err(|e| error(e.to_string()))
         })
+    }
+
+    fn node_heartbeat(
+        &self,
+        to: NodeId,
+        heartbeat: NodeHeartbeat,
+    ) -> Option<BoxFuture<'static, Option<NodeHeartbeatReply>>> {
+        super::node_heartbeats::send(&self.0, to, heartbeat)
     }
 
     fn tell_closed(&self, to: NodeId, closed: Vec<Closed>) {
