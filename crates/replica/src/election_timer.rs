@@ -6,7 +6,7 @@
 //!                                                       ├── asked, and silent ──►
 //!                                                       └── silent for minutes ─►
 //! ```
-//! Correctness does not depend on this timer: openraft grants votes by the lease (T7a). The timer decides how long a
+//! Correctness does not depend on this timer: votes are granted by the lease (T7a, LP2). The timer decides how long a
 //! range stays without a leader, and what idle ranges cost.
 
 use std::time::Duration;
@@ -69,6 +69,15 @@ impl ElectionTimer {
         if was.quiescent && !quiescent {
             self.timeout_changed.notify_waiters();
         }
+    }
+
+    /// The leader's node has listed the range in its heartbeat. Returns whether the range is quiescent. That does not change
+    /// here: the heartbeat may be older than the message that said so.
+    pub(crate) fn heard_node(&self, leader: NodeId) -> bool {
+        let mut heard = self.heard.lock();
+        heard.leader = Some(leader);
+        heard.at = Instant::now();
+        heard.quiescent
     }
 
     /// This node cannot reach `node` any more. If that node led a quiescent range, the range needs another leader.

@@ -14,6 +14,9 @@
 //!
 //! W is never above the hybrid clock, which the message carries. So the follower has compared W with its own clock
 //! (T12), and a leader whose wall clock has jumped ahead gets no lease for that time.
+//!
+//! A follower acknowledges a message of Raft, or a heartbeat between nodes ([`crate::node_heartbeat`]). After the first,
+//! openraft declines votes. After the second, the [`Promise`] in the follower's own [`Lease`] does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,10 +25,13 @@ use std::time::Duration;
 use base::env::PhysicalClock;
 use base::{NodeId, Timestamp};
 use hybrid_clock::Clock;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
+use smallvec::SmallVec;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::planted::{Bug, Bugs};
+use crate::promise::Promise;
 
 /// Both clocks, read together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,6 +51,8 @@ pub(crate) struct Lease {
     state: RwLock<State>,
     /// Changes with every acknowledgement of a follower.
     acknowledged: watch::Sender<()>,
+    /// What this replica has promised to the leader, which may be itself.
+    promise: Mutex<Promise>,
 }
 
 #[derive(Default)]
@@ -58,6 +66,8 @@ struct State {
     /// For each other member: when the newest message that it acknowledged was sent.
     acked: BTreeMap<NodeId, Stamp>,
     basis: Basis,
+    /// LP5: the followers whose next heartbeat from openraft is answered on this node.
+    local_answers: Vec<NodeId>,
 }
 
 /// What the lease runs from.
@@ -75,7 +85,15 @@ enum Basis {
 impl Lease {
     /// A lease of this length for a replica on `node`. It covers nothing yet.
     pub(crate) fn new(clock: Arc<dyn PhysicalClock>, hybrid: Clock, node: NodeId, length: Duration) -> Lease {
-        Lease { clock, hybrid, node, length, state: RwLock::default(), acknowledged: watch::Sender::new(()) }
+        Lease {
+            clock,
+            hybrid,
+            node,
+            length,
+            state: RwLock::default(),
+            acknowledged: watch::Sender::new(()),
+            promise: Mutex::default(),
+        }
     }
 
     /// L.
@@ -136,7 +154,56 @@ impl Lease {
         *acked = (*acked).max(sent);
         state.basis = self.basis(&state);
         drop(state);
-        self.acknowledged.send_replace(());
+        let _nobody_waits = self.acknowledged.send(());
+    }
+
+    /// Promises the leader of `term` not to vote for L. `false` if this replica may have voted in a later term.
+    pub(crate) fn promise(&self, term: u64) -> bool {
+        self.promise.lock().give(term, Instant::now() + self.length)
+    }
+
+    /// LP2: whether this replica may vote in `term`, for another or for itself. If so, earlier terms get no more promises.
+    /// `is_transfer`: the leader of the term before has sent the candidate.
+    pub(crate) fn may_vote(&self, term: u64, is_transfer: bool) -> bool {
+        if is_transfer {
+            self.release_promise(term);
+        }
+        self.promise.lock().vote(term, Instant::now())
+    }
+
+    /// See [`Promise::release`].
+    pub(crate) fn release_promise(&self, term: u64) {
+        self.promise.lock().release(term);
+    }
+
+    /// Whether a promise of this replica is in force.
+    pub(crate) fn is_promised(&self) -> bool {
+        self.promise.lock().binds(Instant::now())
+    }
+
+    /// LP5: this node answers the next heartbeat of openraft for each follower whose acknowledgement still counts. `false` if
+    /// there is none, or the leader needs none.
+    pub(crate) fn offer_local_answers(&self) -> bool {
+        let state = &mut *self.state.write();
+        if state.basis == Basis::Now {
+            return false;
+        }
+        let recent = state.acked.iter().filter(|(_, sent)| self.is_recent(**sent));
+        state.local_answers = recent.map(|(node, _)| *node).collect();
+        !state.local_answers.is_empty()
+    }
+
+    /// Whether this node answers a heartbeat of openraft for `follower`, in place of sending it.
+    pub(crate) fn take_local_answer(&self, follower: NodeId) -> bool {
+        let mut state = self.state.write();
+        let is_offered = state.local_answers.contains(&follower);
+        state.local_answers.retain(|node| *node != follower);
+        is_offered
+    }
+
+    /// The next heartbeat of openraft must reach the followers.
+    pub(crate) fn withdraw_local_answers(&self) {
+        self.state.write().local_answers.clear();
     }
 
     /// Changes with every acknowledgement.
@@ -157,8 +224,7 @@ impl Lease {
             Basis::None => return false,
             Basis::Now => self.clock.wall(),
             Basis::Since(stamp) => {
-                // 0.9 L: the rates of monotonic clocks may differ by up to a tenth.
-                if self.clock.monotonic() >= stamp.monotonic + self.length * 9 / 10 {
+                if !self.is_recent(stamp) {
                     return false;
                 }
                 stamp.wall
@@ -179,6 +245,11 @@ impl Lease {
         others.copied().filter(is_silent).collect()
     }
 
+    /// Whether less than 0.9 L have passed: the rates of monotonic clocks may differ by up to a tenth.
+    fn is_recent(&self, sent: Stamp) -> bool {
+        self.clock.monotonic() < sent.monotonic + self.length * 9 / 10
+    }
+
     fn basis(&self, state: &State) -> Basis {
         let of_config = |config: &BTreeSet<NodeId>| {
             let needed = config.len() / 2 + 1 - usize::from(config.contains(&self.node));
@@ -187,7 +258,8 @@ impl Lease {
             }
             let members = state.acked.keys().filter(|_| Bugs::default().has(Bug::LearnersRenewLease));
             let others = config.iter().filter(|id| **id != self.node).chain(members);
-            let mut stamps: Vec<Stamp> = others.filter_map(|id| state.acked.get(id).copied()).collect();
+            let mut stamps: SmallVec<[Stamp; 4]> =
+                others.filter_map(|id| state.acked.get(id).copied()).collect();
             stamps.sort_unstable_by(|a, b| b.cmp(a));
             stamps.get(needed - 1).map_or(Basis::None, |stamp| Basis::Since(*stamp))
         };

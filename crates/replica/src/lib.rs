@@ -28,8 +28,10 @@ mod lease;
 mod load;
 mod metrics;
 mod missing_spans;
+mod node_heartbeat;
 mod pending_splits;
 mod planted;
+mod promise;
 mod proposer;
 mod quiescence;
 mod raft;
@@ -50,6 +52,7 @@ pub use closed_ts::Closed;
 pub use config::Config;
 pub use evaluator::{Begin, Evaluator, Evaluators, Ranges};
 pub use load::Indivisible;
+pub use node_heartbeat::{NodeHeartbeat, NodeHeartbeatReply};
 pub use planted::Bugs;
 #[cfg(any(test, debug_assertions))]
 pub use planted::{Bug, plant};

@@ -42,6 +42,16 @@ pub enum Bug {
     SnapshotWithoutRecords,
     /// Let the acknowledgements of learners renew the lease (T7a).
     LearnersRenewLease,
+    /// Give a promise to any leader that asks, also to one that was replaced (LP1).
+    PromiseInOldTerm,
+    /// Grant votes in spite of a promise (LP2).
+    VoteDespitePromise,
+    /// Let a leader count promises without giving one itself (LP3).
+    LeaderGivesNoPromise,
+    /// Renew the leases of all ranges in a heartbeat between nodes, also of those that were refused (LP4).
+    RefusalRenewsLease,
+    /// Take a heartbeat between nodes without an answer for one without exceptions (LP4).
+    SilenceRenewsLease,
     /// Commit a merge although a replica of the right range has its freeze in memory only (M2).
     MergeBeforeDurable,
     /// Apply a merge although the right range is not frozen on this node (M2).

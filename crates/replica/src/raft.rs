@@ -31,6 +31,7 @@ mod log_writer;
 mod membership;
 mod message;
 mod network;
+mod proposal_gate;
 mod runtime;
 mod snapshot;
 pub(crate) mod snapshot_progress;

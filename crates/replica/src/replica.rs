@@ -47,6 +47,7 @@ mod check_quorum;
 mod closed_ts;
 mod consistency;
 mod export;
+mod heartbeats;
 #[cfg(debug_assertions)]
 pub mod lease_checker;
 mod liveness;

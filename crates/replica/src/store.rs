@@ -52,6 +52,7 @@ mod consistency;
 mod create_replica;
 pub mod damaged_engine;
 mod followers;
+mod heartbeats;
 mod idle_logs;
 mod load;
 pub mod lost_quorum;
@@ -397,10 +398,7 @@ impl Store {
             loop {
                 tokio::time::sleep(often).await;
                 let Some(inner) = inner.upgrade() else { return };
-                for replica in inner.among(RangeSelection::Active, Replica::is_ticking) {
-                    replica.tell_followers().await;
-                    replica.watch_quorum();
-                }
+                inner.send_heartbeats().await;
             }
         });
         let persisting = pending_splits::persist(Arc::downgrade(&store.0.shared));

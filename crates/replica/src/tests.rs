@@ -12,6 +12,7 @@ mod lost_quorum;
 mod many;
 mod merge;
 mod missed_split;
+mod node_heartbeats;
 mod quarantine;
 mod removal;
 mod slow_syncs;

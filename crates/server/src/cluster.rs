@@ -35,6 +35,7 @@ pub mod join_service;
 pub(crate) mod leaders;
 pub mod measurement;
 pub mod membership;
+mod node_heartbeats;
 pub mod notifications;
 pub mod old_copy;
 pub mod outage_log;

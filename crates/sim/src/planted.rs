@@ -158,6 +158,26 @@ const BUGS: &[(&str, &str, fn())] = &[
         "--faults unruly --fault-length 1000 --fault-gap 1 --latency 10 --workloads counter",
         || replica::plant(replica::Bug::ApplyInSpiteOfGap),
     ),
+    (
+        "promise-in-old-term",
+        "--faults isolation,pause --fault-length 2000 --workloads register --nodes 3 --max-offset 100",
+        || replica::plant(replica::Bug::PromiseInOldTerm),
+    ),
+    (
+        "vote-despite-promise",
+        "--faults one-way --fault-length 2000 --workloads register --nodes 3 --max-offset 100",
+        || replica::plant(replica::Bug::VoteDespitePromise),
+    ),
+    (
+        "refusal-renews-lease",
+        "--faults isolation,pause --fault-length 2000 --workloads register --nodes 3 --max-offset 100",
+        || replica::plant(replica::Bug::RefusalRenewsLease),
+    ),
+    (
+        "silence-renews-lease",
+        "--faults isolation --fault-length 2000 --workloads register --nodes 3 --max-offset 100",
+        || replica::plant(replica::Bug::SilenceRenewsLease),
+    ),
     ("learners-renew-lease", "--faults lone-learner --workloads register --nodes 4", || {
         replica::plant(replica::Bug::LearnersRenewLease)
     }),

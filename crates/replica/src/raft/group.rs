@@ -17,7 +17,8 @@ use openraft::raft::{Precondition, TransferLeaderError, VoteRequest, VoteRespons
 use openraft::type_config::alias::{CommittedLeaderIdOf, SnapshotOf};
 use openraft::{ChangeMembers, EntryPayload, ServerState, SnapshotPolicy, StepDownPolicy};
 use parking_lot::Mutex;
-use proto::wire::replication::{LogId, Proposal};
+use proto::wire::replication::{LogId, Proposal, Vote};
+use smallvec::SmallVec;
 
 use super::campaign::{Campaign, Voting};
 use super::codec::{log_id_from, log_id_to, stored_membership_to, vote_to};
@@ -28,6 +29,7 @@ use super::log_retention::LogRetention;
 use super::log_store::LogStore;
 use super::membership;
 use super::network::{Head, Message, Peers, Piece, Reply, Request, Response, Transport};
+use super::proposal_gate::ProposalGate;
 use super::runtime::scope;
 use super::snapshot::{RangeSnapshot, Staging};
 use super::snapshot_rate::SnapshotRate;
@@ -91,8 +93,8 @@ pub(crate) struct Group {
     voting_suspended: Mutex<Option<Running>>,
     /// When to ask for votes, while there is no leader.
     campaign: Mutex<Campaign>,
-    /// L.
-    lease: Duration,
+    lease: Arc<Lease>,
+    proposal_gate: Arc<ProposalGate>,
     /// See [`Group::tick`].
     ticks: AtomicBool,
     /// See [`Group::allow_heartbeats`].
@@ -183,6 +185,7 @@ impl Group {
         let vote_without_log = log.vote().is_some() && log.is_empty();
         let (env, rng) = (with.env.clone(), with.env.rng().clone());
         let log_retention = LogRetention::default();
+        let proposal_gate = ProposalGate::new(env.clone(), with.lease.clone());
         let peers = Peers {
             range,
             log_retention: log_retention.clone(),
@@ -190,7 +193,7 @@ impl Group {
             follower_nodes: with.follower_nodes,
             bugs: with.bugs.clone(),
             transport: with.transport,
-            lease: with.lease,
+            lease: with.lease.clone(),
             quiescent: with.quiescent,
             hibernation: Arc::default(),
             env: with.env,
@@ -221,7 +224,8 @@ impl Group {
             vote_without_log,
             voting_suspended,
             campaign,
-            lease: with.config.lease,
+            lease: with.lease,
+            proposal_gate,
             ticks,
             heartbeats_allowed,
             bugs: with.bugs,
@@ -256,6 +260,39 @@ impl Group {
     /// instance runs: until then a heartbeat can renew the promise.
     fn is_bound(&self) -> bool {
         self.instance.is_bound() && !self.bugs.has(Bug::VoteAfterHibernation)
+    }
+
+    /// LP2: whether this replica has promised not to vote, in answer to a heartbeat between nodes.
+    fn is_promised(&self) -> bool {
+        self.lease.is_promised() && !self.bugs.has(Bug::VoteDespitePromise)
+    }
+
+    /// LP1: whether this replica follows `leader` in `term`, and has its log up to `index`. This counts as a heartbeat for the
+    /// hibernation, so that a write to an awake range does not wait for new instances.
+    pub(crate) fn follows(&self, leader: NodeId, term: u64, index: u64) -> bool {
+        self.instance.keep_running();
+        // A log that ends with an entry of the leader is a prefix of the leader's log.
+        self.log.vote() == Some(Vote { term, node: leader, committed: true })
+            && !self.has_left(term)
+            && self.log.last().is_some_and(|last| last.term == term && last.index >= index)
+    }
+
+    /// See [`LogStore::has_left`].
+    pub(crate) fn has_left(&self, term: u64) -> bool {
+        self.log.has_left(term)
+    }
+
+    /// The other members, each with the last index that it has acknowledged to this leader in `term`.
+    pub(crate) fn acknowledged(&self, term: u64) -> SmallVec<[(NodeId, Option<u64>); 4]> {
+        let members: SmallVec<[NodeId; 5]> =
+            self.instance.role(|role| role.membership_config.nodes().map(|(id, _)| NodeId(*id)).collect());
+        let others = members.into_iter().filter(|node| *node != self.node);
+        others.map(|node| (node, self.log_retention.acknowledged(node, term))).collect()
+    }
+
+    /// A follower has answered a heartbeat between nodes. Returns whether it is known to keep up with applying.
+    pub(crate) fn heard_from(&self, follower: NodeId) -> bool {
+        self.log_retention.heard_from(follower)
     }
 
     /// Gives a group without a log its first members, and stands for election. Every member may call this, with the
@@ -322,6 +359,7 @@ impl Group {
         change: ChangeMembers<u64, EmptyNode>,
     ) -> Result<(), GroupError> {
         let raft = self.raft().await?;
+        self.proposal_gate.wait(&raft).await;
         let changing = raft.change_membership_if(change, true, [leads_in(term)]);
         self.scoped(changing).await.map(drop).map_err(|e| self.error(e))
     }
@@ -396,6 +434,7 @@ impl Group {
         let (mut since, mut members) = (*first.log_id(), first.membership().clone());
         loop {
             members = membership::towards(&members, &voters).map_err(|e| self.error(e))?;
+            self.proposal_gate.wait(&raft).await;
             let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: since };
             let step =
                 raft.append_membership(members.clone(), EntryPayload::Blank, [leads_in(term), unchanged]);
@@ -465,6 +504,7 @@ impl Group {
     /// openraft has no operation for that. So the replica votes for `target` in the next term, and tells nobody: that is
     /// like a vote whose answer is lost.
     pub(crate) async fn step_down(&self, term: u64, target: NodeId) -> Result<(), GroupError> {
+        self.lease.release_promise(term + 1);
         let longer_log = log_id_to(LogId { term: term + 1, index: 0 });
         let mut request = VoteRequest::new(RaftVote::new(term + 1, target.0), Some(longer_log));
         request.leadership_transfer_from = self.log.vote().filter(|vote| vote.term == term).map(vote_to);
@@ -492,15 +532,22 @@ impl Group {
     /// Stands for election now, if the replica may vote and does not wait for votes already.
     pub(crate) async fn elect(&self) -> Result<(), GroupError> {
         let raft = self.raft().await?;
-        if self.is_voting_suspended() || self.is_bound() || self.awaits_votes() {
+        if self.is_voting_suspended() || self.is_bound() || self.is_promised() || self.awaits_votes() {
             return Ok(());
         }
         self.scoped(raft.trigger().elect(true)).await.map_err(|e| self.error(e))
     }
 
+    /// Stands for election, as openraft does by itself after a successful pre-vote.
+    #[cfg(test)]
+    pub(crate) async fn elect_without_pre_vote(&self) {
+        let raft = self.raft().await.expect("it is open");
+        self.scoped(raft.trigger().elect(false)).await.expect("it runs");
+    }
+
     /// Another candidate is about to win: does not stand for election for half a lease.
     pub(crate) fn defer_campaign(&self) {
-        self.campaign.lock().defer(tokio::time::Instant::now() + self.lease / 2);
+        self.campaign.lock().defer(tokio::time::Instant::now() + self.lease.length() / 2);
     }
 
     /// A voter is reachable again.
@@ -522,6 +569,7 @@ impl Group {
         if self.instance.is_stopped_follower() {
             return Ok(());
         }
+        self.lease.withdraw_local_answers();
         self.scoped(self.raft().await?.trigger().heartbeat()).await.map_err(|e| self.error(e))
     }
 
@@ -606,7 +654,7 @@ impl Group {
             }
             done(outcome);
         }));
-        self.instance.with(move |raft| {
+        let propose = move |raft: &Running| {
             log.announce();
             let awake = raft.clone();
             let completion = Completion::new(move |result: WriteResult| {
@@ -623,7 +671,9 @@ impl Group {
             if !matches!(sent, Some(Ok(()))) {
                 tracing::debug!(%range, "openraft did not accept a proposal");
             }
-        });
+        };
+        let gate = self.proposal_gate.clone();
+        self.instance.with(move |raft| gate.pass(raft, propose));
     }
 
     /// Handles a message of another replica. `None` if the instance is closed.
@@ -647,7 +697,11 @@ impl Group {
                 let term_before = r.vote.leader_id.term.checked_sub(1);
                 let leader = self.log.vote().filter(|vote| transfer && Some(vote.term) == term_before);
                 r.leadership_transfer_from = leader.map(vote_to);
-                let declines = self.is_bound() && leader.is_none();
+                // LP2: before openraft sees the request.
+                let term = r.vote.leader_id.term;
+                let may_vote =
+                    || self.lease.may_vote(term, leader.is_some()) || self.bugs.has(Bug::VoteDespitePromise);
+                let declines = (self.is_bound() && leader.is_none()) || !may_vote();
                 let answer = if declines { self.no_vote() } else { self.scoped(raft.vote(r)).await.ok()? };
                 if answer.vote_granted {
                     self.defer_campaign();
@@ -656,7 +710,7 @@ impl Group {
             }
             Request::PreVote(r) => {
                 let raft = raft().await?;
-                let declines = self.is_bound() || self.campaign.lock().is_voting();
+                let declines = self.is_bound() || self.is_promised() || self.campaign.lock().is_voting();
                 Response::Vote(if declines {
                     self.no_vote()
                 } else {

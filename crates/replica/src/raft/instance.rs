@@ -187,6 +187,11 @@ impl Instance {
         if let State::Running(raft) = &self.0.slot.lock().state { Some(raft.clone()) } else { None }
     }
 
+    /// Puts off the hibernation of a running instance, but does not end one.
+    pub(super) fn keep_running(&self) {
+        self.0.slot.lock().used = true;
+    }
+
     /// Reads the role.
     pub(super) fn role<T>(&self, read: impl FnOnce(&Role) -> T) -> T {
         self.0.role(read)

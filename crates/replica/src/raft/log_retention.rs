@@ -78,6 +78,22 @@ impl LogRetention {
             .is_some_and(|follower| follower.acknowledged.0 == term && follower.acknowledged.1 >= index)
     }
 
+    /// The last index that a follower has acknowledged to the leader of this term, unless it has lost its log.
+    pub(super) fn acknowledged(&self, node: NodeId, term: u64) -> Option<u64> {
+        let log_retention = self.0.lock();
+        let (of_term, index) =
+            log_retention.get(&node).filter(|follower| !follower.has_lost_log)?.acknowledged;
+        (of_term == term).then_some(index)
+    }
+
+    /// A follower is not silent. Returns whether it is known to keep up with applying.
+    pub(super) fn heard_from(&self, node: NodeId) -> bool {
+        self.0.lock().get_mut(&node).is_some_and(|follower| {
+            follower.heard = Instant::now();
+            !follower.is_stalled
+        })
+    }
+
     /// A follower lacks entries that it had acknowledged, or has reported that itself.
     pub(super) fn has_lost_log(&self, node: NodeId) {
         self.0.lock().entry(node).or_insert_with(|| Follower::new(0)).has_lost_log = true;

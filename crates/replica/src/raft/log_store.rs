@@ -66,6 +66,8 @@ struct Shared {
     announced: AtomicU64,
     /// See [`LogStore::hide_lease`].
     hides_lease: AtomicBool,
+    /// The term of the last vote that openraft has begun to store.
+    entered_term: AtomicU64,
     state: Mutex<State>,
 }
 
@@ -269,6 +271,7 @@ impl LogStore {
             bugs,
             announced,
             hides_lease,
+            entered_term: AtomicU64::new(0),
             state,
         })))
     }
@@ -318,6 +321,11 @@ impl LogStore {
     /// neither votes nor stands for one lease.
     pub(super) fn hide_lease(&self, hides: bool) {
         self.0.hides_lease.store(hides, Ordering::Release);
+    }
+
+    /// Whether openraft has gone on to a later term. It reports that only once the vote is stored, and the disk may stall.
+    pub(super) fn has_left(&self, term: u64) -> bool {
+        self.0.entered_term.load(Ordering::Acquire) > term
     }
 
     /// The last entry.
@@ -518,6 +526,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn save_vote(&mut self, vote: &RaftVote) -> Result<(), io::Error> {
         let vote = vote_from(vote);
+        self.0.entered_term.store(vote.term, Ordering::Release);
         if self.vote() == Some(vote) {
             // After `hide_lease`, the first message of the leader.
             return Ok(());

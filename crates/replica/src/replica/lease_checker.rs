@@ -43,15 +43,33 @@ pub(super) fn begins(replica: &Arc<Replica>, new: &Incarnation) {
         let leaders = leaders.entry(replica.range).or_default();
         leaders.insert(replica.shared.node, Arc::downgrade(replica));
         for other in leaders.values().filter_map(Weak::upgrade) {
-            let Some(old) = other.incarnation().filter(|old| old.term < new.term) else { continue };
-            // The memory of a simulated process can outlive it.
-            let is_running = other.tasks.lock().iter().any(|task| !task.is_finished());
-            if is_running && Proposer::lease_covers(&*old.proposer, new.low_water_mark.next()) {
-                overlap.get_or_insert(format!(
-                    "{} leads {} and may write above {}, where {} may still serve reads under its lease (T7a)",
-                    replica.shared.node, replica.range, new.low_water_mark, other.shared.node
-                ));
+            compare(&other, replica, new, overlap);
+        }
+    });
+}
+
+/// Compares the renewed lease of `replica` with the incarnations of later terms.
+pub(super) fn renewed(replica: &Replica) {
+    LEASES.with_borrow_mut(|leases| {
+        let Some(Leases { leaders, overlap }) = leases else { return };
+        let Some(leaders) = leaders.get(&replica.range) else { return };
+        for other in leaders.values().filter_map(Weak::upgrade) {
+            if let Some(new) = other.incarnation() {
+                compare(replica, &other, &new, overlap);
             }
         }
     });
+}
+
+/// Notes an overlap if `earlier` leads in a term before that of `new`, which is an incarnation of `later`.
+fn compare(earlier: &Replica, later: &Replica, new: &Incarnation, overlap: &mut Option<String>) {
+    let Some(old) = earlier.incarnation().filter(|old| old.term < new.term) else { return };
+    // The memory of a simulated process can outlive it.
+    let is_running = earlier.tasks.lock().iter().any(|task| !task.is_finished());
+    if is_running && Proposer::lease_covers(&*old.proposer, new.low_water_mark.next()) {
+        overlap.get_or_insert(format!(
+            "{} leads {} and may write above {}, where {} may still serve reads under its lease (T7a)",
+            later.shared.node, later.range, new.low_water_mark, earlier.shared.node
+        ));
+    }
 }

@@ -24,26 +24,37 @@ struct Marks {
     since: Instant,
     older: u64,
     newer: u64,
+    /// What the leader had applied at the last two rounds of heartbeats, the older one first.
+    rounds: [u64; 2],
 }
 
 impl Default for Progress {
     fn default() -> Progress {
-        Progress(Mutex::new(Marks { since: Instant::now(), older: 0, newer: 0 }))
+        Progress(Mutex::new(Marks { since: Instant::now(), older: 0, newer: 0, rounds: [0; 2] }))
     }
 }
 
 impl Progress {
     /// A new leader begins: its followers need not have anything yet.
     pub(super) fn begin(&self) {
-        *self.0.lock() = Marks { since: Instant::now(), older: 0, newer: 0 };
+        *self.0.lock() = Marks { since: Instant::now(), older: 0, newer: 0, rounds: [0; 2] };
     }
 
     /// The range is committed up to this index.
     pub(super) fn committed(&self, index: u64) {
         let marks = &mut *self.0.lock();
         if marks.since.elapsed() >= LATE {
-            *marks = Marks { since: Instant::now(), older: marks.newer, newer: index };
+            *marks = Marks { since: Instant::now(), older: marks.newer, newer: index, ..*marks };
         }
+    }
+
+    /// A round of heartbeats begins, and the leader has applied this index. Returns the index of two rounds ago: the followers
+    /// have had the time to hear of that commit and to apply it.
+    pub(super) fn next_round(&self, applied: u64) -> u64 {
+        let mut marks = self.0.lock();
+        let [older, newer] = marks.rounds;
+        marks.rounds = [newer, applied];
+        older
     }
 
     /// The index that a follower has if it keeps up.

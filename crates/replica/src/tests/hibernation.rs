@@ -193,8 +193,11 @@ async fn a_replica_does_not_hibernate_while_it_waits_for_votes() {
 }
 
 /// Whether the leader stays the only one while its lease lasts, although it loses its followers and they stand at once.
-async fn keeps_its_promise(bugs: Bugs) -> bool {
+async fn keeps_its_promise(bugs: Bugs, has_node_heartbeats: bool) -> bool {
     let cluster = Cluster::start(3, &bugs).await;
+    if !has_node_heartbeats {
+        (1..=3).for_each(|node| cluster.network.without_node_heartbeats(NodeId(node)));
+    }
     let leader = cluster.leader().await;
     cluster.followers_hibernate().await;
     tokio::time::sleep(Config::default().lease * 2).await;
@@ -213,6 +216,7 @@ async fn keeps_its_promise(bugs: Bugs) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn a_heartbeat_binds_a_hibernating_follower() {
-    assert!(keeps_its_promise(Bugs::default()).await);
-    assert!(!keeps_its_promise(Bugs::planted(Bug::VoteAfterHibernation)).await);
+    assert!(keeps_its_promise(Bugs::default(), true).await);
+    assert!(keeps_its_promise(Bugs::default(), false).await);
+    assert!(!keeps_its_promise(Bugs::planted(Bug::VoteAfterHibernation), false).await);
 }

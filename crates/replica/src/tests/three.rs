@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, Response};
 
 use crate::election_timer::QUIESCENT_MAX;
+use crate::node_heartbeat::{NodeHeartbeat, NodeHeartbeatReply, Verdict};
 use crate::planted::{Bug, Bugs};
 use crate::raft::{Message, Reply, Transport, TransportError};
 use crate::testing::{Disks, R1, Setup, commit, count, increment, steps};
@@ -29,6 +30,8 @@ struct Net {
     no_requests: Option<NodeId>,
     /// The delay of each message, in addition to a millisecond.
     delay: Duration,
+    /// These nodes do not understand heartbeats between nodes.
+    without_node_heartbeats: BTreeSet<NodeId>,
     /// Messages sent.
     sent: u64,
     /// Their size.
@@ -106,6 +109,31 @@ impl Transport for From {
         })
     }
 
+    fn node_heartbeat(
+        &self,
+        to: NodeId,
+        mut heartbeat: NodeHeartbeat,
+    ) -> Option<BoxFuture<'static, Option<NodeHeartbeatReply>>> {
+        let (from, network) = (self.node, self.network.clone());
+        let mut net = self.network.0.lock();
+        if net.without_node_heartbeats.contains(&to) {
+            return None;
+        }
+        net.sent += 1;
+        let is_lost = net.no_requests == Some(to);
+        let delay = net.delay + Duration::from_millis(1);
+        let blocked = net.blocked.filter(|(node, _)| [from, to].contains(node)).map(|(_, range)| range);
+        heartbeat.ranges.retain(|part| Some(part.range) != blocked);
+        Some(Box::pin(async move {
+            let store = network.reach(from, to).filter(|_| !is_lost)?;
+            tokio::time::sleep(delay).await;
+            let mut reply = store.receive_heartbeat(from, &heartbeat);
+            reply.exceptions.extend(blocked.map(|range| (range, Verdict::Refused)));
+            tokio::time::sleep(delay).await;
+            network.reach(to, from).map(|_| reply)
+        }))
+    }
+
     fn tell_closed(&self, to: NodeId, closed: Vec<Closed>) {
         if let Some(store) = self.network.reach(self.node, to) {
             store.learn_closed(&closed);
@@ -154,6 +182,11 @@ impl TestNetwork {
     /// Delays each message from now on, in addition to a millisecond.
     pub(super) fn delay(&self, delay: Duration) {
         self.0.lock().delay = delay;
+    }
+
+    /// From now on this node gets only heartbeats of Raft, like one with an older binary.
+    pub(super) fn without_node_heartbeats(&self, node: NodeId) {
+        self.0.lock().without_node_heartbeats.insert(node);
     }
 
     fn reach(&self, from: NodeId, to: NodeId) -> Option<Store> {

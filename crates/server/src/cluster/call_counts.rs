@@ -79,6 +79,7 @@ impl CallCounts {
             Call::Raft { .. } => &self.raft_other,
             Call::Committed(_) => &self.raft_append,
             Call::Relay { .. } => &self.relay,
+            Call::NodeHeartbeat(_) => &self.raft_heartbeat,
             Call::Closed(_) => &self.closed_timestamp,
             Call::Descriptors => &self.range_lookup,
             Call::IsLive(_) | Call::AwaitEnd(..) | Call::Promise(..) => &self.txn_status,

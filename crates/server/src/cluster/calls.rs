@@ -164,6 +164,8 @@ pub enum Call {
     Bundle(Bundle),
     /// No answer: appends without entries, which tell the node how far the logs of these ranges are committed.
     Committed(Vec<(RangeId, Bytes)>),
+    /// `NodeHeartbeatReply`: renews the leases of the ranges that the sender leads and the node follows.
+    NodeHeartbeat(replica::NodeHeartbeat),
 }
 
 impl Call {
@@ -222,6 +224,7 @@ impl Call {
             | Call::Guarded { .. } => Version::RELEASE_0_3,
             Call::Bundle(_) => Version::RELEASE_0_4,
             Call::Committed(_) => Version::RELEASE_0_4,
+            Call::NodeHeartbeat(_) => Version::RELEASE_0_4,
             Call::OfferNotifications(..) => Version::RELEASE_0_4,
             Call::HasAdvisoryLease => Version::RELEASE_0_4,
         }
