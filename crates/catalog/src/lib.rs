@@ -11,6 +11,7 @@
 
 pub mod access;
 pub mod backup;
+pub mod builtin_routines;
 mod catalog_index;
 mod catalog_view;
 mod change;

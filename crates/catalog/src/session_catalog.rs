@@ -174,7 +174,8 @@ impl CatalogView for SessionCatalog {
     }
 
     fn routine_by_id(&self, id: DescriptorId) -> Option<Arc<RoutineDescriptor>> {
-        self.snapshot.present_routine(id).filter(|routine| routine.database == self.database)
+        let own = self.snapshot.present_routine(id).filter(|routine| routine.database == self.database);
+        own.or_else(|| crate::builtin_routines::by_id(id).cloned())
     }
 
     fn has_routines(&self) -> bool {

@@ -464,7 +464,7 @@ impl Snapshot {
     pub fn routine_by_id(&self, id: DescriptorId) -> Option<&Arc<RoutineDescriptor>> {
         match self.get(id) {
             Some(Descriptor::Routine(r)) => Some(r),
-            _ => None,
+            _ => crate::builtin_routines::by_id(id),
         }
     }
 

@@ -68,6 +68,31 @@ impl TableSpans {
         group.map_or(Place::Unsharded, |group| Place::Shard(group, 0)).prefix(self.storage, self.index)
     }
 
+    /// The span from the first key to the last. With shards it has keys of other tables too.
+    pub fn hull(self) -> Span {
+        let last = self.group.and_then(|group| Some(Place::Shard(group, group.shard_count.checked_sub(1)?)));
+        let last = last.unwrap_or(Place::Unsharded).prefix(self.storage, self.index);
+        Span::new(self.start(), last.prefix_end())
+    }
+
+    /// For a key in a shard: the spans of its index in all shards, or of its storage if it has no index.
+    pub fn around(key: &Key) -> Option<TableSpans> {
+        let KeyOwner { place: Place::Shard(group, _), storage, index, .. } = KeyOwner::of(key.as_bytes())?
+        else {
+            return None;
+        };
+        Some(TableSpans { storage, index, unsharded: false, group: Some(group) })
+    }
+
+    /// The inverse of [`TableSpans::hull`] for an index. It also takes a part of the hull that begins at a key of the
+    /// index.
+    pub fn within(hull: &Span) -> Vec<Span> {
+        match TableSpans::around(&hull.start) {
+            Some(spans) => spans.iter().filter_map(|span| span.intersect(hull)).collect(),
+            None => vec![hull.clone()],
+        }
+    }
+
     /// Whether one of the spans contains the key.
     pub fn contains(self, key: &[u8]) -> bool {
         KeyOwner::of(key).is_some_and(|owner| {

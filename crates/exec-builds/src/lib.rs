@@ -31,7 +31,7 @@ mod task;
 use std::sync::atomic::Ordering;
 
 use base::version::Version;
-use catalog::{DescriptorId, TableDescriptor, keys};
+use catalog::{DescriptorId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::kv::Txn;
@@ -76,23 +76,36 @@ pub async fn is_large(txn: &mut Txn, table: &TableDescriptor, shared: &SessionSh
 
 /// The rows of a table, but at most so many. Statistics may be missing or old, so this looks.
 pub async fn count_rows(txn: &mut Txn, table: &TableDescriptor, most: u64) -> Result<u64> {
-    let Some(primary) = table.indexes.first().filter(|_| !table.is_partitioned()) else { return Ok(0) };
+    if table.indexes.is_empty() || table.is_partitioned() {
+        return Ok(0);
+    }
+    let (spans, mut found) = (table.row_spans().to_vec(), 0);
     let options = ScanOptions { row_limit: most, untracked: true, ..ScanOptions::default() };
-    let (mut scan, mut found) =
-        (txn.inner().scan(keys::index_span(table.storage_id, primary.id), options), 0);
-    while found < most {
-        let Some(ScanRows::Raw(rows)) = txn.next_page(&mut scan).await? else { break };
-        found += rows.iter().map(|(_, value)| 1 + (value.len() / ROW_BYTES) as u64).sum::<u64>();
+    for (at, span) in spans.iter().enumerate() {
+        if found >= most {
+            break;
+        }
+        txn.read_spans_ahead(&spans, at, &options).await;
+        let mut scan = txn.inner().scan(span.clone(), options.clone());
+        while found < most {
+            let Some(ScanRows::Raw(rows)) = txn.next_page(&mut scan).await? else { break };
+            found += rows.iter().map(|(_, value)| 1 + (value.len() / ROW_BYTES) as u64).sum::<u64>();
+        }
     }
     Ok(found.min(most))
 }
 
 /// Whether a job can see the table's rows, and whether they are all that the transaction knows of them.
 pub fn has_unused_rows(tx: &mut Tx, table: &TableDescriptor) -> bool {
-    let span = keys::storage_span(table.storage_id);
+    let spans = table.spans().to_vec();
+    let is_of_table = |read: &base::Span| {
+        spans
+            .get(spans.partition_point(|span| span.end <= read.start))
+            .is_some_and(|span| span.overlaps(read))
+    };
     !tx.online.scanned.contains(&table.id)
-        && !tx.txn.has_writes_in(&span)
-        && !tx.txn.inner().read_set().spans().any(|read| read.overlaps(&span))
+        && !spans.iter().any(|span| tx.txn.has_writes_in(span))
+        && !tx.txn.inner().read_set().spans().any(|read| is_of_table(&read))
 }
 
 /// Whether other sessions can write a table.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use catalog::zone::{self, ZoneConfig};
-use catalog::{Descriptor, DescriptorId, Reservation, ReservedZone, Snapshot, encoding, keys};
+use catalog::{Descriptor, DescriptorId, Reservation, ReservedZone, Snapshot, encoding};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_operators::RoutineRunner;
@@ -392,10 +392,15 @@ fn zones_of(draft: &Draft, catalog: &Snapshot) -> Vec<ReservedZone> {
     for table in draft.tables.iter().filter_map(|id| catalog.table_by_id(*id)) {
         let own = config(table.id).or(&config(table.database));
         for index in &table.indexes {
-            let span = keys::index_span(table.storage_id, index.id);
-            if draft.steps.iter().any(|step| step.targets.contains(&span)) {
+            let spans = table.index_spans(index.id);
+            if draft.steps.iter().any(|step| step.targets.contains(&spans.hull())) {
                 let config = config(index.oid).or(&own);
-                zones.push(ReservedZone { storage: table.storage_id, index: Some(index.id), config });
+                zones.push(ReservedZone {
+                    storage: table.storage_id,
+                    index: Some(index.id),
+                    group: spans.group,
+                    config,
+                });
             }
         }
         // A storage that a later step of the statement replaces.
@@ -404,6 +409,7 @@ fn zones_of(draft: &Draft, catalog: &Snapshot) -> Vec<ReservedZone> {
         zones.extend(storages.map(|(_, storage)| ReservedZone {
             storage: *storage,
             index: None,
+            group: None,
             config: own.clone(),
         }));
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Timestamp;
-use catalog::{DescriptorId, keys};
+use catalog::DescriptorId;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::conflict::serialization_failure;
@@ -267,10 +267,10 @@ impl Partner<'_> {
             let tables =
                 job.details.tables.iter().filter_map(|id| self.tx.catalog.table_by_id(DescriptorId(*id)));
             for table in tables {
-                let storage = keys::storage_span(table.storage_id);
+                let storage = table.spans();
                 for (step, rows) in job.details.steps.iter().zip(counts) {
                     if matches!(step.work, Work::Rewrite { .. })
-                        && step.targets.iter().all(|it| storage.contains_span(it))
+                        && step.targets.iter().all(|it| storage.contains(it.start.as_bytes()))
                     {
                         self.shared.counters.changed(table, RowChange::Copy, *rows as usize);
                     }

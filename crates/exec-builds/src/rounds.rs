@@ -10,7 +10,7 @@ use std::time::Duration;
 use base::map::{HashMap, HashSet};
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
-use catalog::DescriptorId;
+use catalog::{DescriptorId, TableSpans};
 use datum::Error;
 use datum::error::sqlstate;
 use exec_operators::RoutineRunner;
@@ -126,8 +126,10 @@ struct Changes {
 impl Changes {
     fn new(context: &BuildContext, span: Span, after: Timestamp, upto: Timestamp) -> Changes {
         let has_ended = span.is_empty() || upto <= after;
+        let index = TableSpans::around(&span.start).and_then(|spans| Some((spans.storage, spans.index?)));
+        let options = ExportOptions { span, after, upto, all_versions: false };
         let stream =
-            context.node.coordinator.export(ExportOptions { span, after, upto, all_versions: false });
+            context.node.coordinator.export(options).only(index.map(|it| proto::ShardFilter::new([it])));
         Changes { stream, waiting: VecDeque::new(), has_ended, rows_max: context.batch_rows }
     }
 

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use base::{NodeId, Span};
 use bytes::Bytes;
+use catalog::TableSpans;
 use exec_state::error::from_kv;
 use exec_state::key_sums::{Sums, bucket};
 use exec_state::state::builds::records::{Checkpoint, Copying, Following, Position};
@@ -136,13 +137,26 @@ fn pieces_of(mut ranges: Vec<RangeStatus>, spans: Vec<(usize, Span)>) -> Vec<New
     ranges.sort_by(|a, b| a.descriptor.span.start.cmp(&b.descriptor.span.start));
     ranges.dedup_by(|a, b| a.descriptor.span.start == b.descriptor.span.start);
     let mut by_range: BTreeMap<usize, Vec<Part>> = BTreeMap::new();
-    for (step, Span { mut start, end }) in spans {
+    let in_shards =
+        |(step, hull): (usize, Span)| TableSpans::within(&hull).into_iter().map(move |span| (step, span));
+    for (step, Span { mut start, end }) in spans.into_iter().flat_map(in_shards) {
         // The number of ranges that begin at or before the part.
         let mut at = ranges.partition_point(|range| range.descriptor.span.start <= start);
         while start < end {
             let next = ranges.get(at).map_or(&end, |range| &range.descriptor.span.start).min(&end).clone();
             let span = Span::new(std::mem::replace(&mut start, next.clone()), next);
-            by_range.entry(at).or_default().push(Part { step, span, bytes: 0 });
+            let (parts, index) = (by_range.entry(at).or_default(), TableSpans::around(&span.start));
+            match parts.last_mut() {
+                // One part has all shards of an index in this range.
+                Some(last)
+                    if last.step == step
+                        && index.is_some()
+                        && TableSpans::around(&last.span.start) == index =>
+                {
+                    last.span.end = span.end;
+                }
+                _ => parts.push(Part { step, span, bytes: 0 }),
+            }
             at += 1;
         }
     }

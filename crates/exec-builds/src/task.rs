@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
-use catalog::{DescriptorId, IndexId, Snapshot, TableDescriptor};
+use catalog::{DescriptorId, IndexId, Snapshot, TableDescriptor, TableSpans};
 use datum::{Datum, Error, Result};
 use exec_operators::dml::existing_rows::{self, contains_nulls, duplicated};
 use exec_operators::dml::routing::PartitionConstraint;
@@ -12,9 +12,10 @@ use exec_operators::dml::writer::row_value;
 use exec_operators::dml::{RowWriter, exclusion, foreign_keys, inverted, unique, violation};
 use exec_operators::{AsOwner, Cx};
 use exec_state::error::corrupt;
+use exec_state::kv::SpanScan;
 use exec_state::state::builds::records::{Step, Work};
 use proto::ScanRows;
-use txn::{ScanOptions, ScanStream};
+use txn::ScanOptions;
 
 use super::context::{BuildContext, View};
 use super::{RowMapper, portable};
@@ -60,14 +61,14 @@ pub(super) struct Task<'c> {
 /// The rows of a span at one timestamp.
 pub(super) struct Pages<'c> {
     pub view: View<'c>,
-    scan: ScanStream,
+    scan: SpanScan,
 }
 
 impl Pages<'_> {
     pub async fn next(&mut self) -> Result<Option<Vec<(Key, Bytes)>>> {
         let mut cx = self.view.cx();
         cx.yield_point().await?;
-        match cx.txn.next_page(&mut self.scan).await? {
+        match self.scan.next_page(&mut cx.txn).await? {
             Some(ScanRows::Raw(rows)) => Ok(Some(rows)),
             Some(_) => Err(corrupt("a scan without a program returned rows of a program")),
             None => Ok(None),
@@ -97,9 +98,11 @@ impl<'c> Task<'c> {
         self.context.view(at, &self.catalog).await
     }
 
+    /// The keys in `span` of the index at which it begins.
     pub async fn pages(&self, span: Span, at: Timestamp) -> Result<Pages<'c>> {
         let mut view = self.view(at).await?;
-        let scan = view.cx().txn.scan(span, ScanOptions { untracked: true, ..ScanOptions::default() });
+        let options = ScanOptions { untracked: true, ..ScanOptions::default() };
+        let scan = view.cx().txn.scan_spans(TableSpans::within(&span), options);
         Ok(Pages { view, scan })
     }
 
@@ -166,8 +169,7 @@ impl<'c> Task<'c> {
     pub async fn duplicate(&self, row: &(Key, Bytes), key: &Key, view: &mut View<'_>) -> Result<Error> {
         let mut cx = view.cx();
         let rows = self.written_rows(std::slice::from_ref(row), &mut cx).await?;
-        let has_key =
-            |id: &IndexId| catalog::keys::index_span(self.written.storage_id, *id).contains(key.as_bytes());
+        let has_key = |id: &IndexId| self.written.index_spans(*id).contains(key.as_bytes());
         let index =
             self.written.indexes.iter().filter(|index| index.unique).map(|index| index.id).find(has_key);
         let Some((index, row)) = index.zip(rows.first()) else { return Ok(self.differs()) };

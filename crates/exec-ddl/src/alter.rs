@@ -25,7 +25,12 @@ impl Ddl<'_> {
             if let AlterAction::DropConstraint { name, .. } = action {
                 self.require_no_pending_checks(&alter.table, name)?;
             }
-            self.alter_with_descendants(alter, action).await?;
+            match action {
+                AlterAction::SetSharding(changes) => {
+                    exec_operators::dml::erased(self.alter_sharding(alter, changes)).await?
+                }
+                _ => self.alter_with_descendants(alter, action).await?,
+            }
         }
         self.check_retyped_columns(alter).await
     }
@@ -87,6 +92,7 @@ impl Ddl<'_> {
             AlterAction::ReplicaIdentity(choice) => self.set_replica_identity(&old, choice),
             AlterAction::Inheritance(change) => Box::pin(self.change_inheritance(id, change)).await,
             AlterAction::EnableTriggers(which, mode) => self.enable_triggers(&old, which, *mode),
+            AlterAction::SetSharding(_) => Err(Error::internal("shards change for a whole statement")),
             AlterAction::Nothing => Ok(()),
         }
     }
@@ -289,6 +295,7 @@ impl Ddl<'_> {
         id: ColumnId,
         cascade: bool,
     ) -> Result<()> {
+        super::sharding::refuse_distribution_column(old, id, "drop")?;
         let catalog = self.state.session.catalog.clone();
         let at = old.column_ordinal(id).ok_or_else(|| Error::internal("the column does not exist"))?;
         let name = old.columns[at].name.clone();
@@ -384,7 +391,7 @@ impl Ddl<'_> {
             self.rewrite(old, new, columns).await?;
         } else {
             for index in &gone {
-                self.discard(keys::index_span(old.storage_id, index.id));
+                self.discard_all(old.index_spans(index.id));
             }
             self.put_table(new)?;
         }

@@ -114,6 +114,7 @@ impl Ddl<'_> {
         if not_null {
             self.require_not_null(old, name).await?;
         } else if layout::primary_key_ordinals(old).contains(&at) {
+            super::sharding::refuse_distribution_column(old, old.columns[at].id, "allow null values in")?;
             return Err(Error::new(
                 sqlstate::INVALID_TABLE_DEFINITION,
                 format!("column \"{name}\" is in a primary key"),

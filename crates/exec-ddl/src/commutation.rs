@@ -117,6 +117,7 @@ fn of_action(action: &AlterAction, table: &TableDescriptor, committed: &TableDes
         A::AddColumn { .. }
         | A::AddConstraint(_)
         | A::SetNotNull { not_null: true, .. }
+        | A::SetSharding(_)
         | A::ValidateConstraint(_)
         | A::Nothing => Commutes::Always,
         A::SetType { name, ty, using } => {

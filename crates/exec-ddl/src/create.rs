@@ -43,6 +43,8 @@ impl Ddl<'_> {
             }
             _ => self.add_rowid(&mut table).await?,
         }
+        let parent = create.inheritance.parents.first().filter(|_| create.inheritance.bound.is_some());
+        self.create_sharding(&mut table, &create.options, parent.copied())?;
         for spec in &create.constraints {
             self.add_table_constraint(&mut table, spec).await?;
         }
@@ -52,6 +54,7 @@ impl Ddl<'_> {
         }
         let id = table.id;
         self.finish_table(table).await?;
+        self.join_group(id).await?;
         Box::pin(self.join_parents(id, &create.inheritance)).await
     }
 
@@ -464,7 +467,9 @@ impl Ddl<'_> {
         }
         table.materialized = create.materialized.clone();
         self.add_rowid(&mut table).await?;
+        self.create_sharding(&mut table, &create.options, None)?;
         let table = self.put_table(table)?;
+        self.join_group(table.id).await?;
         let rows = if create.with_data { self.fill(&table, query).await? } else { 0 };
         let options: Vec<_> =
             create.options.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();

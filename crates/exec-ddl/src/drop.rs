@@ -505,7 +505,7 @@ impl Ddl<'_> {
                     self.remove_attachments(oid)?;
                 }
                 if table.kind == RelationKind::Table {
-                    self.discard(keys::storage_span(table.storage_id));
+                    self.discard_all(table.spans());
                     self.destroyed.push(table.id);
                 }
                 self.remove(id)
@@ -619,11 +619,11 @@ impl Ddl<'_> {
     pub(super) fn remove_index(&mut self, table: DescriptorId, index: IndexId) -> Result<()> {
         let mut table = (*self.table(table)?).clone();
         if let Some(at) = table.indexes.iter().position(|i| i.id == index) {
+            self.discard_all(table.index_spans(index));
             let removed = table.indexes.remove(at);
             for on in [removed.oid, constraint_of(removed.oid)] {
                 self.remove_attachments(on)?;
             }
-            self.discard(keys::index_span(table.storage_id, index));
         }
         self.put_table(table)?;
         Ok(())
@@ -758,11 +758,11 @@ impl Ddl<'_> {
         self.tx.dropped_databases.push(database.id);
         self.discard_large_objects(database.id).await?;
         let search = self.catalog().search(database.id);
-        let inside: Vec<(DescriptorId, Option<u32>)> = self
+        let inside: Vec<(DescriptorId, Option<TableSpans>)> = self
             .catalog()
             .descriptors()
             .filter_map(|(id, descriptor)| match descriptor {
-                Descriptor::Table(t) if t.database == database.id => Some((id, Some(t.storage_id))),
+                Descriptor::Table(t) if t.database == database.id => Some((id, Some(t.spans()))),
                 Descriptor::Sequence(s) if s.database == database.id => Some((id, None)),
                 Descriptor::Type(t) if t.database == database.id => Some((id, None)),
                 Descriptor::Collation(c) if c.database == database.id => Some((id, None)),
@@ -777,7 +777,7 @@ impl Ddl<'_> {
         std::mem::drop(search);
         for (id, storage) in inside {
             if let Some(storage) = storage {
-                self.discard(keys::storage_span(storage));
+                self.discard_all(storage);
             }
             self.remove(id)?;
         }

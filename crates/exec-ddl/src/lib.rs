@@ -45,6 +45,7 @@ mod routine_dependencies;
 mod routines;
 mod schema;
 mod sequence;
+mod sharding;
 mod subscriptions;
 mod templates;
 mod temporary;
@@ -280,6 +281,7 @@ impl Ddl<'_> {
         inheritance::settle(&mut table)?;
         ttl::check_table(&table)?;
         self.check_counters(&table)?;
+        self.check_sharding(&table)?;
         if table.indexes.iter().any(|index| index.buckets.is_some()) {
             self.node.require_version(Version::PLACEMENT, "USING HASH")?;
         }
@@ -323,6 +325,11 @@ impl Ddl<'_> {
     /// Marks the rows of a span for deletion once no reader needs them any more.
     pub fn discard(&mut self, span: Span) {
         self.tx.discarded.push(span);
+    }
+
+    /// The same for a table or an index.
+    pub(crate) fn discard_all(&mut self, spans: TableSpans) {
+        self.tx.discarded.extend(spans.iter());
     }
 
     /// Adds a table to the list of those that reference another, or removes it.

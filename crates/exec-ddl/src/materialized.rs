@@ -6,6 +6,7 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use exec_operators::dml::RowWriter;
+use exec_operators::dml::existing_rows::contains_nulls;
 use exec_operators::{Operator as _, PastQuery, PastScan, Running};
 use exec_state::state::FixedRole;
 use proto::BoxFuture;
@@ -33,7 +34,7 @@ impl Ddl<'_> {
                 view.is_populated = refresh.with_data;
             }
             let new = self.put_table(new)?;
-            self.discard(keys::storage_span(old.storage_id));
+            self.discard_all(old.spans());
             if refresh.with_data {
                 self.fill_from(&new, Arc::new(refresh.query.clone()), past)
                     .await
@@ -103,6 +104,11 @@ impl Ddl<'_> {
                 row
             };
             let rows: Vec<Vec<Datum>> = batch.into_rows().map(complete).collect();
+            if let Some(at) = table.sharding.and_then(|sharding| table.column_ordinal(sharding.column))
+                && rows.iter().any(|row| row[at].is_null())
+            {
+                return Err(contains_nulls(table, &table.columns[at].name, &cx));
+            }
             let all: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
             writer.insert(&all, &mut cx).await?;
             count += all.len() as u64;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base::Span;
 use catalog::{
     ColumnDescriptor, DescriptorId, ForeignKeyDescriptor, Generated, IndexDescriptor, IndexId, KeyRules,
-    Snapshot, TableDescriptor, keys, layout,
+    Snapshot, TableDescriptor, layout,
 };
 use datum::volatility::Volatility;
 use datum::{Datum, Result};
@@ -126,7 +126,9 @@ fn reads_rows(alter: &AlterTable, action: &AlterAction) -> bool {
         }
         AlterAction::AddConstraint(constraint) => !constraint.not_valid,
         AlterAction::SetNotNull { not_null, .. } => *not_null,
-        AlterAction::SetType { .. } | AlterAction::Inheritance(InheritanceChange::Attach(..)) => true,
+        AlterAction::SetType { .. }
+        | AlterAction::SetSharding(_)
+        | AlterAction::Inheritance(InheritanceChange::Attach(..)) => true,
         _ => false,
     }
 }
@@ -151,7 +153,7 @@ fn calls(expr: &Expr, names: &[&str]) -> bool {
 }
 
 fn rows_of(table: &TableDescriptor) -> Span {
-    keys::index_span(table.storage_id, table.indexes.first().map_or(0, |index| index.id))
+    table.row_spans().hull()
 }
 
 fn has_entries(index: &IndexDescriptor) -> bool {
@@ -265,7 +267,7 @@ impl Ddl<'_> {
         indexes.retain(|index| has_entries(index));
         let (Some(first), Some(draft)) = (indexes.first(), &self.tx.online.draft) else { return Ok(()) };
         draft.lock().index.get_or_insert((table.id, first.oid));
-        let span = |index: &&IndexDescriptor| keys::index_span(table.storage_id, index.id);
+        let span = |index: &&IndexDescriptor| table.index_spans(index.id).hull();
         let work = Work::Indexes(indexes.iter().map(|index| index.id).collect());
         self.add_step(table, work, indexes.iter().map(span).collect(), (&[], &[]))?;
         for index in indexes.iter().filter(|it| it.rules != KeyRules::default() || it.is_exclusion()) {
@@ -323,7 +325,7 @@ impl Ddl<'_> {
                 source.next_column_id += 1;
             }
             self.add_rewrite_step(old, &source, &widened)?;
-            self.discard(keys::storage_span(storage));
+            self.discard_all(source.spans());
         }
         self.add_rewrite_step(&source, new, &values)?;
         self.add_index_steps(new, new.indexes.iter().skip(1).collect())
@@ -367,14 +369,14 @@ impl Ddl<'_> {
             let columns: Vec<_> =
                 key.target_columns.iter().filter_map(|id| member.same_column(&target, *id)).collect();
             let index = foreign_keys::unique_index(member, &columns);
-            lookups.extend(index.map(|index| keys::index_span(member.storage_id, index.id)));
+            lookups.extend(index.map(|index| member.index_spans(index.id).hull()));
             rows.push((member.id.0, rows_of(member)));
         }
         let mut table = table.clone();
         if self.writer_of(&rows_of(&table)).is_none() {
             // Published rows are searched at the time of a round. A target shows that time only later.
-            let storage = table.storage_id;
-            table.indexes.retain(|index| self.writer_of(&keys::index_span(storage, index.id)).is_none());
+            let whole = table.clone();
+            table.indexes.retain(|index| self.writer_of(&whole.index_spans(index.id).hull()).is_none());
         }
         let referenced: Vec<Span> = rows.iter().map(|(_, span)| span.clone()).collect();
         let tables = members.iter().map(|member| table_bytes(member)).collect::<Result<_>>()?;

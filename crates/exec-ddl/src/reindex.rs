@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use base::version::Version;
-use catalog::{DescriptorId, IndexDescriptor, RelationKind, TableDescriptor, keys};
+use catalog::{DescriptorId, IndexDescriptor, RelationKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::api::Severity;
@@ -130,7 +130,7 @@ impl Ddl<'_> {
             let table = self.put_table(next)?;
             self.refresh();
             self.fill_index(&table, id).await?;
-            self.discard(keys::index_span(old.storage_id, index.id));
+            self.discard_all(old.index_spans(index.id));
         }
         if statement.verbose {
             let message = format!("index \"{}\" was reindexed", index.name);

@@ -11,10 +11,11 @@ use exec_operators::dml::existing_rows::{as_existing_duplicate, contains_nulls};
 use exec_operators::{AsOwner, Cx};
 use exec_state::counters::ScanTarget;
 use exec_state::error::corrupt;
+use exec_state::kv::SpanScan;
 use exec_state::state::builds::records::Work;
 use proto::ScanRows;
 use sql_eval::Expr;
-use txn::{OwnWrites, ScanOptions, ScanStream};
+use txn::{OwnWrites, ScanOptions};
 
 use super::Ddl;
 use super::mistyped::EarlierTypes;
@@ -22,7 +23,7 @@ use super::mistyped::EarlierTypes;
 /// The current rows of a table, batch by batch, including the transaction's own writes.
 pub(super) struct TableScan {
     layout: Arc<TableLayout>,
-    stream: ScanStream,
+    stream: SpanScan,
     earlier: EarlierTypes,
     /// As in PostgreSQL, the scan of ANALYZE is not counted.
     counted: Option<ScanTarget>,
@@ -44,7 +45,6 @@ impl TableScan {
 
     fn begin(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>, untracked: bool) -> Result<TableScan> {
         let layout = cx.layout(table)?;
-        let span = keys::index_span(table.storage_id, table.indexes[0].id);
         let options = ScanOptions { own_writes: OwnWrites::All, untracked, ..ScanOptions::default() };
         let earlier = EarlierTypes::new(table, cx)?;
         let counted = (!untracked).then_some(ScanTarget::Table(table.id));
@@ -52,7 +52,8 @@ impl TableScan {
         let must_lock = !untracked;
         let blocks = must_lock && exec_builds::is_available(cx.node) && !cx.txn.tx().is_as_of;
         let until_large = blocks.then(|| exec_builds::large_rows(&cx.session().shared)).flatten();
-        Ok(TableScan { stream: cx.txn.scan(span, options), layout, earlier, counted, must_lock, until_large })
+        let stream = cx.txn.scan_spans(table.row_spans().to_vec(), options);
+        Ok(TableScan { stream, layout, earlier, counted, must_lock, until_large })
     }
 
     pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
@@ -64,7 +65,7 @@ impl TableScan {
         if std::mem::take(&mut self.must_lock) {
             super::locks::lock_for_scan(self.layout.table.id, cx).await?;
         }
-        let Some(page) = cx.txn.next_page(&mut self.stream).await? else { return Ok(None) };
+        let Some(page) = self.stream.next_page(&mut cx.txn).await? else { return Ok(None) };
         let ScanRows::Raw(rows) = page else {
             return Err(corrupt("a scan without a program returned rows of a program"));
         };
@@ -104,6 +105,7 @@ impl Ddl<'_> {
         // It is taken in any case, so that a replay gives the same ids to other objects.
         let (storage, deferred) = (self.next_id().await?.0, self.deferred_storage(old).await?);
         new.storage_id = deferred.unwrap_or(storage);
+        self.settle_sharding(&mut new);
         for column in &mut new.columns {
             // All columns of every row are written.
             column.missing = Datum::Null;
@@ -111,7 +113,7 @@ impl Ddl<'_> {
         new.indexes.iter_mut().for_each(|index| index.method.collations.renew());
         let new = self.put_table(new)?;
         self.refresh();
-        self.discard(keys::storage_span(old.storage_id));
+        self.discard_all(old.spans());
         if deferred.is_some() {
             return self.defer_rewrite(old, &new, columns).await.map(|()| new);
         }

@@ -100,19 +100,30 @@ impl Ddl<'_> {
     /// An empty table keeps its storage, so the catalog does not change. Otherwise the workers of `pg_restore --jobs`,
     /// which truncate each new table before they fill it, would conflict with each other.
     async fn replace_storage(&mut self, old: &TableDescriptor) -> Result<()> {
-        let rows = keys::storage_span(old.storage_id);
-        let first = ScanOptions { own_writes: OwnWrites::All, row_limit: 1, ..ScanOptions::default() };
+        let rows = old.spans();
         // The snapshot of an earlier statement could miss rows that were committed before this one.
         // A routine may have deleted the rows itself, and a stream must not show that after the TRUNCATE.
-        let is_untouched = self.tx.statements == 0 && !self.tx.txn.has_writes_in(&rows);
-        if is_untouched && self.tx.txn.scan_keys(rows.clone(), first).await?.is_empty() {
+        let is_untouched =
+            self.tx.statements == 0 && !rows.iter().any(|span| self.tx.txn.has_writes_in(&span));
+        if is_untouched && self.has_no_keys(&rows.to_vec()).await? {
             self.tx.add_table_reads(&[(old.id, old.version)]);
             return Ok(());
         }
         let mut new = old.clone();
         new.storage_id = self.next_id().await?.0;
         self.put_table(new)?;
-        self.discard(rows);
+        self.discard_all(rows);
         Ok(())
+    }
+
+    async fn has_no_keys(&mut self, spans: &[base::Span]) -> Result<bool> {
+        let first = ScanOptions { own_writes: OwnWrites::All, row_limit: 1, ..ScanOptions::default() };
+        for (at, span) in spans.iter().enumerate() {
+            self.tx.txn.read_spans_ahead(spans, at, &first).await;
+            if !self.tx.txn.scan_keys(span.clone(), first.clone()).await?.is_empty() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 }

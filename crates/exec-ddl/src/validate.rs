@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use catalog::{DescriptorId, TableDescriptor, keys};
+use catalog::{DescriptorId, TableDescriptor};
 use datum::Result;
 use exec_operators::{Calls, StatementState};
 use exec_state::error::from_txn;
@@ -53,7 +53,7 @@ impl Ddl<'_> {
     ) -> Result<bool> {
         let mut tables = target.map_or_else(Vec::new, |target| self.catalog().with_descendants(target));
         tables.push(table.clone());
-        if tables.iter().any(|table| self.tx.txn.has_writes_in(&keys::storage_span(table.storage_id)))
+        if tables.iter().flat_map(|table| table.spans().iter()).any(|span| self.tx.txn.has_writes_in(&span))
             || self.is_building(tables.iter().map(|table| table.id))
         {
             return Ok(false);

@@ -30,6 +30,11 @@ impl Running {
         self.query.writes
     }
 
+    /// Whether it may call a routine.
+    pub fn may_call(&self, catalog: &catalog::Snapshot) -> bool {
+        catalog.may_call_routine(&self.query.depends_on)
+    }
+
     /// The query begins again at the next call.
     pub fn rewind(&mut self) {
         (self.root, self.begun) = (None, false);
@@ -38,7 +43,7 @@ impl Running {
     /// The next rows, or `None` at the end.
     pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         let session = &cx.state.session;
-        let may_write = self.query.writes || session.catalog.snapshot.has_routines();
+        let may_write = self.query.writes || self.may_call(&session.catalog.snapshot);
         let scope =
             if may_write { cx.txn.begin_checks(|| session.shared.routines.call_stack.depth()) } else { None };
         // A caller that takes all rows counts down from the greatest number.
@@ -77,7 +82,7 @@ impl Running {
         cx.state.subquery_rows.clear();
         let query = self.query.clone();
         cx.session().check_query_is_allowed(&query)?;
-        if cx.session().catalog.snapshot.has_routines() {
+        if self.may_call(&cx.session().catalog.snapshot) {
             cx.state.calls.is_one_by_one =
                 super::one_by_one::is_needed(&query, &cx.session().catalog.snapshot);
             cx.state.calls.query = Some(query.clone());

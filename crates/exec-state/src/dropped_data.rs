@@ -9,7 +9,7 @@ use std::time::Duration;
 use base::encoding::{put_bytes, put_u64, take_bytes, take_u64};
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
-use catalog::keys;
+use catalog::{TableSpans, keys};
 use txn::{ScanOptions, TxnOptions};
 
 use crate::error::{corrupt, from_kv, from_txn};
@@ -19,24 +19,76 @@ use crate::planted::{self, Bug};
 /// How long a span that a job still protects waits for the next look.
 const PROTECTED_WAIT: Duration = Duration::from_secs(60);
 
-/// The key and value of a record that a span has to be cleared.
-pub(crate) fn note(node: &Node, span: &Span) -> (Key, Bytes) {
-    let mut value = vec![1];
-    put_u64(&mut value, node.env.clock().wall());
-    put_bytes(&mut value, span.start.as_bytes());
-    put_bytes(&mut value, span.end.as_bytes());
-    (keys::garbage(node.catalog.next_version()), value.into())
+/// The format of a record with one span.
+const ONE_SPAN: u8 = 1;
+/// The format of a record with the hull of a storage or index in all shards of a group.
+const ALL_SHARDS: u8 = 2;
+
+/// The keys and values of the records that these spans have to be cleared.
+pub(crate) fn notes(node: &Node, spans: &[Span]) -> Vec<(Key, Bytes)> {
+    if spans.is_empty() {
+        return Vec::new();
+    }
+    let values = encode(node.env.clock().wall(), spans);
+    values.into_iter().map(|value| (keys::garbage(node.catalog.next_version()), value)).collect()
 }
 
-/// The time and the span of a record.
-pub fn read(bytes: &[u8]) -> datum::Result<(u64, Span)> {
-    let unknown = || corrupt("a record of dropped data has an unknown format");
-    let [1, rest @ ..] = bytes else { return Err(unknown()) };
-    let mut rest = rest;
-    let at = take_u64(&mut rest).map_err(|_| unknown())?;
-    let start = take_bytes(&mut rest).map_err(|_| unknown())?;
-    let end = take_bytes(&mut rest).map_err(|_| unknown())?;
-    Ok((at, Span::new(Key::from(start), Key::from(end))))
+fn encode(at: u64, mut spans: &[Span]) -> Vec<Bytes> {
+    let mut values = Vec::new();
+    while let Some((first, others)) = spans.split_first() {
+        let shards = TableSpans::around(&first.start).filter(|all| all.start() == first.start);
+        let shards =
+            shards.and_then(|all| Some((ALL_SHARDS, all.hull(), spans.strip_prefix(&all.to_vec()[..])?)));
+        let (format, span, rest) = shards.unwrap_or_else(|| (ONE_SPAN, first.clone(), others));
+        let mut value = vec![format];
+        put_u64(&mut value, at);
+        put_bytes(&mut value, span.start.as_bytes());
+        put_bytes(&mut value, span.end.as_bytes());
+        values.push(Bytes::from(value));
+        spans = rest;
+    }
+    values
+}
+
+/// A record of dropped data.
+pub struct Record {
+    /// When it was dropped.
+    at: u64,
+    format: u8,
+    span: Span,
+}
+
+impl Record {
+    pub fn read(bytes: &[u8]) -> datum::Result<Record> {
+        let unknown = || corrupt("a record of dropped data has an unknown format");
+        let [format @ (ONE_SPAN | ALL_SHARDS), rest @ ..] = bytes else { return Err(unknown()) };
+        let mut rest = rest;
+        let at = take_u64(&mut rest).map_err(|_| unknown())?;
+        let start = take_bytes(&mut rest).map_err(|_| unknown())?;
+        let end = take_bytes(&mut rest).map_err(|_| unknown())?;
+        Ok(Record { at, format: *format, span: Span::new(Key::from(start), Key::from(end)) })
+    }
+
+    /// The spans to clear.
+    pub fn spans(&self) -> Vec<Span> {
+        if self.format == ALL_SHARDS { TableSpans::within(&self.span) } else { vec![self.span.clone()] }
+    }
+
+    async fn clear(&self, node: &Node, read_below: Timestamp) -> datum::Result<()> {
+        let mut spans = self.spans();
+        for span in &spans {
+            node.coordinator.clear_span(span.clone(), read_below).await.map_err(|error| from_txn(&error))?;
+        }
+        if self.format == ALL_SHARDS {
+            // Ranges seldom begin inside of a shard, and one list of them saves a list for each.
+            let ranges = node.ranges.statuses(&self.span).await.map_err(|error| from_kv(&error))?;
+            spans.retain(|span| ranges.iter().any(|it| span.contains(it.descriptor.span.start.as_bytes())));
+        }
+        for span in &spans {
+            node.ranges.unsplit(span).await.map_err(|error| from_kv(&error))?;
+        }
+        Ok(())
+    }
 }
 
 fn nanos(time: Duration) -> u64 {
@@ -75,7 +127,8 @@ pub(crate) struct Backlog {
 /// `None` if all spans are cleared.
 pub(crate) async fn waiting(node: &Node) -> datum::Result<Option<Backlog>> {
     let (notes, ttl) = records(node).await?;
-    let times = notes.iter().map(|(_, value)| Ok(read(value)?.0)).collect::<datum::Result<Vec<u64>>>()?;
+    let times =
+        notes.iter().map(|(_, value)| Ok(Record::read(value)?.at)).collect::<datum::Result<Vec<u64>>>()?;
     Ok(times.iter().min().map(|&oldest| Backlog {
         count: times.len(),
         oldest,
@@ -95,13 +148,13 @@ pub async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>> {
     let (notes, ttl) = records(node).await?;
     let (now, commit_max) = (node.env.clock().wall(), nanos(node.config.commit_max));
     let mut next: Option<Duration> = None;
-    let is_due = |value: &Bytes| read(value).is_ok_and(|(at, _)| at.saturating_add(ttl) <= now);
+    let is_due = |value: &Bytes| Record::read(value).is_ok_and(|it| it.at.saturating_add(ttl) <= now);
     let protected = if notes.iter().any(|(_, value)| is_due(value)) { protected(node).await? } else { None };
     for (key, value) in notes {
-        let (at, span) = read(&value)?;
-        let due = at.saturating_add(ttl);
+        let record = Record::read(&value)?;
+        let due = record.at.saturating_add(ttl);
         // The transaction that dropped the rows had committed by this time.
-        let read_below = Timestamp::new(at.saturating_add(commit_max), 0);
+        let read_below = Timestamp::new(record.at.saturating_add(commit_max), 0);
         // J4: the refusal of older reads would also stop a job that reads the span's neighbours.
         if due > now || protected.is_some_and(|protected| protected < read_below) {
             let wait = match due.saturating_sub(now) {
@@ -111,8 +164,7 @@ pub async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>> {
             next = Some(next.map_or(wait, |next| next.min(wait)));
             continue;
         }
-        node.coordinator.clear_span(span.clone(), read_below).await.map_err(|error| from_txn(&error))?;
-        node.ranges.unsplit(&span).await.map_err(|error| from_kv(&error))?;
+        record.clear(node, read_below).await?;
         node.coordinator
             .run(TxnOptions::default(), |txn| {
                 let key = key.clone();
@@ -122,4 +174,24 @@ pub async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>> {
             .map_err(|error| from_txn(&error))?;
     }
     Ok(next)
+}
+
+#[cfg(test)]
+mod tests {
+    use catalog::{DescriptorId, ShardGroup};
+
+    use super::*;
+
+    #[test]
+    fn all_shards_of_a_table_are_one_record() {
+        let group = Some(ShardGroup { database: DescriptorId(5), number: 0, shard_count: 3 });
+        let spans = TableSpans { storage: 255, index: None, unsharded: true, group }.to_vec();
+        for (dropped, formats) in [(&spans[..], vec![1, 2]), (&spans[..3], vec![1, 1, 1])] {
+            let values = encode(7, dropped);
+            assert_eq!(values.iter().map(|value| value[0]).collect::<Vec<u8>>(), formats);
+            let read: Vec<Span> =
+                values.iter().flat_map(|value| Record::read(value).unwrap().spans()).collect();
+            assert_eq!(read, dropped);
+        }
+    }
 }

@@ -8,6 +8,7 @@ mod deferred;
 mod postponed;
 mod read_committed;
 mod row_identity;
+mod span_scan;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,6 +24,7 @@ use txn::{GetOptions, LeasedKey, OwnWrites, Savepoint, ScanOptions, ScanStream, 
 
 use self::postponed::Postponed;
 pub use self::postponed::{CheckOrigin, CheckScope, Constraint, SuspendedScope, TrySize};
+pub use self::span_scan::SpanScan;
 use crate::error::{from_txn, lock_timeout};
 use crate::hot_rows::ReadKeys;
 use crate::table_usage::TableUsage;

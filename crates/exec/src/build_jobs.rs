@@ -140,7 +140,8 @@ impl BuildWorker {
         }
         let mut tx = self.begin(job).await?;
         if discards {
-            tx.discarded.extend(details.steps.iter().flat_map(|step| step.targets.iter().cloned()));
+            let targets = details.steps.iter().flat_map(|step| &step.targets);
+            tx.discarded.extend(targets.flat_map(catalog::TableSpans::within));
         }
         reservation.into_iter().try_for_each(|(id, _)| tx.remove(id))?;
         self.commit(tx).await?;

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use base::Span;
 use catalog::{SessionCatalog, encoding, keys};
 use datum::Result;
 use exec_state::{Node, sequence, temporary};
@@ -24,15 +23,15 @@ pub fn leftovers(node: &Node) -> BoxFuture<'_, Result<Vec<String>>> {
     Box::pin(async move {
         let (mut txn, snapshot) = node.read_now().await?;
         let notes = txn.scan_now(keys::all_garbage()).await?;
-        let rows = txn.scan_now(Span::prefix(keys::first_row())).await?;
+        let rows = txn.scan_now(keys::all_rows()).await?;
         let mut known = Vec::new();
         for (_, note) in &notes {
-            known.push(exec_state::dropped_data::read(note)?.1);
+            known.extend(exec_state::dropped_data::Record::read(note)?.spans());
         }
         for database in snapshot.databases() {
             known.push(keys::storage_span(snapshot.large_object_storage(database.id)));
             for table in snapshot.tables(database.id) {
-                known.extend(table.indexes.iter().map(|index| keys::index_span(table.storage_id, index.id)));
+                known.extend(table.indexes.iter().flat_map(|index| table.index_spans(index.id).iter()));
             }
         }
         let stray = rows.iter().find(|(key, _)| !known.iter().any(|span| span.contains(key.as_bytes())));

@@ -246,9 +246,12 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-/// Earlier releases have stored the options of row TTL without effect. They are left out, or a dump would activate them.
+/// Earlier releases have stored the options of row TTL and of shards without effect. They are left out, or a dump would
+/// activate them.
 fn table_options(table: &TableDescriptor) -> Vec<(String, String)> {
-    let stored = table.options.iter().filter(|(name, _)| !catalog::is_ttl_option(name)).cloned();
+    let is_inert = |name: &str| catalog::is_ttl_option(name) || catalog::is_sharding_option(name);
+    let stored = table.options.iter().filter(|(name, _)| !is_inert(name)).cloned();
+    let stored = stored.chain(table.sharding_options());
     stored.chain(table.ttl.shown().map(|(name, value)| (name.to_owned(), value.to_owned()))).collect()
 }
 

@@ -11,15 +11,27 @@ pub const COLOCATION_GROUP: &str = "colocation_group";
 /// The option that takes the group from another table. It is not stored.
 pub const COLOCATE_WITH: &str = "colocate_with";
 
+/// Whether it is one of these options.
+pub fn is_sharding_option(name: &str) -> bool {
+    [DISTRIBUTION_COLUMN, SHARD_COUNT, COLOCATION_GROUP, COLOCATE_WITH].contains(&name)
+}
+
 /// How a table's rows are spread over shards. It changes only together with the table's storage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sharding {
-    /// The distribution column, which is part of the primary key.
+    /// The distribution column, which is a key of the primary index.
     pub column: ColumnId,
     /// Tells apart the groups of a database that have the same number of shards. The default group has 0.
     pub group: u16,
     /// From 1 to [`datum::Shards::MAX`].
     pub shard_count: u16,
+}
+
+impl Sharding {
+    /// The greatest number that a user can give a group.
+    pub const GROUP_MAX: u16 = 32_767;
+    /// The group of the tables that a test has sharded without their options.
+    pub const FORCED_GROUP: u16 = u16::MAX;
 }
 
 /// The tables that share their shards. A group has no descriptor: these fields are its identity, in the order of keys.
@@ -34,6 +46,11 @@ pub struct ShardGroup {
 }
 
 impl TableDescriptor {
+    /// Its sharding, if its options ask for that.
+    pub fn chosen_sharding(&self) -> Option<Sharding> {
+        self.sharding.filter(|sharding| sharding.group != Sharding::FORCED_GROUP)
+    }
+
     /// Its group, if it has a distribution column.
     pub fn shard_group(&self) -> Option<ShardGroup> {
         let Sharding { group, shard_count, .. } = self.sharding?;
@@ -51,7 +68,7 @@ impl TableDescriptor {
 
     /// The options that give a new table the same sharding, as `pg_class.reloptions` shows them.
     pub fn sharding_options(&self) -> Vec<(String, String)> {
-        let Some(sharding) = self.sharding else { return Vec::new() };
+        let Some(sharding) = self.chosen_sharding() else { return Vec::new() };
         let column = self.columns.iter().find(|column| column.id == sharding.column);
         let options = [
             (DISTRIBUTION_COLUMN, column.map(|column| column.name.clone())),

@@ -6,9 +6,7 @@
 use std::sync::Arc;
 
 use base::{Key, Span};
-use catalog::{
-    ColumnId, DescriptorId, IndexDescriptor, IndexState, TableDescriptor, TableLayout, keys, layout,
-};
+use catalog::{ColumnId, DescriptorId, IndexDescriptor, IndexState, TableDescriptor, TableLayout, layout};
 use datum::cast::CastContext;
 use datum::collation::Collation;
 use datum::error::sqlstate;
@@ -253,8 +251,11 @@ impl Search<'_> {
         // An action changes the rows. A check only waits for a transaction that is deleting them.
         let lock = if max == usize::MAX { RowLock::Update } else { RowLock::KeyShare };
         let lock = lock_options(lock, LockWaitPolicy::Block, cx);
-        for span in &self.spans {
+        for (at, span) in self.spans.iter().enumerate() {
             let options = scan_options(layout, &self.program, max, cx);
+            if !cx.txn.is_relaxed() {
+                cx.txn.read_spans_ahead(&self.spans, at, &options).await;
+            }
             let mut stream = cx.txn.scan(span.clone(), options);
             while let Some(page) = cx.txn.next_checked_page(&mut stream).await? {
                 let ScanRows::Program(batch) = page else {
@@ -324,14 +325,17 @@ fn search(
     }
     let rows = layout.row_layout(index.unwrap_or(&table.indexes[0]).id)?;
     let spans = match index {
-        None => vec![keys::index_span(table.storage_id, table.indexes[0].id)],
+        None => unindexed_spans(layout, wanted)?,
         Some(index) => {
             let ordered: Vec<&ColumnValue> = layout::key_columns(index).iter().map_while(of).collect();
             if has_padded {
                 exec_state::bounds::spans(rows, &[padded_bounds(&ordered, rows)], None, &cx.eval())?
             } else {
                 let values: Vec<Datum> = ordered.iter().map(|column| column.value.clone()).collect();
-                vec![Span::prefix(Key::from(rows.encode_key_prefix(&values)?))]
+                rows.key_prefixes(&values)?
+                    .into_iter()
+                    .map(|prefix| Span::prefix(Key::from(prefix)))
+                    .collect()
             }
         }
     };
@@ -339,6 +343,19 @@ fn search(
     let filter = (!tests.is_empty()).then_some(Expr::And(tests));
     let counted = index.map_or(ScanTarget::Table(table.id), |index| ScanTarget::index(table, index));
     Ok((spans, Program { layout: rows.clone(), filter, output: Output::Rows(output) }, counted))
+}
+
+/// All rows of the table, or those of one shard if the distribution column is among the values.
+fn unindexed_spans(layout: &TableLayout, wanted: &[ColumnValue]) -> Result<Vec<Span>> {
+    let (table, rows) = (&layout.table, &layout.primary);
+    let fixed = wanted.iter().find(|column| {
+        table.sharding.is_some_and(|sharding| sharding.column == column.id)
+            && column.equality == table.equality(column.id)
+            && !column.is_padded
+    });
+    let Some((shards, fixed)) = rows.shards.zip(fixed) else { return Ok(rows.spans()) };
+    let shard = shards.of(&fixed.value, &rows.key[shards.column as usize])?;
+    Ok(vec![Span::prefix(Key::from(rows.prefix_in(shard)))])
 }
 
 /// The part of an index with these values of its first columns, up to the first one that may be padded.

@@ -3,7 +3,7 @@
 //! Only rows that pass the filter are locked, a batch at a time. Locks are in the leaseholder's memory, so a statement
 //! that has taken [`STATEMENT_LOCKS_MAX`] of them locks its table instead.
 
-use base::{Key, Span};
+use base::Key;
 use datum::{Batch, Result};
 use exec_state::pushdown;
 use sql::plan::{self, LockWaitPolicy, RowLock};
@@ -55,12 +55,13 @@ impl<'p> TargetScan<'p> {
             return Ok(Locker::Nobody);
         }
         let table = &self.plan.table;
-        let rows = Span::prefix(Key::from(&cx.layout(table)?.primary.prefix[..]));
+        let layout = cx.layout(table)?;
+        let has_writes = || layout.primary.spans().iter().any(|span| cx.txn.has_writes_in(span));
         let is_sent =
             |filter| pushdown::fold(filter, &cx.eval()).is_ok_and(|it| pushdown::can_send(&it, cx.node));
         let filters_there = catalog::layout::is_primary_index(table, self.plan.index)
             && self.plan.search.is_none()
-            && self.plan.filter.as_ref().is_none_or(|filter| is_sent(filter) && !cx.txn.has_writes_in(&rows));
+            && self.plan.filter.as_ref().is_none_or(|filter| is_sent(filter) && !has_writes());
         Ok(if filters_there { Locker::Leaseholder } else { Locker::Gateway })
     }
 

@@ -72,7 +72,7 @@ impl RowWriter {
         let layout = cx.layout(table)?;
         let not_null = (0..table.columns.len()).filter(|i| !table.columns[*i].nullable).collect();
         let hidden_key = match layout.key_ordinals.as_slice() {
-            [one] if table.columns[*one].hidden => Some(*one),
+            [.., last] if table.columns[*last].hidden => Some(*last),
             _ => None,
         };
         let (greatest, is_allowed) = (Mutex::new(None), Default::default());
@@ -379,6 +379,7 @@ impl RowWriter {
                 let (old_key, new_key) = (self.layout.row_key(old)?, self.layout.row_key(new)?);
                 if old_key != new_key {
                     cx.txn.note_moved(&old_key)?;
+                    cx.txn.note_relocated(&old_key, &new_key)?;
                     deletes.push(old_key);
                     checks.push((new_key.clone(), i, None));
                 }

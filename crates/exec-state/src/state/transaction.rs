@@ -338,8 +338,7 @@ impl Tx {
         node: &Arc<Node>,
     ) -> std::result::Result<Option<Timestamp>, (Error, Option<txn::Error>)> {
         let mut published = None;
-        for span in &self.discarded {
-            let (key, value) = crate::dropped_data::note(node, span);
+        for (key, value) in crate::dropped_data::notes(node, &self.discarded) {
             self.txn.put(key, value).map_err(|error| (error, None))?;
         }
         let mut has_schedules = false;

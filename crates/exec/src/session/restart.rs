@@ -104,7 +104,7 @@ struct Start {
 impl Start {
     fn note(running: &Running, cx: &mut Cx<'_>) -> Start {
         let shared = &cx.state.session.shared;
-        let may_call = cx.state.session.catalog.snapshot.has_routines();
+        let may_call = running.may_call(&cx.state.session.catalog.snapshot);
         let changes = (may_call || running.writes()).then(|| shared.counters.savepoint());
         let (notices, slot_calls) = (shared.notices.lock().len(), slot_calls(cx));
         let may_rewind = !cx.state.calls.is_nested() && cx.state.session.recorded.bytes() == 0;

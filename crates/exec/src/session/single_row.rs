@@ -94,7 +94,8 @@ impl Session {
                     .table_by_id(id)
                     .is_some_and(|table| table.columns.iter().any(|c| c.ty.has_domains()))
         };
-        if catalog.has_routines() && query.depends_on.iter().any(|(id, _)| may_call(*id)) {
+        if catalog.may_call_routine(&query.depends_on) && query.depends_on.iter().any(|(id, _)| may_call(*id))
+        {
             return Ok(None);
         }
         bound.check_privileges()?;

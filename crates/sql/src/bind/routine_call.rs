@@ -206,10 +206,18 @@ impl Binder<'_> {
 
     fn choose_routine(&mut self, call: &FunctionCall, kind: RoutineKind, pos: Pos) -> Result<Option<Callee>> {
         let stored = stored_routine_id(call).filter(|_| self.stored_text || self.path.is_some());
-        let routines = match stored {
+        let mut routines: Vec<Arc<RoutineDescriptor>> = match stored {
             Some(id) => self.catalog.routine_by_id(id).into_iter().collect(),
             None => self.routines_named(&call.name)?,
         };
+        if routines.is_empty()
+            && let Some((name, schema)) = call.name.split_last()
+            && schema.last().is_none_or(|schema| schema.text == "pg_catalog")
+            && let Some(built_in) = catalog::builtin_routines::named(&name.text)
+        {
+            self.note_built_in(built_in.id.0, &built_in.name);
+            routines.push(built_in.clone());
+        }
         if routines.is_empty() && kind == RoutineKind::Function {
             return Ok(None);
         }

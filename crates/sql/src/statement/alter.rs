@@ -142,6 +142,8 @@ pub enum AlterAction {
     Name(NameChange),
     /// SET (…) and RESET (…) of the options that have an effect.
     SetOptions(Vec<(String, Option<String>)>),
+    /// The same for the options of a distribution column, which rewrite the table.
+    SetSharding(Vec<(String, Option<String>)>),
     /// ENABLE or DISABLE ROW LEVEL SECURITY.
     RowSecurity(bool),
     /// \[NO\] FORCE ROW LEVEL SECURITY.

@@ -46,6 +46,8 @@ pub struct Origin {
 }
 
 /// Work on all rows of one table. Two equal steps have the same result.
+///
+/// Each span is the [hull](catalog::TableSpans::hull) of one index.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub struct Step {
     /// The table as the statement had it then, without its version.

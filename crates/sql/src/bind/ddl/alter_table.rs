@@ -123,9 +123,21 @@ impl Binder<'_> {
         let mut actions: Vec<&Alter> = actions.iter().collect();
         actions.sort_by_key(|action| pass(action));
         self.order_retyping(&table, &known, &mut actions)?;
+        let mut sharding = Vec::new();
         for action in actions {
+            if let Alter::SetOptions(options) = action {
+                let before = sharding.len();
+                sharding
+                    .extend(options.iter().filter(|(name, _)| catalog::is_sharding_option(name)).cloned());
+                if sharding.len() - before == options.len() {
+                    continue;
+                }
+            }
             let bound = self.alter_action(&table, action, &mut known, &mut state)?;
             out.push(bound);
+        }
+        if !sharding.is_empty() {
+            out.push(crate::statement::AlterAction::SetSharding(sharding));
         }
         Ok(Statement::AlterTable(Box::new(AlterTable { table, actions: out, only })))
     }
