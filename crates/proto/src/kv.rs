@@ -12,7 +12,7 @@ use sql_eval::{Program, RowUpdate};
 
 use crate::batch::{BatchRequest, BatchResponse};
 use crate::deferred::DeferredCommitRequest;
-use crate::export::{ExportRequest, ExportResponse};
+use crate::export::{ExportRequest, ExportResponse, ShardFilter};
 use crate::guard::Guard;
 use crate::locks::{AnnounceRequest, LockOptions, UnlockNumbersRequest};
 use crate::merge::MergeRequest;
@@ -69,6 +69,8 @@ pub enum Request {
     DeferredCommit(Box<DeferredCommitRequest>),
     /// Many small reads in one range. Since cluster version 6.
     Batch(BatchRequest),
+    /// An export of some indexes in the shards of one group. Since cluster version 7.
+    ExportShards(ExportRequest, ShardFilter),
 }
 
 /// Options of a read.
@@ -541,6 +543,7 @@ impl Request {
                 | Request::Scan(_)
                 | Request::Validate(_)
                 | Request::Export(_)
+                | Request::ExportShards(..)
                 | Request::Batch(_)
         )
     }
@@ -610,7 +613,7 @@ impl Request {
             Request::Merge(r) => Some(r.route_key()),
             Request::UnlockNumbers(r) => r.keys.first(),
             Request::Announce(r) => Some(&r.key),
-            Request::Export(r) => Some(&r.from.key),
+            Request::Export(r) | Request::ExportShards(r, _) => Some(&r.from.key),
             Request::Batch(r) => r.first_key(),
         }
     }

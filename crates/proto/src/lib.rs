@@ -19,7 +19,7 @@ pub mod wire;
 pub use batch::{BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, row_keys};
 pub use deferred::{CommitRecord, DeferredCommitRequest, DeferredUpdate};
 pub use error::KvError;
-pub use export::{ExportPosition, ExportRequest, ExportResponse, ExportedVersion};
+pub use export::{ExportPosition, ExportRequest, ExportResponse, ExportedVersion, ShardFilter};
 pub use forward::{ForwardOutcome, ForwardedCommit};
 pub use guard::{Guard, GuardKind};
 pub use kv::*;

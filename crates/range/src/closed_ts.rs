@@ -83,7 +83,12 @@ pub async fn read_closed(
         Request::Export(request) => {
             let request = export::within(request, &served_span)?;
             thresholds.check_gc(|| request.span(), request.after)?;
-            export::answer(reader, None, request, settings, range).await
+            export::answer(reader, None, request, None, settings, range).await
+        }
+        Request::ExportShards(request, filter) => {
+            let request = export::within(request, &served_span)?;
+            thresholds.check_gc(|| request.span(), request.after)?;
+            export::answer(reader, None, request, Some(&filter), settings, range).await
         }
         _ => Err(KvError::NotLeader { range, hint: None }),
     }

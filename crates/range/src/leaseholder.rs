@@ -227,7 +227,10 @@ impl Leaseholder {
             Request::Split(request) => Box::pin(commands::split::execute(core, request)),
             Request::ReadLease(request) => Box::pin(commands::read_lease::execute(core, request)),
             Request::Merge(request) => Box::pin(commands::merge::execute(core, request)),
-            Request::Export(request) => Box::pin(commands::export::execute(core, request)),
+            Request::Export(request) => Box::pin(commands::export::execute(core, request, None)),
+            Request::ExportShards(request, filter) => {
+                Box::pin(commands::export::execute(core, request, Some(filter)))
+            }
         }
     }
 

@@ -81,6 +81,7 @@ impl Need {
             | Request::QueryRecord(_)
             | Request::LockFree(_)
             | Request::Export(_)
+            | Request::ExportShards(..)
             | Request::Recover(_)
             | Request::ReadLease(_) => Need::Nothing,
             Request::Merge(MergeRequest::Freeze(_)) => Need::Much,

@@ -567,8 +567,9 @@ impl Store {
         if let Some(answer) = replica.read_closed(&request).await {
             return answer;
         }
-        if let Request::Export(request) = request {
-            return Box::pin(replica.export(gateway, request)).await;
+        if let Request::Export(export) | Request::ExportShards(export, _) = &request {
+            let upto = export.upto;
+            return Box::pin(replica.export(gateway, request, upto)).await;
         }
         let admitted = self.0.disk_admission.admit(&request)?;
         tokio::select! {

@@ -142,6 +142,7 @@ impl Router {
             | Request::ReadLease(_)
             | Request::Announce(_)
             | Request::Export(_)
+            | Request::ExportShards(..)
             | Request::Batch(_)
             | Request::Merge(_)) => self.whole(whole).await,
         }

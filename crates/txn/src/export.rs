@@ -15,7 +15,9 @@ use std::time::Duration;
 use base::version::{Inactive, Version};
 use base::{Key, Span, Timestamp, TxnId};
 use datum::error::sqlstate;
-use proto::{BoxFuture, ExportPosition, ExportRequest, ExportedVersion, KvError, Request, Response};
+use proto::{
+    BoxFuture, ExportPosition, ExportRequest, ExportedVersion, KvError, Request, Response, ShardFilter,
+};
 
 use crate::coordinator::Coordinator;
 use crate::error::Error;
@@ -48,6 +50,7 @@ pub struct ExportStream {
     coordinator: Arc<Coordinator>,
     /// Its span is what lies behind the parts.
     options: ExportOptions,
+    filter: Option<ShardFilter>,
     /// In key order, without gaps.
     parts: VecDeque<Part>,
 }
@@ -65,11 +68,16 @@ impl Coordinator {
     /// All committed versions and tombstones in `(after, upto]`. It sends nothing before the first page is asked for.
     pub fn export(self: &Arc<Self>, mut options: ExportOptions) -> ExportStream {
         options.span.end = options.span.end.min(Key::MAX);
-        ExportStream { coordinator: self.clone(), options, parts: VecDeque::new() }
+        ExportStream { coordinator: self.clone(), options, filter: None, parts: VecDeque::new() }
     }
 }
 
 impl ExportStream {
+    /// Leaves out the keys that a filter does not choose. With a filter, the span must lie in one group of shards.
+    pub fn only(self, filter: Option<ShardFilter>) -> ExportStream {
+        ExportStream { filter, ..self }
+    }
+
     /// The next versions: keys ascend, and the versions of a key descend. A page has about [`crate::Settings::page_bytes`],
     /// and may be empty. `None` at the end.
     ///
@@ -150,7 +158,7 @@ impl ExportStream {
             let bytes_max = if position == 0 { page_bytes } else { page_bytes / AHEAD_SHARE };
             if part.bytes < bytes_max && !part.rest.is_done() {
                 part.rest.bytes_max = bytes_max - part.bytes;
-                asking.push(part.ask(&self.coordinator));
+                asking.push(part.ask(&self.coordinator, self.filter.as_ref()));
             }
         }
         futures::future::try_join_all(asking).await.map(drop)
@@ -176,10 +184,14 @@ impl ExportStream {
 
 impl Part {
     /// Adds the next page of the range.
-    async fn ask(&mut self, coordinator: &Coordinator) -> Result<(), Error> {
+    async fn ask(&mut self, coordinator: &Coordinator, filter: Option<&ShardFilter>) -> Result<(), Error> {
         let mut tries = Tries::start();
         loop {
-            match coordinator.send(Request::Export(self.rest.clone())).await {
+            let request = match filter {
+                Some(filter) => Request::ExportShards(self.rest.clone(), filter.clone()),
+                None => Request::Export(self.rest.clone()),
+            };
+            match coordinator.send(request).await {
                 Ok(Response::Export(page)) => {
                     self.bytes += page.versions.iter().map(ExportedVersion::bytes).sum::<u64>();
                     self.versions.extend(page.versions);

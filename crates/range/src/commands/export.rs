@@ -2,9 +2,11 @@
 //!
 //! A page reads one snapshot, in steps (A1). A step takes the *shortcut* if the changed keys are known back to `after`: it
 //! looks only at these, and at the keys with intents. Otherwise it scans.
+//!
+//! With a [`ShardFilter`], the shortcut drops the keys of other indexes, and the scan seeks past them.
 
-use base::{RangeId, Timestamp, TxnId};
-use proto::{ExportPosition, ExportRequest, ExportResponse, KvError, Response};
+use base::{RangeId, Span, Timestamp, TxnId};
+use proto::{ExportPosition, ExportRequest, ExportResponse, KvError, Response, ShardFilter};
 use storage::mvcc::ExportStep;
 use storage::{ReadError, Reader};
 
@@ -17,13 +19,20 @@ use crate::served_span::ServedSpan;
 use crate::serving_checker;
 use crate::settings::Settings;
 
+/// A seek to the next index of a shard counts as so many keys of a step.
+const SEEK_KEYS: usize = 8;
+
 base::threshold! {
     /// A page of an export ends after this many steps even if it is empty. So its answer comes soon, and its snapshot
     /// is short-lived.
     STEPS_MAX: usize = 32, Count "range.export_page_steps", drawn 1..=4;
 }
 
-pub(crate) async fn execute(core: &Core, request: ExportRequest) -> Result<Response, KvError> {
+pub(crate) async fn execute(
+    core: &Core,
+    request: ExportRequest,
+    filter: Option<ShardFilter>,
+) -> Result<Response, KvError> {
     core.chain.check()?;
     let request = within(request, &core.served_span.read())?;
     let span = request.span();
@@ -36,7 +45,7 @@ pub(crate) async fn execute(core: &Core, request: ExportRequest) -> Result<Respo
     };
     let reader = core.reader(core.read_view(&spec).await?);
     core.changed_keys.want(request.after, core.physical_now());
-    answer(reader, Some(&core.changed_keys), request, &core.settings, core.id).await
+    answer(reader, Some(&core.changed_keys), request, filter.as_ref(), &core.settings, core.id).await
 }
 
 /// The part of the request that lies in the range.
@@ -56,6 +65,7 @@ pub(crate) async fn answer(
     mut reader: Reader,
     changed_keys: Option<&ChangedKeys>,
     mut rest: ExportRequest,
+    filter: Option<&ShardFilter>,
     settings: &Settings,
     range: RangeId,
 ) -> Result<Response, KvError> {
@@ -80,7 +90,7 @@ pub(crate) async fn answer(
         let is_bulk =
             steps > 0 || listed.as_ref().is_none_or(|list| list.keys.len() >= admission.bulk_keys());
         let permit = if is_bulk { Some(admission.turn().await) } else { None };
-        let stepped = step(&promises.pass(reader.fork(), rest.upto), &rest, listed, keys_max);
+        let stepped = step(&promises.pass(reader.fork(), rest.upto), &rest, filter, listed, keys_max);
         drop(permit);
         match stepped {
             Ok(ExportStep { page, bytes, examined }) => {
@@ -137,25 +147,67 @@ fn candidates(
 fn step(
     reader: &Reader,
     rest: &ExportRequest,
+    filter: Option<&ShardFilter>,
     listed: Option<KeyList>,
     keys_max: usize,
 ) -> Result<ExportStep, ReadError> {
-    let Some(KeyList { keys, end }) = listed else { return reader.export_span(rest, keys_max) };
+    let Some(KeyList { mut keys, end }) = listed else { return scan(reader, rest, filter, keys_max) };
+    if let Some(filter) = filter {
+        keys.retain(|key| filter.contains(key));
+    }
     let found = reader.export_keys(&ExportRequest { end, ..rest.clone() }, &keys, keys_max)?;
     if serving_checker::is_watching() {
-        compare_with_scan(reader, rest, &found.page);
+        compare_with_scan(reader, rest, filter, &found.page);
     }
     Ok(found)
 }
 
+/// A step that looks at each wanted key.
+fn scan(
+    reader: &Reader,
+    rest: &ExportRequest,
+    filter: Option<&ShardFilter>,
+    keys_max: usize,
+) -> Result<ExportStep, ReadError> {
+    let Some(filter) = filter else { return reader.export_span(rest, keys_max) };
+    let page = ExportResponse { versions: Vec::new(), next: rest.from.clone() };
+    let mut all = ExportStep { page, bytes: 0, examined: 0 };
+    let mut keys_left = keys_max;
+    while let Some(span) = filter.first_in(&Span::new(all.page.next.key.clone(), rest.end.clone())) {
+        // The last page may have ended between two versions of this key.
+        let from = if span.start == rest.from.key {
+            rest.from.clone()
+        } else {
+            ExportPosition::start_of(span.start)
+        };
+        let part = ExportRequest { from, end: span.end, bytes_max: rest.bytes_max - all.bytes, ..*rest };
+        let ExportStep { page, bytes, examined } = reader.export_span(&part, keys_left)?;
+        keys_left = keys_left.saturating_sub(SEEK_KEYS + page.versions.len().max(examined as usize));
+        all.page.versions.extend(page.versions);
+        all.page.next = page.next;
+        all.bytes += bytes;
+        all.examined += examined;
+        if all.page.next.key < part.end || keys_left == 0 || all.bytes >= rest.bytes_max {
+            return Ok(all);
+        }
+    }
+    all.page.next = ExportPosition::start_of(rest.end.clone());
+    Ok(all)
+}
+
 /// B4, for the keys that this step of the shortcut has completed.
-fn compare_with_scan(reader: &Reader, rest: &ExportRequest, page: &ExportResponse) {
+fn compare_with_scan(
+    reader: &Reader,
+    rest: &ExportRequest,
+    filter: Option<&ShardFilter>,
+    page: &ExportResponse,
+) {
     let whole = ExportRequest { end: page.next.key.clone(), bytes_max: u64::MAX, ..rest.clone() };
     let listed = &page.versions[..page.versions.partition_point(|version| version.key < whole.end)];
     if !listed.is_empty() {
         base::sometimes!("the shortcut of an export was compared with its scan");
     }
-    match reader.export_span(&whole, usize::MAX).map(|step| step.page.versions) {
+    match scan(reader, &whole, filter, usize::MAX).map(|step| step.page.versions) {
         // The simulator's disks fail.
         Err(ReadError::Engine(_)) => {}
         scanned => base::invariant!(

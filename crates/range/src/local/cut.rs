@@ -19,7 +19,9 @@ pub(super) async fn send(kv: &LocalKv, request: Request) -> Result<Response, KvE
             Request::Scan(scan) => send_scan(kv, scan).await,
             Request::Validate(validate) => send_validate(kv, validate).await,
             Request::Lock(lock) => send_lock(kv, lock).await,
-            Request::Export(export) => kv.send_one(&export.from.key, request.clone()).await,
+            Request::Export(export) | Request::ExportShards(export, _) => {
+                kv.send_one(&export.from.key, request.clone()).await
+            }
             _ => return Err(KvError::Corrupt("this request cannot be split".into())),
         };
         if !matches!(answer, Err(KvError::RangeChanged { .. })) {

@@ -1,7 +1,7 @@
 //! Exports at a replica. They ask all ranges every few seconds, so they must not count as activity.
 
-use base::NodeId;
-use proto::{ExportRequest, KvError, Request, Response};
+use base::{NodeId, Timestamp};
+use proto::{KvError, Request, Response};
 
 use super::Replica;
 
@@ -10,8 +10,12 @@ impl Replica {
     ///
     /// Only the leaseholder knows the changed keys, and only under its lease: another leader could write without noting
     /// them. A read at a closed timestamp has to scan, so it serves only while there is no leaseholder.
-    pub(crate) async fn export(&self, gateway: NodeId, request: ExportRequest) -> Result<Response, KvError> {
-        let (upto, request) = (request.upto, Request::Export(request));
+    pub(crate) async fn export(
+        &self,
+        gateway: NodeId,
+        request: Request,
+        upto: Timestamp,
+    ) -> Result<Response, KvError> {
         let answer = self.send_quietly(gateway, request.clone()).await;
         let is_unserved = match answer {
             Err(KvError::Unavailable { .. }) => true,

@@ -78,7 +78,7 @@ pub(super) fn name(request: &Request) -> &'static str {
         Request::Resolve(_) | Request::ResolveAll(_) => "Resolve",
         Request::ClearSpan(_) => "ClearSpan",
         Request::LockFree(_) => "LockFree",
-        Request::Export(_) => "Export",
+        Request::Export(_) | Request::ExportShards(..) => "Export",
         Request::Gc(_) => "Gc",
         Request::Split(_) => "Split",
         Request::ReadLease(_) => "ReadLease",
