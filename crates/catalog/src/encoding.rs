@@ -169,7 +169,9 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
             )
         }
         restore::DATABASE_KIND => Descriptor::Database(r.restored_database()?.into()),
-        restore::RESERVATION_KIND => Descriptor::Reservation(r.reservation()?.into()),
+        kind @ (restore::RESERVATION_KIND | restore::SHARDED_RESERVATION_KIND) => {
+            Descriptor::Reservation(r.reservation(kind)?.into())
+        }
         publication::PUBLICATION_KIND => Descriptor::Publication(r.publication()?.into()),
         collation::COLLATION_KIND => Descriptor::Collation(r.collation_descriptor()?.into()),
         kind @ (2 | 8) => Descriptor::Schema(

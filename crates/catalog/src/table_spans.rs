@@ -132,6 +132,13 @@ impl Place {
         Some((Place::Shard(group, u16::from_be_bytes(*shard)), rest))
     }
 
+    /// The span of the shard in which a key lies.
+    pub fn shard_around(key: &Key) -> Option<Span> {
+        Place::of(key.as_bytes())
+            .filter(|(place, _)| *place != Place::Unsharded)
+            .map(|(place, _)| place.span())
+    }
+
     /// All its keys. A shard ends exactly where the next one begins.
     pub fn span(self) -> Span {
         let start = Key::from(self.bytes());
@@ -166,6 +173,14 @@ impl Place {
 }
 
 impl ShardGroup {
+    /// The group in whose shards a key lies.
+    pub fn of_key(key: &Key) -> Option<ShardGroup> {
+        match Place::of(key.as_bytes())?.0 {
+            Place::Shard(group, _) => Some(group),
+            Place::Unsharded => None,
+        }
+    }
+
     /// Its shards, in the order of their keys.
     pub fn places(self) -> impl Iterator<Item = Place> {
         (0..self.shard_count).map(move |shard| Place::Shard(self, shard))

@@ -61,7 +61,7 @@ pub struct Contents {
     pub missing: Vec<Error>,
 }
 
-/// A span of keys in a backup.
+/// A span of keys in a backup. An index has one, or one in each shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
     /// The keys.
@@ -172,10 +172,10 @@ impl Scope {
                 Some(Descriptor::Table(table))
                     if with_data.contains(id) && table.kind == RelationKind::Table =>
                 {
-                    parts.extend(table.indexes.iter().enumerate().map(|(at, index)| Part {
-                        span: keys::index_span(table.storage_id, index.id),
-                        kind: if at == 0 { PartKind::Rows(*id) } else { PartKind::IndexEntries },
-                    }));
+                    for (at, index) in table.indexes.iter().enumerate() {
+                        let kind = if at == 0 { PartKind::Rows(*id) } else { PartKind::IndexEntries };
+                        parts.extend(table.index_spans(index.id).iter().map(|span| Part { span, kind }));
+                    }
                     let [_, background] = keys::background_statistics(*id);
                     system.extend([keys::statistics(*id), background]);
                 }

@@ -1,6 +1,6 @@
 //! [`Reservation`]: storage that a restore fills, and that no table names yet.
 
-use super::{DescriptorId, IndexId};
+use super::{DescriptorId, IndexId, ShardGroup};
 use crate::zone::ZoneConfig;
 
 /// Storage that a restore fills. It exists from the beginning of the restore until its publication or its end, so
@@ -20,6 +20,8 @@ pub struct ReservedZone {
     pub storage: u32,
     /// An index, or `None` for the whole storage.
     pub index: Option<IndexId>,
+    /// If set, the storage lies in these shards. They have this zone until a table is published there.
+    pub group: Option<ShardGroup>,
     /// The settings that it does not inherit from the default zone.
     pub config: ZoneConfig,
 }

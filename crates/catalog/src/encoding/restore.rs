@@ -4,11 +4,13 @@ use datum::Result;
 
 use super::reader::Reader;
 use super::writer::Writer;
-use crate::descriptor::{DatabaseDescriptor, Reservation, ReservedZone};
+use crate::descriptor::{DatabaseDescriptor, Reservation, ReservedZone, ShardGroup};
 
 /// Kinds of descriptors.
 pub(super) const DATABASE_KIND: u8 = 42;
 pub(super) const RESERVATION_KIND: u8 = 43;
+/// A reservation with storage in shards. Since cluster version 7.
+pub(super) const SHARDED_RESERVATION_KIND: u8 = 45;
 
 impl Writer {
     pub fn restored_database(&mut self, d: &DatabaseDescriptor) {
@@ -21,12 +23,20 @@ impl Writer {
     }
 
     pub fn reservation(&mut self, d: &Reservation) {
-        self.byte(RESERVATION_KIND);
+        let has_groups = d.zones.iter().any(|zone| zone.group.is_some());
+        self.byte(if has_groups { SHARDED_RESERVATION_KIND } else { RESERVATION_KIND });
         self.id(d.id);
         self.list(&d.zones, |w, zone| {
             w.uint(u64::from(zone.storage));
             w.option(zone.index.as_ref(), |w, index| w.uint(u64::from(*index)));
             w.pairs(&zone.config.settings());
+            if has_groups {
+                w.option(zone.group.as_ref(), |w, group| {
+                    w.id(group.database);
+                    w.uint(u64::from(group.number));
+                    w.uint(u64::from(group.shard_count));
+                });
+            }
         });
     }
 }
@@ -44,14 +54,30 @@ impl Reader<'_> {
     }
 
     /// Reads a reservation, after its kind.
-    pub fn reservation(&mut self) -> Result<Reservation> {
+    pub fn reservation(&mut self, kind: u8) -> Result<Reservation> {
         let zone = |r: &mut Self| {
             Ok(ReservedZone {
                 storage: r.small()?,
                 index: r.option(Reader::small)?,
                 config: r.zone_config()?,
+                group: if kind == SHARDED_RESERVATION_KIND {
+                    r.option(Reader::reserved_group)?
+                } else {
+                    None
+                },
             })
         };
         Ok(Reservation { id: self.id()?, zones: self.list(zone)? })
+    }
+
+    fn reserved_group(&mut self) -> Result<ShardGroup> {
+        let short = |number: u32| {
+            u16::try_from(number).map_err(|_| crate::corrupt("a reservation has an invalid group"))
+        };
+        Ok(ShardGroup {
+            database: self.id()?,
+            number: short(self.small()?)?,
+            shard_count: short(self.small()?)?,
+        })
     }
 }

@@ -1,12 +1,13 @@
 //! [`ZoneMap`]: the zone of each key.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Key, Span};
 
-use super::{DEFAULT, SYSTEM, Zone};
-use crate::{Descriptor, DescriptorId, RelationKind, ReservedZone, Snapshot, keys};
+use super::{DEFAULT, SYSTEM, Zone, ZoneConfig};
+use crate::{Descriptor, DescriptorId, RelationKind, ReservedZone, ShardGroup, Snapshot, keys};
 
 /// The number of replicas of the system keys in a cluster with at least so many nodes.
 const SYSTEM_REPLICAS: usize = 5;
@@ -20,7 +21,7 @@ impl Snapshot {
     /// The zone of a database, a table, an index, [`DEFAULT`] or [`SYSTEM`], in a cluster of so many nodes. `flags` are
     /// the defaults of this node.
     pub fn zone(&self, of: DescriptorId, flags: &Zone, nodes: usize) -> Zone {
-        let config = self.zone_config(of).map(|(_, config)| config);
+        let config = self.own_zone_config(of);
         if of == DEFAULT {
             return flags.with(config);
         }
@@ -38,6 +39,21 @@ impl Snapshot {
         zone
     }
 
+    /// The settings that an object does not inherit. The tables of a group of shards share theirs.
+    pub fn own_zone_config(&self, of: DescriptorId) -> Option<&ZoneConfig> {
+        match self.table_by_id(of).and_then(|table| table.shard_group()) {
+            Some(group) => self.group_zone_config(group),
+            None => self.zone_config(of).map(|(_, config)| config),
+        }
+    }
+
+    /// The settings of a group. Each table has a copy, so that they outlast a DROP. A restored table may lack it.
+    pub fn group_zone_config(&self, group: ShardGroup) -> Option<&ZoneConfig> {
+        let is_member =
+            |of: DescriptorId| self.table_by_id(of).is_some_and(|table| table.shard_group() == Some(group));
+        self.zone_configs().find(|(of, _)| is_member(*of)).map(|(_, config)| config)
+    }
+
     /// The longest time for which a zone keeps old versions, if one sets it.
     pub fn longest_gc_ttl(&self) -> Option<Duration> {
         self.zone_configs().filter_map(|(_, config)| config.gc_ttl_seconds).max().map(Duration::from_secs)
@@ -51,9 +67,15 @@ impl ZoneMap {
         let mut starts = vec![(Key::MIN, zone(SYSTEM)), (keys::first_row(), zone(DEFAULT))];
         let has_own = catalog.zone_configs().any(|(of, _)| of != DEFAULT && of != SYSTEM);
         if has_own || catalog.reservations().any(|reservation| !reservation.zones.is_empty()) {
+            let mut reserved_groups: BTreeMap<ShardGroup, Zone> = BTreeMap::new();
+            let mut groups: BTreeMap<ShardGroup, Zone> = BTreeMap::new();
             for reservation in catalog.reservations() {
                 starts.push((keys::storage_span(reservation.id.0).start, zone(DEFAULT)));
-                for ReservedZone { storage, index, config } in &reservation.zones {
+                for ReservedZone { storage, index, group, config } in &reservation.zones {
+                    if let Some(group) = group {
+                        reserved_groups.insert(*group, zone(DEFAULT).with(Some(config)));
+                        continue;
+                    }
                     let span =
                         index.map_or(keys::storage_span(*storage), |id| keys::index_span(*storage, id));
                     starts.push((span.start, zone(DEFAULT).with(Some(config))));
@@ -68,18 +90,24 @@ impl ZoneMap {
                 if table.kind != RelationKind::Table {
                     continue;
                 }
-                // The zone of the first index begins with the table.
-                let mut indexes: Vec<_> = table.indexes.iter().collect();
+                let of_table = match table.shard_group() {
+                    Some(group) => groups.entry(group).or_insert_with(|| zone(table.id)).clone(),
+                    None => zone(table.id),
+                };
+                // The zone of the first index outside of shards begins with the table.
+                let mut indexes: Vec<_> =
+                    table.indexes.iter().filter(|index| table.shard_key(index).is_none()).collect();
                 indexes.sort_by_key(|index| index.id);
                 for (n, index) in indexes.into_iter().enumerate() {
-                    let span = match n {
-                        0 => keys::storage_span(table.storage_id),
-                        _ => keys::index_span(table.storage_id, index.id),
-                    };
+                    let spans = if n == 0 { table.spans() } else { table.index_spans(index.id) };
                     let own = catalog.zone_config(index.oid).map(|(_, config)| config);
-                    starts.push((span.start, zone(table.id).with(own)));
+                    starts.push((spans.start(), of_table.with(own)));
                 }
             }
+            reserved_groups.retain(|group, _| !groups.contains_key(group));
+            starts.extend(
+                groups.into_iter().chain(reserved_groups).map(|(group, zone)| (group.span().start, zone)),
+            );
         }
         // A historical read needs the catalog of its time.
         starts[0].1.gc_ttl = starts.iter().map(|(_, zone)| zone.gc_ttl).max().unwrap_or(flags.gc_ttl);
@@ -120,7 +148,6 @@ impl ZoneMap {
 mod tests {
     use super::*;
     use crate::testing::table;
-    use crate::zone::ZoneConfig;
     use crate::{IndexDescriptor, TableDescriptor};
 
     /// Tables 100 and 101 in database 7, and 102 in database 8. Each has two indexes, with the OIDs 10 × id + 1 and + 2.
@@ -171,7 +198,7 @@ mod tests {
     fn reserved_storage_has_the_zones_of_its_future_tables() {
         let mut catalog = catalog(&[]);
         let config = ZoneConfig { num_replicas: Some(5), ..ZoneConfig::default() };
-        let zones = vec![ReservedZone { storage: 51, index: None, config }];
+        let zones = vec![ReservedZone { storage: 51, index: None, group: None, config }];
         let reservation = crate::Reservation { id: DescriptorId(50), zones };
         catalog.put(reservation.id, Descriptor::Reservation(reservation.into()));
         let map = ZoneMap::new(&catalog, &Zone::default(), 3);
@@ -201,5 +228,33 @@ mod tests {
         assert_eq!([&table(100), &table(101), &index, &table(102)].map(hours), [4, 25, 25, 4]);
         assert_eq!(hours(&Span::new(table(100).start, table(102).end)), 25, "the longest of a range");
         assert_eq!(hours(&keys::descriptors()), 25, "the catalog is kept as long as any table");
+    }
+
+    #[test]
+    fn a_group_has_the_zone_of_its_tables_or_else_of_a_reservation() {
+        let mut catalog = catalog(&[(101, "num_replicas", "5")]);
+        for id in [100, 101].map(DescriptorId) {
+            let mut table = TableDescriptor::clone(catalog.table_by_id(id).unwrap());
+            table.sharding = Some(crate::Sharding { column: table.columns[0].id, group: 0, shard_count: 4 });
+            catalog.put(id, Descriptor::Table(table.into()));
+        }
+        let groups =
+            [4, 8].map(|shard_count| ShardGroup { database: DescriptorId(7), number: 0, shard_count });
+        let config = ZoneConfig { num_replicas: Some(7), ..ZoneConfig::default() };
+        let zones = groups.map(|group| ReservedZone {
+            storage: 51,
+            index: None,
+            group: Some(group),
+            config: config.clone(),
+        });
+        let reservation = crate::Reservation { id: DescriptorId(50), zones: zones.to_vec() };
+        let stored = crate::encoding::encode(&Descriptor::Reservation(reservation.into())).unwrap();
+        let zone = b"\x33\0\x01\x0cnum_replicas\x017\x01\x07\0".as_slice();
+        assert_eq!(stored, [b"\x01\x2d\x32\x02".as_slice(), zone, &[4], zone, &[8]].concat());
+        catalog.put(DescriptorId(50), crate::encoding::decode(&stored).unwrap());
+        let map = ZoneMap::new(&catalog, &Zone::default(), 3);
+        assert_eq!(groups.map(|group| map.at(&group.span()).num_replicas), [5, 7]);
+        assert_eq!(map.boundary_in(&groups[0].span()), None);
+        assert_eq!(catalog.zone(DescriptorId(100), &Zone::default(), 3).num_replicas, 5);
     }
 }

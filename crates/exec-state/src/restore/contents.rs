@@ -27,6 +27,7 @@ pub(super) fn write(
     let used: BTreeSet<u32> =
         draft.tables().map(|table| table.storage_id).chain(plan.large_object_storages()?).collect();
     tx.discarded.extend(plan.new_storages().filter(|it| !used.contains(it)).map(keys::storage_span));
+    tx.discarded.extend(plan.spans_in_shards(|storage| !used.contains(&storage)));
     let Draft { restored, referenced, removed, ids, .. } = draft;
     for id in removed.into_iter().chain([plan.reservation()]) {
         tx.remove(id)?;

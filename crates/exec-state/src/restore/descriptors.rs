@@ -411,6 +411,7 @@ impl Mapper<'_> {
             triggers,
             referenced_by,
             storage_id,
+            sharding,
             inheritance,
             materialized,
             comments,
@@ -456,6 +457,7 @@ impl Mapper<'_> {
             },
             referenced_by: self.own(referenced_by),
             storage_id,
+            sharding,
             inheritance: self.inheritance(inheritance, home),
             materialized: materialized.map(|Materialized { query, search_path, is_populated }| {
                 Materialized { query: ids.text(&query), search_path, is_populated }

@@ -17,7 +17,8 @@ use super::names::Names;
 use super::occupied::Occupied;
 use super::roles::{self, RoleMap};
 use super::{
-    Failure, Plan, Request, Restore, Restored, describe, foreign_keys, left_out, soundness, texts, warning,
+    Failure, Plan, Request, Restore, Restored, describe, foreign_keys, left_out, shards, soundness, texts,
+    warning,
 };
 
 pub(super) struct Draft {
@@ -84,6 +85,7 @@ impl Draft {
         if restore.is_cluster() {
             ids.restored.extend(&roles.known);
         }
+        shards::number_databases(plan, &wanted, &mut ids);
         let id_count = number(backup, &wanted, plan, &mut ids)?;
         let names =
             if is_tables { Names::choose(restore, &missing, &ids, &mut warnings)? } else { Names::default() };
@@ -95,6 +97,8 @@ impl Draft {
             }
         }
 
+        shards::check_groups(plan, &restored)?;
+        shards::settle_zones(restore, &mut restored, &mut warnings);
         roles::settle(restore, &roles, &wanted, &mut restored, &mut warnings);
         left_out::settle(restore, &ids, &mut restored, &mut warnings);
         let mut removed = occupied.settle(restore, &mut restored, &mut warnings);
@@ -131,17 +135,30 @@ impl Draft {
         Ok(Draft { restored, referenced, removed, emptied, catalog, ids, id_count, roles, warnings })
     }
 
-    /// The zones of the new storage. They are empty if the default zone covers all of it.
+    /// The zones of the new storage. Outside of shards there are none if the default zone covers all of it.
     pub fn zones(&self) -> Vec<ReservedZone> {
-        let config =
-            |of: DescriptorId| self.catalog.zone_config(of).map(|(_, it)| it.clone()).unwrap_or_default();
+        let config = |of: DescriptorId| self.catalog.own_zone_config(of).cloned().unwrap_or_default();
         let mut zones = Vec::new();
+        let mut groups = BTreeMap::new();
         for table in self.tables().filter(|table| table.kind == RelationKind::Table) {
             let own = config(table.id).or(&config(table.database)).or(&config(zone::DEFAULT));
-            let first = table.indexes.iter().map(|index| index.id).min();
-            zones.extend(table.indexes.iter().map(|index| ReservedZone {
+            if let Some(group) = table.row_spans().group {
+                groups.insert(
+                    group,
+                    ReservedZone {
+                        storage: table.storage_id,
+                        index: None,
+                        group: Some(group),
+                        config: own.clone(),
+                    },
+                );
+            }
+            let unsharded = || table.indexes.iter().filter(|index| table.shard_key(index).is_none());
+            let first = unsharded().map(|index| index.id).min();
+            zones.extend(unsharded().map(|index| ReservedZone {
                 storage: table.storage_id,
                 index: Some(index.id).filter(|id| Some(*id) != first),
+                group: None,
                 config: config(index.oid).or(&own),
             }));
         }
@@ -150,6 +167,7 @@ impl Draft {
         if zones.first().is_some_and(|zone| zone.config == ZoneConfig::default()) {
             zones.remove(0);
         }
+        zones.extend(groups.into_values());
         zones
     }
 

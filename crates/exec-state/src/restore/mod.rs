@@ -20,6 +20,7 @@ mod occupied;
 mod plan;
 mod roles;
 mod selection;
+mod shards;
 mod soundness;
 mod steps;
 mod texts;

@@ -5,24 +5,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::{Key, Span};
 use bytes::Bytes;
 use catalog::backup::PartKind;
-use catalog::{DescriptorId, FIRST_USER_ID, keys, layout};
+use catalog::{DescriptorId, FIRST_USER_ID, KeyOwner, Place, ShardGroup, keys};
 use datum::Result;
 use serde::{Deserialize, Serialize};
 
 use super::roles::RoleMap;
-use super::{Restore, Source};
+use super::{Restore, Source, shards};
 use crate::error::corrupt;
 use crate::large_object_store::{self, Metadata};
 
-/// The bytes of a key up to the end of its storage.
-const PREFIX: usize = 5;
 /// OIDs from here on have bits that mean something else.
 const ID_END: u32 = 0x1000_0000;
 
 /// Where the rows of a restore go, and all else that must be decided before they are written. It is stored.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Plan {
-    /// Sorted by `from`, and so by `to`.
+    /// Sorted by `from`. Outside of shards, and within one group, that is also the order of `to`.
+    #[serde(with = "super::shards::first_shard_only")]
     pub moves: Vec<Move>,
     /// The id of its [`catalog::Reservation`].
     reservation: u32,
@@ -74,7 +73,8 @@ impl Plan {
     /// The number of ids that [`Plan::new`] needs at most.
     pub(super) fn id_count(restore: &Restore<'_>) -> u32 {
         let roles = if restore.is_cluster() { restore.backup().roles().count() } else { 0 };
-        u32::try_from(1 + storages(restore, |_| true).len() + roles).unwrap_or(u32::MAX)
+        u32::try_from(1 + storages(restore, |_| true).len() + shards::databases(restore).len() + roles)
+            .unwrap_or(u32::MAX)
     }
 
     /// The id after all that the backup's cluster had given out, also to large objects.
@@ -96,16 +96,20 @@ impl Plan {
             roles: Vec::new(),
             heir: restore.heir().id.0,
         };
+        let mut fresh = plan.storage_end()..;
+        let databases = shards::database_ids(restore, &plan, &mut fresh);
         for part in &restore.selection.parts {
-            let to = plan.storage(storage_of(&part.span)).unwrap_or_default();
-            let to = match part.kind {
-                PartKind::LargeObjects => keys::storage_span(to),
-                _ => Span::prefix(with_prefix(&layout::table_prefix(to), part.span.start.as_bytes())),
+            let Some(KeyOwner { mut place, storage, index, .. }) = KeyOwner::of(part.span.start.as_bytes())
+            else {
+                continue;
             };
+            if let Place::Shard(group, _) = &mut place {
+                group.database = databases.get(&group.database).copied().unwrap_or(group.database);
+            }
+            let to = Span::prefix(place.prefix(plan.storage(storage).unwrap_or_default(), index));
             let is_rows = matches!(part.kind, PartKind::Rows(_));
             plan.moves.push(Move { from: part.span.clone(), to, is_rows });
         }
-        let mut fresh = plan.storage_end()..;
         for role in restore.backup().roles() {
             let id = match restore.live.role(&role.name) {
                 Some(live) => Some(live.id.0),
@@ -138,6 +142,22 @@ impl Plan {
         self.reservation + 1..self.storage_end()
     }
 
+    /// For each new storage in shards: its group in the backup, and here.
+    pub(super) fn groups(&self) -> BTreeMap<u32, (ShardGroup, ShardGroup)> {
+        let entry =
+            |moved: &Move| Some((storage_of(&moved.to), (group_of(&moved.from)?, group_of(&moved.to)?)));
+        self.moves.iter().filter_map(entry).collect()
+    }
+
+    /// The spans that the chosen ones of the new storages have in shards.
+    pub(super) fn spans_in_shards(&self, is_chosen: impl Fn(u32) -> bool) -> Vec<Span> {
+        let mut spans = Vec::new();
+        for (storage, (_, group)) in self.groups().into_iter().filter(|(storage, _)| is_chosen(*storage)) {
+            spans.extend(group.places().map(|place| Span::prefix(place.prefix(storage, None))));
+        }
+        spans
+    }
+
     /// The new storages of large objects.
     pub(super) fn large_object_storages(&self) -> Result<Vec<u32>> {
         self.large_objects.iter().map(|old| self.storage(*old)).collect()
@@ -155,10 +175,17 @@ impl Plan {
     }
 }
 
+impl Move {
+    /// The group of the backup in whose shards the part lies.
+    pub fn group(&self) -> Option<ShardGroup> {
+        group_of(&self.from)
+    }
+}
+
 impl Rewriter {
     /// The new form of a key and its value in `moves[moved]`. Keys keep their order.
     ///
-    /// Rows and index entries have no OID of a type or a collation, so only their storage changes.
+    /// Rows and index entries have no OID of a type or a collation, so only their prefix changes.
     ///
     /// # Errors
     /// XX001 if the key is not in that span, or a large object is invalid.
@@ -181,15 +208,20 @@ fn other_backup() -> datum::Error {
 fn storages(restore: &Restore<'_>, is_wanted: impl Fn(PartKind) -> bool) -> Vec<u32> {
     let parts = restore.selection.parts.iter().filter(|part| is_wanted(part.kind));
     let mut storages: Vec<u32> = parts.map(|part| storage_of(&part.span)).collect();
+    storages.sort_unstable();
     storages.dedup();
     storages
 }
 
 fn storage_of(span: &Span) -> u32 {
-    base::encoding::take_u32(&mut span.start.as_bytes().get(1..).unwrap_or_default()).unwrap_or_default()
+    KeyOwner::of(span.start.as_bytes()).map_or(0, |owner| owner.storage)
 }
 
-/// A key in the storage that `prefix` begins with.
+fn group_of(span: &Span) -> Option<ShardGroup> {
+    ShardGroup::of_key(&span.start)
+}
+
+/// A key whose first bytes are replaced.
 fn with_prefix(prefix: &[u8], key: &[u8]) -> Key {
-    Key::from([prefix.get(..PREFIX).unwrap_or_default(), key.get(PREFIX..).unwrap_or_default()].concat())
+    Key::from([prefix, key.get(prefix.len()..).unwrap_or_default()].concat())
 }

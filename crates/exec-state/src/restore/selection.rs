@@ -54,7 +54,7 @@ impl Selection {
                     (it.large_objects, vec![keys::storage_span(it.large_objects)])
                 }
                 Some(Descriptor::Table(it)) if it.kind == RelationKind::Table => {
-                    let spans = it.indexes.iter().map(|index| keys::index_span(it.storage_id, index.id));
+                    let spans = it.indexes.iter().flat_map(|index| it.index_spans(index.id).to_vec());
                     (it.storage_id, spans.collect())
                 }
                 _ => continue,

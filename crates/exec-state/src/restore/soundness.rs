@@ -89,6 +89,7 @@ fn is_table(catalog: &Snapshot, table: &TableDescriptor) -> bool {
     table.indexes.is_empty() != (table.kind == RelationKind::Table)
         && table.indexes.iter().all(|index| index.id != 0 && layout::row_layout(table, index.id).is_some())
         && table.columns.iter().all(|column| is_type(catalog, column.ty))
+        && table.row_spans().group == table.shard_group()
         && table.foreign_keys.iter().all(is_key)
         && catalog.children(table).all(|child| child.inheritance.parents.contains(&table.id))
         && (family.bound.is_none() || catalog.partitioned_parent(table).is_some_and(|it| it.is_partitioned()))

@@ -162,7 +162,11 @@ async fn prepare(
     let taken = stored_catalog::take_ids_in(tx.txn.inner(), floor, Plan::id_count(&restore)).await;
     let (unused, first) = taken.map_err(|error| from_txn(&error))?;
     let plan = Plan::new(&restore, first, unused);
-    zones.iter_mut().for_each(|zone| zone.storage = zone.storage - TRIAL_PLAN + first);
+    let groups = plan.groups();
+    for zone in &mut zones {
+        zone.storage = zone.storage - TRIAL_PLAN + first;
+        zone.group = zone.group.and(groups.get(&zone.storage)).map(|(_, new)| *new);
+    }
     let id = plan.reservation();
     tx.put(id, Descriptor::Reservation(Arc::new(Reservation { id, zones })))?;
     commit(node, tx, within, &plan).await?;
@@ -216,6 +220,7 @@ async fn abandon(node: &Arc<Node>, plan: &Plan, within: Within<'_, ()>) -> Resul
         let span =
             Span::new(keys::storage_span(storages.start).start, keys::storage_span(storages.end).start);
         tx.discarded.extend((!storages.is_empty()).then_some(span));
+        tx.discarded.extend(plan.spans_in_shards(|_| true));
         tx.remove(plan.reservation())?;
     }
     commit(node, tx, within, &()).await
