@@ -141,7 +141,12 @@ impl Observer {
                     "public" => format!("{}.{}", database.name, table.name),
                     _ => format!("{}.{schema}.{}", database.name, table.name),
                 };
-                names.tables.push((keys::storage_span(table.storage_id), name, number));
+                if let Some(group) = table.shard_group() {
+                    names.tables.push((group.span(), name.clone(), number));
+                }
+                if table.indexes.iter().any(|index| table.shard_key(index).is_none()) {
+                    names.tables.push((Span::prefix(table.spans().start()), name, number));
+                }
             }
         }
         names.tables.sort();
@@ -152,6 +157,7 @@ impl Observer {
 /// Shows keys and spans with the names of their tables.
 pub struct KeyNames {
     /// The span and the name of each table, and the place of its database in `catalogs`. In key order.
+    /// A table in shards has the span of its group, and a second entry if it has other indexes.
     tables: Vec<(Span, String, usize)>,
     catalogs: Vec<SessionCatalog>,
 }
@@ -161,7 +167,16 @@ impl KeyNames {
     pub fn tables_in(&self, span: &Span) -> impl ExactSizeIterator<Item = &str> {
         let first = self.tables.partition_point(|(table, ..)| table.end <= span.start);
         let end = self.tables.partition_point(|(table, ..)| table.start < span.end);
-        self.tables.get(first..end).unwrap_or_default().iter().map(|(_, name, _)| name.as_str())
+        let mut names: Vec<&str> = self
+            .tables
+            .get(first..end)
+            .unwrap_or_default()
+            .iter()
+            .map(|(_, name, _)| name.as_str())
+            .collect();
+        let mut seen = std::collections::BTreeSet::new();
+        names.retain(|name| seen.insert(*name));
+        names.into_iter()
     }
 
     /// A key as SHOW RANGES prints it in the key's own database.

@@ -1,9 +1,9 @@
 //! [`TableKey`]: a key of a table, decoded for error messages and SHOW RANGES.
 
 use base::Key;
-use base::encoding::{take_u8, take_u32};
+use base::encoding::take_u8;
 use catalog::access::Rights;
-use catalog::{ColumnId, IndexDescriptor, SessionCatalog, Snapshot, TableDescriptor, layout::TABLE_PREFIX};
+use catalog::{ColumnId, IndexDescriptor, KeyOwner, Place, SessionCatalog, Snapshot, TableDescriptor};
 use datum::{Datum, FormatSettings, Type};
 use sql::deparse::{self, Style};
 
@@ -21,13 +21,12 @@ pub struct TableKey<'c> {
 impl<'c> TableKey<'c> {
     /// `None` if it is not a key of the session's database, or of a table that its catalog does not have.
     pub fn decode(key: &Key, catalog: &'c SessionCatalog) -> Option<TableKey<'c>> {
-        let mut rest = key.as_bytes().strip_prefix(&[TABLE_PREFIX])?;
-        let storage = take_u32(&mut rest).ok()?;
+        let KeyOwner { storage, index, mut rest, .. } = KeyOwner::of(key.as_bytes())?;
         let table = catalog.snapshot.tables(catalog.database).find(|table| table.storage_id == storage)?;
-        if rest.is_empty() {
+        if index.is_none() && rest.is_empty() {
             return Some(TableKey { table, index: None, bucket: None, values: Vec::new() });
         }
-        let index = table.index(take_u32(&mut rest).ok()?)?;
+        let index = table.index(index?)?;
         let layout = catalog::layout::row_layout(table, index.id)?;
         let bucket = layout.buckets.and_then(|_| take_u8(&mut rest).ok());
         let mut values = Vec::with_capacity(layout.key.len());
@@ -97,12 +96,27 @@ pub fn may_see_index(table: &TableDescriptor, index: &IndexDescriptor, rights: &
 }
 
 /// A key for people: `/table/index/value/…` if it belongs to a table of this database, else its bytes in hex.
+/// A key in a shard begins with `/shard 3 of 64`.
 pub fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> String {
     if *key == Key::MIN {
         return "<min>".to_owned();
     }
     if *key == Key::MAX {
         return "<max>".to_owned();
+    }
+    let mut shard = None;
+    if let Some((Place::Shard(group, number), rest)) = Place::of(key.as_bytes())
+        && group.database == catalog.database
+    {
+        let of_group = if group.number == 0 { String::new() } else { format!("group {}/", group.number) };
+        let name = match number < group.shard_count {
+            true => format!("{of_group}shard {number} of {}", group.shard_count),
+            false => format!("{of_group}end of {} shards", group.shard_count),
+        };
+        if rest.is_empty() {
+            return format!("/{name}");
+        }
+        shard = Some(name);
     }
     let Some(TableKey { table, index, bucket, values }) = TableKey::decode(key, catalog) else {
         let bytes: String = key.as_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
@@ -113,7 +127,7 @@ pub fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> S
         value => show(value, *ty, format),
     });
     let bucket = bucket.map(|bucket| format!("bucket {bucket}"));
-    let names = [Some(table.name.clone()), index.map(|index| index.name.clone()), bucket];
+    let names = [shard, Some(table.name.clone()), index.map(|index| index.name.clone()), bucket];
     names.into_iter().flatten().chain(values).map(|part| format!("/{part}")).collect()
 }
 

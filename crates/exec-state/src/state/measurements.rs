@@ -69,8 +69,9 @@ impl Measurements {
 /// The keys of a table and of its secondary indexes. Its primary key has none of its own: it is the order of the rows.
 fn spans_of(table: &TableDescriptor) -> impl Iterator<Item = (DescriptorId, Span)> {
     let is_stored = table.kind == RelationKind::Table && !table.is_partitioned();
-    table.indexes.iter().enumerate().filter(move |_| is_stored).map(move |(at, index)| {
-        (if at == 0 { table.id } else { index.oid }, keys::index_span(table.storage_id, index.id))
+    table.indexes.iter().enumerate().filter(move |_| is_stored).flat_map(move |(at, index)| {
+        let id = if at == 0 { table.id } else { index.oid };
+        table.index_spans(index.id).iter().map(move |span| (id, span))
     })
 }
 
@@ -185,7 +186,11 @@ impl StatementSession {
             self.warn("no node has measured some ranges: their bytes are missing");
         }
         let sum = sizes.bytes.iter().sum();
-        self.measurements(|known| Arc::make_mut(&mut known.sizes).extend(ids.into_iter().zip(sizes.bytes)));
+        let mut totals: HashMap<DescriptorId, u64> = HashMap::default();
+        for (id, bytes) in ids.into_iter().zip(sizes.bytes) {
+            *totals.entry(id).or_default() += bytes;
+        }
+        self.measurements(|known| Arc::make_mut(&mut known.sizes).extend(totals));
         Ok(sum)
     }
 

@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use base::version::Version;
 use base::{Key, Span};
-use catalog::keys;
-use datum::{Batch, Datum, Result, Type};
-use exec_state::api::Field;
+use catalog::{Place, ShardGroup};
+use datum::error::sqlstate;
+use datum::{Batch, Datum, Error, Result, Type};
+use exec_state::api::{Field, Severity};
 use exec_state::error::from_kv;
 use exec_state::job_rows::int8;
 use exec_state::table_key::pretty;
@@ -60,11 +61,23 @@ pub(super) fn fields(statement: &Statement) -> Vec<Field> {
     columns.iter().map(field).collect()
 }
 
-fn span_of(of: &RangesOf) -> Span {
-    match of.index {
-        None => keys::storage_span(of.table.storage_id),
-        Some(index) => keys::index_span(of.table.storage_id, index),
-    }
+/// In key order. The whole group stands for the parts that a table has in its shards.
+fn spans_of(of: &RangesOf) -> Vec<Span> {
+    let table = &of.table;
+    let spans = of.index.map_or_else(|| table.spans(), |index| table.index_spans(index));
+    let has_others =
+        spans.group.is_none() || table.indexes.iter().any(|index| table.shard_key(index).is_none());
+    let unsharded = (spans.unsharded && has_others).then(|| Span::prefix(spans.start()));
+    unsharded.into_iter().chain(spans.group.map(ShardGroup::span)).collect()
+}
+
+/// The first keys of the shards inside of which one of these ranges begins.
+fn cut_shards(ranges: &[RangeStatus]) -> Vec<Key> {
+    let cut =
+        |start: &Key| Place::shard_around(start).map(|shard| shard.start).filter(|first| first != start);
+    let mut shards: Vec<Key> = ranges.iter().filter_map(|range| cut(&range.descriptor.span.start)).collect();
+    shards.dedup();
+    shards
 }
 
 impl Session {
@@ -81,7 +94,7 @@ impl Session {
         self.node.require_version(Version::PLACEMENT, "UNSPLIT")?;
         let spans = match values {
             Some(values) => self.split_keys(of, values)?.into_iter().map(Span::point).collect(),
-            None => vec![span_of(of)],
+            None => spans_of(of),
         };
         let mut starts = Vec::new();
         for span in &spans {
@@ -102,7 +115,13 @@ impl Session {
         let mut splits = Vec::with_capacity(values.len());
         for row in values {
             let row = row.iter().map(|value| value.eval(&[], &context)).collect::<Result<Vec<Datum>>>()?;
-            splits.extend(layout.key_prefixes(&row)?.into_iter().map(Key::from));
+            let mut keys: Vec<Key> = layout.key_prefixes(&row)?.into_iter().map(Key::from).collect();
+            // Only values behind the distribution column ask for a split inside of a shard.
+            if layout.shards.is_some_and(|shards| row.len() <= shards.column as usize + 1) {
+                keys = keys.iter().filter_map(Place::shard_around).map(|shard| shard.start).collect();
+                keys.dedup();
+            }
+            splits.extend(keys);
         }
         Ok(splits)
     }
@@ -143,8 +162,22 @@ impl Session {
     pub(super) async fn show_ranges(&mut self, of: Option<&RangesOf>, hot: bool) -> Result<Batch> {
         let state = self.statement_state(Arc::default())?;
         let catalog = self.session_catalog();
-        let span = of.map_or_else(Span::all, span_of);
-        let mut ranges = self.node.ranges.statuses(&span).await.map_err(|error| from_kv(&error))?;
+        let mut ranges: Vec<RangeStatus> = Vec::new();
+        for span in of.map_or_else(|| vec![Span::all()], spans_of) {
+            ranges.extend(self.node.ranges.statuses(&span).await.map_err(|error| from_kv(&error))?);
+        }
+        ranges.dedup_by_key(|range| range.descriptor.id);
+        if let Some((first, others)) = cut_shards(&ranges).split_first() {
+            let first = pretty(first, &catalog, &state.session.format);
+            let message = match others.len() {
+                0 => format!("{first} lies in several ranges"),
+                more => format!("{first} and {more} more lie in several ranges"),
+            };
+            let notice = Error::new(sqlstate::SUCCESSFUL_COMPLETION, message)
+                .detail("Transactions in such a shard may have to commit in several ranges.")
+                .hint("Raise the shard_count of its tables, unless one value of the distribution column fills it.");
+            self.shared.notice(Severity::Notice, notice);
+        }
         if hot {
             let requests = |range: &RangeStatus| range.load.as_ref().map_or(0.0, |load| load.requests);
             ranges.retain(|range| requests(range) >= HOT_MIN);

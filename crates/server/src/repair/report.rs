@@ -8,8 +8,6 @@ use serde::{Deserialize, Serialize};
 
 /// How many differing entries of a replica are reported.
 const DIFFERENCES_MAX: usize = 5;
-/// The bytes at the beginning of a row's key that identify its table and index.
-const INDEX_PREFIX_BYTES: usize = 9;
 
 /// The result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,11 +127,10 @@ impl RangeReport {
 
 /// A key without the values of its row.
 pub(super) fn redacted(key: &Key) -> String {
-    match key.as_bytes().split_at_checked(INDEX_PREFIX_BYTES) {
-        Some((prefix, values)) if *key >= exec::first_row_key() => {
-            format!("{} and {} more bytes", Key::from(prefix), values.len())
-        }
-        _ => key.to_string(),
+    let bytes = key.as_bytes();
+    match catalog::KeyOwner::of(bytes).filter(|owner| owner.index.is_some()).map(|owner| owner.rest.len()) {
+        Some(more) => format!("{} and {more} more bytes", Key::from(&bytes[..bytes.len() - more])),
+        None => key.to_string(),
     }
 }
 

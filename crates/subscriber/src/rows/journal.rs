@@ -2,13 +2,13 @@
 //!
 //! An entry has for each table or partition the form of its key, and its keys in order, each as the length that it shares
 //! with the one before, and its rest. The keys lack the prefix of their storage, so they stay valid when the table is
-//! rewritten, unless that changes the form.
+//! rewritten or distributed, unless that changes the form.
 
-use base::{Key, Span};
+use base::Key;
 use bytes::Bytes;
-use catalog::{DescriptorId, Snapshot, TableDescriptor, layout};
-use datum::Error;
+use catalog::{DescriptorId, KeyOwner, Snapshot, TableDescriptor, layout};
 use datum::error::sqlstate;
+use datum::{Error, RowLayout};
 use exec::RowKey;
 use txn::{ScanOptions, Transaction};
 
@@ -16,8 +16,16 @@ use txn::{ScanOptions, Transaction};
 type KeyForm = Vec<(u32, u32, bool)>;
 type Entry = Vec<(u32, KeyForm, Vec<(usize, Vec<u8>)>)>;
 
-fn prefix(table: &TableDescriptor) -> Bytes {
-    layout::index_prefix(table.storage_id, table.indexes[0].id)
+/// The key of a row, from the bytes after its prefix.
+fn row_key(layout: &RowLayout, suffix: &[u8]) -> datum::Result<Key> {
+    let mut rest = suffix.get(usize::from(layout.buckets.is_some())..).unwrap_or_default();
+    let mut values = Vec::new();
+    for column in layout.key.iter().take(layout.shards.map_or(0, |shards| shards.column as usize + 1)) {
+        values.push(column.decode(&mut rest)?);
+    }
+    let mut key = layout.prefix_in(layout.shard_of(&values)?.unwrap_or(0));
+    key.extend_from_slice(suffix);
+    Ok(Key::from(key))
 }
 
 fn key_form(table: &TableDescriptor) -> KeyForm {
@@ -33,10 +41,9 @@ pub(crate) fn encode(catalog: &Snapshot, mut rows: Vec<RowKey>) -> Bytes {
     let mut entry = Entry::new();
     for rows in rows.chunk_by(|a, b| a.table == b.table) {
         let Some(table) = catalog.table_by_id(rows[0].table) else { continue };
-        let start = prefix(table).len();
         let (mut keys, mut previous): (Vec<(usize, Vec<u8>)>, &[u8]) = (Vec::new(), &[]);
         for row in rows {
-            let key = row.key.as_bytes().get(start..).unwrap_or_default();
+            let key = KeyOwner::of(row.key.as_bytes()).map(|owner| owner.rest).unwrap_or_default();
             let shared = key.iter().zip(previous).take_while(|(a, b)| a == b).count();
             keys.push((shared, key[shared..].to_vec()));
             previous = key;
@@ -62,12 +69,13 @@ pub(crate) async fn decode(
             require_empty(txn, table).await?;
             continue;
         }
-        let mut key = prefix(table).to_vec();
-        let start = key.len();
+        let layout = layout::row_layout(table, table.indexes[0].id)
+            .ok_or_else(|| txn::Error::User(catalog::corrupt("a table has an invalid primary key")))?;
+        let mut suffix: Vec<u8> = Vec::new();
         for (shared, rest) in keys {
-            key.truncate(start.saturating_add(shared));
-            key.extend(rest);
-            rows.push(RowKey { table: table.id, key: Key::from(key.clone()) });
+            suffix.truncate(shared);
+            suffix.extend(rest);
+            rows.push(RowKey { table: table.id, key: row_key(&layout, &suffix).map_err(txn::Error::User)? });
         }
     }
     Ok(rows)
