@@ -56,7 +56,12 @@ pub fn part_keys(part: i32, rows: i32) -> RangeInclusive<i32> {
     (before + 1)..=before.saturating_add(PART_ROWS).min(rows)
 }
 
-pub async fn init(data: Arc<dyn DataSet>, options: &InitOptions) -> Result<()> {
+/// `distribution` has pairs of a table and its distribution column.
+pub async fn init(
+    data: Arc<dyn DataSet>,
+    distribution: &[(&str, &str)],
+    options: &InitOptions,
+) -> Result<()> {
     let began = Instant::now();
     let schema = data.schema();
     let servers = Servers::new(&options.target)?;
@@ -66,7 +71,7 @@ pub async fn init(data: Arc<dyn DataSet>, options: &InitOptions) -> Result<()> {
     for number in 0..usize::from(options.clients) {
         loaders.push(servers.connect(number).await?);
     }
-    create_tables(data.as_ref(), options.drop, &mut client).await?;
+    create_tables(data.as_ref(), distribution, options.drop, &mut client).await?;
 
     let now: String = client.row("SELECT localtimestamp::text", &[]).await?.try_get(0)?;
     let load = Arc::new(Load { data: data.clone(), now, next: AtomicI32::new(0), done: AtomicI32::new(0) });
@@ -114,7 +119,12 @@ pub async fn stored_size(
     Ok(value)
 }
 
-async fn create_tables(data: &dyn DataSet, may_drop: bool, client: &mut Client) -> Result<()> {
+async fn create_tables(
+    data: &dyn DataSet,
+    distribution: &[(&str, &str)],
+    may_drop: bool,
+    client: &mut Client,
+) -> Result<()> {
     let schema = data.schema();
     let sql = "SELECT c.relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
                WHERE n.nspname::text = $1";
@@ -137,7 +147,12 @@ async fn create_tables(data: &dyn DataSet, may_drop: bool, client: &mut Client) 
         ensure!(may_drop, "the workload {schema} exists already; add --drop to replace its tables");
         script.extend(tables.iter().map(|(table, _)| format!("DROP TABLE IF EXISTS {schema}.{table}")));
     }
-    script.extend(tables.iter().map(|(table, columns)| format!("CREATE TABLE {schema}.{table} ({columns})")));
+    for (table, columns) in &tables {
+        let found = distribution.iter().find(|(name, _)| name == table);
+        let options =
+            found.map(|(_, column)| format!(" WITH (distribution_column = '{column}')")).unwrap_or_default();
+        script.push(format!("CREATE TABLE {schema}.{table} ({columns}){options}"));
+    }
     script.extend(data.indexes().iter().copied().map(str::to_owned));
     client.script(&script.join("; ")).await.context("cannot create the tables")
 }

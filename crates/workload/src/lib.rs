@@ -46,13 +46,14 @@ pub fn run(command: Command) -> Result<()> {
 
 async fn init_workload(command: Init) -> Result<()> {
     match command {
-        Init::Tpcc { warehouses, scale_down, options } => {
-            init::init(Arc::new(Scale { warehouses, scale_down }), &options).await
+        Init::Tpcc { warehouses, scale_down, colocate, options } => {
+            let distribution = if colocate { tpcc::WAREHOUSE_COLUMNS } else { &[] };
+            init::init(Arc::new(Scale { warehouses, scale_down }), distribution, &options).await
         }
         Init::Kv { rows, value_bytes, options } => {
-            init::init(Arc::new(kv::Size { rows, value_bytes }), &options).await
+            init::init(Arc::new(kv::Size { rows, value_bytes }), &[], &options).await
         }
-        Init::Bank { accounts, options } => init::init(Arc::new(Bank { accounts }), &options).await,
+        Init::Bank { accounts, options } => init::init(Arc::new(Bank { accounts }), &[], &options).await,
     }
 }
 

@@ -40,6 +40,9 @@ pub enum Init {
         /// Divide the numbers of items, customers and orders by this, for a quick trial. At most 100.
         #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(i32).range(1..=100))]
         scale_down: i32,
+        /// Make the warehouse the distribution column of all tables but item. PostgreSQL refuses this.
+        #[arg(long)]
+        colocate: bool,
         #[command(flatten)]
         options: InitOptions,
     },

@@ -15,6 +15,7 @@ use anyhow::Result;
 use base::env::Rng;
 use futures::future::BoxFuture;
 
+pub use self::schema::WAREHOUSE_COLUMNS;
 use self::transactions::Terminal;
 use crate::client::{Client, Servers};
 use crate::init::stored_size;

@@ -74,3 +74,15 @@ pub const INDEXES: &[&str] = &[
     "CREATE INDEX customer_by_name ON tpcc.customer (c_w_id, c_d_id, c_last, c_first)",
     "CREATE INDEX orders_by_customer ON tpcc.orders (o_w_id, o_d_id, o_c_id, o_id)",
 ];
+
+/// The tables that `--colocate` distributes, with their columns.
+pub const WAREHOUSE_COLUMNS: &[(&str, &str)] = &[
+    ("warehouse", "w_id"),
+    ("district", "d_w_id"),
+    ("customer", "c_w_id"),
+    ("history", "h_w_id"),
+    ("orders", "o_w_id"),
+    ("new_order", "no_w_id"),
+    ("order_line", "ol_w_id"),
+    ("stock", "s_w_id"),
+];
