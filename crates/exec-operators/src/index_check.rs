@@ -8,23 +8,22 @@
 //! So an intact table costs one scan of each index, and one page of memory. Only the lookups report problems: an entry
 //! that an older version wrote may have other bytes and still be right.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
-use base::Key;
+use base::{Key, Span};
 use bytes::Bytes;
-use catalog::{
-    DescriptorId, IndexId, IndexLayout, IndexState, SessionCatalog, TableDescriptor, TableLayout, keys,
-};
+use catalog::{DescriptorId, IndexId, IndexLayout, IndexState, SessionCatalog, TableDescriptor, TableLayout};
 use datum::row::Decoder;
 use datum::{Datum, Result};
-use exec_state::error::corrupt;
+use exec_state::error::from_txn;
 use exec_state::key_sums::hash;
 use exec_state::kv::Txn;
 use exec_state::node::Node;
 use exec_state::table_key::TableKey;
-use proto::{BoxFuture, ScanRows};
+use proto::BoxFuture;
 use sql_eval::EvalContext;
-use txn::{ScanOptions, ScanStream};
+use txn::ScanOptions;
 
 use crate::dml::RowWriter;
 
@@ -38,7 +37,7 @@ base::threshold! {
     LOOKUPS_MAX: usize = 256, Count "check.lookups", drawn 4..=32;
 }
 
-/// A table with secondary indexes.
+/// A table with secondary indexes or shards.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexedTable {
     /// Its id.
@@ -96,7 +95,7 @@ impl ProblemKind {
     }
 }
 
-/// The tables of all databases that have secondary indexes, in the order of their ids.
+/// The tables of all databases that have secondary indexes or shards, in the order of their ids.
 ///
 /// # Errors
 /// If the catalog cannot be read.
@@ -105,7 +104,10 @@ pub fn indexed_tables(node: &Node) -> BoxFuture<'_, Result<Vec<IndexedTable>>> {
         let (_, snapshot) = node.read_now().await?;
         let mut all = Vec::new();
         for database in snapshot.databases() {
-            for table in snapshot.tables(database.id).filter(|table| table.indexes.len() > 1) {
+            for table in snapshot
+                .tables(database.id)
+                .filter(|table| table.indexes.len() > 1 || table.sharding.is_some())
+            {
                 let schema = snapshot.schema_by_id(table.schema).map_or("", |schema| &schema.name);
                 all.push(IndexedTable {
                     id: table.id.0,
@@ -196,6 +198,12 @@ impl Checker<'_> {
                     self.report(0, ProblemKind::Unreadable, key, None);
                     continue;
                 };
+                // A scan finds a row in the wrong shard, but a read by its key does not.
+                if self.layout.primary.shards.is_some()
+                    && self.layout.row_key(&row).ok().as_ref() != Some(&key)
+                {
+                    self.report(0, ProblemKind::Wrong, key, None);
+                }
                 for (index, sum) in indexes.iter().zip(&mut sums) {
                     for (key, value) in index.entries(&row)? {
                         *sum = sum.wrapping_add(hash(&key, &value));
@@ -268,16 +276,17 @@ impl Checker<'_> {
         Ok(())
     }
 
-    fn scan(&mut self, index: IndexId) -> ScanStream {
-        let options = ScanOptions { byte_limit: PAGE_BYTES.get(), untracked: true, ..ScanOptions::default() };
-        self.txn.scan(keys::index_span(self.table.storage_id, index), options)
+    /// The spans that a scan of an index has to read.
+    fn scan(&self, index: IndexId) -> VecDeque<Span> {
+        self.table.index_spans(index).to_vec().into()
     }
 
-    async fn next_page(&mut self, scan: &mut ScanStream) -> Result<Option<Vec<(Key, Bytes)>>> {
-        let Some(page) = self.txn.next_page(scan).await? else { return Ok(None) };
-        let ScanRows::Raw(page) = page else {
-            return Err(corrupt("a scan without a program returned rows of a program"));
-        };
+    async fn next_page(&mut self, scan: &mut VecDeque<Span>) -> Result<Option<Vec<(Key, Bytes)>>> {
+        if scan.is_empty() {
+            return Ok(None);
+        }
+        let options = ScanOptions { byte_limit: PAGE_BYTES.get(), untracked: true, ..ScanOptions::default() };
+        let page = self.txn.inner().next_rows(scan, &options).await.map_err(|error| from_txn(&error))?;
         if self.bytes_per_second > 0 {
             let bytes: usize = page.iter().map(|(key, value)| key.as_bytes().len() + value.len()).sum();
             tokio::time::sleep(Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64)).await;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base::{Key, Span};
 use catalog::access::{Privileges, Rights};
-use catalog::{DescriptorId, SessionCatalog, Snapshot, keys, system};
+use catalog::{DescriptorId, SessionCatalog, Snapshot, system};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use proto::BoxFuture;

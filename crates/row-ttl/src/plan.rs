@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use base::{Key, Span};
 use catalog::{DescriptorId, SessionCatalog, Snapshot, TTL_SELECT_BATCH_SIZE, TableDescriptor, TableLayout};
-use datum::{Datum, Error, Result, RowLayout};
+use datum::{Batch, Datum, Error, Result, RowLayout};
 use proto::ScanRows;
 use serde::{Deserialize, Serialize};
 use sql_eval::program::Output;
@@ -19,6 +19,7 @@ use crate::{Service, number};
 
 const PAGE_ROWS: u64 = 500;
 const PAGE_ROWS_MAX: u64 = 10_000;
+const PAGE_PARTS_MAX: usize = 64;
 
 /// The search in one version of the catalog.
 pub struct Plan {
@@ -125,11 +126,16 @@ impl Plan {
             }
             Position::End => return Ok(None),
         };
-        let Some((at, left)) = resumed.or_else(|| self.parts.first().map(|(span, _)| (0, span.clone())))
+        let Some((first, mut left)) =
+            resumed.or_else(|| self.parts.first().map(|(span, _)| (0, span.clone())))
         else {
             return Ok(None);
         };
-        let (span, source) = &self.parts[at];
+        let source = &self.parts[first].1;
+        // Most shards have few expired rows, so a page goes on with the next ones until it is full.
+        let parts_max = if source.program.layout.shards.is_some() { PAGE_PARTS_MAX } else { 1 };
+        let own = self.parts[first..].iter().take_while(|(_, of)| Arc::ptr_eq(of, source));
+        let spans: Vec<Span> = own.take(parts_max).map(|(span, _)| span.clone()).collect();
 
         let now = service.now().await?;
         let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
@@ -144,31 +150,58 @@ impl Plan {
             untracked: true,
             ..ScanOptions::default()
         };
-        let mut scan = txn.scan(left, options);
-        let Some(ScanRows::Program(rows)) = scan.next_page(&mut txn).await? else {
-            return Err(Error::internal("a scan with a program has returned no rows of it").into());
+        let mut page = Page {
+            source: source.clone(),
+            keys: Vec::new(),
+            earliest: None,
+            errors: Vec::new(),
+            rows_read: 0,
+            next: Position::End,
         };
-
-        let (mut keys, mut errors, mut earliest, mut is_past) = (Vec::new(), Vec::new(), None::<i64>, false);
-        for row in rows.rows() {
-            match source.expiration.eval(row, &EvalContext::none()) {
-                Ok(Datum::TimestampTz(expires)) if expires <= until => {
-                    keys.push(row[..source.key_width].to_vec());
-                    earliest = Some(earliest.map_or(expires, |earlier| earlier.min(expires)));
-                }
-                Ok(Datum::TimestampTz(expires)) => {
-                    is_past |= source.slack.is_some_and(|slack| expires > until.saturating_add(slack));
-                }
-                Ok(_) => {}
-                Err(error) => errors.push(error),
+        for (finished, span) in spans.iter().enumerate() {
+            txn.read_spans_ahead(&spans[finished..], finished, &options).await;
+            let mut scan = txn.scan(left.clone(), options.clone());
+            let Some(ScanRows::Program(rows)) = scan.next_page(&mut txn).await? else {
+                return Err(Error::internal("a scan with a program has returned no rows of it").into());
+            };
+            let is_past = page.add(&rows, until);
+            if let Some(left) = scan.remaining().filter(|_| !is_past) {
+                page.next = Position::Within { start: span.start.clone(), left: left.clone() };
+                break;
+            }
+            let Some((next, _)) = self.parts.get(first + finished + 1) else {
+                page.next = Position::End;
+                break;
+            };
+            left = next.clone();
+            page.next = Position::Within { start: next.start.clone(), left: next.clone() };
+            if (page.keys.len() + page.errors.len()) as u64 >= options.first_rows {
+                break;
             }
         }
-        let next = match (scan.remaining().filter(|_| !is_past), self.parts.get(at + 1)) {
-            (Some(left), _) => Position::Within { start: span.start.clone(), left: left.clone() },
-            (None, Some((next, _))) => Position::Within { start: next.start.clone(), left: next.clone() },
-            (None, None) => Position::End,
-        };
-        Ok(Some(Page { source: source.clone(), keys, earliest, errors, rows_read: rows.len() as u64, next }))
+        Ok(Some(page))
+    }
+}
+
+impl Page {
+    /// Takes the rows that expire at `until` or before. Returns whether no later row of their part does.
+    fn add(&mut self, rows: &Batch, until: i64) -> bool {
+        let mut is_past = false;
+        self.rows_read += rows.len() as u64;
+        for row in rows.rows() {
+            match self.source.expiration.eval(row, &EvalContext::none()) {
+                Ok(Datum::TimestampTz(expires)) if expires <= until => {
+                    self.keys.push(row[..self.source.key_width].to_vec());
+                    self.earliest = Some(self.earliest.map_or(expires, |earlier| earlier.min(expires)));
+                }
+                Ok(Datum::TimestampTz(expires)) => {
+                    is_past |= self.source.slack.is_some_and(|slack| expires > until.saturating_add(slack));
+                }
+                Ok(_) => {}
+                Err(error) => self.errors.push(error),
+            }
+        }
+        is_past
     }
 }
 
@@ -199,11 +232,11 @@ impl Source {
         })
     }
 
-    /// An ordered search reads each bucket of its index, without the NULLs.
+    /// An ordered search reads each shard and bucket of its index, without the NULLs.
     fn spans(&self) -> Result<Vec<Span>> {
         let layout: &RowLayout = &self.program.layout;
         let Some(first) = layout.key.first().filter(|_| self.slack.is_some()) else {
-            return Ok(vec![Span::prefix(Key::new(layout.prefix.clone()))]);
+            return Ok(layout.spans());
         };
         let mut spans = Vec::new();
         for prefix in layout.key_prefixes(&[])? {

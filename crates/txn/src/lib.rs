@@ -49,6 +49,7 @@ mod scan;
 mod settings;
 mod settle;
 mod skip_locked;
+mod span_list;
 mod temp_room;
 mod transaction;
 mod update;
