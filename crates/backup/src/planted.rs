@@ -3,4 +3,6 @@
 base::planted_bugs! {
     /// Against B5: an increment has only the changes of a span that has entered the backup.
     NewSpanFromAfter,
+    /// Against B5: a backup has only the first shard of each index.
+    FirstSpanOnly,
 }

@@ -43,13 +43,15 @@ impl Service {
         let path = collection.layers(path).await.or_job_error()?;
         let source = self.source(&collection, &path, moment).await?;
         let contents = source.scope.contents(&source.catalog);
-        let rows_of = |part: &catalog::backup::Part| match part.kind {
-            PartKind::Rows(table) => {
-                Some((table, path[0].manifest.sums.get(&part.span).map(|sum| sum.count)))
+        let mut counts: BTreeMap<catalog::DescriptorId, Option<u64>> = BTreeMap::new();
+        for part in &contents.parts {
+            if let PartKind::Rows(table) = part.kind {
+                let count = counts.entry(table).or_insert(Some(0));
+                *count = count
+                    .zip(path[0].manifest.sums.get(&part.span))
+                    .map(|(count, sum)| count.saturating_add(sum.count));
             }
-            _ => None,
-        };
-        let counts: BTreeMap<_, _> = contents.parts.iter().filter_map(rows_of).collect();
+        }
         let object = |id: &catalog::DescriptorId| {
             let (kind, mut parts) = name_of(*id, &source.catalog)?;
             // The backup has only the definition of a table that another one refers to.

@@ -2,9 +2,9 @@
 
 use backup_files::Layer;
 use base::{Key, Span};
-use catalog::keys;
+use catalog::{KeyOwner, ShardGroup, keys};
 use jobs::{NewPiece, encode};
-use proto::RangeStatus;
+use proto::{RangeStatus, ShardFilter};
 
 /// Each piece reads all small increments. So if there are many, there are few pieces.
 const PIECES_MAX_WITH_PASSES: usize = 8;
@@ -24,6 +24,21 @@ pub fn hulls(spans: &[Span], rows_max: usize) -> Vec<Span> {
         a.start.as_bytes().get(..SYSTEM_KIND_BYTES) == b.start.as_bytes().get(..SYSTEM_KIND_BYTES)
     });
     kinds.chain(rows.chunks(rows.len().div_ceil(rows_max).max(1))).filter_map(hull).collect()
+}
+
+/// The exports that cover these sorted parts of indexes: [`hulls`] outside of shards, and one for each group.
+pub fn exports(spans: &[Span], rows_max: usize) -> Vec<(Span, Option<ShardFilter>)> {
+    let group_of = |span: &Span| ShardGroup::of_key(&span.start);
+    let index_of = |span: &Span| {
+        KeyOwner::of(span.start.as_bytes()).and_then(|owner| Some((owner.storage, owner.index?)))
+    };
+    let (outside, inside) = spans.split_at(spans.partition_point(|span| group_of(span).is_none()));
+    let mut exports: Vec<_> = hulls(outside, rows_max).into_iter().map(|span| (span, None)).collect();
+    for group in inside.chunk_by(|a, b| group_of(a) == group_of(b)) {
+        let filter = ShardFilter::new(group.iter().filter_map(index_of));
+        exports.extend(hull(group).map(|span| (span, Some(filter))));
+    }
+    exports
 }
 
 fn hull(spans: &[Span]) -> Option<Span> {
@@ -110,5 +125,26 @@ mod tests {
         assert_eq!(hulls(&all, 2), expected);
         assert_eq!(hulls(&rows, usize::MAX), rows);
         assert_eq!(hulls(&[], 1), []);
+    }
+
+    #[test]
+    fn one_export_reads_exactly_the_chosen_indexes_of_a_group() {
+        let group = ShardGroup { database: DescriptorId(7), number: 0, shard_count: 300 };
+        let in_shard = |place: catalog::Place| {
+            [(9, 1), (9, 255), (255, u32::MAX)]
+                .map(|(storage, index)| Span::prefix(place.prefix(storage, Some(index))))
+        };
+        let parts: Vec<Span> = group.places().flat_map(in_shard).collect();
+        let all = exports(&parts, 32);
+        let [(span, Some(filter))] = &all[..] else { panic!("{all:?}") };
+        for mut rest in [span.clone(), group.span()] {
+            let mut found = Vec::new();
+            while let Some(next) = filter.first_in(&rest) {
+                assert!(filter.contains(&next.start) && !filter.contains(&next.end));
+                rest.start = next.end.clone();
+                found.push(next);
+            }
+            assert_eq!(found, parts);
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use backup_files::{Entry, Event};
 use base::Timestamp;
-use catalog::{Descriptor, DescriptorId, RelationKind, Snapshot};
+use catalog::{Descriptor, DescriptorId, RelationKind, ShardGroup, Snapshot};
 use serde::{Deserialize, Serialize};
 
 /// An increment lists so many changes of objects, and so many transactions.
@@ -79,36 +79,40 @@ fn keep_largest(writes: &mut Vec<TableWrite>, count: usize) {
     writes.truncate(count);
 }
 
-/// Counts the rows of each transaction, table by table.
+/// Counts the rows of each transaction, table by table. The tables in shards come in turns, and are counted together.
 #[derive(Default)]
 pub struct Tally {
     table: u32,
-    counts: BTreeMap<Timestamp, TableWrite>,
+    counts: BTreeMap<(u32, Timestamp), TableWrite>,
 }
 
 impl Tally {
     pub fn add(&mut self, DescriptorId(table): DescriptorId, row: &Entry, notable: &mut Vec<TableWrite>) {
-        if table != self.table {
+        if table != self.table && ShardGroup::of_key(&row.key).is_none() {
             self.flush(notable);
             self.table = table;
         }
         if self.counts.len() >= COUNTED_MAX {
             let mut writes: Vec<TableWrite> = std::mem::take(&mut self.counts).into_values().collect();
             keep_largest(&mut writes, COUNTED_MAX / 2);
-            self.counts = writes.into_iter().map(|write| (write.at, write)).collect();
+            self.counts = writes.into_iter().map(|write| ((write.table, write.at), write)).collect();
         }
         let at = row.commit_ts;
-        let write = self.counts.entry(at).or_insert(TableWrite { table, at, written: 0, deleted: 0 });
+        let write =
+            self.counts.entry((table, at)).or_insert(TableWrite { table, at, written: 0, deleted: 0 });
         *(if row.value.is_some() { &mut write.written } else { &mut write.deleted }) += 1;
     }
 
     pub fn flush(&mut self, notable: &mut Vec<TableWrite>) {
-        let mut writes: Vec<TableWrite> = std::mem::take(&mut self.counts).into_values().collect();
-        if writes.len() > QUIET {
-            writes.retain(|write| write.written + write.deleted >= ROWS_MIN);
+        let all: Vec<TableWrite> = std::mem::take(&mut self.counts).into_values().collect();
+        for of_table in all.chunk_by(|a, b| a.table == b.table) {
+            let mut writes = of_table.to_vec();
+            if writes.len() > QUIET {
+                writes.retain(|write| write.written + write.deleted >= ROWS_MIN);
+            }
+            keep_largest(&mut writes, OF_TABLE_MAX);
+            notable.extend(writes);
         }
-        keep_largest(&mut writes, OF_TABLE_MAX);
-        notable.extend(writes);
         if notable.len() > 2 * TRANSACTIONS_MAX {
             keep_largest(notable, TRANSACTIONS_MAX);
         }

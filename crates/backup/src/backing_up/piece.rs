@@ -6,8 +6,9 @@ use backup_files::{Collection, Entry, Piece, SpanCursor, Sum, Sums, Totals};
 use base::{Key, Span, Timestamp};
 use catalog::backup::{PartKind, Scope};
 use jobs::{PieceRun, Result, decode, encode};
+use proto::ShardFilter;
 use serde::{Deserialize, Serialize};
-use txn::{ExportOptions, ExportStream, Page, ScanOptions, ScanStream, Transaction};
+use txn::{ExportOptions, ExportStream, ScanOptions, Transaction};
 
 use super::Details;
 use super::events::{TableWrite, Tally};
@@ -61,14 +62,13 @@ impl Service {
         let changed = if details.layer.is_full() { Vec::new() } else { within(&selection.spans()) };
         let fresh = within(&selection.fresh);
         let mut changes = Changes {
-            spans: spans::hulls(&changed, exports_max).into(),
+            spans: spans::exports(&changed, exports_max).into(),
             export: None,
             page: VecDeque::new(),
         };
         let mut state = State {
             txn: self.read_at(details.oldest()).await?,
             spans: spans::hulls(&fresh, usize::MAX).into(),
-            scan: None,
             wanted: (fresh, SpanCursor::default()),
             page: VecDeque::new(),
         };
@@ -141,7 +141,7 @@ impl Service {
 
 /// The versions of some spans in the time of an increment.
 struct Changes {
-    spans: VecDeque<Span>,
+    spans: VecDeque<(Span, Option<ShardFilter>)>,
     export: Option<ExportStream>,
     page: VecDeque<Entry>,
 }
@@ -151,15 +151,11 @@ impl Changes {
     async fn fill(&mut self, service: &Service, details: &Details) -> Result<()> {
         while self.page.is_empty() {
             let Some(export) = &mut self.export else {
-                let Some(span) = self.spans.pop_front() else { break };
+                let Some((span, filter)) = self.spans.pop_front() else { break };
                 let (after, upto, all_versions) =
                     (details.oldest(), details.layer.end, details.target.has_history);
-                self.export = Some(service.node().coordinator.export(ExportOptions {
-                    span,
-                    after,
-                    upto,
-                    all_versions,
-                }));
+                let options = ExportOptions { span, after, upto, all_versions };
+                self.export = Some(service.node().coordinator.export(options).only(filter));
                 continue;
             };
             match export.next_page().await? {
@@ -182,7 +178,6 @@ impl Changes {
 struct State {
     txn: Transaction,
     spans: VecDeque<Span>,
-    scan: Option<ScanStream>,
     /// The scans of system keys cover more than these.
     wanted: (Vec<Span>, SpanCursor),
     page: VecDeque<Entry>,
@@ -191,29 +186,16 @@ struct State {
 impl State {
     /// Reads on until it has entries, or has ended.
     async fn fill(&mut self) -> Result<()> {
-        while self.page.is_empty() {
-            let Some(scan) = &mut self.scan else {
-                let Some(span) = self.spans.pop_front() else { break };
-                self.scan =
-                    Some(self.txn.scan(span, ScanOptions { untracked: true, ..ScanOptions::default() }));
-                continue;
-            };
-            match scan.next_page(&mut self.txn).await? {
-                Some(Page::Raw(rows)) => {
-                    let (spans, cursor) = &mut self.wanted;
-                    let wanted =
-                        rows.into_iter().filter(|(key, _)| cursor.find(spans, |span| span, key).is_some());
-                    self.page.extend(wanted.map(|(key, value)| Entry {
-                        key,
-                        commit_ts: Timestamp::ZERO,
-                        value: Some(value),
-                    }));
-                }
-                Some(Page::Program(_)) => {
-                    return Err(datum::Error::internal("a scan has run a program").into());
-                }
-                None => self.scan = None,
-            }
+        let options = ScanOptions { untracked: true, ..ScanOptions::default() };
+        while self.page.is_empty() && !self.spans.is_empty() {
+            let rows = self.txn.next_rows(&mut self.spans, &options).await?;
+            let (spans, cursor) = &mut self.wanted;
+            let wanted = rows.into_iter().filter(|(key, _)| cursor.find(spans, |span| span, key).is_some());
+            self.page.extend(wanted.map(|(key, value)| Entry {
+                key,
+                commit_ts: Timestamp::ZERO,
+                value: Some(value),
+            }));
             admission::yield_point().await;
         }
         Ok(())

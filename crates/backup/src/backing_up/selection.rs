@@ -6,7 +6,7 @@ use backup_files::{Collection, Entry, Event, Manifest, Sum};
 use base::{Span, Timestamp};
 use bytes::Bytes;
 use catalog::backup::{Contents, Part, PartKind, Scope, snapshot_of};
-use catalog::{Descriptor, DescriptorId, Snapshot, corrupt, encoding, keys};
+use catalog::{Descriptor, DescriptorId, Place, Snapshot, corrupt, encoding, keys};
 use datum::error::sqlstate;
 use jobs::{Error, Result};
 use txn::{ExportOptions, ScanOptions};
@@ -99,11 +99,14 @@ impl Selection {
 
     fn add_parts(&mut self, contents: &Contents, catalog: &Snapshot, parts: &mut BTreeMap<Span, PartKind>) {
         for Part { span, kind } in &contents.parts {
-            if parts.contains_key(span) {
+            let is_later_shard = matches!(Place::of(span.start.as_bytes()), Some((Place::Shard(_, 1..), _)));
+            if parts.contains_key(span) || (is_later_shard && planted::on(Bug::FirstSpanOnly)) {
                 continue;
             }
             parts.insert(span.clone(), *kind);
-            if let PartKind::Rows(table) = kind {
+            if let PartKind::Rows(table) = kind
+                && !is_later_shard
+            {
                 self.names.extend(events::name_of(*table, catalog).map(|(_, name)| (*table, name)));
             }
         }

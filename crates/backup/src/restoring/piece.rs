@@ -5,12 +5,13 @@ use std::collections::VecDeque;
 use backup_files::{Contents, Merge, SpanCursor, Sum, Totals};
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
+use catalog::Place;
 use exec::restore::{Plan, Rewriter};
 use futures::TryStreamExt as _;
 use futures::stream::{self, BoxStream};
 use jobs::{PieceRun, Result, decode, encode};
 use serde::{Deserialize, Serialize};
-use txn::{Page, ScanOptions, TxnOptions};
+use txn::{ScanOptions, TxnOptions};
 
 use super::Input;
 use crate::Service;
@@ -39,9 +40,10 @@ struct Progress {
     sum: Sum,
 }
 
-/// Rows of one move.
+/// Rows of one move, or of several in one group of shards.
 struct Batch {
-    moved: usize,
+    /// The move of each row.
+    moves: Vec<usize>,
     /// With their new keys.
     rows: Vec<(Key, Bytes)>,
     bytes: usize,
@@ -105,20 +107,16 @@ impl Service {
     /// B10: the new place has exactly what was written, also by earlier attempts.
     async fn read_back(&self, progress: &Progress) -> Result<()> {
         let mut found = Sum::default();
-        for (_, span) in &progress.written {
-            let mut left = Some(span.clone());
-            // A transaction for each page, because nothing protects an old snapshot from garbage collection.
-            while let Some(span) = left {
-                let options = TxnOptions { read_only: true, ..TxnOptions::default() };
-                let mut txn = self.node().coordinator.wait_begin(options).await?;
-                txn.begin_statement()?;
-                let mut scan = txn.scan(span, ScanOptions { untracked: true, ..ScanOptions::default() });
-                if let Some(Page::Raw(rows)) = scan.next_page(&mut txn).await? {
-                    rows.iter().for_each(|(key, value)| found.add(key, value));
-                }
-                left = scan.remaining().cloned();
-                admission::yield_point().await;
-            }
+        let mut left: VecDeque<Span> = progress.written.iter().map(|(_, span)| span.clone()).collect();
+        let untracked = ScanOptions { untracked: true, ..ScanOptions::default() };
+        // A transaction for each page, because nothing protects an old snapshot from garbage collection.
+        while !left.is_empty() {
+            let options = TxnOptions { read_only: true, ..TxnOptions::default() };
+            let mut txn = self.node().coordinator.wait_begin(options).await?;
+            txn.begin_statement()?;
+            let rows = txn.next_rows(&mut left, &untracked).await?;
+            rows.iter().for_each(|(key, value)| found.add(key, value));
+            admission::yield_point().await;
         }
         if found != progress.sum {
             let (found, written) = (found.count, progress.sum.count);
@@ -133,15 +131,21 @@ impl Service {
 
 impl Progress {
     fn add(&mut self, batch: &Batch, plan: &Plan) {
-        let (Some((first, _)), Some((last, _))) = (batch.rows.first(), batch.rows.last()) else { return };
-        match self.written.last_mut() {
-            Some((moved, span)) if *moved == batch.moved => span.end = last.next(),
-            _ => self.written.push((batch.moved, Span::new(Key::from(first.as_bytes()), last.next()))),
+        let mut done = 0;
+        for run in batch.moves.chunk_by(|a, b| a == b) {
+            let (first, last) = (&batch.rows[done].0, &batch.rows[done + run.len() - 1].0);
+            match self.written.last_mut() {
+                Some((moved, span)) if *moved == run[0] => span.end = last.next(),
+                _ => self.written.push((run[0], Span::new(Key::from(first.as_bytes()), last.next()))),
+            }
+            match plan.moves[run[0]].is_rows {
+                true => self.totals.rows += run.len() as u64,
+                false => self.totals.index_entries += run.len() as u64,
+            }
+            done += run.len();
         }
         batch.rows.iter().for_each(|(key, value)| self.sum.add(key, value));
-        let count = batch.rows.len() as u64;
-        let (rows, index_entries) = if plan.moves[batch.moved].is_rows { (count, 0) } else { (0, count) };
-        self.totals += Totals { rows, index_entries, bytes: batch.bytes as u64 };
+        self.totals.bytes += batch.bytes as u64;
         self.resume = batch.last.next();
     }
 }
@@ -170,15 +174,25 @@ impl<'a> Batches<'a> {
                 continue;
             };
             let Some(moved) = self.cursor.find(&self.plan.moves, |moved| &moved.from, &key) else { continue };
-            if batch.as_ref().is_some_and(|batch| batch.moved != moved) {
+            if let Some(&last) = batch.as_ref().and_then(|batch| batch.moves.last())
+                && last != moved
+                && self.plan.moves[last]
+                    .group()
+                    .is_none_or(|group| Some(group) != self.plan.moves[moved].group())
+            {
                 self.rows.push_front((key, value));
                 break;
             }
             let (new_key, value) = self.rewriter.rewrite(moved, key.as_bytes(), value)?;
-            let batch =
-                batch.get_or_insert_with(|| Batch { moved, rows: Vec::new(), bytes: 0, last: Key::MIN });
+            let batch = batch.get_or_insert_with(|| Batch {
+                moves: Vec::new(),
+                rows: Vec::new(),
+                bytes: 0,
+                last: Key::MIN,
+            });
             batch.bytes += new_key.as_bytes().len() + value.len();
             batch.rows.push((new_key, value));
+            batch.moves.push(moved);
             batch.last = key;
         }
         if let Some(batch) = &batch {
@@ -195,9 +209,10 @@ impl<'a> Batches<'a> {
             batch.rows.first().filter(|_| self.bytes_in_range >= node.default_zone().range_max_bytes / 2)
         {
             self.bytes_in_range = 0;
+            let first = Place::shard_around(first).map_or_else(|| first.clone(), |shard| shard.start);
             let split = node.ranges.split_at(first.clone()).await;
             // It may be merged like any other.
-            if let Err(error) = split.and(node.ranges.unsplit(&Span::point(first.clone())).await) {
+            if let Err(error) = split.and(node.ranges.unsplit(&Span::point(first)).await) {
                 tracing::debug!(%error, "a restore leaves a split to the placement");
             }
         }
