@@ -5,14 +5,14 @@
 //! ```
 //! The order and the number of changes are part of the positions, so they must stay the same in later versions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use base::{Timestamp, TxnId};
+use base::{Key, Timestamp, TxnId};
 use bytes::Bytes;
 use catalog::streams::Lsn;
 use catalog::streams::notes::{Message, Note, TableEvent};
-use catalog::{DescriptorId, corrupt, keys};
+use catalog::{DescriptorId, corrupt};
 use datum::Result;
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +20,7 @@ use crate::epoch::Epoch;
 use crate::event::{Cause, Event, RowChange};
 use crate::history::History;
 use crate::planted::{self, Bug};
+use crate::relocations::Relocations;
 use crate::sorter::Sorter;
 use crate::table::{KeyMoves, Table};
 use crate::unique_order::{self, Order};
@@ -68,6 +69,7 @@ pub(crate) struct Draft {
     /// Its only write is a message that is not transactional.
     pub is_loose_message: bool,
     moving: Moving,
+    relocations: Relocations,
 }
 
 /// The updates of one table that move unique values.
@@ -104,10 +106,11 @@ impl Draft {
             message: None,
             is_loose_message: false,
             moving: Moving::default(),
+            relocations: Relocations::default(),
         }
     }
 
-    /// Takes the changes in key order, so the notes come first.
+    /// Takes the notes, and then the changes of each storage in key order.
     pub fn add(&mut self, change: KeyChange) -> Result<()> {
         let epoch = self.epoch.clone();
         let Some(member) = epoch.owner_of(&change.key) else {
@@ -117,13 +120,16 @@ impl Draft {
         if self.rewritten.contains(&id) && !self.changed_beside_rewrite.contains(&id) {
             return Ok(());
         }
+        let Some(change) = self.relocations.join(member.rank, change) else { return Ok(()) };
         let place = match (&change.old, &change.new) {
             (None, None) => return Ok(()),
             (Some(_), None) => Place::Delete(member.rank),
             (None, Some(_)) => Place::Insert(member.rank),
             (Some(old), Some(new)) => {
                 if self.orders_unique_keys
-                    && let Some(moves) = epoch.table(member)?.key_moves(&change.key, old, new)?
+                    && let Some(moves) = epoch
+                        .table(member)?
+                        .key_moves((change.old_key(), &old[..]), (&change.key, &new[..]))?
                 {
                     return self.add_moving(member.rank, change, moves);
                 }
@@ -141,6 +147,10 @@ impl Draft {
                 }
                 self.message.get_or_insert_default().extend_from_slice(bytes);
             }
+            Note::Relocated { from, to } if self.orders_unique_keys => {
+                self.relocations.note(Key::from(from), Key::from(to))
+            }
+            Note::Relocated { .. } => {}
             Note::Table(id, _) if self.epoch.member(id).is_none() => {}
             Note::Table(id, TableEvent::Truncated { cascade, restart_identity }) => {
                 self.truncated.insert(id);
@@ -213,6 +223,10 @@ impl Draft {
     pub async fn complete(&mut self, history: &History) -> Result<u64> {
         self.end_message()?;
         self.end_moving()?;
+        for (rank, half) in std::mem::take(&mut self.relocations).into_waiting() {
+            let place = if half.old.is_some() { Place::Delete(rank) } else { Place::Insert(rank) };
+            self.push(place, &Item::Row(half))?;
+        }
         let reloaded: Vec<DescriptorId> =
             self.rewritten.intersection(&self.changed_beside_rewrite).copied().collect();
         for id in reloaded {
@@ -229,10 +243,10 @@ impl Draft {
             return Ok(());
         };
         self.replaced.insert(id.0, Arc::new(Table::new(old.clone(), catalog.clone())?));
-        let mut span = keys::index_span(old.storage_id, old.indexes[0].id);
-        while let Some(rows) = history.first_rows(&mut span, self.commit_ts.prev()).await? {
-            for (key, value) in rows {
-                let change = KeyChange { key, old: Some(value), new: None };
+        let mut spans = VecDeque::from(old.row_spans().to_vec());
+        while !spans.is_empty() {
+            for (key, value) in history.first_rows(&mut spans, self.commit_ts.prev()).await? {
+                let change = KeyChange { key, moved_from: None, old: Some(value), new: None };
                 self.push(Place::Delete(rank), &Item::Replaced(id.0, change))?;
             }
         }
@@ -251,7 +265,7 @@ impl Draft {
         let Some((_, record)) = self.items.pop()? else { return Ok(None) };
         let item: Item = jobs::decode(&record)?;
         let cause = if matches!(item, Item::Half(_)) { Cause::SplitUpdate } else { Cause::Statement };
-        let (table, KeyChange { key, old, new }) = match item {
+        let (table, KeyChange { key, moved_from, old, new }) = match item {
             Item::Message(bytes) => {
                 return Ok(Some((Event::Message { lsn, message: Message::decode(&bytes)? }, record.len())));
             }
@@ -262,8 +276,9 @@ impl Draft {
         };
         let damaged = || corrupt("a temporary file of a change stream is damaged");
         let table = table.ok_or_else(damaged)?;
-        let decoded = |value: Option<Bytes>| value.map(|value| table.decode(&key, &value)).transpose();
-        let change = match (decoded(old)?, decoded(new)?) {
+        let decoded =
+            |key: &Key, value: Option<Bytes>| value.map(|value| table.decode(key, &value)).transpose();
+        let change = match (decoded(moved_from.as_ref().unwrap_or(&key), old)?, decoded(&key, new)?) {
             (None, Some(new)) => RowChange::Insert(new),
             (Some(old), Some(new)) => RowChange::Update { old, new },
             (Some(old), None) => RowChange::Delete(old),

@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
-use base::encoding::take_u32;
 use base::{Key, Timestamp};
-use catalog::layout::TABLE_PREFIX;
-use catalog::{DescriptorId, IndexId, Snapshot, TableDescriptor};
+use catalog::{DescriptorId, KeyOwner, Snapshot, TableDescriptor, TableSpans};
 use datum::Result;
 
 use crate::table::Table;
@@ -63,17 +61,18 @@ impl Epoch {
     }
 
     /// The primary indexes that have rows.
-    pub fn indexes(&self) -> impl Iterator<Item = (u32, IndexId)> {
+    pub fn indexes(&self) -> impl Iterator<Item = TableSpans> {
         let stored = self.members.values().filter(|member| !member.descriptor.is_partitioned());
         stored
-            .filter_map(|member| Some((member.descriptor.storage_id, member.descriptor.indexes.first()?.id)))
+            .filter(|member| !member.descriptor.indexes.is_empty())
+            .map(|member| member.descriptor.row_spans())
     }
 
     /// The table of which this is the key of a row.
     pub fn owner_of(&self, key: &Key) -> Option<&Member> {
-        let mut rest = key.as_bytes().strip_prefix(&[TABLE_PREFIX])?;
-        let member = self.members.get(&take_u32(&mut rest).ok()?)?;
-        (member.descriptor.indexes.first()?.id == take_u32(&mut rest).ok()?).then_some(member)
+        let owner = KeyOwner::of(key.as_bytes())?;
+        let member = self.members.get(&owner.storage)?;
+        (member.descriptor.indexes.first()?.id == owner.index?).then_some(member)
     }
 
     pub fn member(&self, table: DescriptorId) -> Option<&Member> {

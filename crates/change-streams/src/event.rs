@@ -60,7 +60,7 @@ pub enum Event {
 pub enum RowChange {
     /// It is new.
     Insert(Row),
-    /// It has kept its primary key. Its values may be the same too.
+    /// Its values may be the same. Its primary key is, but see [`crate::ReaderOptions::orders_unique_keys`].
     Update {
         /// Before the transaction.
         old: Row,

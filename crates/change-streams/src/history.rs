@@ -1,5 +1,6 @@
 //! [`History`]: reads of the past that wait while the cluster cannot answer.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,6 @@ use catalog::Snapshot;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use parking_lot::Mutex;
-use proto::ScanRows;
 use txn::{ExportOptions, ExportStream, ExportedVersion, ScanOptions, Transaction, TxnOptions};
 
 use crate::metrics::Metrics;
@@ -81,22 +81,14 @@ impl History {
         }
     }
 
-    /// The first rows of a span, which then begins behind them. `None` if it is empty.
-    pub async fn first_rows(&self, span: &mut Span, at: Timestamp) -> Result<Option<Vec<(Key, Bytes)>>> {
+    /// The first rows of some spans, which then begin behind them. There may be none although more follow.
+    pub async fn first_rows(&self, spans: &mut VecDeque<Span>, at: Timestamp) -> Result<Vec<(Key, Bytes)>> {
+        let options = ScanOptions::default();
         loop {
-            let read = async {
-                let mut txn = self.begin(at).await?;
-                let mut scan = txn.scan(span.clone(), ScanOptions::default());
-                let page = scan.next_page(&mut txn).await?;
-                txn::Result::Ok((page, scan.remaining().map(|rest| rest.start.clone())))
-            };
-            let Some((page, resume)) = self.outcome(read.await).await? else { continue };
-            span.start = resume.unwrap_or_else(|| span.end.clone());
-            return match page {
-                None => Ok(None),
-                Some(ScanRows::Raw(rows)) => Ok(Some(rows)),
-                Some(ScanRows::Program(_)) => Err(Error::internal("a scan without a program has run one")),
-            };
+            let read = async { self.begin(at).await?.next_rows(spans, &options).await };
+            if let Some(rows) = self.outcome(read.await).await? {
+                return Ok(rows);
+            }
         }
     }
 

@@ -15,6 +15,7 @@ mod metrics;
 mod numbering;
 pub mod planted;
 mod reader;
+mod relocations;
 mod sorter;
 mod spans;
 mod table;

@@ -48,7 +48,8 @@ pub struct ReaderOptions {
     pub until: Option<Lsn>,
     /// How far it stays behind the clock. A commit that takes longer has to move to a later timestamp.
     pub delay: Duration,
-    /// Whether updates are ordered, and split if necessary, for a consumer with the same unique keys (N5).
+    /// Whether updates are ordered, and split if necessary, for a consumer with the same unique keys (N5). Such a
+    /// consumer also gets one update for a row in shards whose primary key has changed.
     pub orders_unique_keys: bool,
 }
 

@@ -2,11 +2,13 @@
 //!
 //! Each span costs a request in each window. A span over several tables also returns what lies between their rows, which
 //! is dropped. So a few tables get a span each, and many are joined where few others lie between them.
+//! The tables of one group of shards share one export, whose filter chooses their rows at the leaseholders.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base::Span;
-use catalog::{IndexId, Snapshot, keys};
+use catalog::{IndexId, Place, ShardGroup, Snapshot, TableSpans};
+use proto::ShardFilter;
 
 base::threshold! {
     /// A stream of more tables than this reads neighbouring tables with one export.
@@ -15,8 +17,27 @@ base::threshold! {
     SPANS_MAX: usize = 32, Count "streams.spans", drawn 1..=4;
 }
 
-/// Spans that cover these indexes, which are named by their storage.
-pub(crate) fn covering(indexes: &BTreeSet<(u32, IndexId)>, catalog: &Snapshot) -> Vec<Span> {
+/// The keys of one export.
+pub(crate) type ExportedKeys = (Span, Option<ShardFilter>);
+
+/// Exports that cover these indexes.
+pub(crate) fn covering(all: &BTreeSet<TableSpans>, catalog: &Snapshot) -> Vec<ExportedKeys> {
+    let mut by_group: BTreeMap<Option<ShardGroup>, Vec<(u32, IndexId)>> = BTreeMap::new();
+    for spans in all {
+        by_group.entry(spans.group).or_default().extend(spans.index.map(|index| (spans.storage, index)));
+    }
+    let mut exports = Vec::new();
+    for (group, indexes) in by_group {
+        match group {
+            Some(group) => exports.push((group.span(), Some(ShardFilter::new(indexes)))),
+            None => exports.extend(outside_of_shards(&indexes, catalog).into_iter().map(|span| (span, None))),
+        }
+    }
+    exports
+}
+
+/// Spans that cover these sorted indexes, which are named by their storage.
+fn outside_of_shards(indexes: &[(u32, IndexId)], catalog: &Snapshot) -> Vec<Span> {
     let mut others = Vec::new();
     if indexes.len() > SEPARATE_MAX.get() {
         let tables = catalog.databases().flat_map(|database| catalog.tables(database.id));
@@ -24,7 +45,7 @@ pub(crate) fn covering(indexes: &BTreeSet<(u32, IndexId)>, catalog: &Snapshot) -
         others.extend(stored.map(|table| table.storage_id));
         others.sort_unstable();
     }
-    joined(&indexes.iter().copied().collect::<Vec<_>>(), &others)
+    joined(indexes, &others)
 }
 
 fn joined(indexes: &[(u32, IndexId)], storages: &[u32]) -> Vec<Span> {
@@ -42,7 +63,7 @@ fn joined(indexes: &[(u32, IndexId)], storages: &[u32]) -> Vec<Span> {
     let starts: BTreeSet<usize> = gaps.into_iter().map(|(_, at)| at).collect();
     let mut spans: Vec<Span> = Vec::new();
     for (at, (storage, index)) in indexes.iter().enumerate() {
-        let span = keys::index_span(*storage, *index);
+        let span = Span::prefix(Place::Unsharded.prefix(*storage, Some(*index)));
         match spans.last_mut() {
             Some(last) if !starts.contains(&at) => last.end = span.end,
             _ => spans.push(span),
@@ -59,7 +80,7 @@ mod tests {
         let indexes: Vec<(u32, IndexId)> = watched.map(|storage| (storage, 1)).collect();
         let spans = joined(&indexes, &(0..1000).collect::<Vec<_>>());
         for (storage, index) in indexes {
-            assert!(spans.iter().any(|span| span.contains_span(&keys::index_span(storage, index))));
+            assert!(spans.iter().any(|span| span.contains_span(&catalog::keys::index_span(storage, index))));
         }
         spans.len()
     }

@@ -75,11 +75,11 @@ impl Table {
     }
 
     /// `None` if the update cannot be in the way of another.
-    pub(crate) fn key_moves(&self, key: &Key, old: &[u8], new: &[u8]) -> Result<Option<KeyMoves>> {
+    pub(crate) fn key_moves(&self, old: (&Key, &[u8]), new: (&Key, &[u8])) -> Result<Option<KeyMoves>> {
         if self.checked_indexes().next().is_none() {
             return Ok(None);
         }
-        let (old, new) = (self.decode(key, old)?, self.decode(key, new)?);
+        let (old, new) = (self.decode(old.0, old.1)?, self.decode(new.0, new.1)?);
         let is_changed = |at: u32| old.get(at as usize) != new.get(at as usize);
         let mut moves = KeyMoves::default();
         for index in self.checked_indexes() {

@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base::{Key, Span, Timestamp, TxnId};
+use base::{Key, Timestamp, TxnId};
 use bytes::Bytes;
 use catalog::streams::{Lsn, notes};
-use catalog::{DescriptorId, Snapshot, corrupt, keys};
+use catalog::{DescriptorId, KeyOwner, Snapshot, corrupt, keys};
 use datum::Result;
 use futures::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
@@ -21,7 +21,7 @@ use crate::epoch::{Epoch, Selection};
 use crate::history::History;
 use crate::planted::{self, Bug};
 use crate::sorter::Sorter;
-use crate::spans;
+use crate::spans::{self, ExportedKeys};
 
 /// A window that is too large is given up for one that is so many times shorter.
 const SHORTEN_BY: u64 = 4;
@@ -45,8 +45,16 @@ base::threshold! {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct KeyChange {
     pub key: Key,
+    /// The key of the old row, if that is another.
+    pub moved_from: Option<Key>,
     pub old: Option<Bytes>,
     pub new: Option<Bytes>,
+}
+
+impl KeyChange {
+    pub fn old_key(&self) -> &Key {
+        self.moved_from.as_ref().unwrap_or(&self.key)
+    }
 }
 
 /// Where a reader stands, and what it follows there.
@@ -57,7 +65,7 @@ pub(crate) struct Frontier {
     selection: Arc<dyn Selection>,
     epoch: Arc<Epoch>,
     /// Those of the epoch.
-    spans: Vec<Span>,
+    spans: Vec<ExportedKeys>,
     /// The longest window that is worth a try.
     cells_max: u64,
 }
@@ -86,7 +94,7 @@ impl Frontier {
 
     /// Makes the ranges list their changed keys from now on. So one window has to scan them, and not two.
     pub async fn announce(&self, now: Timestamp, history: &History) -> Result<()> {
-        let announcing = self.spans.iter().map(|span| -> BoxFuture<'_, Result<()>> {
+        let announcing = self.spans.iter().map(|(span, _)| -> BoxFuture<'_, Result<()>> {
             let mut export = history.export(span.clone(), now, now);
             Box::pin(async move {
                 while history.next_page(&mut export).await?.is_some() {}
@@ -180,10 +188,10 @@ fn differs_in_temporary_objects_only(old: &Snapshot, new: &Snapshot) -> bool {
     })
 }
 
-fn spans_of(epochs: &[Arc<Epoch>], database: DescriptorId) -> Vec<Span> {
+fn spans_of(epochs: &[Arc<Epoch>], database: DescriptorId) -> Vec<ExportedKeys> {
     let indexes = epochs.iter().flat_map(|epoch| epoch.indexes()).collect();
     let rows = epochs.last().map(|last| spans::covering(&indexes, &last.catalog));
-    rows.into_iter().flatten().chain([notes::span(database)]).collect()
+    rows.into_iter().flatten().chain([(notes::span(database), None)]).collect()
 }
 
 async fn together(all: Vec<BoxFuture<'_, Result<()>>>) -> Result<()> {
@@ -201,27 +209,28 @@ impl Window {
         &self.epochs[if planted::on(Bug::CatalogOfWindow) { 0 } else { after.saturating_sub(1) }]
     }
 
-    /// The next version, in the order of commit timestamp, transaction and key.
+    /// The next version, in the order of commit timestamp, transaction, storage and key.
     pub fn pop(&self) -> Result<Option<(Timestamp, TxnId, KeyChange)>> {
         let Some((order, record)) = self.sorter.lock().pop()? else { return Ok(None) };
         let damaged = || corrupt("a temporary file of a change stream is damaged");
         let (commit_ts, rest) = order.as_bytes().split_first_chunk().ok_or_else(damaged)?;
-        let (txn, key) = rest.split_first_chunk().ok_or_else(damaged)?;
+        let (txn, rest) = rest.split_first_chunk().ok_or_else(damaged)?;
+        let key = rest.get(size_of::<u32>()..).ok_or_else(damaged)?;
         let (old, new) = jobs::decode(&record)?;
-        let change = KeyChange { key: Key::from(key), old, new };
+        let change = KeyChange { key: Key::from(key), moved_from: None, old, new };
         Ok(Some((Timestamp::from_bytes(*commit_ts), TxnId::from_bytes(*txn), change)))
     }
 
     /// Adds the versions of a span. The old value of each is the next older version: in the window, or at its start.
     fn collect<'a>(
         &'a self,
-        span: Span,
+        (span, filter): ExportedKeys,
         after: Timestamp,
         upto: Timestamp,
         history: &'a History,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let mut export = history.export(span, after, upto);
+            let mut export = history.export(span, after, upto).only(filter);
             // The next page may have older versions of its key.
             let mut last: Option<ExportedVersion> = None;
             loop {
@@ -267,8 +276,15 @@ impl Window {
     }
 
     fn push(&self, version: ExportedVersion, old: Option<Bytes>) -> Result<()> {
-        let order =
-            [&version.commit_ts.to_bytes()[..], &version.txn.to_bytes(), version.key.as_bytes()].concat();
+        // In the order of keys alone, the tables of a group would take turns in each shard.
+        let storage = KeyOwner::of(version.key.as_bytes()).map_or(0, |owner| owner.storage);
+        let order = [
+            &version.commit_ts.to_bytes()[..],
+            &version.txn.to_bytes(),
+            &storage.to_be_bytes(),
+            version.key.as_bytes(),
+        ]
+        .concat();
         self.sorter.lock().push(order, jobs::encode(&(old, version.value)))
     }
 }

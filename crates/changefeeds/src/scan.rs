@@ -8,11 +8,11 @@
 //!
 //! The list depends on the catalogs alone, so that a checkpoint can name a place in it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use base::{Key, Span, Timestamp};
-use catalog::{DescriptorId, Snapshot, TableDescriptor, keys};
+use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use change_streams::{History, Row, RowChange, Table};
 use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings, Result, text};
@@ -126,20 +126,21 @@ impl Scan {
         tables.map(|table| table_of(&table, catalog).map(|table| Scan { table, successors: None })).collect()
     }
 
-    pub fn span(&self) -> Span {
-        let table = &self.table.descriptor;
-        keys::index_span(table.storage_id, table.indexes[0].id)
+    /// The spans of its rows from a key on.
+    pub fn spans(&self, from: Key) -> VecDeque<Span> {
+        let rest = Span::new(from, Key::MAX);
+        self.table.descriptor.row_spans().iter().filter_map(|span| span.intersect(&rest)).collect()
     }
 
-    /// What the first rows of a span mean at this timestamp. The span then begins behind them.
+    /// What the first rows of some spans mean at this timestamp. The spans then begin behind them.
     pub async fn next_page(
         &self,
-        span: &mut Span,
+        spans: &mut VecDeque<Span>,
         commit_ts: Timestamp,
         history: &History,
     ) -> Result<Vec<RowChange>> {
         let read_ts = if self.successors.is_some() { commit_ts.prev() } else { commit_ts };
-        let page = history.first_rows(span, read_ts).await?.unwrap_or_default();
+        let page = history.first_rows(spans, read_ts).await?;
         let mut rows = Vec::with_capacity(page.len());
         for (key, value) in page {
             rows.push(self.table.decode(&key, &value)?);

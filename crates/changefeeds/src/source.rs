@@ -234,20 +234,19 @@ impl Task {
         let (first, mut resume) =
             self.position.scan.clone().map_or((0, None), |(number, key)| (number, Some(key)));
         for (number, scan) in (0..).zip(scans).skip(first as usize) {
-            let mut span = scan.span();
-            if let Some(key) = resume.take() {
+            if resume.is_some() {
                 base::sometimes!("a changefeed went on inside of a scan");
                 if planted::on(Bug::ResumeSkipsScan) {
                     break;
                 }
-                span.start = key;
             }
-            while !span.is_empty() {
-                let changes = scan.next_page(&mut span, commit_ts, &self.history).await?;
+            let mut spans = scan.spans(resume.take().unwrap_or_default());
+            while let Some(end) = spans.back().map(|last| last.end.clone()) {
+                let changes = scan.next_page(&mut spans, commit_ts, &self.history).await?;
                 for change in changes {
                     self.push_change(&scan.table, &change, Origin { commit_ts, txn: None }).await?;
                 }
-                self.position.scan = Some((number, span.start.clone()));
+                self.position.scan = Some((number, spans.front().map_or(end, |next| next.start.clone())));
                 self.chunk.push(Item::Progress(self.position.clone()));
                 self.flush().await?;
             }

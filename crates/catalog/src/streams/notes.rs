@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   <database> m <transaction> <number> <part> <bytes>     a part of a message
+//!   <database> r <number> <length> <old key> <new key>     a row in shards has got another primary key
 //!   <database> t <table> <event>                           a new storage of a table, and why it has one
 //! ```
 //! A transaction writes a note by *deleting* its key. An export shows the tombstone, and garbage collection removes it
@@ -13,16 +14,20 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use sql_eval::Expr;
 
-use crate::{DescriptorId, corrupt, keys};
+use crate::{DescriptorId, ShardGroup, corrupt, keys};
 
 /// The greatest size of a message's prefix and content. A reader has a whole message in memory.
 pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
 const PART_BYTES: usize = 4 << 10;
+/// A reader has the relocations of a transaction in memory. Further ones stay a delete and an insert.
+const RELOCATIONS_MAX: usize = 10_000;
+const RELOCATION_BYTES_MAX: usize = 2 << 10;
 
 /// The function that writes a message.
 pub const EMIT_MESSAGE: &str = "pg_logical_emit_message";
 
 const MESSAGE: u8 = b'm';
+const RELOCATED: u8 = b'r';
 const TABLE: u8 = b't';
 
 /// A decoded key.
@@ -37,6 +42,13 @@ pub enum Note<'a> {
     },
     /// Something has happened to a table.
     Table(DescriptorId, TableEvent),
+    /// An update has changed the key of a row in shards. These notes are in the order of the updates.
+    Relocated {
+        /// The old key.
+        from: &'a [u8],
+        /// The new key.
+        to: &'a [u8],
+    },
 }
 
 /// What a transaction has done to the storage of a table.
@@ -83,6 +95,21 @@ fn head(database: DescriptorId) -> Vec<u8> {
 /// All notes of a database.
 pub fn span(database: DescriptorId) -> Span {
     Span::prefix(Key::from(head(database)))
+}
+
+/// The key to delete for [`Note::Relocated`], if the row needs one. `number` counts the new keys of the transaction.
+pub fn relocation(number: usize, from: &Key, to: &Key) -> Option<Key> {
+    let mut key = head(ShardGroup::of_key(from)?.database);
+    let (from, to) = (from.as_bytes(), to.as_bytes());
+    if number > RELOCATIONS_MAX || from.len() + to.len() > RELOCATION_BYTES_MAX {
+        return None;
+    }
+    key.push(RELOCATED);
+    put_u32(&mut key, number as u32);
+    put_u32(&mut key, from.len() as u32);
+    key.extend_from_slice(from);
+    key.extend_from_slice(to);
+    Some(Key::from(key))
 }
 
 impl TableEvent {
@@ -171,6 +198,11 @@ impl<'a> Note<'a> {
                 take_u64(&mut rest).ok()?;
                 Some(Note::MessagePart { is_first: take_u32(&mut rest).ok()? == 0, bytes: rest })
             }
+            RELOCATED => {
+                take_u32(&mut rest).ok()?;
+                let length = take_u32(&mut rest).ok()? as usize;
+                rest.split_at_checked(length).map(|(from, to)| Note::Relocated { from, to })
+            }
             TABLE => {
                 let table = DescriptorId(take_u32(&mut rest).ok()?);
                 let event = match *rest {
@@ -224,5 +256,16 @@ mod tests {
             all.extend_from_slice(bytes);
         }
         assert_eq!(Message::decode(&all), Ok(message));
+    }
+
+    #[test]
+    fn the_key_of_a_relocation_keeps_its_bytes() {
+        let group = ShardGroup { database: DATABASE, number: 0, shard_count: 2 };
+        let [old, new] = [0, 1].map(|shard| crate::Place::Shard(group, shard).prefix(7, Some(1)));
+        let (from, to) = (old.as_bytes(), new.as_bytes());
+        let key = relocation(3, &old, &new).unwrap();
+        assert_eq!(key.as_bytes(), [b"\x02apn\0\0\0\x05r\0\0\0\x03\0\0\0\x13".as_slice(), from, to].concat());
+        assert_eq!(Note::decode(&key), Ok(Some(Note::Relocated { from, to })));
+        assert_eq!(relocation(3, &keys::first_row(), &keys::first_row()), None);
     }
 }

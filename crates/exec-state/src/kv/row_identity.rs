@@ -41,6 +41,15 @@ impl Txn {
         self.note(noted)
     }
 
+    /// After [`Txn::note_moved`]: tells change streams which key a row in shards has got, so that they send one update.
+    pub fn note_relocated(&mut self, from: &Key, to: &Key) -> Result<()> {
+        let Some(note) = catalog::streams::notes::relocation(self.moved_rows, from, to) else {
+            return Ok(());
+        };
+        let noted = self.inner.delete(note);
+        self.note(noted)
+    }
+
     /// Whether a new row with this key needs the mark "reinserted".
     pub fn reinserts(&mut self, key: &Key) -> Result<bool> {
         if !self.has_deleted || !self.all_nodes_mark_rows() {
