@@ -49,6 +49,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("new-span-from-after", "--faults hand-over --workloads backup", || {
         std::mem::forget(backup::planted::plant(backup::planted::Bug::NewSpanFromAfter));
     }),
+    ("first-span-only", "--faults hand-over --workloads backup,tenants", || {
+        std::mem::forget(backup::planted::plant(backup::planted::Bug::FirstSpanOnly));
+    }),
     ("manifest-before-files", "--faults hand-over --workloads backup", || {
         std::mem::forget(backup_files::planted::plant(backup_files::planted::Bug::ManifestBeforeFiles));
     }),

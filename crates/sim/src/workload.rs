@@ -31,6 +31,7 @@ mod set;
 mod stranded;
 mod streams;
 mod table_lock;
+mod tenants;
 mod ttl;
 
 use std::time::Duration;
@@ -126,6 +127,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("payments", |seed| seed % 29 % 7 == 1, || Box::new(payments::Payments::default())),
     ("advisory", |seed| seed % 43 % 4 == 3, || Box::new(advisory::Advisory::default())),
     ("row-mutex", |seed| seed % 47 == 34, || Box::new(row_mutex::RowMutex::default())),
+    ("tenants", |seed| seed % 53 % 6 == 5, || Box::new(tenants::Tenants::default())),
     // It needs the fault `ambush`, so it runs only if it is named.
     ("stranded", |_| false, || Box::new(stranded::Stranded::default())),
 ];

@@ -100,7 +100,8 @@ async fn find_table(coordinator: &Arc<Coordinator>) -> Option<Span> {
     let descriptors = scan(coordinator, catalog::keys::descriptors(), now).await.ok()?;
     descriptors.values().find_map(|bytes| match catalog::encoding::decode(bytes) {
         Ok(Descriptor::Table(table)) if table.name == "exported" => {
-            Some(catalog::keys::storage_span(table.storage_id))
+            let spans = table.spans();
+            Some(spans.group.map_or_else(|| Span::prefix(spans.start()), |group| group.span()))
         }
         _ => None,
     })
