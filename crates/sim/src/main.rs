@@ -25,6 +25,7 @@ mod panics;
 mod planted;
 mod process;
 mod progress;
+mod record_collection;
 mod session;
 mod thresholds;
 mod time;
@@ -45,6 +46,9 @@ struct Options {
     /// Determines the whole run.
     #[arg(long, default_value_t = 0)]
     seed: u64,
+    /// Run only the check that transaction records are collected as fast as they are written.
+    #[arg(long, conflicts_with_all = ["faults", "workloads", "outage"])]
+    record_collection: bool,
     /// Activate this planted bug, which the simulator should find.
     #[arg(long, value_name = "NAME")]
     plant: Option<String>,

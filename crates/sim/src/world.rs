@@ -86,6 +86,9 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
             Err(why) => Err(format!("outage {}: {why}", outage.name)),
         }
     };
+    if options.record_collection {
+        return crate::record_collection::check(&mut cluster, journal, &rng);
+    }
     if let Some(name) = &options.outage {
         let outage = Outage::named(name)?;
         let mut no_clients = Process::new();

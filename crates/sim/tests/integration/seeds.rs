@@ -30,6 +30,14 @@ fn odd_seeds() {
     all_succeed((1..50).step_by(2).map(|seed| (seed.to_string(), Vec::new())));
 }
 
+#[test]
+fn t5a_the_collection_of_records_keeps_up_between_far_nodes() {
+    let options = vec!["--record-collection", "--default-thresholds", "--latency", "2", "--nodes", "3"];
+    all_succeed(std::iter::once(("1".to_owned(), options.clone())));
+    let one_by_one = simulate("1", &[options, vec!["--pin", "commit.collected_records=1"]].concat());
+    assert!(String::from_utf8_lossy(&one_by_one.stdout).contains("the collection falls behind"));
+}
+
 /// Otherwise a failure could not be repeated.
 #[test]
 fn a_seed_always_gives_the_same_run() {
