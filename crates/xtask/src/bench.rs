@@ -1,4 +1,5 @@
 //! `cargo xtask bench`: throughput and CPU time beside PostgreSQL (`tests/bench`).
+//! `cargo xtask capacity`: throughput by the number of nodes (`tests/capacity`).
 
 use std::process::Command;
 
@@ -10,11 +11,20 @@ use crate::{setup, test};
 
 /// `bench [--release | --binary PATH]`, and whatever else `tests/bench` takes.
 pub fn run(args: &[String]) -> Result<()> {
+    run_program("bench", setup::bench_tools, args)
+}
+
+/// `capacity [--release | --binary PATH]`, and whatever else `tests/capacity` takes.
+pub fn capacity(args: &[String]) -> Result<()> {
+    run_program("capacity", setup::test_tools, args)
+}
+
+fn run_program(module: &str, install_tools: fn() -> Result<()>, args: &[String]) -> Result<()> {
     let (binary, rest) = Binary::parse(args)?;
-    setup::bench_tools()?;
+    install_tools()?;
     let mut command = Command::new(test::python()?);
     // The working directory stays, so that relative paths in the arguments are right.
-    command.env("PYTHONPATH", root().join("tests")).args(["-m", "bench"]);
+    command.env("PYTHONPATH", root().join("tests")).args(["-m", module]);
     if !rest.iter().any(|arg| matches!(*arg, "--help" | "-h")) {
         command.arg(binary.build()?);
     }

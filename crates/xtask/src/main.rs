@@ -56,6 +56,8 @@ cargo xtask COMMAND
                 three real nodes under load, and a fault every ten seconds; --help lists them
   bench [--release | --binary PATH] [--workloads A,B] [--clients N,M] [--nodes 3] [--tls]
                 throughput and CPU time beside PostgreSQL; --help lists the workloads and options
+  capacity [--release | --binary PATH] [--workloads A,B] [--nodes 3,6,9] [--plot FILE]
+                throughput of a cluster that grows under load; needs root, to limit the CPU time of each node
   upgrade-test OLD [--release | --binary PATH]
                 upgrade three real nodes under load, one by one, from the binary OLD to this version
   build         build the release binary, which takes longer and runs faster
@@ -80,6 +82,7 @@ fn main() -> ExitCode {
         "fuzz" => fuzz::run(&rest),
         "sim" => sim::run(&rest),
         "bench" => bench::run(&rest),
+        "capacity" => bench::capacity(&rest),
         "thresholds" => thresholds::run(&rest),
         "chaos" => chaos::run(&rest),
         "upgrade-test" => upgrade::run(&rest),
