@@ -664,7 +664,7 @@ impl Txn {
     }
 
     /// Commits. The error comes with the conflict that a retry should wait for, or with the unknown outcome.
-    pub async fn commit(self) -> std::result::Result<Option<Timestamp>, (datum::Error, Option<txn::Error>)> {
+    pub async fn commit(self) -> std::result::Result<txn::Committed, (datum::Error, Option<txn::Error>)> {
         if self.has_postponed() {
             return Err((
                 datum::Error::internal("a transaction commits before the checks of its keys"),
@@ -672,7 +672,7 @@ impl Txn {
             ));
         }
         match self.inner.commit().await {
-            Ok(committed) => Ok(committed.commit_ts),
+            Ok(committed) => Ok(committed),
             Err(error) => {
                 let sql = from_txn(&error);
                 let is_needed = error.is_retryable() || error.class() == txn::Class::Unknown;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use base::map::HashMap;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 
@@ -64,6 +64,33 @@ pub struct StatementRow {
     pub max_ms: f64,
     /// The sum of the squared times.
     squares: f64,
+    /// Not a part of the message, which older versions understand: see [`StatementReport::with_multi_range`].
+    #[serde(skip)]
+    pub multi_range: MultiRangeCalls,
+}
+
+/// The calls of a statement that have written in a transaction which then committed in several ranges.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct MultiRangeCalls {
+    /// Their number.
+    pub calls: u64,
+    /// The sum of the ranges of their commits.
+    ranges: u64,
+    /// The most ranges of one commit.
+    pub ranges_max: u64,
+}
+
+impl MultiRangeCalls {
+    /// The mean number of ranges of their commits.
+    pub fn mean_ranges(&self) -> f64 {
+        self.ranges as f64 / self.calls.max(1) as f64
+    }
+
+    fn add(&mut self, other: MultiRangeCalls) {
+        self.calls = self.calls.saturating_add(other.calls);
+        self.ranges = self.ranges.saturating_add(other.ranges);
+        self.ranges_max = self.ranges_max.max(other.ranges_max);
+    }
 }
 
 impl StatementRow {
@@ -86,6 +113,7 @@ impl StatementRow {
         self.rows = self.rows.saturating_add(other.rows);
         self.total_ms += other.total_ms;
         self.squares += other.squares;
+        self.multi_range.add(other.multi_range);
         self.min_ms = self.min_ms.min(other.min_ms);
         self.max_ms = self.max_ms.max(other.max_ms);
     }
@@ -100,6 +128,22 @@ pub struct StatementReport {
     pub evictions: u64,
     /// The last full reset or start of a node: microseconds since 2000-01-01 UTC.
     pub since: i64,
+}
+
+impl StatementReport {
+    /// The form in which the report keeps [`StatementRow::multi_range`] on the way to another node.
+    pub fn with_multi_range(self) -> (StatementReport, Vec<MultiRangeCalls>) {
+        let counts = self.rows.iter().map(|row| row.multi_range).collect();
+        (self, counts)
+    }
+
+    /// The inverse of [`StatementReport::with_multi_range`].
+    pub fn received((mut report, counts): (StatementReport, Vec<MultiRangeCalls>)) -> StatementReport {
+        for (row, multi_range) in report.rows.iter_mut().zip(counts) {
+            row.multi_range = multi_range;
+        }
+        report
+    }
 }
 
 /// One run of a portal.
@@ -121,6 +165,7 @@ struct Entry {
     max_nanos: AtomicU64,
     /// The bits of an `f64`, in squared milliseconds.
     squares: AtomicU64,
+    multi_range: Mutex<MultiRangeCalls>,
     /// The weight of its calls at the last eviction, and their number then.
     usage: (f64, u64),
 }
@@ -161,6 +206,7 @@ impl Entry {
             min_ms: millis(self.min_nanos.load(Relaxed)),
             max_ms: millis(self.max_nanos.load(Relaxed)),
             squares: f64::from_bits(self.squares.load(Relaxed)),
+            multi_range: *self.multi_range.lock(),
         }
     }
 }
@@ -185,8 +231,7 @@ impl StatementStats {
 
     /// Counts a run. `text` is called only for a new statement.
     pub fn add(&self, key: StatementKey, sample: Sample, text: impl FnOnce() -> String) {
-        let mixed = key.query_id ^ u64::from(key.role) << 8 ^ u64::from(key.database) << 32;
-        let shard = &self.shards[(mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize % SHARDS].0;
+        let shard = self.shard(key);
         if let Some(entry) = shard.read().get(&key) {
             return entry.add(sample);
         }
@@ -201,6 +246,19 @@ impl StatementStats {
             self.evictions.fetch_add(1, Relaxed);
         }
         entries.entry(key).or_insert(new).add(sample);
+    }
+
+    /// So many counted calls of a statement have written in a transaction that has committed in several ranges.
+    pub fn add_multi_range(&self, key: StatementKey, calls: u64, ranges: u32) {
+        let ranges_max = u64::from(ranges);
+        if let Some(entry) = self.shard(key).read().get(&key) {
+            entry.multi_range.lock().add(MultiRangeCalls { calls, ranges: calls * ranges_max, ranges_max });
+        }
+    }
+
+    fn shard(&self, key: StatementKey) -> &RwLock<HashMap<StatementKey, Entry>> {
+        let mixed = key.query_id ^ u64::from(key.role) << 8 ^ u64::from(key.database) << 32;
+        &self.shards[(mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize % SHARDS].0
     }
 }
 

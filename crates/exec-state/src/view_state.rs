@@ -155,6 +155,9 @@ fn statement(row: StatementRow) -> StatementStatistics {
         max_ms: row.max_ms,
         mean_ms: row.mean_ms(),
         stddev_ms: row.stddev_ms(),
+        multi_range_calls: row.multi_range.calls,
+        mean_ranges: row.multi_range.mean_ranges(),
+        max_ranges: row.multi_range.ranges_max,
         text: row.text,
     }
 }

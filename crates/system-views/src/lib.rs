@@ -79,7 +79,7 @@ pub use state::{
     ClusterReport, Connection, Cursor, JobStatus, Lock, LockTarget, PreparedStatement, SessionState, Setting,
     SlotView, StatementStatistics, StoredJob, Topic,
 };
-pub use statements::{is_new_column, is_reported};
+pub use statements::{is_multi_range_view, is_new_column, is_reported};
 pub use user_types::type_schema_and_name;
 
 /// The input for the rows of a virtual table.
@@ -128,6 +128,7 @@ impl VirtualTable {
             }
             "pg_stat_xact_all_tables" | "pg_stat_xact_user_tables" => &[Topic::TransactionCounters],
             "pg_stat_statements" | "pg_stat_statements_info" => &[Topic::Statements],
+            "holdfast_multi_range_statements" => &[Topic::Statements],
             "holdfast_jobs" => &[Topic::Jobs],
             "holdfast_schedules" => &[Topic::Schedules],
             _ => &[],

@@ -220,6 +220,12 @@ pub struct StatementStatistics {
     pub mean_ms: f64,
     /// The standard deviation of the times.
     pub stddev_ms: f64,
+    /// The calls that have written in a transaction which committed in several ranges.
+    pub multi_range_calls: u64,
+    /// The mean number of ranges of those commits.
+    pub mean_ranges: f64,
+    /// The most ranges of one of them.
+    pub max_ranges: u64,
 }
 
 /// A piece of long work, for holdfast_jobs.

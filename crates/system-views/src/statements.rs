@@ -1,19 +1,20 @@
-//! pg_stat_statements, pg_stat_statements_info and holdfast_jobs, whose rows come from all nodes that answer, and
-//! holdfast_schedules.
+//! The statistics of statements and holdfast_jobs, whose rows come from all nodes that answer, and holdfast_schedules.
 
 use catalog::system_tables::statistics::{
-    HOLDFAST_JOBS, HOLDFAST_SCHEDULES, PG_STAT_STATEMENTS, PG_STAT_STATEMENTS_INFO,
+    HOLDFAST_JOBS, HOLDFAST_MULTI_RANGE_STATEMENTS, HOLDFAST_SCHEDULES, PG_STAT_STATEMENTS,
+    PG_STAT_STATEMENTS_INFO,
 };
 use catalog::{ColumnId, DescriptorId, system};
 use datum::{Batch, Datum, Result, Type};
 
 use super::rows::{Rows, optional, text};
-use super::{VirtualContext, VirtualTable, virtual_table};
+use super::{StatementStatistics, VirtualContext, VirtualTable, virtual_table};
 
 /// The tables of this file.
 pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_STAT_STATEMENTS, statements),
     virtual_table(&PG_STAT_STATEMENTS_INFO, info),
+    virtual_table(&HOLDFAST_MULTI_RANGE_STATEMENTS, multi_range_statements),
     virtual_table(&HOLDFAST_JOBS, jobs),
     virtual_table(&HOLDFAST_SCHEDULES, schedules),
 ];
@@ -23,6 +24,11 @@ const HIDDEN: &str = "<insufficient privilege>";
 /// Whether a table shows statement statistics or jobs. The first release does not have these tables.
 pub fn is_reported(id: DescriptorId) -> bool {
     TABLES.iter().any(|table| table.table.oid == id.0)
+}
+
+/// Whether this is holdfast_multi_range_statements, which version 0.3.0 does not have.
+pub fn is_multi_range_view(id: DescriptorId) -> bool {
+    id.0 == HOLDFAST_MULTI_RANGE_STATEMENTS.oid
 }
 
 /// Whether version 0.2.0 has the table, but not this column of it.
@@ -37,7 +43,6 @@ fn int8(value: u64) -> Datum {
 
 fn statements(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_STAT_STATEMENTS);
-    let user = &ctx.viewer()?.rights.user;
     // As in PostgreSQL, what is not measured is 0.
     let mut zeros = vec![(
         "wal_bytes",
@@ -46,14 +51,8 @@ fn statements(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let times = PG_STAT_STATEMENTS.columns.iter().filter(|(_, ty)| ty.ty == Type::Float8);
     zeros.extend(times.map(|(name, _)| (*name, Datum::Float8(0.0))));
     for row in &ctx.report.statements {
-        let is_shown = user.role.id.0 == row.role || user.has_role(system::READ_ALL_STATS);
-        rows.push(zeros.iter().cloned().chain([
-            ("userid", Datum::Oid(row.role)),
-            ("dbid", Datum::Oid(row.database)),
+        rows.push(zeros.iter().cloned().chain(common_columns(ctx, row)?).chain([
             ("toplevel", Datum::Bool(true)),
-            ("queryid", if is_shown { Datum::Int8(row.query_id.cast_signed()) } else { Datum::Null }),
-            ("query", text(if is_shown { &row.text } else { HIDDEN })),
-            ("calls", int8(row.calls)),
             ("total_exec_time", Datum::Float8(row.total_ms)),
             ("min_exec_time", Datum::Float8(row.min_ms)),
             ("max_exec_time", Datum::Float8(row.max_ms)),
@@ -63,6 +62,31 @@ fn statements(ctx: &VirtualContext<'_>) -> Result<Batch> {
         ]));
     }
     Ok(rows.done())
+}
+
+fn multi_range_statements(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Rows::new(&HOLDFAST_MULTI_RANGE_STATEMENTS);
+    for row in ctx.report.statements.iter().filter(|row| row.multi_range_calls > 0) {
+        rows.push(common_columns(ctx, row)?.into_iter().chain([
+            ("multi_range_calls", int8(row.multi_range_calls)),
+            ("mean_ranges", Datum::Float8(row.mean_ranges)),
+            ("max_ranges", int8(row.max_ranges)),
+        ]));
+    }
+    Ok(rows.done())
+}
+
+/// A role sees the texts of its own statements. The others need pg_read_all_stats.
+fn common_columns(ctx: &VirtualContext<'_>, row: &StatementStatistics) -> Result<[(&'static str, Datum); 5]> {
+    let user = &ctx.viewer()?.rights.user;
+    let is_shown = user.role.id.0 == row.role || user.has_role(system::READ_ALL_STATS);
+    Ok([
+        ("userid", Datum::Oid(row.role)),
+        ("dbid", Datum::Oid(row.database)),
+        ("queryid", if is_shown { Datum::Int8(row.query_id.cast_signed()) } else { Datum::Null }),
+        ("query", text(if is_shown { &row.text } else { HIDDEN })),
+        ("calls", int8(row.calls)),
+    ])
 }
 
 fn info(ctx: &VirtualContext<'_>) -> Result<Batch> {

@@ -63,6 +63,8 @@ pub struct FirstAttempt {
 pub struct Committed {
     /// The timestamp of the writes; `None` if there were none.
     pub commit_ts: Option<Timestamp>,
+    /// The number of pieces with writes.
+    pub pieces: u32,
 }
 
 /// A transaction. Dropping it rolls it back.
@@ -398,7 +400,7 @@ impl Transaction {
     pub async fn commit(mut self) -> Result<Committed, Error> {
         if !self.has_writes() {
             self.commit_read_only();
-            return Ok(Committed { commit_ts: None });
+            return Ok(Committed { commit_ts: None, pieces: 0 });
         }
         self.end_check();
         if !self.deferred.is_empty() {

@@ -13,6 +13,10 @@ system_tables! { PG_CATALOG:
         started TimestampTz, ended TimestampTz, job_id Int8, status Text, fraction_completed Float8,
         error Text, schedule_id Int8,
     }
+    HOLDFAST_MULTI_RANGE_STATEMENTS = holdfast_multi_range_statements(12920) {
+        userid Oid, dbid Oid, queryid Int8, query Text, calls Int8, multi_range_calls Int8,
+        mean_ranges Float8, max_ranges Int8,
+    }
     HOLDFAST_SCHEDULES = holdfast_schedules(12904) {
         id Int8, label Text, schedule_status Text, next_run TimestampTz, state Text, recurrence Text,
         jobsrunning Int8, owner Text, created TimestampTz, command Text, restorable_until TimestampTz,

@@ -107,6 +107,8 @@ pub struct SessionShared {
     pub imported: Mutex<Option<(base::Timestamp, i64)>>,
     /// The timestamp of its last commit that has written something.
     pub last_commit: Mutex<Option<base::Timestamp>>,
+    /// In how many ranges writes of the running statement were committed, if in several. Its procedures set this too.
+    pub committed_ranges: std::sync::atomic::AtomicU32,
     pub last_read: Mutex<super::last_read::LastRead>,
     /// Counts the calls of functions on replication slots.
     pub slot_calls: std::sync::atomic::AtomicU64,
@@ -221,6 +223,7 @@ impl SessionShared {
             transaction_ids: Mutex::default(),
             imported: Mutex::default(),
             last_commit: Mutex::default(),
+            committed_ranges: Default::default(),
             last_read: Mutex::default(),
             slot_calls: Default::default(),
             on_commit: AtomicBool::new(false),

@@ -331,12 +331,11 @@ impl Tx {
             && self.notifications.is_empty()
     }
 
-    /// COMMIT, after deferred constraints have been checked. Returns the commit timestamp, or `None` if
-    /// nothing was written. An error comes with its cause, as from [`Txn::commit`].
+    /// COMMIT, after deferred constraints have been checked. An error comes with its cause, as from [`Txn::commit`].
     pub async fn commit(
         mut self,
         node: &Arc<Node>,
-    ) -> std::result::Result<Option<Timestamp>, (Error, Option<txn::Error>)> {
+    ) -> std::result::Result<txn::Committed, (Error, Option<txn::Error>)> {
         let mut published = None;
         for (key, value) in crate::dropped_data::notes(node, &self.discarded) {
             self.txn.put(key, value).map_err(|error| (error, None))?;
@@ -362,7 +361,7 @@ impl Tx {
             // Also after an unknown outcome.
             node.durable_jobs.announce().await;
         }
-        let commit_ts = committed?;
+        let committed = committed?;
         if let Some(catalog) = published {
             node.catalog.keep(&catalog);
             node.garbage.notify_one();
@@ -374,6 +373,6 @@ impl Tx {
         if let Some(outgoing) = outgoing {
             node.notify(outgoing);
         }
-        Ok(commit_ts)
+        Ok(committed)
     }
 }

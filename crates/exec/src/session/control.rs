@@ -341,8 +341,10 @@ impl Session {
                 }
                 let past = tx.is_as_of.then(|| tx.txn.read_ts());
                 self.log.has_sent_counters |= tx.txn.deferred_updates > 0;
+                let write_count = tx.txn.writes;
                 match tx.commit(&self.node).await {
-                    Ok(commit_ts) => {
+                    Ok(txn::Committed { commit_ts, pieces }) => {
+                        self.count_committed_ranges(write_count, pieces);
                         self.learn_from_commit(&seen, wrote);
                         match commit_ts {
                             Some(commit_ts) => self.acknowledge_commit(commit_ts).await,
@@ -396,6 +398,7 @@ impl Session {
         self.shared.set_read_only(false);
         (self.read_at, self.isolation) = (None, None);
         self.log = Log::default();
+        self.writing.clear();
         self.end_listening(committed);
         self.shared.end_frame(committed);
         self.observer.end_transaction();

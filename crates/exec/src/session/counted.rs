@@ -52,7 +52,8 @@ impl Session {
     }
 
     /// Before a portal runs.
-    pub(super) fn count_begin(&self, portal: &Portal, began: Duration) -> Counting {
+    pub(super) fn count_begin(&mut self, portal: &Portal, began: Duration) -> Counting {
+        self.watch_statement_writes();
         let job = portal.prepared.parsed.as_ref().and_then(|parsed| {
             let job = Job::new(job_kind(parsed.kind())?, parsed.normalized(TEXT_BYTES_MAX));
             let session = Some((self.shared.pid, self.shared.login.session.name.clone()));
@@ -102,7 +103,7 @@ impl Session {
         self.count_success(counting, &prepared, Sample { earlier: None, took, rows });
     }
 
-    fn count_success(&self, counting: Counting, prepared: &Prepared, sample: Sample) {
+    fn count_success(&mut self, counting: Counting, prepared: &Prepared, sample: Sample) {
         if let Some(job) = counting.job {
             job.end(true);
         }
@@ -110,6 +111,9 @@ impl Session {
         let role = self.shared.change_settings(|settings| settings.identity().current().id.0);
         let key = StatementKey { role, database: self.shared.database.0, query_id: parsed.fingerprint() };
         self.node.statement_stats.add(key, sample, || parsed.normalized(TEXT_BYTES_MAX));
+        if sample.earlier.is_none() && !parsed.kind().is_transaction_control() {
+            self.note_statement_writes(key);
+        }
     }
 }
 

@@ -34,6 +34,7 @@ mod limits;
 mod listen;
 mod lock_table;
 mod lost_locks;
+mod multi_range;
 mod nested;
 mod observe;
 mod online;
@@ -131,6 +132,7 @@ pub struct Session {
     copy: Option<CopyIn>,
     /// Its job and its statistics. They outlast a retry of the transaction.
     copying: Option<Box<counted::Copying>>,
+    writing: multi_range::WritingStatements,
     /// The steps of the transaction, which are replayed after a conflict.
     log: Log,
     /// The non-deterministic values that the current statement got.
@@ -246,6 +248,7 @@ impl Session {
             portals: HashMap::default(),
             copy: None,
             copying: None,
+            writing: Default::default(),
             log: Log::default(),
             recorded: Arc::default(),
             autocommit: false,

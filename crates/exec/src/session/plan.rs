@@ -180,6 +180,12 @@ impl Session {
             _ => matches!(parsed.kind(), StatementKind::Ddl(_)),
         };
         if stores_text {
+            if uses.tables.iter().any(|used| system_views::is_multi_range_view(used.table)) {
+                self.node.require_version(
+                    Version::RELEASE_0_4,
+                    "a stored query of holdfast_multi_range_statements",
+                )?;
+            }
             if uses.tables.iter().any(names_new_column) {
                 sql_eval::expr::Session::note_new_feature(
                     &*session,

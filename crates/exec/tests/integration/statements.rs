@@ -44,6 +44,35 @@ async fn statements_that_differ_in_constants_share_a_row() {
 }
 
 #[tokio::test]
+async fn a_commit_in_several_ranges_counts_for_each_statement_that_has_written() {
+    let (world, mut root) = with_table().await;
+    root.rows("CREATE USER ann; CREATE PROCEDURE p() LANGUAGE plpgsql AS 'BEGIN INSERT INTO t VALUES (40), (140); COMMIT; END'").await;
+    for sql in [
+        "ALTER TABLE t SPLIT AT VALUES (100), (200)",
+        "SELECT pg_stat_statements_reset()",
+        "INSERT INTO t VALUES (10), (11)",
+        "INSERT INTO t VALUES (12), (112)",
+        "BEGIN; INSERT INTO t VALUES (13), (113); ROLLBACK",
+        "BEGIN; INSERT INTO t VALUES (120); SELECT count(*) FROM t; UPDATE t SET id = 0 WHERE id = 99",
+        "INSERT INTO t VALUES (220); DELETE FROM t WHERE id = 1; COMMIT",
+        "INSERT INTO t VALUES (30); INSERT INTO t VALUES (130); SELECT 1",
+        "INSERT INTO t VALUES (31)",
+        "CALL p()",
+    ] {
+        root.rows(sql).await;
+    }
+    root.copy("COPY t FROM STDIN", b"50\n150\n").await;
+    let list = "SELECT concat_ws(' ', left(query, 4), calls, multi_range_calls, mean_ranges, max_ranges)
+        FROM holdfast_multi_range_statements ORDER BY 1";
+    let found: Vec<String> = root.rows(list).await.into_iter().flatten().flatten().collect();
+    assert_eq!(found, ["CALL 1 1 2 2", "COPY 1 1 2 2", "DELE 1 1 3 3", "INSE 3 1 2 2", "INSE 5 4 2.5 3"]);
+    let texts = "SELECT DISTINCT query FROM holdfast_multi_range_statements";
+    assert_eq!(world.login("ann").await.unwrap().one(texts).await, "<insufficient privilege>");
+    root.rows("SELECT pg_stat_statements_reset()").await;
+    assert!(root.rows(list).await.is_empty());
+}
+
+#[tokio::test]
 async fn a_portal_that_is_read_in_pieces_is_one_call() {
     let (_world, mut root) = with_table().await;
     let Client { session, sink } = &mut root;

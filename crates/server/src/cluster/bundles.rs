@@ -233,7 +233,8 @@ async fn call(sender: &dyn BundleSender, key: (NodeId, Group), opener: Part, bun
 /// The group of a request and its approximate size, if it may be in a bundle.
 ///
 /// BU2: each of these may be evaluated twice, and its sender never concludes from a refusal that nothing was written. A
-/// one-range commit does conclude that (T9), and so do the first record and the prepares of an open commit.
+/// one-range commit does conclude that (T9), and so does the first record of an open commit. The prepares of an open
+/// commit are no step: each answer lets the next one begin.
 fn classify(request: &Request) -> Option<(Group, usize)> {
     Some(match request {
         Request::Validate(validate) => (Group::Step(validate.txn.id), bytes_of(&validate.spans)),

@@ -181,6 +181,7 @@ impl Call {
     /// The oldest version that knows this call. It is not sent to a node with an older binary.
     pub fn since(&self) -> Version {
         match self {
+            Call::Inspect(Inspection::StatementsWithRanges) => Version::RELEASE_0_4,
             Call::Range { .. }
             | Call::Raft { .. }
             | Call::Relay { .. }

@@ -10,7 +10,7 @@ use exec::counters::{CounterFilter, NodeCounters};
 use exec::jobs::Job;
 use exec::locks::NodeLocks;
 use exec::notify::Outgoing;
-use exec::statement_stats::{StatementKey, StatementReport};
+use exec::statement_stats::{MultiRangeCalls, StatementKey, StatementReport};
 use exec::{Gathered, IndexBuild};
 use futures::future::join_all;
 use proto::{BoxFuture, SessionSignal, SessionStatus};
@@ -82,6 +82,12 @@ impl exec::Gateways for OtherGateways {
 
     fn statements(&self) -> BoxFuture<'_, Gathered<Vec<StatementReport>>> {
         Box::pin(async move {
+            let call = Call::Inspect(Inspection::StatementsWithRanges);
+            if self.0.peers.network().version().is_active(call.since()) {
+                let all = self.0.peers.ask_all::<(StatementReport, Vec<MultiRangeCalls>)>(&call).await;
+                return all
+                    .map(|all| all.into_iter().map(|(_, sent)| StatementReport::received(sent)).collect());
+            }
             let all = self.0.peers.ask_all(&Call::Inspect(Inspection::Statements)).await;
             all.map(|reports| reports.into_iter().map(|(_, report)| report).collect())
         })

@@ -28,6 +28,8 @@ pub enum Inspection {
     Work,
     /// [`NodeFacts`]: the node itself.
     Node,
+    /// `(StatementReport, Vec<MultiRangeCalls>)`: [`Inspection::Statements`] with the commits in several ranges.
+    StatementsWithRanges,
 }
 
 /// The sessions of a node, and the waits for row locks in the ranges that it leads.
@@ -69,6 +71,7 @@ impl Inspected<'_> {
     pub fn answer(&self, question: Inspection) -> Vec<u8> {
         match question {
             Inspection::Statements => encode(&self.sql.statements_here()),
+            Inspection::StatementsWithRanges => encode(&self.sql.statements_here().with_multi_range()),
             Inspection::ResetStatements(filter) => {
                 self.sql.reset_statements_here(filter);
                 encode(&true)

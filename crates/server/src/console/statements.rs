@@ -1,4 +1,4 @@
-//! The page of statement statistics: the rows of pg_stat_statements.
+//! The page of statement statistics: the rows of pg_stat_statements and holdfast_multi_range_statements.
 
 use exec::statement_stats::StatementRow;
 
@@ -8,12 +8,13 @@ use super::layout::{choices, note, paged, search};
 use super::{Visit, units};
 
 /// The orders: their values in the query, their titles, and what they sort by. The first is the default.
-const ORDERS: [(&str, &str, fn(&StatementRow) -> f64); 5] = [
+const ORDERS: [(&str, &str, fn(&StatementRow) -> f64); 6] = [
     ("total", "total time", |row| row.total_ms),
     ("calls", "calls", |row| row.calls as f64),
     ("mean", "mean time", StatementRow::mean_ms),
     ("max", "longest", |row| row.max_ms),
     ("rows", "rows", |row| row.rows as f64),
+    ("ranges", "calls in several ranges", |row| row.multi_range.calls as f64),
 ];
 
 pub async fn page(visit: &Visit<'_>) -> Html {
@@ -42,6 +43,7 @@ pub async fn page(visit: &Visit<'_>) -> Html {
             text(units::millis(row.mean_ms())),
             text(units::millis(row.max_ms)),
             text(units::count(row.rows)),
+            multi_range(row),
         ]
     });
     let columns = [
@@ -51,6 +53,7 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         Number("Mean time"),
         Number("Longest"),
         Number("Rows"),
+        Number("In several ranges"),
     ];
     let mut about = format!(
         "Sums of the statements that have succeeded. The last reset or start of a node was at {} UTC.",
@@ -71,4 +74,14 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         pages,
         note(about)
     )
+}
+
+/// How many calls have committed in several ranges, and in how many on average.
+fn multi_range(row: &StatementRow) -> Html {
+    let calls = units::count(row.multi_range.calls);
+    if row.multi_range.calls == 0 {
+        return text(calls);
+    }
+    let ranges = format!("{:.1}", row.multi_range.mean_ranges());
+    html!("{}<small>{} ranges</small>", calls, ranges)
 }

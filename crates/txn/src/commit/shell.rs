@@ -100,7 +100,7 @@ async fn run(mut txn: Transaction, answer: Answer) {
             Ok(None) => {
                 coordinator.metrics.read_only.inc();
                 txn.release_locks();
-                return tell(&mut answer, Ok(Committed { commit_ts: None }));
+                return tell(&mut answer, Ok(Committed { commit_ts: None, pieces: 0 }));
             }
             Err(error) => return tell(&mut answer, Err(error)),
         };
@@ -279,7 +279,8 @@ async fn drive(
                         Form::Staged | Form::Open => txn.release_locks_after_commit(None, Some(at)),
                     }
                     settle();
-                    tell(answer, Ok(Committed { commit_ts: Some(at) }));
+                    let pieces = machine.plan().parts.chunk_by(|a, b| a.piece == b.piece).count() as u32;
+                    tell(answer, Ok(Committed { commit_ts: Some(at), pieces }));
                 }
                 Action::Answer(Outcome::Failed(error)) => {
                     txn.release_locks();
