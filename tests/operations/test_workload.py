@@ -1,5 +1,6 @@
 """`holdfast workload`: loads, runs and checks, and what each does about failures."""
 
+import itertools
 import re
 import signal
 import subprocess
@@ -10,6 +11,7 @@ import pytest
 from harness import default_binary, eventually, holdfast, psql
 
 SMALL_TPCC = ["tpcc", "--scale-down", 100]
+TPCC_TABLES = ["warehouse", "district", "customer", "history", "orders", "new_order", "order_line", "item", "stock"]
 # A change, and the conditions that it violates.
 DAMAGE = [
     ("UPDATE tpcc.warehouse SET w_ytd = w_ytd + 0.01", {"1", "8"}),
@@ -154,18 +156,29 @@ def test_tls_and_passwords(secure_node):
 
 
 @pytest.mark.long
-def test_tpcc_survives_a_killed_node(cluster, start_run):
-    nodes = cluster(3)
+@pytest.mark.parametrize(("count", "colocate"), [(3, False), (9, False), (9, True)])
+def test_tpcc_survives_a_killed_node(cluster, start_run, count, colocate):
+    nodes = cluster(count, localities=[f"zone=z{number}" for number in range(count)])
     nodes.await_replicas()
-    victim = nodes.leader()
+    workload(nodes[0].url(), "init", *SMALL_TPCC, "--warehouses=3", *(["--colocate"] if colocate else []))
+    # So little data would stay at one node. Each table that can have a zone of its own is led by the next one.
+    leaders = dict(zip(["item"] if colocate else TPCC_TABLES, itertools.cycle(reversed(nodes))))
+    for table, node in leaders.items():
+        nodes[0].sql(f"ALTER TABLE tpcc.{table} CONFIGURE ZONE USING lease_preferences = '[[+{node.locality}]]'")
+
+    def leaseholder(table):
+        return nodes[0].records(f"SHOW RANGES FROM TABLE tpcc.{table}")[0]["leaseholder"]
+
+    eventually(lambda: all(leaseholder(table) == node.id for table, node in leaders.items()), 120, "the leases", interval=0.5)
+    nodes.await_replicas()
+    victim = {node.id: node for node in nodes}[leaseholder("district")]
     survivor = next(node.url() for node in nodes if node is not victim)
-    workload(survivor, "init", *SMALL_TPCC, "--warehouses=2")
-    run = start_run(nodes.urls(), "tpcc", "--clients=3")
+    run = start_run(nodes.urls(), "tpcc", f"--clients={count}")
     await_growth(run, survivor, "SELECT count(*) FROM tpcc.orders", 20)
     victim.kill()
     await_growth(run, survivor, "SELECT count(*) FROM tpcc.orders", 40)
     sessions = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'holdfast workload'"
-    eventually(lambda: psql(survivor, "-c", sessions) == "3\n")
+    eventually(lambda: psql(survivor, "-c", sessions) == f"{count}\n")
     workload(survivor, "check", "tpcc")
     assert int(interrupt(run)["total"]["errors"]) > 0
     workload(survivor, "check", "tpcc")

@@ -1,0 +1,77 @@
+"""The calls between nodes for commits in several ranges, and the view that shows such commits."""
+
+import collections
+import re
+
+import psycopg
+import pytest
+
+import harness
+from harness import eventually
+
+RANGES = 6
+ROWS = 1000
+COMMITS = 60
+
+
+@pytest.fixture(scope="module")
+def nodes():
+    """Nodes of its own, because it counts their calls. The first one leads all ranges."""
+    with harness.cluster(3, localities=["zone=a", "zone=b", "zone=c"]) as started:
+        started.await_replicas()
+        leader = started.pin_leases()
+        leader.sql("CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL)")
+        leader.sql(f"INSERT INTO accounts SELECT r * {ROWS} + n, 0 FROM generate_series(0, {RANGES - 1}) r, generate_series(0, {COMMITS}) n")
+        leader.sql("ALTER TABLE accounts SPLIT AT VALUES " + ", ".join(f"({number * ROWS})" for number in range(1, RANGES)))
+        eventually(lambda: {row["leaseholder"] for row in started.ranges()} == {leader.id})
+        yield sorted(started, key=lambda node: node is not leader)
+
+
+def count_calls(nodes):
+    counts = collections.Counter()
+    for node in nodes:
+        for name, value in node.metrics().items():
+            if kind := re.fullmatch(r'holdfast_rpc_calls_total\{kind="(\w+)"\}', name):
+                counts[kind[1]] += value
+    return counts
+
+
+def calls_for_each(nodes, statement):
+    """The calls of all nodes by kind, for each transaction of one client at a node that leads nothing."""
+    with psycopg.connect(nodes[1].url(), autocommit=True) as session:
+        session.execute(statement(COMMITS))
+        before = count_calls(nodes)
+        for row in range(COMMITS):
+            session.execute(statement(row))
+        calls = {kind: count / COMMITS for kind, count in (count_calls(nodes) - before).items()}
+    print(calls)
+    return calls
+
+
+def transfer(row):
+    change = "UPDATE accounts SET balance = balance {} 1 WHERE id = {}".format
+    return f"BEGIN; {change('-', row)}; {change('+', ROWS + row)}; COMMIT"
+
+
+def test_the_calls_of_a_transfer_between_two_ranges(nodes):
+    calls = calls_for_each(nodes, transfer)
+    # Two reads, the prepares, the record with the unlocks, and at most one for resolutions.
+    assert calls["range"] <= 5.5, calls
+    assert sum(calls.values()) <= 9, calls
+
+
+def test_more_ranges_at_one_node_need_no_more_calls_to_commit(nodes):
+    def insert(row):
+        return "INSERT INTO accounts VALUES " + ", ".join(f"({number * ROWS + 500 + row}, 0)" for number in range(RANGES))
+
+    # The checks of the keys, and then as above.
+    assert calls_for_each(nodes, insert)["range"] <= RANGES + 4
+
+
+def test_the_view_adds_up_the_statements_of_all_nodes(nodes):
+    nodes[0].sql("SELECT pg_stat_statements_reset()")
+    for row, node in enumerate(nodes):
+        node.sql(transfer(row))
+    found = nodes[2].sql("SELECT query, calls, multi_range_calls, max_ranges FROM holdfast_multi_range_statements")
+    assert sorted(found) == [(f"UPDATE accounts SET balance = balance {sign} $1 WHERE id = $2", 3, 3, 2) for sign in "+-"]
+    assert nodes[1].get("/statements?order=ranges").count("3<small>2.0 ranges</small>") == 2
