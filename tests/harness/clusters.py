@@ -15,6 +15,7 @@ from .addresses import free_addr
 from .certs import Certs
 from .clock import Clock
 from .commands import default_binary
+from .cpu_limit import CpuLimit
 from .disk import Disk
 from .endpoints import Balancer
 from .errors import Broken
@@ -44,6 +45,8 @@ class Options(TypedDict, total=False):
     clocks: bool
     disks: bool
     relays: bool
+    # The CPU time of each node, such as 0.15 of a core. It creates `Node.cpu_limit`.
+    cores: float
     # All addresses are known before a node starts, and stay when it restarts. Default certificates do not cover them.
     fixed_ports: bool
     # How long a node may take from its launch until it serves.
@@ -207,6 +210,8 @@ class Cluster(Sequence[Node]):
             node.listen(sql=free_addr(), rpc=free_addr(), http=free_addr())
         elif has_peers:
             node.listen(rpc=free_addr())
+        if "cores" in options:
+            node.cpu_limit = self._cleanup.enter_context(contextlib.closing(CpuLimit(options["cores"])))
         if options.get("clocks"):
             node.clock = Clock(node.directory)
             node.libraries.add(node.clock.library)

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from .addresses import ANY_PORT
 from .clock import Clock
 from .commands import holdfast, pipe
+from .cpu_limit import CpuLimit
 from .disk import Disk
 from .endpoints import HttpEndpoint, SqlEndpoint
 from .errors import Broken
@@ -46,6 +47,7 @@ class Node(SqlEndpoint, HttpEndpoint):
         self.flags: list[str] = []
         self.env: dict[str, str] = {}
         self.libraries: set[pathlib.Path] = set()
+        self.cpu_limit: CpuLimit | None = None
         self.locality = ""
         self.advertise_addr = ""
         self.join: list[str] = []
@@ -78,7 +80,7 @@ class Node(SqlEndpoint, HttpEndpoint):
         env = {**os.environ, **self.env}
         if self.libraries:
             env["LD_PRELOAD"] = " ".join(map(str, sorted(self.libraries)))
-        command = [self.binary, *self.arguments(), *self.flags]
+        command = [*(self.cpu_limit.launcher if self.cpu_limit else []), self.binary, *self.arguments(), *self.flags]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True)
         self._reader = threading.Thread(target=self._read_output, daemon=True)
