@@ -46,6 +46,9 @@ SPLIT = tables(KEYED, "ALTER TABLE t SPLIT AT VALUES (15), (30)")
 INDEXED = tables(KEYED, SEVERAL_INDEXES)
 NO_KEY = tables(f"CREATE TABLE t ({COLUMNS})", "CREATE INDEX i ON t (a)")
 REFERENCING = tables(KEYED, "ALTER TABLE t ADD CONSTRAINT fk FOREIGN KEY (c) REFERENCES ref; CREATE INDEX ON t (c)")
+DISTRIBUTE = "ALTER TABLE t SET (distribution_column = 'id', shard_count = 8)"
+SHARDED = tables(KEYED, f"""{DISTRIBUTE}; ALTER TABLE ref SET (distribution_column = 'id', colocate_with = 't');
+    CREATE INDEX ON t (c, id); ALTER TABLE t SPLIT AT VALUES (15), (30)""")
 PARTITIONED = tables(PARTS)
 PARENT = tables(KEYED, """CREATE TABLE child (own int) INHERITS (t);
     WITH moved AS (DELETE FROM ONLY t WHERE id > 20 RETURNING *) INSERT INTO child SELECT * FROM moved""")
@@ -101,6 +104,16 @@ CHANGES = {
         ALTER TABLE t ADD PRIMARY KEY USING INDEX u""", NO_KEY, "a = 211"),
     "deferrable_primary_key": Change("ALTER TABLE t ADD PRIMARY KEY (id) DEFERRABLE", NO_KEY, "a = 211"),
     "serial_primary_key": Change("ALTER TABLE t ADD v bigserial PRIMARY KEY", NO_KEY, "a = 211"),
+    "distribute": Change(DISTRIBUTE, INDEXED, "a = 211"),
+    "distribute_by_function": Change("SELECT create_distributed_table('t', 'id')", REFERENCING),
+    "distribute_without_key": Change("ALTER TABLE t SET (distribution_column = 'a')", NO_KEY),
+    "distribute_partitions": Change(DISTRIBUTE, PARTITIONED),
+    "undistribute": Change("SELECT undistribute_table('t')", SHARDED),
+    "shard_count": Change("ALTER TABLE t SET (shard_count = 3)", SHARDED),
+    "index_in_shards": Change("CREATE UNIQUE INDEX i ON t (a, id)", SHARDED),
+    "foreign_key_in_shards": Change(FOREIGN_KEY, SHARDED),
+    "type_of_distribution_column": Change("ALTER TABLE t ALTER id TYPE float8", SHARDED),
+    "drop_primary_key_in_shards": Change("ALTER TABLE t DROP CONSTRAINT t_pkey", SHARDED),
     "drop_primary_key": Change("ALTER TABLE t DROP CONSTRAINT t_pkey", INDEXED, "a = 211"),
     "drop_key_column": Change("ALTER TABLE t DROP id", INDEXED, "a = 211"),
     "other_primary_key": Change("ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (b, id)", INDEXED, "a = 211"),
@@ -212,6 +225,9 @@ SAME_A = "UPDATE t SET a = 10 WHERE id = 37"
 NO_A = "UPDATE t SET a = NULL WHERE id = 37"
 VIOLATIONS = {
     "unique": Violation("CREATE UNIQUE INDEX k ON t (a)", SAME_A, "23505", "(a)=(10)"),
+    "unique_across_shards": Violation("ALTER TABLE t ADD CONSTRAINT k UNIQUE (a)", SAME_A, "23505", "(a)=(10)", SHARDED),
+    "referenced_row_in_shard_deleted": Violation(FOREIGN_KEY, "DELETE FROM ref WHERE id = 2", "23503", "(c)=(2)", SHARDED),
+    "null_in_distribution_column": Violation("ALTER TABLE t SET (distribution_column = 'a')", NO_A, "23502", "(37, null, b37", NO_KEY),
     "unique_across_ranges": Violation("ALTER TABLE t ADD CONSTRAINT k UNIQUE (a)", SAME_A, "23505", "(a)=(10)", SPLIT),
     "deferrable_unique": Violation("ALTER TABLE t ADD CONSTRAINT k UNIQUE (a) DEFERRABLE", SAME_A, "23505", "(a)=(10)"),
     "nulls_not_distinct": Violation("ALTER TABLE t ADD UNIQUE NULLS NOT DISTINCT (a)", f"{NO_A} OR id = 1", "23505", "(a)=(null)"),

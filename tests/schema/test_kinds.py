@@ -8,13 +8,13 @@ from schema.client import check_indexes, failure
 from schema.kinds import CHANGES, VIOLATIONS, writes
 
 # These are in the quick check.
-COMMON = ["unique_index", "foreign_key", "migration"]
+COMMON = ["unique_index", "foreign_key", "migration", "distribute_by_function"]
 CATALOG = [
     """SELECT attrelid::regclass::text, attname, format_type(atttypid, atttypmod), attnotnull, attidentity, attgenerated,
               attcollation::regcollation::text, pg_get_expr(adbin, adrelid)
        FROM pg_attribute JOIN pg_class c ON c.oid = attrelid LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
        WHERE relnamespace = 's'::regnamespace AND relkind IN ('r', 'p') AND attnum > 0 AND NOT attisdropped ORDER BY 1, attnum""",
-    """SELECT relname, relkind, pg_get_expr(relpartbound, c.oid), pg_get_indexdef(indexrelid), indisvalid
+    """SELECT relname, relkind, reloptions, pg_get_expr(relpartbound, c.oid), pg_get_indexdef(indexrelid), indisvalid
        FROM pg_class c LEFT JOIN pg_index ON indexrelid = c.oid WHERE relnamespace = 's'::regnamespace ORDER BY 1""",
     """SELECT conrelid::regclass::text, conname, pg_get_constraintdef(oid), convalidated
        FROM pg_constraint WHERE connamespace = 's'::regnamespace ORDER BY 1, 2""",

@@ -85,7 +85,9 @@ impl Ddl<'_> {
             }
             for table in tables.iter().filter(|table| table.on_commit == OnCommit::DeleteRows) {
                 if self.tx.has_used(table.id) {
-                    self.delete_all(keys::storage_span(table.storage_id)).await?;
+                    for span in table.spans().to_vec() {
+                        self.delete_all(span).await?;
+                    }
                 }
             }
             Ok(())

@@ -132,7 +132,7 @@ pub fn remove_content(tx: &mut Tx, schema: DescriptorId) -> Result<()> {
             Descriptor::Table(table) if table.schema == schema => {
                 comments.extend(table.indexes.iter().flat_map(|index| [index.oid, constraint_of(index.oid)]));
                 if table.kind == RelationKind::Table {
-                    rows.push(keys::storage_span(table.storage_id));
+                    rows.extend(table.spans().iter());
                 }
             }
             Descriptor::Routine(routine) if routine.schema == schema => {}

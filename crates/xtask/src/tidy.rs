@@ -11,6 +11,7 @@
 //! 9. Golden files run in `tests/golden.rs` of a crate, where `cargo xtask golden` finds them.
 //! 10. A function has fewer than 300 lines.
 //! 11. A crate has one program of integration tests, and the path of a statement is compiled only once.
+//! 12. No code takes one span for all keys of a table, which may lie in shards.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -238,6 +239,9 @@ fn sources(broken: &mut Vec<String>) -> Result<()> {
         }
         broken.extend(compile_time::unboxed_futures(path.strip_prefix(root()).unwrap_or(&path), &text));
         broken.extend(compile_time::disabled_tests(path.strip_prefix(root()).unwrap_or(&path), &text));
+        if text.lines().any(ignores_shards) {
+            broken.push(format!("{shown}: a table may have many spans: use `TableDescriptor::spans`"));
+        }
         if is_test(&path) && sleeps_in_real_time(&text) {
             broken.push(format!(
                 "{shown}: a test sleeps in real time: wait for an event, or pause tokio's clock"
@@ -279,6 +283,14 @@ pub fn walk(dir: &Path, out: &mut Vec<std::path::PathBuf>) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Whether a line passes the storage of a table to a function for storages without shards.
+fn ignores_shards(line: &str) -> bool {
+    let calls = ["index_span(", "storage_span(", "index_prefix(", "table_prefix("];
+    let mut first_arguments =
+        calls.iter().filter_map(|call| line.split_once(*call)?.1.split([',', ')']).next());
+    first_arguments.any(|argument| argument.ends_with(".storage_id"))
 }
 
 /// Files that were committed by mistake. Untracked files are ignored.

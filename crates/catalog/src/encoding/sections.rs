@@ -95,6 +95,22 @@ mod tests {
     use crate::testing::table;
 
     #[test]
+    fn a_distribution_column_and_its_keys_keep_their_bytes() {
+        let mut table = table();
+        table.indexes[0].keys[0].what = crate::IndexKeyKind::Column(1);
+        let plain = encode(&Descriptor::Table(table.clone().into())).unwrap();
+        table.sharding = Some(crate::Sharding { column: 1, group: 2, shard_count: 64 });
+        let bytes = [&plain[..], &b"\x3c\x01\x02\x40"[..]].concat();
+        assert_eq!(encode(&Descriptor::Table(table.into())).unwrap(), bytes);
+        let Descriptor::Table(table) = decode(&bytes).unwrap() else { panic!("it is a table") };
+        let layout = crate::layout::row_layout(&table, 1).unwrap();
+        let key = layout.encode_key(&[datum::Datum::text("acme")]).unwrap();
+        assert_eq!(key[..19], [4, 0, 0, 0, 5, 0, 2, 0, 64, 0, 60, 0, 0, 0x40, 2, 0, 0, 0, 1]);
+        assert!(table.row_spans().contains(&key));
+        assert_eq!(crate::TableSpans::within(&table.row_spans().hull()), layout.spans());
+    }
+
+    #[test]
     fn a_counter_is_a_section_that_the_second_release_lacks() {
         let mut table = table();
         let plain = encode(&Descriptor::Table(table.clone().into())).unwrap();

@@ -3,4 +3,5 @@
 mod any_input;
 mod keys_and_rows;
 mod postgres;
+mod shards;
 mod stored_bytes;

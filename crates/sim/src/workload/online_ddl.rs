@@ -70,7 +70,7 @@ impl OnlineDdl {
         operator::look(session).await?;
         let (rng, count) = (&session.rng, self.changes.replace(self.changes.get() + 1));
         let (is_opening, first) = (count < OPENINGS, *self.first_kind.get_or_init(|| rng.below(OPENINGS)));
-        let kind = if is_opening { (first + count) % OPENINGS } else { rng.below(15) };
+        let kind = if is_opening { (first + count) % OPENINGS } else { rng.below(19) };
         let at = usize::from(!is_opening && rng.below(3) == 0);
         let table = &self.tables[at];
         table.create(session).await?;
@@ -88,6 +88,7 @@ impl OnlineDdl {
                 4..6 => change.migration().await,
                 6 => change.mark().await,
                 7..10 => change.chain().await,
+                10..14 => change.distribute().await,
                 _ => change.alone().await,
             };
             is_over.set(true);

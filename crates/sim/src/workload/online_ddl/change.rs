@@ -62,7 +62,19 @@ impl<'a> Change<'a> {
         self.run(&statements::any_alone(self.table, &self.session.rng)).await
     }
 
-    /// One such statement, whose outcome is checked later.
+    /// Moves the table into other shards, or out of them. A cluster before version 7 refuses that.
+    pub async fn distribute(&self) -> Result<(), Failure> {
+        let (name, rng) = (self.table.name, &self.session.rng);
+        let count = 1 + rng.below(5);
+        let sql = match rng.below(5) {
+            0 => format!("SELECT undistribute_table('{name}')"),
+            1 | 2 => format!("SELECT create_distributed_table('{name}', 'k', shard_count => {count})"),
+            _ => format!("ALTER TABLE {name} SET (distribution_column = k, shard_count = {count})"),
+        };
+        ask(&self.session, &sql, &["55000"]).await.map(drop)
+    }
+
+    /// A single statement whose outcome is checked later.
     pub async fn mark(&self) -> Result<(), Failure> {
         let (name, number) = (self.table.name, self.table.marks.begin());
         let end = self.run(&[format!("ALTER TABLE {name} ALTER COLUMN mark TYPE int USING {number}")]).await;
