@@ -25,6 +25,7 @@
 //!   02 c b <table> …               the barriers of strong locks on a table
 //!   02 c d <id>                    a descriptor (database, schema, table, sequence, role …)
 //!   02 c v                         the version counter of the catalog
+//!   02 c h                         the last version that has changed only temporary tables
 //!   02 c l <version>               the descriptors that this version changed
 //!   02 c m <id> <kind>             never has a value: DDL deletes it to fail READ COMMITTED users of the object
 //!   02 c i <id>                    never written: CREATE INDEX locks it to take turns on a table
@@ -109,6 +110,16 @@ pub fn index_turn(table: DescriptorId) -> Key {
 /// The prefix of the barriers of all tables. It is followed by a table's id.
 pub fn barriers() -> Key {
     Key::from(system(b'b', 0))
+}
+
+/// All keys of the catalog. They lie in one range.
+pub fn whole_catalog() -> Span {
+    Span::new(Key::from(vec![SYSTEM_PREFIX, b'c']), first_row())
+}
+
+/// The last version of the catalog that has changed only temporary tables.
+pub fn temporary_version() -> Key {
+    Key::from(system(b'h', 0))
 }
 
 /// The catalog's version counter.

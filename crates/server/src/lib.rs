@@ -28,6 +28,7 @@ mod recovery;
 mod reload;
 pub mod repair;
 mod settings;
+pub mod system_keys;
 pub mod telemetry;
 
 pub use backup::Limits as BackupLimits;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::{Key, NodeId, Span};
+use base::{NodeId, Span};
 use exec::KeyNames;
 use proto::{RangeEvent, RangeMode, RangeStatus};
 
@@ -82,7 +82,7 @@ fn mode(mode: RangeMode) -> Html {
 
 /// The tables of a range, and its bounds.
 fn contents(names: &KeyNames, span: &Span) -> Html {
-    let system = (span.start == Key::MIN).then_some("system keys");
+    let system = (span.start < exec::first_row_key()).then_some("system keys");
     let tables = names.tables_in(span);
     let more =
         tables.len().checked_sub(TABLES_MAX).filter(|more| *more > 0).map(|more| format!(" and {more} more"));

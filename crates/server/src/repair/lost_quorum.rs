@@ -63,8 +63,9 @@ pub struct Assignment {
     pub next_range: RangeId,
     /// New nodes get higher ids than this one.
     pub last_node: NodeId,
-    /// The first range, with the catalog, may have lost writes.
-    pub has_first_range: bool,
+    /// The range with the counter of catalog ids may have lost writes.
+    #[serde(rename = "has_first_range")]
+    pub has_id_counter: bool,
 }
 
 /// The stored form of an [`Assignment`]; see [`identity::write`].
@@ -79,7 +80,7 @@ struct Stored {
     discard: Vec<u64>,
     next_range: u64,
     last_node: u64,
-    has_first_range: bool,
+    has_id_counter: bool,
 }
 
 /// The last step that is done. The order is on disk and must not change.
@@ -92,7 +93,7 @@ enum Step {
 
 impl From<Assignment> for Stored {
     fn from(assignment: Assignment) -> Stored {
-        let Assignment { cluster, lost, orders, next_range, last_node, has_first_range } = assignment;
+        let Assignment { cluster, lost, orders, next_range, last_node, has_id_counter } = assignment;
         Stored {
             step: Step::Staged,
             cluster,
@@ -102,7 +103,7 @@ impl From<Assignment> for Stored {
             discard: orders.discard.iter().map(|range| range.0).collect(),
             next_range: next_range.0,
             last_node: last_node.0,
-            has_first_range,
+            has_id_counter,
         }
     }
 }
@@ -199,7 +200,7 @@ pub async fn carry_out(env: &Env, engines: &Engines) -> Result<(), StartError> {
 }
 
 /// The last step, before the node serves: raises the counters of ids, which may have lost writes, and decommissions the
-/// lost nodes. Waits for the first range.
+/// lost nodes. Waits for the ranges of these keys.
 pub(crate) async fn finish(
     env: &Env,
     log: &Arc<dyn Engine>,
@@ -207,7 +208,7 @@ pub(crate) async fn finish(
 ) -> Result<(), Error> {
     let Some(stored) = load(&**log)?.filter(|stored| stored.step == Step::CarriedOut) else { return Ok(()) };
     let lost: Vec<NodeId> = stored.lost.iter().copied().map(NodeId).collect();
-    let skipped = if stored.has_first_range { CATALOG_IDS_SKIPPED } else { 0 };
+    let skipped = if stored.has_id_counter { CATALOG_IDS_SKIPPED } else { 0 };
     let finishing = async || {
         let counters = [
             (exec::next_range_key(), stored.next_range, 0),
@@ -273,7 +274,7 @@ mod tests {
             discard: vec![4],
             next_range: 5,
             last_node: 6,
-            has_first_range: true,
+            has_id_counter: true,
         };
         store(&base::env::os::env(), &log, &stored).await.unwrap();
         let bytes = log.get(Space::Log, &node_state_key(NodeState::Recovery)).unwrap().unwrap();

@@ -4,7 +4,7 @@
 //! - Otherwise the replica with the newest log becomes the only voter, and the other replicas are rebuilt from it.
 //! - A replica may be from before a split. It gives up the keys of ranges that exist on other survivors.
 //! - A replica whose first key belongs to a newer range is left over, and is ignored.
-//! - Keys without any replica get a new, empty range.
+//! - Keys without any replica get a new, empty range, unless the cluster cannot do without them.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +17,8 @@ use super::Assignment;
 
 /// New ranges get ids this far above all known ones, because ranges with a quorum continue to split.
 const RANGE_IDS_SKIPPED: u64 = 1_000;
+
+const NO_SYSTEM_KEYS: &str = "a range with the catalog or other system keys has no surviving replica: restore a dump into a new cluster";
 
 /// The replicas on each surviving node.
 pub type Survivors = BTreeMap<NodeId, Vec<Survivor>>;
@@ -85,7 +87,7 @@ pub fn plan(survivors: &Survivors) -> Result<Plan, String> {
     };
     let ranges = choose(survivors);
     if ranges.first().is_none_or(|first| first.descriptor.span.start > Key::MIN) {
-        return Err("the first range, which has the catalog, has no surviving replica: restore a dump into a new cluster".to_owned());
+        return Err(NO_SYSTEM_KEYS.to_owned());
     }
     // A range keeps its first key as long as it exists, so each of these keys is still a boundary.
     let ends = ranges.iter().skip(1).map(|next| next.descriptor.span.start.clone()).chain([Key::MAX]);
@@ -102,6 +104,9 @@ pub fn plan(survivors: &Survivors) -> Result<Plan, String> {
         }
         if end < next {
             let span = Span::new(end, next);
+            if !crate::system_keys::may_be_lost(&span) {
+                return Err(NO_SYSTEM_KEYS.to_owned());
+            }
             let node = free_node(survivors, &ranges, &span).ok_or_else(|| {
                 format!(
                     "all survivors have an old replica with the keys from {}: try again in a minute",
@@ -216,14 +221,15 @@ impl Plan {
             create: create.map(|empty| alone(empty.range, &empty.span)).collect(),
             discard: discard.map(|kept| kept.replica.applied.id).collect(),
         };
-        let has_first_range = self.kept.first().is_some_and(|first| first.span.start == Key::MIN);
+        let id_counter = exec::next_id_key();
+        let has_id_counter = self.kept.iter().any(|kept| kept.span.contains(id_counter.as_bytes()));
         Assignment {
             cluster,
             lost: lost.to_vec(),
             orders,
             next_range: self.next_range,
             last_node,
-            has_first_range,
+            has_id_counter,
         }
     }
 }

@@ -107,3 +107,39 @@ fn there_is_no_plan_without_the_catalog() {
     assert!(planned([vec![replica(2, "m_", "189", (1, 3))]]).unwrap_err().contains("catalog"));
     assert!(planned([vec![]]).is_err());
 }
+
+/// A cluster with a range of its own for `middle`. That has these voters, or no survivor. The others have a quorum.
+fn with_system_range(middle: Span, voters: Option<&str>) -> Result<Assignment, String> {
+    let part = |id: u64, span: Span, voters: &str| {
+        let mut part = replica(id, "__", voters, (1, 3));
+        part.descriptor.span = span.clone();
+        part.applied.span = span;
+        part
+    };
+    let mut parts = vec![
+        part(1, Span::new(Key::MIN, middle.start.clone()), "1"),
+        part(3, Span::new(middle.end.clone(), Key::MAX), "1"),
+    ];
+    parts.extend(voters.map(|voters| part(2, middle, voters)));
+    Ok(plan(&Survivors::from([(NodeId(1), parts)]))?.assignment(NodeId(1), 7, &[], NodeId(9)))
+}
+
+#[test]
+fn only_locks_and_counters_among_the_system_keys_may_become_empty() {
+    use catalog::keys;
+    let sequence = Span::point(keys::sequence(catalog::DescriptorId(20_000)));
+    for needed in [keys::whole_catalog(), Span::point(keys::next_id()), Span::prefix(keys::jobs()), sequence]
+    {
+        assert!(with_system_range(needed, None).unwrap_err().contains("system keys"));
+    }
+    for spare in [keys::all_advisory_locks(), keys::all_counters(None)] {
+        assert_eq!(with_system_range(spare.clone(), None).unwrap().orders.create[0].span, spare);
+    }
+}
+
+#[test]
+fn ids_are_skipped_if_the_range_of_their_counter_may_have_lost_writes() {
+    let skips = |span| with_system_range(span, Some("189")).unwrap().has_id_counter;
+    assert!(skips(Span::point(catalog::keys::next_id())));
+    assert!(!skips(catalog::keys::all_advisory_locks()));
+}
