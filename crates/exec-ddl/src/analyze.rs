@@ -18,13 +18,15 @@ use super::Ddl;
 impl Ddl<'_> {
     /// ANALYZE.
     pub(super) async fn analyze(&mut self, named: &Maintained) -> Result<()> {
-        let (tables, counted) = (self.maintained(named, "analyze"), self.counted().await);
+        let tables = self.maintained(named, "analyze");
+        let counted = self.counted(&tables).await;
         self.analyze_tables(tables, &counted).await
     }
 
     /// VACUUM. Old versions of rows are removed in the background, so it is only counted.
     pub(super) async fn vacuum(&mut self, named: &Maintained, analyze: bool) -> Result<()> {
-        let (tables, counted) = (self.maintained(named, "vacuum"), self.counted().await);
+        let tables = self.maintained(named, "vacuum");
+        let counted = self.counted(&tables).await;
         tables.iter().for_each(|table| self.node.note_vacuum(table, &counted));
         if analyze { self.analyze_tables(tables, &counted).await } else { Ok(()) }
     }
@@ -42,6 +44,7 @@ impl Ddl<'_> {
             self.catalog()
                 .tables(self.database())
                 .filter(|t| t.kind == RelationKind::Table)
+                .filter(|t| !self.is_temporary(t.schema) || Some(t.schema) == self.shared.temporary())
                 .cloned()
                 .collect()
         });
@@ -58,9 +61,9 @@ impl Ddl<'_> {
     }
 
     /// The counters of all nodes, with those of this transaction.
-    async fn counted(&mut self) -> CounterReport {
-        let (node, database) = (self.node, self.database());
-        let mut all = node.cluster_counters(database.0).await.found;
+    async fn counted(&mut self, tables: &[Arc<TableDescriptor>]) -> CounterReport {
+        let (node, catalog) = (self.node, self.tx.catalog.clone());
+        let mut all = node.table_counters(tables, &catalog).await;
         for (id, counts) in self.shared.counters.of_transaction().counts {
             all.counts.entry(id).or_default().add(&counts);
         }

@@ -118,7 +118,7 @@ impl Node {
         if table.kind != RelationKind::Table || is_temporary || is_off {
             return Ok(());
         }
-        let counted = self.cluster_counters(table.database.0).await.found;
+        let counted = self.table_counters(std::slice::from_ref(&table), &snapshot).await;
         let is_first = snapshot.statistics(id).is_none();
         let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
         let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;

@@ -48,8 +48,8 @@ pub trait Gateways: Announcer {
     /// The jobs of the other nodes, and those that the SQL layer of this node does not know.
     fn jobs(&self) -> BoxFuture<'_, Gathered<Vec<Job>>>;
 
-    /// The counters of each other node in one scope.
-    fn counters(&self, scope: u32) -> BoxFuture<'_, Gathered<Vec<(NodeId, NodeCounters)>>>;
+    /// Some counters of each other node. During an upgrade, all of their scope.
+    fn counters(&self, filter: CounterFilter) -> BoxFuture<'_, Gathered<Vec<(NodeId, NodeCounters)>>>;
 
     /// Sets counters to 0 at all other nodes. Returns those that have not answered.
     fn reset_counters(&self, filters: Vec<CounterFilter>) -> BoxFuture<'_, Vec<NodeId>>;

@@ -51,6 +51,7 @@ use crate::replica::{Candidates, Replica};
 mod consistency;
 mod create_replica;
 pub mod damaged_engine;
+mod descriptor_index;
 mod followers;
 mod heartbeats;
 mod idle_logs;
@@ -62,6 +63,7 @@ mod neighbours;
 mod quarantine;
 mod removal;
 
+use descriptor_index::DescriptorIndex;
 pub use followers::Followers;
 pub use idle_logs::LogSizes;
 pub(crate) use neighbours::{Neighbours, is_frozen_on};
@@ -177,6 +179,8 @@ struct Inner {
     writer: Arc<LogWriter>,
     disk_admission: DiskAdmission,
     replicas: RwLock<HashMap<RangeId, Arc<Replica>>>,
+    /// The same replicas by key.
+    index: RwLock<DescriptorIndex>,
     /// Periodic work for all replicas.
     tasks: Mutex<Vec<JoinHandle<()>>>,
     /// Opens new ranges after splits.
@@ -343,6 +347,7 @@ impl Store {
             writer,
             disk_admission,
             replicas,
+            index: RwLock::default(),
             tasks,
             opener,
             quarantined,
@@ -450,6 +455,7 @@ impl Store {
     /// Opens a replica. The caller has the lock of the range.
     async fn add(&self, descriptor: RangeDescriptor) -> Result<(), OpenError> {
         let id = descriptor.id;
+        let span = descriptor.span.clone();
         let opened = Replica::open(self.0.shared.clone(), self.0.writer.clone(), descriptor).await;
         if opened.is_err() && self.0.quarantined.read().contains_key(&id) {
             // Its log has a merge that cannot be applied here.
@@ -457,6 +463,7 @@ impl Store {
         }
         let replica = opened.map_err(|e| OpenError::Replica { range: e.range, why: e.why })?;
         self.0.shared.metrics.replicas.add(1);
+        self.0.index.write().insert(id, &span);
         self.0.replicas.write().insert(id, replica);
         Ok(())
     }
@@ -579,37 +586,6 @@ impl Store {
         }
     }
 
-    /// Descriptors of the ranges with a replica on this node, in key order.
-    ///
-    /// # Errors
-    /// If an engine cannot be read.
-    pub fn descriptors(&self) -> Result<Vec<RangeDescriptor>, KvError> {
-        let pending_splits = &self.0.shared.pending_splits;
-        let mut changes = pending_splits.watch();
-        loop {
-            let mut out = Vec::new();
-            let replicas = self.0.all();
-            // One snapshot for all: a merge changes two descriptors at once.
-            let data = self.0.shared.engines.data.snapshot().map_err(|e| e.into_kv(RangeId(0)))?;
-            for range in replicas.iter().map(|replica| replica.range()) {
-                let stored = data.get(Space::Local, &keys::range_state_key(range, RangeState::Descriptor));
-                // A replica that waits for its first snapshot has no descriptor.
-                if let Some(bytes) = stored.map_err(|e| e.into_kv(range))? {
-                    out.push(RangeDescriptor::decode(&bytes).map_err(|e| KvError::Corrupt(e.to_string()))?);
-                }
-            }
-            out.extend(self.0.quarantined.read().values().filter(|range| !range.span.is_empty()).cloned());
-            out.extend(pending_splits.descriptors());
-            // A new range that was opened meanwhile may be in neither list.
-            if !matches!(changes.has_changed(), Ok(true)) {
-                out.sort_by(|a, b| (&a.span.start, a.id).cmp(&(&b.span.start, b.id)));
-                out.dedup_by_key(|range| range.id);
-                return Ok(out);
-            }
-            changes.mark_unchanged();
-        }
-    }
-
     /// The descriptor of a range, as its replica here has applied it; `None` if there is none, or it cannot be read.
     pub fn descriptor(&self, range: RangeId) -> Option<RangeDescriptor> {
         self.0.get(range)?.known_descriptor().ok()?
@@ -634,7 +610,7 @@ impl Store {
     /// If an engine cannot be read.
     pub async fn statuses(&self, span: &Span) -> Result<Vec<RangeStatus>, KvError> {
         let mut out = Vec::new();
-        for descriptor in self.descriptors()?.into_iter().filter(|range| range.span.overlaps(span)) {
+        for descriptor in self.descriptors_in(span)? {
             let replica = self.find(descriptor.id).await;
             let leaseholder = replica.and_then(|replica| replica.leaseholder());
             let mode = if leaseholder.is_some() { RangeMode::Target } else { RangeMode::Floor };
@@ -810,11 +786,12 @@ impl Store {
     /// # Errors
     /// If an engine cannot be read.
     pub fn closed_over(&self, spans: &[Span]) -> Result<Option<Timestamp>, KvError> {
-        let ranges = self.descriptors()?;
         let mut newest = Timestamp::MAX;
         for span in spans.iter().filter(|span| !span.is_empty()) {
+            // The descriptors come first: a span from after a merge must not get a closed timestamp from before it.
+            let ranges = self.descriptors_in(span)?;
             let mut at = &span.start;
-            for range in ranges.iter().filter(|range| range.span.overlaps(span)) {
+            for range in &ranges {
                 let closed = self.0.get(range.id).map_or(Timestamp::ZERO, |replica| replica.closed_ts());
                 if range.span.start > *at || closed == Timestamp::ZERO {
                     return Ok(None);
@@ -863,6 +840,7 @@ impl Store {
         }
         self.0.stopping.store(true, Ordering::SeqCst);
         let replicas = std::mem::take(&mut *self.0.replicas.write());
+        *self.0.index.write() = DescriptorIndex::default();
         replicas.values().for_each(|replica| replica.close("the node is stopping"));
         self.0.writer.waiting_for_room().close();
         futures::future::join_all(replicas.values().map(|r| r.shutdown())).await;
@@ -886,6 +864,7 @@ impl Inner {
     /// Drops a replica that is closed.
     fn forget(&self, range: RangeId) {
         if self.replicas.write().remove(&range).is_some() {
+            self.index.write().remove(range);
             self.shared.metrics.replicas.add(-1);
         }
     }

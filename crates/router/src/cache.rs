@@ -45,6 +45,11 @@ impl DescriptorCache {
         found.map(|(_, range)| range.clone())
     }
 
+    /// The last known range that ends at or below a key.
+    pub(crate) fn below(&self, key: &Key) -> Option<RangeDescriptor> {
+        self.inner.read().by_end.range(..=key.clone()).next_back().map(|(_, range)| range.clone())
+    }
+
     /// Adds a descriptor, unless a newer one is known for some of its keys. Returns whether it was added.
     pub fn insert(&self, range: RangeDescriptor) -> bool {
         if range.span.is_empty() {

@@ -5,7 +5,7 @@
 //!                        ▲  │                                   │ NotLeader{hint}: try the hint
 //!                        │  └── join the answers in key order   │ RangeChanged{newer}: update the cache, split again
 //!                        │                                      ▼
-//!                   DescriptorCache ◄── DescriptorSource (the routing keyspace, or a list)
+//!                   DescriptorCache ◄── DescriptorSource (the replicas, or a list)
 //! ```
 //!
 //! The router never returns `NotLeader`, and for requests that it can split never `RangeChanged`. It repeats a write
@@ -13,6 +13,7 @@
 //! (T9). The router knows ranges and nodes, but neither transactions nor SQL.
 
 mod cache;
+mod lookups;
 mod router;
 mod search;
 mod settings;

@@ -26,9 +26,10 @@ use proto::{
 use sql_eval::program::Output;
 
 use crate::cache::DescriptorCache;
+use crate::lookups::Lookups;
 use crate::search::{GivenUp, Search};
 use crate::settings::Settings;
-use crate::source::{DescriptorSource, Seek, range_not_found};
+use crate::source::{DescriptorSource, Seek};
 
 type Answer = Result<Response, KvError>;
 
@@ -39,6 +40,7 @@ pub struct Router(Arc<Inner>);
 struct Inner {
     here: NodeId,
     cache: DescriptorCache,
+    lookups: Lookups,
     source: Arc<dyn DescriptorSource>,
     sender: Arc<dyn RangeSender>,
     view: Arc<dyn ClusterView>,
@@ -60,9 +62,21 @@ impl Router {
         settings: Settings,
     ) -> Router {
         let cache = DescriptorCache::default();
+        let lookups = Lookups::default();
         let (env, given_up) = (env.child(), GivenUp::default());
         let is_spread = AtomicBool::new(false);
-        Router(Arc::new(Inner { here, cache, source, sender, view, settings, env, given_up, is_spread }))
+        Router(Arc::new(Inner {
+            here,
+            cache,
+            lookups,
+            source,
+            sender,
+            view,
+            settings,
+            env,
+            given_up,
+            is_spread,
+        }))
     }
 
     /// The known ranges.
@@ -442,13 +456,7 @@ impl Router {
         if !fresh && let Some(range) = known {
             return Ok(range);
         }
-        let found = self.0.source.lookup(seek).await?;
-        let sought = found.iter().find(|range| seek.finds(range)).cloned();
-        for range in found {
-            self.0.cache.insert(range);
-        }
-        // A higher generation in the cache, learnt from the range itself, takes precedence over the source.
-        self.0.cache.get(seek).or(sought).ok_or_else(range_not_found)
+        Box::pin(self.0.lookups.find(seek, &self.0.cache, &*self.0.source)).await
     }
 
     fn learn(&self, stale: &RangeDescriptor, newer: Vec<RangeDescriptor>) {

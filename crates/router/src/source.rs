@@ -1,6 +1,6 @@
 //! [`DescriptorSource`]: gives the descriptors that the cache does not have, or had wrong.
 
-use base::{Key, RangeId};
+use base::{Key, NodeId, RangeId};
 use parking_lot::RwLock;
 use proto::{BoxFuture, KvError, RangeDescriptor};
 
@@ -14,6 +14,12 @@ pub enum Seek {
 }
 
 impl Seek {
+    /// The key.
+    pub fn key(&self) -> &Key {
+        let (Seek::At(key) | Seek::Before(key)) = self;
+        key
+    }
+
     /// Whether this is the range at the position.
     pub fn finds(&self, range: &RangeDescriptor) -> bool {
         match self {
@@ -23,10 +29,20 @@ impl Seek {
     }
 }
 
-/// Gives descriptors: from a list on a single node, from the routing keyspace in a cluster.
+/// Gives descriptors: those of the replicas in a cluster, or those of a list.
 pub trait DescriptorSource: Send + Sync + 'static {
-    /// Returns the descriptor at the position. More descriptors in the result go into the cache too.
-    fn lookup<'a>(&'a self, seek: &'a Seek) -> BoxFuture<'a, Result<Vec<RangeDescriptor>, KvError>>;
+    /// As [`DescriptorSource::lookup`], if that needs no message.
+    fn lookup_here(&self, _seek: &Seek) -> Option<Vec<RangeDescriptor>> {
+        None
+    }
+
+    /// Returns the descriptor at the position. More descriptors in the result go into the cache too. The `likely` nodes
+    /// have had a replica there, or next to it.
+    fn lookup<'a>(
+        &'a self,
+        seek: &'a Seek,
+        likely: Vec<NodeId>,
+    ) -> BoxFuture<'a, Result<Vec<RangeDescriptor>, KvError>>;
 }
 
 /// A list in memory.
@@ -48,7 +64,11 @@ impl ListedRanges {
 }
 
 impl DescriptorSource for ListedRanges {
-    fn lookup<'a>(&'a self, _seek: &'a Seek) -> BoxFuture<'a, Result<Vec<RangeDescriptor>, KvError>> {
+    fn lookup<'a>(
+        &'a self,
+        _seek: &'a Seek,
+        _likely: Vec<NodeId>,
+    ) -> BoxFuture<'a, Result<Vec<RangeDescriptor>, KvError>> {
         Box::pin(async move { Ok(self.ranges.read().clone()) })
     }
 }

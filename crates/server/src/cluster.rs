@@ -40,6 +40,7 @@ pub mod notifications;
 pub mod old_copy;
 pub mod outage_log;
 pub mod peers;
+pub mod range_lookup;
 pub mod range_request;
 pub mod range_status;
 pub mod range_transport;

@@ -11,6 +11,7 @@ use proto::{
 };
 use txn::{Coordinator, TxnOptions};
 
+use crate::cluster::range_lookup::RangeLookup;
 use crate::cluster::range_status::RangeStatuses;
 
 /// The only range of a new cluster. All other ranges are made by splits and get their ids from a counter.
@@ -57,6 +58,10 @@ impl Ranges {
     /// # Errors
     /// If the range is unavailable for long.
     pub async fn split(&self, at: Key, mergeable: bool) -> Result<(), KvError> {
+        if !crate::system_keys::may_begin_range(&at, self.statuses.peers.network().version()) {
+            let why = format!("no range may begin at the system key {at}");
+            return Err(KvError::Unavailable { range: FIRST_RANGE, why });
+        }
         let children = parking_lot::Mutex::new(Vec::new());
         patiently(|| async {
             // Each attempt has its own id. The range of an earlier one may have been created, and merged away since.
@@ -107,10 +112,15 @@ impl RangeAdmin for Ranges {
     }
 
     fn unsplit<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<Key>, KvError>> {
+        // Each dropped sequence comes here. The boundaries between system keys are all mergeable.
+        if span.end <= exec::first_row_key() {
+            return Box::pin(async { Ok(Vec::new()) });
+        }
         Box::pin(patiently(move || async move {
-            let ranges = self.statuses.all(span).await?.into_iter().map(|range| range.descriptor.span.start);
+            let lookup =
+                RangeLookup { peers: self.statuses.peers.clone(), store: self.statuses.store.clone() };
             let mut starts = Vec::new();
-            for start in ranges.filter(|start| span.contains(start.as_bytes())) {
+            for start in lookup.starts_in(span).await? {
                 match self.allow_merge(&start, true).await {
                     Ok(()) => starts.push(start),
                     // It has been merged already.

@@ -16,9 +16,12 @@ mod maintenance;
 mod saved;
 mod session;
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use base::NodeId;
 use base::map::{HashMap, HashSet};
-use catalog::DescriptorId;
+use catalog::{Descriptor, DescriptorId, Snapshot, TableDescriptor};
 use parking_lot::Mutex;
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -44,12 +47,17 @@ pub struct NodeCounters {
 /// Some counters of one scope.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct CounterFilter {
-    scope: u32,
+    pub scope: u32,
     /// Those of these objects; `None` for all.
     ids: Option<Vec<u32>>,
 }
 
 impl CounterFilter {
+    /// All counters of a scope.
+    pub fn all(scope: u32) -> CounterFilter {
+        CounterFilter { scope, ids: None }
+    }
+
     fn matches(&self, scope: u32, id: u32) -> bool {
         self.scope == scope && self.ids.as_ref().is_none_or(|ids| ids.contains(&id))
     }
@@ -118,24 +126,49 @@ impl Node {
         self.totals.totals.lock().collect(session, self.now());
     }
 
-    /// The counters of this node in one scope.
-    pub fn counters_here(&self, scope: u32) -> NodeCounters {
+    /// Some counters of this node.
+    pub fn counters_here(&self, filter: &CounterFilter) -> NodeCounters {
         let totals = self.collected_totals();
-        let counts = totals.counts.iter().filter(|((of, _), _)| *of == scope);
-        let counts = counts.map(|((_, id), counts)| (*id, counts.0)).collect();
+        let counts = match &filter.ids {
+            Some(ids) => {
+                ids.iter().filter_map(|id| Some((*id, totals.counts.get(&(filter.scope, *id))?.0))).collect()
+            }
+            None => {
+                let counts = totals.counts.iter().filter(|((of, _), _)| *of == filter.scope);
+                counts.map(|((_, id), counts)| (*id, counts.0)).collect()
+            }
+        };
         NodeCounters { counts, include_saved: totals.is_loaded }
+    }
+
+    /// The sums of all nodes for some tables of one database, without their indexes.
+    pub async fn table_counters(&self, tables: &[Arc<TableDescriptor>], catalog: &Snapshot) -> CounterReport {
+        let Some(first) = tables.first() else { return CounterReport::default() };
+        let ids: BTreeSet<u32> = tables.iter().flat_map(|table| [table.id.0, table.storage_id]).collect();
+        let filter = CounterFilter { scope: first.database.0, ids: Some(ids.into_iter().collect()) };
+        if !tables.iter().all(|table| catalog.is_temporary(&Descriptor::Table(table.clone()))) {
+            return self.sum_counters(filter).await.found;
+        }
+        // Only this run of this node has used them.
+        let counts = self.counters_here(&filter).counts.into_iter();
+        let counts = counts.map(|(id, counts)| (DescriptorId(id), Counts(counts))).collect();
+        CounterReport { counts, ..CounterReport::default() }
     }
 
     /// The sums of all nodes in one scope.
     pub fn cluster_counters(&self, scope: u32) -> BoxFuture<'_, Gathered<CounterReport>> {
+        self.sum_counters(CounterFilter::all(scope))
+    }
+
+    fn sum_counters(&self, filter: CounterFilter) -> BoxFuture<'_, Gathered<CounterReport>> {
         Box::pin(async move {
             // These come first: a node saves nothing until its answers include what it had saved.
-            let saved = self.saved_counters(Some(scope)).await;
+            let saved = self.saved_counters_of(&filter).await;
             let Gathered { found: mut answers, missing } = match self.gateways.get() {
-                Some(gateways) => gateways.counters(scope).await,
+                Some(gateways) => gateways.counters(filter.clone()).await,
                 None => Gathered::default(),
             };
-            answers.push((self.coordinator.node(), self.counters_here(scope)));
+            answers.push((self.coordinator.node(), self.counters_here(&filter)));
             let is_partial = saved.is_err() || !missing.is_empty();
             let mut report = CounterReport { is_partial, ..CounterReport::default() };
             let mut add =

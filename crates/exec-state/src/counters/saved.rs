@@ -14,6 +14,7 @@ use datum::Result;
 use proto::BoxFuture;
 use proto::wire::message;
 use system_views::Counts;
+use txn::ScanOptions;
 
 use super::CounterFilter;
 use crate::error::corrupt;
@@ -28,6 +29,8 @@ const ROUNDS_PER_SAVE: u64 = 12;
 base::threshold! {
     /// The usage counters of tables that one transaction saves.
     WRITES_PER_TRANSACTION: usize = 1000, Count "sql.saved_counters_batch", drawn 4..=32;
+    /// The most saved counters that are read by their keys. For more, those of the whole database are scanned.
+    KEYS_MAX: u64 = 4096, Count "sql.saved_counters_keys", drawn 1..=32;
 }
 
 /// What a node has saved of one object.
@@ -150,6 +153,32 @@ impl Node {
             saved.extend(decode(&value).map(|counts| SavedCounts { scope, node, id, counts }));
         }
         Ok(saved)
+    }
+
+    /// What all nodes have saved of some counters. The result may have others of their scope too.
+    pub(super) async fn saved_counters_of(&self, filter: &CounterFilter) -> Result<Vec<SavedCounts>> {
+        let scope = filter.scope;
+        let Some(ids) = &filter.ids else { return self.saved_counters(Some(scope)).await };
+        let (mut txn, _) = self.read_now().await?;
+        // The keys are ordered by node, so the last one bounds the ids of the nodes, also of those that have left.
+        let last_only = ScanOptions { reverse: true, row_limit: 1, ..ScanOptions::default() };
+        let last = txn.scan_keys(keys::all_counters(Some(scope)), last_only).await?;
+        let Some((_, last_node, _)) = last.first().and_then(keys::counters_owner) else {
+            return Ok(Vec::new());
+        };
+        if last_node.0.saturating_mul(ids.len() as u64) > KEYS_MAX.get() {
+            return self.saved_counters(Some(scope)).await;
+        }
+        let mut wanted: Vec<Key> = Vec::new();
+        for node in 1..=last_node.0 {
+            wanted.extend(ids.iter().map(|id| keys::counters(scope, NodeId(node), *id)));
+        }
+        let values = txn.peek(&wanted).await?;
+        let saved = wanted.iter().zip(values).filter_map(|(key, value)| {
+            let (scope, node, id) = keys::counters_owner(key)?;
+            Some(SavedCounts { scope, node, id, counts: decode(&value?)? })
+        });
+        Ok(saved.collect())
     }
 
     /// Deletes what all nodes have saved of some counters.

@@ -4,17 +4,14 @@
 //! ordinary requests to its replicas, at the same snapshot, so the gateway gets what two calls would have got (RA4).
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use base::trace::{self, Kind, Recording, SpanGuard, SpanRecord};
 use base::{Key, NodeId, RangeId, Timestamp};
 use futures::future::join_all;
-use parking_lot::Mutex;
 use proto::{
     BatchAnswer, BatchPage, BatchRequest, BatchResponse, KvError, Reading, Request, Response, ScanRows,
 };
 use replica::Store;
-use router::{DescriptorCache, Seek};
 use tokio::time::Instant;
 
 use super::calls::Call;
@@ -23,9 +20,6 @@ use super::peers::Peers;
 /// A batch for each of some ranges.
 pub type Batches = Vec<(RangeId, BatchRequest)>;
 type Answer = Result<BatchResponse, KvError>;
-
-/// The list of the ranges here is read at most this often.
-const LIST_EVERY: Duration = Duration::from_secs(1);
 
 /// Sends batches to replicas of this node.
 pub(super) async fn send_here(store: &Store, batches: Batches) -> Vec<Answer> {
@@ -68,15 +62,12 @@ async fn read(store: &Store, gateway: NodeId, range: RangeId, batch: BatchReques
 /// Answers [`Call::Batches`].
 pub struct BatchService {
     store: Store,
-    /// The ranges with a replica here. It may be wrong: the replicas decide.
-    ranges: DescriptorCache,
-    listed_at: Mutex<Option<Instant>>,
 }
 
 impl BatchService {
     /// The service of the node with these replicas.
     pub fn new(store: Store) -> BatchService {
-        BatchService { store, ranges: DescriptorCache::default(), listed_at: Mutex::new(None) }
+        BatchService { store }
     }
 
     pub(super) async fn answer(
@@ -123,17 +114,12 @@ impl BatchService {
         }
         let answers = join_all(reads).await;
         for ((range, keys), answer) in led.into_iter().zip(answers) {
-            match answer {
-                Ok(found) => {
-                    for (key, value) in keys.into_iter().zip(found.values) {
-                        if let BatchAnswer::Clean(value) = value {
-                            response.rows.push((range, key, value));
-                        }
-                    }
+            // After an error the gateway reads these rows itself.
+            let Ok(found) = answer else { continue };
+            for (key, value) in keys.into_iter().zip(found.values) {
+                if let BatchAnswer::Clean(value) = value {
+                    response.rows.push((range, key, value));
                 }
-                Err(KvError::RangeChanged { .. }) => self.list_ranges(),
-                // The gateway reads these rows itself.
-                Err(_) => {}
             }
         }
         Ok(response)
@@ -142,36 +128,12 @@ impl BatchService {
     /// Those of the keys whose ranges this node leads, by range.
     fn led_here(&self, keys: Vec<Key>) -> BTreeMap<RangeId, Vec<Key>> {
         let mut led: BTreeMap<RangeId, Vec<Key>> = BTreeMap::new();
-        let mut last: Option<proto::RangeDescriptor> = None;
-        for key in keys {
-            if last.as_ref().is_none_or(|range| !range.span.contains(key.as_bytes())) {
-                let seek = Seek::At(key.clone());
-                // A range that was merged into its neighbour has no replica any more.
-                last = self.ranges.get(&seek).filter(|range| self.store.applied(range.id).is_some());
-                if last.is_none() {
-                    self.list_ranges();
-                    last = self.ranges.get(&seek);
-                }
-            }
-            if let Some(range) = &last {
-                led.entry(range.id).or_default().push(key);
+        for (key, range) in keys.iter().zip(self.store.ranges_of_keys(&keys)) {
+            if let Some(range) = range {
+                led.entry(range).or_default().push(key.clone());
             }
         }
         led.retain(|range, _| self.store.is_leading(*range));
         led
-    }
-
-    /// Reads the list of the ranges here, unless that was done a moment ago.
-    fn list_ranges(&self) {
-        {
-            let mut listed_at = self.listed_at.lock();
-            if listed_at.is_some_and(|at| at.elapsed() < LIST_EVERY * self.store.idle_factor()) {
-                return;
-            }
-            *listed_at = Some(Instant::now());
-        }
-        for range in self.store.descriptors().unwrap_or_default() {
-            self.ranges.insert(range);
-        }
     }
 }

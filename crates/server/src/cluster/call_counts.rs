@@ -81,7 +81,7 @@ impl CallCounts {
             Call::Relay { .. } => &self.relay,
             Call::NodeHeartbeat(_) => &self.raft_heartbeat,
             Call::Closed(_) => &self.closed_timestamp,
-            Call::Descriptors => &self.range_lookup,
+            Call::Descriptors | Call::Lookup(_) => &self.range_lookup,
             Call::IsLive(_) | Call::AwaitEnd(..) | Call::Promise(..) => &self.txn_status,
             Call::GiveBack(..) => &self.read_lease,
             Call::Waits | Call::WaitReport(_) | Call::WaitRuling(_) => &self.deadlock,

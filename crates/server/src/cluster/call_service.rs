@@ -159,6 +159,7 @@ impl Handlers {
             Call::Promise(txn, above) => encode(&Box::pin(self.txns.local_promise(&txn, above)).await),
             Call::WritePressure => encode(&WritePressure::of(&self.engines)),
             Call::AwaitEnd(txn, bound) => encode(&self.txns.local_end(&txn, bound).await),
+            Call::Lookup(question) => encode(&question.answer(store)),
             Call::Descriptors => encode(&store.descriptors().unwrap_or_default()),
             Call::Statuses(span) => encode(&self.ranges.local(&span).await.unwrap_or_default()),
             Call::Closed(closed) => encode(&store.learn_closed(&closed)),

@@ -160,6 +160,8 @@ pub enum Call {
     OfferNotifications(Notices, Ages),
     /// `bool`: whether the node has a lease for its advisory locks.
     HasAdvisoryLease,
+    /// `Option<LookupAnswer>`: some of the ranges of which the node has a replica.
+    Lookup(super::range_lookup::Lookup),
     /// `Vec<Option<(Result<Response, KvError>, Vec<SpanRecord>)>>`: sends requests of commits to replicas of the node.
     Bundle(Bundle),
     /// No answer: appends without entries, which tell the node how far the logs of these ranges are committed.
@@ -182,6 +184,7 @@ impl Call {
     pub fn since(&self) -> Version {
         match self {
             Call::Inspect(Inspection::StatementsWithRanges) => Version::RELEASE_0_4,
+            Call::Lookup(_) | Call::Measure(Measurement::SomeCounters(_)) => Version::RELEASE_0_4,
             Call::Range { .. }
             | Call::Raft { .. }
             | Call::Relay { .. }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use advisory_locks::{Announcement, Usage};
 use base::NodeId;
+use base::version::Version;
 use exec::blocking::BusySession;
 use exec::counters::{CounterFilter, NodeCounters};
 use exec::jobs::Job;
@@ -115,8 +116,12 @@ impl exec::Gateways for OtherGateways {
         Box::pin(inspection::jobs(&self.0.ranges))
     }
 
-    fn counters(&self, scope: u32) -> BoxFuture<'_, Gathered<Vec<(NodeId, NodeCounters)>>> {
-        Box::pin(async move { self.0.peers.ask_all(&Call::Measure(Measurement::Counters(scope))).await })
+    fn counters(&self, filter: CounterFilter) -> BoxFuture<'_, Gathered<Vec<(NodeId, NodeCounters)>>> {
+        let question = match self.0.peers.network().version().is_active(Version::RELEASE_0_4) {
+            true => Measurement::SomeCounters(filter),
+            false => Measurement::Counters(filter.scope),
+        };
+        Box::pin(async move { self.0.peers.ask_all(&Call::Measure(question)).await })
     }
 
     fn reset_counters(&self, filters: Vec<CounterFilter>) -> BoxFuture<'_, Vec<NodeId>> {

@@ -27,6 +27,8 @@ pub enum Measurement {
     Writers(Vec<u32>),
     /// `Vec<IndexBuild>`: the progress of the index builds of its sessions.
     IndexBuilds,
+    /// `NodeCounters`: the node's counters of some objects. Since version 7.
+    SomeCounters(CounterFilter),
 }
 
 impl Measurement {
@@ -36,7 +38,10 @@ impl Measurement {
             (Measurement::Sizes(parts), _) => encode(&sizes::measure_here(store, parts).await),
             (Measurement::Unflushed, _) => encode(&store.unflushed_sizes().await),
             (_, None) => Vec::new(),
-            (Measurement::Counters(scope), Some(sql)) => encode(&sql.counters_here(scope)),
+            (Measurement::Counters(scope), Some(sql)) => {
+                encode(&sql.counters_here(&CounterFilter::all(scope)))
+            }
+            (Measurement::SomeCounters(filter), Some(sql)) => encode(&sql.counters_here(&filter)),
             (Measurement::ResetCounters(filters), Some(sql)) => {
                 sql.reset_counters_here(&filters);
                 encode(&true)

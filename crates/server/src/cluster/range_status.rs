@@ -35,9 +35,11 @@ impl RangeStatuses {
         // followers keep up, and a replica that lags behind may not know of a split.
         if !covers(&all, span) || !all.iter().all(|range| range.leaseholder == Some(here)) {
             let mut known: Vec<(NodeId, RangeStatus)> = all.into_iter().map(|range| (here, range)).collect();
-            for node in self.peers.live() {
-                let there: Option<Vec<RangeStatus>> =
-                    self.peers.look_up(node, &Call::Statuses(span.clone())).await;
+            let call = &Call::Statuses(span.clone());
+            let ask = |node: NodeId| async move {
+                (node, self.peers.look_up::<Vec<RangeStatus>>(node, call).await)
+            };
+            for (node, there) in futures::future::join_all(self.peers.live().into_iter().map(ask)).await {
                 known.extend(there.into_iter().flatten().map(|range| (node, range)));
             }
             // For each range, the status with the newest descriptor counts; among equals that of the leaseholder, then
@@ -91,8 +93,9 @@ impl RangeStatuses {
     async fn add_loads(&self, ranges: &mut [RangeStatus]) {
         let mut loads: BTreeMap<RangeId, RangeLoad> = self.store.loads().into_iter().collect();
         let others: BTreeSet<NodeId> = ranges.iter().filter_map(|range| range.leaseholder).collect();
-        for node in others.into_iter().filter(|node| *node != self.store.node()) {
-            let there: Option<Vec<(RangeId, RangeLoad)>> = self.peers.look_up(node, &Call::Loads).await;
+        let others: Vec<NodeId> = others.into_iter().filter(|node| *node != self.store.node()).collect();
+        let ask = |node: NodeId| self.peers.look_up::<Vec<(RangeId, RangeLoad)>>(node, &Call::Loads);
+        for there in futures::future::join_all(others.into_iter().map(ask)).await {
             loads.extend(there.into_iter().flatten());
         }
         for range in ranges {

@@ -6,11 +6,9 @@ use std::time::Duration;
 use base::version::Version;
 use base::{NodeId, RangeId, Span, Timestamp, trace};
 use proto::{
-    BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, RangeDescriptor, RangeSender,
-    Request, Response,
+    BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, RangeSender, Request, Response,
 };
 use replica::{Closed, Message, NodeHeartbeat, NodeHeartbeatReply, Reply, Store, Transport, TransportError};
-use router::{DescriptorSource, Seek};
 use rpc::CallError;
 
 use super::batches::{self, Batches};
@@ -92,25 +90,6 @@ impl RangeSender for RangeTransport {
         self.store.closed_over(spans).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read closed timestamps");
             None
-        })
-    }
-}
-
-impl DescriptorSource for RangeTransport {
-    fn lookup<'a>(&'a self, seek: &'a Seek) -> BoxFuture<'a, Result<Vec<RangeDescriptor>, KvError>> {
-        Box::pin(async move {
-            let mut found = self.store.descriptors()?;
-            // Without a leader, the replica here may be outdated: a replica that was replaced is not told. Ask the
-            // other nodes.
-            if !found.iter().any(|range| seek.finds(range) && self.store.is_led(range.id)) {
-                for node in self.peers.live() {
-                    let there: Option<Vec<RangeDescriptor>> =
-                        self.peers.look_up(node, &Call::Descriptors).await;
-                    found.extend(there.into_iter().flatten());
-                }
-                found.sort_by_key(|range| std::cmp::Reverse(range.generation));
-            }
-            Ok(found)
         })
     }
 }

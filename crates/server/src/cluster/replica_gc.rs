@@ -1,10 +1,11 @@
 //! Deletes replicas that their range no longer uses: the replica has moved to another node, or has lost acknowledged log
 //! and will be rebuilt, or its range was merged away.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::{Key, NodeId, RangeId};
+use futures::future::join_all;
 use proto::RangeDescriptor;
 use replica::Store;
 use router::{DescriptorCache, Seek};
@@ -12,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::calls::Call;
 use super::peers::Peers;
+use super::range_lookup::Lookup;
 
 /// Interval between two passes. Other nodes are asked only if a range has no leader or no quorum, or a replica is in quarantine.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
@@ -27,8 +29,12 @@ pub async fn run(store: Store, peers: Peers, stop: CancellationToken) {
             if outdated.is_empty() {
                 continue;
             }
-            for node in peers.live() {
-                for range in led_without(&peers, &store, node, outdated.clone()).await {
+            let nodes = peers.live();
+            let asking =
+                nodes.clone().into_iter().map(|node| led_without(&peers, &store, node, outdated.clone()));
+            let answers = join_all(asking).await;
+            for (node, replaced) in nodes.into_iter().zip(answers) {
+                for range in replaced {
                     let again =
                         async { led_without(&peers, &store, node, vec![range]).await.contains(&range) };
                     match store.remove(range, again).await {
@@ -48,23 +54,24 @@ pub async fn run(store: Store, peers: Peers, stop: CancellationToken) {
 /// Deletes replicas of ranges that were merged while this node was away or behind (M5).
 async fn delete_merged(store: &Store, peers: &Peers, outdated: &[RangeId]) {
     let frozen = store.frozen().into_iter().map(|merge| merge.right.id);
-    let suspects: Vec<RangeId> = frozen.chain(outdated.iter().copied()).chain(store.quarantined()).collect();
+    let suspects: BTreeSet<RangeId> =
+        frozen.chain(outdated.iter().copied()).chain(store.quarantined()).collect();
     if suspects.is_empty() {
         return;
     }
+    let here = store.descriptors_of(&suspects).unwrap_or_default().into_iter();
+    let starts: BTreeMap<RangeId, Key> = here.map(|range| (range.id, range.span.start)).collect();
+    let question = Lookup::Listed(suspects.clone(), starts.values().cloned().collect());
+    let asked = join_all(peers.live().into_iter().map(|node| question.ask(peers, node))).await;
     let (newest, mut by_id, mut answers) = (DescriptorCache::default(), BTreeMap::new(), 1);
-    for node in peers.live() {
-        if let Some(there) = peers.look_up::<Vec<RangeDescriptor>>(node, &Call::Descriptors).await {
-            for range in there {
-                newest.insert(range.clone());
-                by_id.insert(range.id, range);
-            }
-            answers += 1;
+    for there in asked.into_iter().flatten() {
+        for range in there.ranges {
+            newest.insert(range.clone());
+            by_id.insert(range.id, range);
         }
+        answers += 1;
     }
     let is_all = answers >= peers.network().nodes().len();
-    let here = store.descriptors().unwrap_or_default().into_iter();
-    let starts: BTreeMap<RangeId, Key> = here.map(|range| (range.id, range.span.start)).collect();
     for range in suspects {
         let at_start = starts.get(&range).and_then(|start| newest.get(&Seek::At(start.clone())));
         let known: Vec<RangeDescriptor> = at_start.into_iter().chain(by_id.remove(&range)).collect();

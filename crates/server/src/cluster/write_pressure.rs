@@ -1,6 +1,7 @@
 //! Tells admission control whether an engine that gets this node's writes falls behind (A5).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use admission::Admission;
 use base::NodeId;
@@ -14,6 +15,8 @@ use super::peers::Peers;
 
 /// An engine has some debt after any burst of writes, and soon pays this much of it.
 const DEBT_BYTES_HARMLESS: u64 = 2 << 30;
+/// See [`SharingNodes`].
+const LIST_EVERY: Duration = Duration::from_secs(5);
 
 /// How far the engines of a node are behind its writes.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -40,14 +43,32 @@ impl WritePressure {
     }
 }
 
+/// The nodes that share a range with this one. A node with many replicas lists them less often.
+#[derive(Default)]
+struct SharingNodes {
+    nodes: BTreeSet<NodeId>,
+    listed_at: Option<tokio::time::Instant>,
+}
+
+impl SharingNodes {
+    fn get(&mut self, store: &Store) -> BTreeSet<NodeId> {
+        if self.listed_at.is_none_or(|at| at.elapsed() >= LIST_EVERY * store.idle_factor()) {
+            let ranges = store.descriptors().unwrap_or_default();
+            self.nodes =
+                ranges.iter().flat_map(|range| &range.replicas).map(|replica| replica.node).collect();
+            self.listed_at = Some(tokio::time::Instant::now());
+        }
+        self.nodes.clone()
+    }
+}
+
 /// Watches this node, and the live ones that share a range with it. It sends nothing while there are no bulk writes.
 pub async fn run(admission: Admission, engines: Engines, store: Store, peers: Peers) {
     let seen: Mutex<BTreeMap<NodeId, WritePressure>> = Mutex::default();
-    let (seen, engines, store, peers) = (&seen, &engines, &store, &peers);
+    let sharing: Mutex<SharingNodes> = Mutex::default();
+    let (seen, sharing, engines, store, peers) = (&seen, &sharing, &engines, &store, &peers);
     let is_pressed = move || async move {
-        let ranges = store.descriptors().unwrap_or_default();
-        let sharing: BTreeSet<NodeId> =
-            ranges.iter().flat_map(|range| &range.replicas).map(|replica| replica.node).collect();
+        let sharing = sharing.lock().get(store);
         let others: Vec<NodeId> = peers.live().into_iter().filter(|node| sharing.contains(node)).collect();
         let asking = others.into_iter().map(|node| async move {
             Some((node, peers.look_up::<WritePressure>(node, &Call::WritePressure).await?))

@@ -10,7 +10,6 @@ use tokio::sync::watch;
 
 use super::catch_up::Lag;
 use crate::cluster::peers::Peers;
-use crate::ranges::FIRST_RANGE;
 
 /// The interval of [`Readiness::await_reached`].
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -53,12 +52,11 @@ impl Readiness {
         self.lag.borrow().clone().map_or(Ok(()), Err)
     }
 
-    /// The nodes of which a majority is needed for any statement: the voters of the first range, which has the catalog.
+    /// The nodes of which a majority is needed for any statement: the voters of the range that has the catalog.
     /// A node without a replica of it counts all nodes.
     fn voters(&self) -> BTreeSet<NodeId> {
-        self.store
-            .descriptor(FIRST_RANGE)
-            .map_or_else(|| self.peers.members(), |first| first.voters().collect())
+        let here = self.store.descriptor_of_key(&catalog::keys::catalog_version());
+        here.map_or_else(|| self.peers.members(), |range| range.voters().collect())
     }
 }
 

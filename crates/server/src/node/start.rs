@@ -43,6 +43,7 @@ use crate::cluster::disk_history::DiskHistory;
 use crate::cluster::gateways::OtherGateways;
 use crate::cluster::join_service::JoinService;
 use crate::cluster::peers::Peers;
+use crate::cluster::range_lookup::RangeLookup;
 use crate::cluster::range_status::RangeStatuses;
 use crate::cluster::range_transport::{RaftTransport, RangeTransport};
 use crate::cluster::txn_status::{LocalSql, TxnStatus};
@@ -525,7 +526,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         });
         let router = Router::new(
             identity.node,
-            transport.clone(),
+            Arc::new(RangeLookup { peers: peers.clone(), store: status.store.clone() }),
             transport,
             Arc::new(status.clone()),
             &self.env,
