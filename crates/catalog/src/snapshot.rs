@@ -30,6 +30,8 @@ pub enum Relation {
 pub struct Snapshot {
     /// The version of the committed catalog that this is, or is based on.
     pub version: u64,
+    /// The last version up to this one that all sessions must see. Later ones have changed only temporary tables.
+    pub shared_version: u64,
     /// Increases with each change that only the changing transaction sees.
     pub local: u64,
     /// Increases when statistics from the background are added. They do not change the version.

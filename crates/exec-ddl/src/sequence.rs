@@ -139,7 +139,9 @@ impl Ddl<'_> {
         }
         // The values that the nodes have cached follow the old definition.
         self.node.sequences.give_back(sequence).await?;
-        self.node.forget_sequence_elsewhere(sequence.counter).await;
+        if !self.is_temporary(sequence.schema) {
+            self.node.forget_sequence_elsewhere(sequence.counter).await;
+        }
         if next.min > sequence.min || next.max < sequence.max {
             require_within_bounds(&next, self.node.sequences.state(sequence).await?.last)?;
         }

@@ -168,22 +168,21 @@ impl Node {
     }
 
     /// Reads and applies the settings. Returns the version of the catalog, which the same request reads.
-    pub(crate) fn load_cluster_settings(&self) -> BoxFuture<'_, Result<Option<u64>>> {
+    pub(crate) fn load_cluster_settings(&self) -> BoxFuture<'_, Result<u64>> {
         Box::pin(async move {
             let options = TxnOptions { read_only: true, ..TxnOptions::default() };
             let reading = self.coordinator.run(options, |txn| {
-                Box::pin(
-                    async move { txn.get(&[keys::cluster_settings(), keys::catalog_version()], None).await },
-                )
+                let [temporary, shared] = crate::stored_catalog::version_keys();
+                Box::pin(async move { txn.get(&[keys::cluster_settings(), temporary, shared], None).await })
             });
             let mut found = reading.await.map_err(|error| from_repeatable(&error))?;
-            let version = found.pop().flatten();
+            let counters = found.split_off(1);
             match Record::decode(found.pop().flatten()) {
                 Ok(record) => self.cluster_settings.apply(&record),
                 // The node must still start and follow its zones.
                 Err(error) => tracing::warn!(%error, "this node keeps its present settings"),
             }
-            version.map(|bytes| keys::decode_u64(&bytes)).transpose()
+            crate::stored_catalog::newest_version(&counters)
         })
     }
 
@@ -192,7 +191,7 @@ impl Node {
         // The only node of a cluster has made all changes itself, and so reads nothing.
         if !self.is_sole_gateway() || self.cluster_settings.unconfirmed.load(Ordering::SeqCst) > 0 {
             let known = self.catalog.latest();
-            if self.load_cluster_settings().await? == Some(known.version) {
+            if self.load_cluster_settings().await? == known.version {
                 return Ok(known);
             }
         }

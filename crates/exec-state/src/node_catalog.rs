@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use catalog::{Snapshot, keys};
+use catalog::Snapshot;
 use datum::Result;
 use datum::error::sqlstate;
 use proto::BoxFuture;
@@ -12,6 +12,7 @@ use txn::TxnOptions;
 use crate::error::from_txn;
 use crate::kv::Txn;
 use crate::node::Node;
+use crate::state::transaction;
 
 /// A read of the past may use privileges that are this old.
 const PRIVILEGES_AGE_MAX: Duration = Duration::from_secs(1);
@@ -26,17 +27,13 @@ impl Node {
         Box::pin(async move {
             let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
             let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
-            let mut txn =
-                Txn::new(self.coordinator.wait_begin(options).await.map_err(|error| from_txn(&error))?);
-            txn.begin_statement()?;
-            let snapshot = self.catalog.at(&mut txn).await?;
-            Ok((txn, snapshot))
+            transaction::begin_exactly(&self.catalog, options).await
         })
     }
 
     /// The catalog now. As for a session, this takes a read lease, so the next call needs no message.
     async fn load_catalog(&self) -> Result<Arc<Snapshot>> {
-        Ok(crate::state::transaction::begin(&self.catalog, TxnOptions::default()).await?.1)
+        Ok(transaction::begin(&self.catalog, TxnOptions::default()).await?.1)
     }
 
     /// The catalog now. Without a quorum the past can still be read, so then it is the last known one.
@@ -65,21 +62,15 @@ impl Node {
         }))
     }
 
-    /// The catalog now. While it does not change, this takes no read lease, which DDL would have to take back.
+    /// The catalog now. This takes no read lease, which DDL would have to take back.
     pub fn newest_catalog(&self) -> BoxFuture<'_, Result<Arc<Snapshot>>> {
         Box::pin(async move {
             let known = self.catalog.latest();
             if known.version > 0 && self.is_sole_gateway() {
                 return Ok(known);
             }
-            let read = self.coordinator.run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
-                Box::pin(async move { txn.get(&[keys::catalog_version()], None).await })
-            });
-            let version = read.await.map_err(|error| from_txn(&error))?.pop().flatten();
-            if version.map(|bytes| keys::decode_u64(&bytes)).transpose()? == Some(known.version) {
-                return Ok(known);
-            }
-            self.load_catalog().await
+            let options = TxnOptions { read_only: true, ..TxnOptions::default() };
+            Ok(transaction::begin_exactly(&self.catalog, options).await?.1)
         })
     }
 }

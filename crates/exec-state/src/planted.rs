@@ -19,6 +19,10 @@ base::planted_bugs! {
     SkipRecheck,
     /// Against J4: dropped rows are cleared although a job needs them.
     ClearIgnoresProtection,
+    /// Against C4: DDL overlooks the versions that have changed only temporary tables.
+    VersionUsedTwice,
+    /// Against C6: any DDL of a session with a temporary schema leaves the read leases alone.
+    SharedChangeKeepsLeases,
     /// Against S1: the check of a new foreign key misses a referenced row that is deleted during the build.
     MissRemovedKey,
     /// Against S3: a round inserts entries before it has deleted the old ones.

@@ -13,6 +13,9 @@
 //! a read lease on it ([`LeasedKey`]), so it is read locally while there is no DDL. The descriptors of the tables that
 //! a statement uses are added to the read set when it is planned. This makes DDL and data modification serializable.
 //!
+//! A version that changes only a session's temporary tables is written to a second counter, on which there is no lease.
+//! The newest version is the greater of the two (`state::temporary_commits`).
+//!
 //! DDL changes the transaction's own copy of the snapshot. Its descriptors go into the write buffer at once, the
 //! counter and the log entry at COMMIT. If other DDL has committed meanwhile, the transaction goes on unless it
 //! depends on what has changed (`state::own_catalog`).
@@ -32,6 +35,7 @@ use txn::{Coordinator, LeasedKey, TxnOptions};
 
 use crate::error::{corrupt, from_txn};
 use crate::kv::Txn;
+use crate::planted::{self, Bug};
 
 /// Entries kept in the change log. A node that is further behind reads the whole catalog.
 const CHANGES_KEPT: u64 = 256;
@@ -49,7 +53,7 @@ base::threshold! {
 pub struct StoredCatalog {
     coordinator: Arc<Coordinator>,
     env: Env,
-    /// The counter of versions. Every change of a descriptor also writes it.
+    /// The counter of versions. Every change of a descriptor that other sessions can use also writes it.
     pub version: Arc<LeasedKey>,
     /// The newest snapshots, newest first.
     snapshots: Mutex<VecDeque<Arc<Snapshot>>>,
@@ -103,6 +107,14 @@ impl StoredCatalog {
         find(&self.snapshots).or_else(|| find(&self.older))
     }
 
+    /// The newest known snapshot that differs from this version only in temporary tables.
+    fn of_shared_version(&self, version: u64) -> Option<Arc<Snapshot>> {
+        let find = |all: &Mutex<VecDeque<Arc<Snapshot>>>| {
+            all.lock().iter().filter(|it| it.shared_version == version).max_by_key(|it| it.version).cloned()
+        };
+        find(&self.snapshots).or_else(|| find(&self.older))
+    }
+
     /// Adds a snapshot to the cache.
     pub fn keep(&self, snapshot: &Arc<Snapshot>) {
         let mut snapshots = self.snapshots.lock();
@@ -141,17 +153,27 @@ impl StoredCatalog {
         self.statistics.lock().retain(|table, _| latest.table_by_id(*table).is_some());
     }
 
-    /// The catalog at this timestamp, if it is known without a request.
+    /// As [`StoredCatalog::at`], if it is known without a request.
     pub(crate) fn known_at(&self, read_ts: Timestamp) -> Option<Arc<Snapshot>> {
-        self.of_version(read_version(Some(self.version.value_at(read_ts)?)).ok()?)
+        self.of_shared_version(read_version(Some(self.version.value_at(read_ts)?)).ok()?)
     }
 
     /// The committed catalog as of the transaction's snapshot. The reads for it do not go into the read set.
+    /// Its temporary tables are those that this node knows, which may be of an earlier or a later time.
     pub async fn at(&self, txn: &mut Txn) -> Result<Arc<Snapshot>> {
         let version = match self.version.read_at(txn.read_ts()).await {
             Some(value) => read_version(Some(value))?,
             None => read_version(txn.peek(&[keys::catalog_version()]).await?.pop())?,
         };
+        match self.of_shared_version(version) {
+            Some(snapshot) => Ok(snapshot),
+            None => Box::pin(self.read(txn.read_ts())).await,
+        }
+    }
+
+    /// The same with exactly the temporary tables of that time. It always sends a request.
+    pub(crate) async fn exactly_at(&self, txn: &mut Txn) -> Result<Arc<Snapshot>> {
+        let version = newest_version(&txn.peek(&version_keys()).await?)?;
         match self.of_version(version) {
             Some(snapshot) => Ok(snapshot),
             None => Box::pin(self.read(txn.read_ts())).await,
@@ -175,15 +197,17 @@ impl StoredCatalog {
         let options = TxnOptions { read_at: Some(read_ts), read_only: true, ..TxnOptions::default() };
         let mut txn = Txn::new(self.coordinator.wait_begin(options).await.map_err(|error| from_txn(&error))?);
         txn.begin_statement()?;
-        let version = read_version(txn.peek(&[keys::catalog_version()]).await?.pop())?;
+        let mut counters = txn.peek(&version_keys()).await?;
+        let version = newest_version(&counters)?;
         if let Some(snapshot) = self.of_version(version) {
             return Ok(snapshot);
         }
         let base = self.newest_below(version);
-        let snapshot = match Self::advance(&base, version, &mut txn).await? {
+        let mut snapshot = match Self::advance(&base, version, &mut txn).await? {
             Some(snapshot) => snapshot,
             None => Self::load(version, &mut txn).await?,
         };
+        snapshot.shared_version = read_version(counters.pop())?;
         let snapshot = Arc::new(snapshot);
         self.keep(&snapshot);
         Ok(snapshot)
@@ -347,6 +371,16 @@ fn apply_statistics(snapshot: &mut Arc<Snapshot>, table: DescriptorId, statistic
     }
 }
 
+/// The two counters of versions, in key order. The leased one is the last.
+pub(crate) fn version_keys() -> [Key; 2] {
+    [keys::temporary_version(), keys::catalog_version()]
+}
+
+/// The newest version, from the values of [`version_keys`].
+pub(crate) fn newest_version(counters: &[Option<bytes::Bytes>]) -> Result<u64> {
+    counters.iter().flatten().try_fold(0_u64, |newest, bytes| Ok(newest.max(keys::decode_u64(bytes)?)))
+}
+
 fn read_version(bytes: Option<Option<bytes::Bytes>>) -> Result<u64> {
     match bytes.flatten() {
         Some(bytes) => keys::decode_u64(&bytes),
@@ -377,14 +411,15 @@ pub(crate) async fn lock_version_within(txn: &mut Txn, wait: Duration) -> Result
     let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(wait));
     // The snapshot must move with the lock.
     txn.guard_all_reads();
-    let (version, start) = ([keys::catalog_version()], tokio::time::Instant::now());
+    let (version, start) = (version_keys(), tokio::time::Instant::now());
     loop {
         let error = match txn.get_now_locked(&version, lock).await {
-            Ok(mut found) => return read_version(found.pop()),
+            Ok(mut found) if planted::on(Bug::VersionUsedTwice) => return read_version(found.pop()),
+            Ok(found) => return newest_version(&found),
             Err(error) => error,
         };
         // The intent of a large commit may stay for longer than a reader waits.
-        if !txn.was_blocked_at(&version[0]) || start.elapsed() > wait {
+        if !version.iter().any(|key| txn.was_blocked_at(key)) || start.elapsed() > wait {
             return Err(error);
         }
         txn.take_conflict();
@@ -403,8 +438,18 @@ pub(crate) async fn lock_version(txn: &mut Txn) -> Result<u64> {
 
 /// After [`lock_version`]: publishes the changes as the version after this one, and returns the new version.
 pub(crate) fn publish(txn: &mut Txn, version: u64, changed: &BTreeSet<DescriptorId>) -> Result<u64> {
+    publish_at(txn, keys::catalog_version(), version, changed)
+}
+
+/// The same with one of the [`version_keys`].
+pub(crate) fn publish_at(
+    txn: &mut Txn,
+    counter: Key,
+    version: u64,
+    changed: &BTreeSet<DescriptorId>,
+) -> Result<u64> {
     let next = version + 1;
-    txn.put(keys::catalog_version(), keys::encode_u64(next))?;
+    txn.put(counter, keys::encode_u64(next))?;
     let ids: Vec<DescriptorId> = changed.iter().copied().collect();
     txn.put(keys::change(next), encoding::encode_change(&ids))?;
     if next > CHANGES_KEPT {

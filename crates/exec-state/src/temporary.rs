@@ -33,6 +33,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub async fn collect(node: &Arc<Node>) -> Result<Option<Duration>> {
     let memory = node.memory.child("temporary schemas", node.config.session_bytes_max);
     let mut tx = Tx::begin(&node.catalog, &memory, None, ReadsAt::Now).await?;
+    tx.load_temporary_tables().await?;
     let schemas: Vec<(DescriptorId, TemporaryOwner)> = tx
         .catalog
         .descriptors()
@@ -53,6 +54,10 @@ pub async fn collect(node: &Arc<Node>) -> Result<Option<Duration>> {
         } else {
             remove_schema(&mut tx, *schema)?;
             dropped += 1;
+            // The session of a node that seems lost may still run, and must then notice this.
+            if owner.node == node.coordinator.node().0 {
+                tx.note_abandoned(*schema);
+            }
         }
     }
     if dropped > 0

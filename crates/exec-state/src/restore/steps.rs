@@ -36,7 +36,7 @@ impl Node {
     /// 72000 if its versions have been removed.
     pub fn catalog_at(&self, at: Timestamp) -> BoxFuture<'_, Result<Arc<Snapshot>>> {
         let options = TxnOptions { read_at: Some(at), read_only: true, ..TxnOptions::default() };
-        Box::pin(async move { Ok(transaction::begin(&self.catalog, options).await?.1) })
+        Box::pin(async move { Ok(transaction::begin_exactly(&self.catalog, options).await?.1) })
     }
 
     /// Finds all errors that the restore would have if it were published now. It changes nothing.
@@ -117,7 +117,9 @@ async fn retried<T, F: Future<Output = Result<T>>>(node: &Node, step: impl Fn() 
 async fn begin(node: &Arc<Node>) -> Result<Tx> {
     node.require_version(Version::RELEASE_0_3, "RESTORE")?;
     let memory = node.memory.child("restore", node.config.session_bytes_max);
-    Tx::begin(&node.catalog, &memory, None, ReadsAt::Now).await
+    let mut tx = Tx::begin(&node.catalog, &memory, None, ReadsAt::Now).await?;
+    tx.load_temporary_tables().await?;
+    Ok(tx)
 }
 
 async fn commit<T: Sync>(node: &Arc<Node>, mut tx: Tx, within: Within<'_, T>, value: &T) -> Result<()> {

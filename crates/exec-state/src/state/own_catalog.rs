@@ -6,7 +6,7 @@
 //!   Tx::catalog  ▼ ── rebase, unless they depend on ──► ▼
 //!                     what differs between v41 and v44
 //! ```
-//! docs/internals/catalog-changes.md has the invariants C1 to C5.
+//! docs/internals/catalog-changes.md has the invariants C1 to C8.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,8 +23,10 @@ use parking_lot::Mutex;
 use proto::{LockOptions, LockStrength, LockWait};
 use txn::TxnOptions;
 
-use super::{Dependence, StatementSession, Tx};
+use super::temporary_commits::is_confined;
+use super::{Dependence, SessionShared, StatementSession, Tx, transaction};
 use crate::node::Node;
+use crate::planted::{self, Bug};
 use crate::stored_catalog::{self, changed_concurrently};
 
 /// What [`Tx::catalog`] is made of.
@@ -50,6 +52,12 @@ pub(super) struct OwnCatalog {
     queried: Vec<Arc<Snapshot>>,
     /// It has locked the version, and `base` is the newest catalog.
     is_newest: bool,
+    /// The snapshot at which it has last loaded the temporary tables of all sessions.
+    temporary_ts: Option<Timestamp>,
+    /// The temporary schemas that no other transaction uses: that of its session, or those of sessions that have ended.
+    schemas: Vec<DescriptorId>,
+    /// The session for which it commits DDL, if that has a temporary schema.
+    pub session: Option<Arc<SessionShared>>,
 }
 
 #[derive(Clone, Default)]
@@ -82,6 +90,9 @@ impl OwnCatalog {
             new_ids: Mutex::default(),
             queried: Vec::new(),
             is_newest: false,
+            temporary_ts: None,
+            schemas: Vec::new(),
+            session: None,
         }
     }
 
@@ -165,10 +176,66 @@ impl Tx {
         while self.has_moved() {
             let as_of = self.txn.read_ts();
             let committed = self.stored.at(&mut self.txn).await?;
-            self.rebase(committed)?;
+            // C7: the node may know fewer temporary tables than this transaction.
+            let base = &self.own.base;
+            if committed.shared_version != base.shared_version || committed.version > base.version {
+                self.rebase(committed)?;
+            }
             self.own.base_ts = as_of;
         }
         Ok(())
+    }
+
+    /// Brings the temporary tables of all sessions up to date, for work that depends on them. The snapshot and the rest of
+    /// the catalog stay as they are.
+    pub async fn load_temporary_tables(&mut self) -> Result<()> {
+        let read_ts = self.own.base_ts;
+        if self.own.temporary_ts == Some(read_ts) {
+            return Ok(());
+        }
+        let shared_version = self.own.base.shared_version;
+        let past = TxnOptions { read_at: Some(read_ts), read_only: true, ..TxnOptions::default() };
+        // Only a read of the present sees the commits of nodes whose clocks are ahead.
+        let options = if self.is_as_of { past.clone() } else { TxnOptions::default() };
+        let mut exact = transaction::begin_exactly(&self.stored, options).await?.1;
+        if exact.shared_version != shared_version {
+            exact = transaction::begin_exactly(&self.stored, past).await?.1;
+        }
+        if exact.shared_version == shared_version && (self.is_as_of || exact.version > self.own.base.version)
+        {
+            self.rebase(exact)?;
+        }
+        self.own.temporary_ts = Some(read_ts);
+        Ok(())
+    }
+
+    /// Before the commit of a session's DDL.
+    pub fn set_session(&mut self, session: &Arc<SessionShared>) {
+        if let Some(schema) = session.temporary() {
+            self.own.schemas = vec![schema];
+            self.own.session = Some(session.clone());
+        }
+    }
+
+    /// The session of this temporary schema has ended, so nobody needs to be told of its changes.
+    pub(crate) fn note_abandoned(&mut self, schema: DescriptorId) {
+        self.own.schemas.push(schema);
+    }
+
+    /// C6: whether no other transaction can use these descriptors, in their old form or in that of `next`.
+    fn are_confined(&self, ids: &BTreeSet<DescriptorId>, next: &Snapshot) -> bool {
+        let schemas = &self.own.schemas;
+        let holds_in = |catalog: &Snapshot| {
+            ids.iter().filter_map(|id| catalog.get(*id)).all(|form| is_confined(form, schemas, catalog))
+        };
+        !schemas.is_empty()
+            && (planted::on(Bug::SharedChangeKeepsLeases) || (holds_in(&self.own.base) && holds_in(next)))
+    }
+
+    /// The committed catalog of the present, if that is newer than its base. The snapshot stays.
+    async fn newer_catalog(&mut self) -> Result<Option<Arc<Snapshot>>> {
+        let (_, newest) = transaction::begin(&self.stored, TxnOptions::default()).await?;
+        Ok((newest.version > self.own.base.version).then_some(newest))
     }
 
     /// Moves the snapshot to the present, and the catalog with it. Returns 40001 if something that the transaction has
@@ -180,10 +247,7 @@ impl Tx {
 
     /// The objects that other transactions have changed since its snapshot.
     pub async fn changed_by_others(&mut self) -> Result<Vec<DescriptorId>> {
-        let (_, newest) = super::transaction::begin(&self.stored, TxnOptions::default()).await?;
-        if newest.version <= self.own.base.version {
-            return Ok(Vec::new());
-        }
+        let Some(newest) = self.newer_catalog().await? else { return Ok(Vec::new()) };
         Ok(self.own.base.changes_to(&newest).iter().map(|change| change.id).collect())
     }
 
@@ -365,10 +429,7 @@ impl Tx {
         names.dedup();
         self.txn.lock(&names, for_update(wait)).await?;
         // The snapshot stays, because moving it would validate all rows that the statement has read.
-        let (_, newest) = super::transaction::begin(&self.stored, TxnOptions::default()).await?;
-        if newest.version <= self.own.base.version {
-            return Ok(());
-        }
+        let Some(newest) = self.newer_catalog().await? else { return Ok(()) };
         let changes = self.own.base.changes_to(&newest);
         let is_stale = self.own.lookups.as_ref().is_some_and(|own| own.would_be_stale(&changes, &newest));
         if is_stale || self.own.has_written_any(&changes) { Err(changed_concurrently()) } else { Ok(()) }
@@ -439,7 +500,7 @@ impl Tx {
     }
 
     /// Writes its changes of the catalog as the next version. Returns the catalog of that version.
-    pub(super) async fn publish(&mut self) -> Result<Arc<Snapshot>> {
+    pub(super) async fn publish(&mut self, node: &Node) -> Result<Arc<Snapshot>> {
         if !self.own.is_newest {
             let version = stored_catalog::lock_version(&mut self.txn).await?;
             self.rebase_on_locked(version).await?;
@@ -447,7 +508,16 @@ impl Tx {
         self.break_dependences()?;
         let ids = self.own.changes.descriptors.union(&self.own.changes.analyzed).copied().collect();
         let mut next = self.catalog.with_descriptors(&[]);
-        next.version = stored_catalog::publish(&mut self.txn, self.own.base.version, &ids)?;
+        let version = self.own.base.version;
+        // Nodes of earlier releases know only the leased counter.
+        if node.version.is_active(Version::RELEASE_0_4) && self.are_confined(&ids, &next) {
+            base::sometimes!("a change of temporary tables left the read leases alone");
+            next.version =
+                stored_catalog::publish_at(&mut self.txn, keys::temporary_version(), version, &ids)?;
+        } else {
+            next.version = stored_catalog::publish(&mut self.txn, version, &ids)?;
+            next.shared_version = next.version;
+        }
         next.local = 0;
         Ok(Arc::new(next))
     }

@@ -98,6 +98,7 @@ pub struct SessionShared {
     /// See [`SessionShared::began`].
     began: AtomicI64,
     temporary: OnceLock<DescriptorId>,
+    pub temporary_commits: super::TemporaryCommits,
     /// See [`SessionShared::is_read_only`].
     pub(super) read_only: AtomicBool,
     /// See [`SessionShared::isolation`].
@@ -218,6 +219,7 @@ impl SessionShared {
             txn: Mutex::default(),
             began: AtomicI64::new(0),
             temporary: OnceLock::new(),
+            temporary_commits: super::TemporaryCommits::default(),
             read_only: AtomicBool::new(false),
             isolation: Mutex::new(sql::statement::IsolationLevel::Serializable),
             transaction_ids: Mutex::default(),

@@ -109,6 +109,22 @@ const BEGIN_MAX: u32 = 10;
 
 /// Begins a transaction, and loads the catalog as of its snapshot.
 pub async fn begin(stored: &StoredCatalog, options: TxnOptions) -> Result<(Txn, Arc<Snapshot>)> {
+    begin_with(stored, options, false).await
+}
+
+/// The same with exactly the temporary tables of that time, which costs a request.
+pub(crate) async fn begin_exactly(
+    stored: &StoredCatalog,
+    options: TxnOptions,
+) -> Result<(Txn, Arc<Snapshot>)> {
+    begin_with(stored, options, true).await
+}
+
+async fn begin_with(
+    stored: &StoredCatalog,
+    options: TxnOptions,
+    is_exact: bool,
+) -> Result<(Txn, Arc<Snapshot>)> {
     let is_present = options.read_at.or(options.stay_at).is_none();
     let mut attempts = stored.coordinator().attempts(RetryPolicy::at_once(BEGIN_MAX));
     loop {
@@ -116,7 +132,7 @@ pub async fn begin(stored: &StoredCatalog, options: TxnOptions) -> Result<(Txn, 
         let txn = stored.coordinator().wait_begin(options.clone()).await;
         let mut txn = Txn::new(txn.map_err(|error| from_txn(&error))?);
         txn.begin_statement()?;
-        let found = stored.at(&mut txn).await;
+        let found = if is_exact { stored.exactly_at(&mut txn).await } else { stored.at(&mut txn).await };
         let failure = match &found {
             Err(error) => FailureKind::from(error),
             // The other nodes may have given this one up, and then its snapshot may lie below a commit that has waited (G1).
@@ -343,7 +359,7 @@ impl Tx {
         let mut has_schedules = false;
         if self.has_ddl() {
             self.check_cluster_version(node).map_err(|error| (error, None))?;
-            match Box::pin(self.publish()).await {
+            match Box::pin(self.publish(node)).await {
                 Ok(catalog) => published = Some(catalog),
                 Err(error) => {
                     let conflict = self.txn.take_conflict();
@@ -354,9 +370,17 @@ impl Tx {
             has_schedules =
                 written.map_err(|error| (from_txn(&error), error.is_retryable().then_some(error)))?;
         }
+        let temporary = published.as_ref().filter(|it| it.shared_version < it.version).map(|it| it.version);
+        let temporary = self.own.session.take().zip(temporary);
         let Tx { txn, notifications, dropped_databases, wakes_jobs, .. } = self;
         let outgoing = node.channels.admit(notifications).map_err(|error| (error, None))?;
+        if let Some((session, version)) = &temporary {
+            session.temporary_commits.begin_commit(*version);
+        }
         let committed = txn.commit().await;
+        if let Some((session, _)) = &temporary {
+            session.temporary_commits.end_commit(committed.as_ref().err().map(|(error, _)| error));
+        }
         if has_schedules || wakes_jobs {
             // Also after an unknown outcome.
             node.durable_jobs.announce().await;

@@ -73,7 +73,7 @@ impl StoredBarriers {
         let mut txn = self.begin(options).await?;
         let all: Arc<[Barrier]> = read_all(&mut txn).await?.into();
         // The catalog of a transaction with DDL does not go back with the snapshot of a cursor.
-        let version = self.catalog.at(&mut txn).await?.version;
+        let version = self.catalog.at(&mut txn).await?.shared_version;
         let mut known = self.known.lock();
         if known.iter().all(|(other, _)| *other != version) {
             known.push_front((version, all.clone()));

@@ -120,7 +120,7 @@ impl Locker<'_> {
             if self.tx.guarded.contains(table) {
                 continue;
             }
-            if self.tx.has_moved() || !known.is_known_free(self.tx.catalog.version, *table) {
+            if self.tx.has_moved() || !known.is_known_free(self.tx.catalog.shared_version, *table) {
                 return Some(noted);
             }
             self.add_guard(*table, spans.clone());
@@ -254,7 +254,7 @@ impl Locker<'_> {
     /// The barriers in the transaction's snapshot.
     async fn standing(&mut self) -> Result<Arc<[table_locks::Barrier]>> {
         self.tx.follow_catalog().await?;
-        self.node.barriers.at(self.tx.catalog.version, self.tx.txn.read_ts()).await
+        self.node.barriers.at(self.tx.catalog.shared_version, self.tx.txn.read_ts()).await
     }
 
     async fn move_or_conflict(&mut self) -> Result<()> {

@@ -211,7 +211,7 @@ impl Session {
                 newest.map_err(|error| from_txn(&error))?
             }
         };
-        let tx = Tx::begin(&self.node.catalog, &self.memory, None, ReadsAt::AsOf(first)).await?;
+        let tx = self.new_tx(None, ReadsAt::AsOf(first)).await?;
         self.suspend_tx(tx);
         let Moment::Since(at_least) = moment else { return Ok(()) };
         // The plan says which spans the query reads; these decide how new the timestamp can be.
@@ -221,7 +221,7 @@ impl Session {
         let newest = self.node.coordinator.newest_near(&spans, at_least).await;
         let newest = newest.map_err(|error| from_txn(&error))?;
         if newest != first {
-            self.tx = Some(Tx::begin(&self.node.catalog, &self.memory, None, ReadsAt::AsOf(newest)).await?);
+            self.tx = Some(self.new_tx(None, ReadsAt::AsOf(newest)).await?);
         }
         Ok(())
     }
@@ -269,7 +269,7 @@ impl Session {
             return Ok(());
         }
         // Tables that existed at `since` still have their rows.
-        let then = Tx::begin(&self.node.catalog, &self.memory, None, ReadsAt::AsOf(since)).await?;
+        let then = self.new_tx(None, ReadsAt::AsOf(since)).await?;
         let read_ts = tx.txn.read_ts();
         for (id, _) in &query.depends_on {
             let Some(table) = tx.catalog.table_by_id(*id) else { continue };

@@ -5,13 +5,33 @@ use std::time::Duration;
 use catalog::{Recording, Reliance};
 use datum::Result;
 use exec_operators::scan::LOCK_WAIT_MAX;
+use exec_state::state::{ReadsAt, Tx};
 use exec_state::stored_catalog::VERSION_WAIT_MAX;
+use proto::BoxFuture;
 use sql::{Statement, StatementKind};
 
 use super::Session;
 use super::run::guard;
 
 impl Session {
+    /// Begins a transaction whose catalog has the session's temporary tables.
+    pub(super) fn new_tx(
+        &self,
+        first: Option<txn::FirstAttempt>,
+        moment: ReadsAt,
+    ) -> BoxFuture<'_, Result<Tx>> {
+        Box::pin(self.shared.temporary_commits.begin_tx(&self.node.catalog, &self.memory, first, moment))
+    }
+
+    /// Before DDL is bound: what it drops or changes may be used by temporary tables at other nodes. Without this, COMMIT
+    /// would still find those that are new (C3), but those that are gone would stand in its way.
+    pub(super) async fn load_temporary_tables(&mut self) -> Result<()> {
+        match self.tx.as_mut().filter(|tx| !tx.is_as_of && !tx.is_detached) {
+            Some(tx) if !self.node.is_sole_gateway() => tx.load_temporary_tables().await,
+            _ => Ok(()),
+        }
+    }
+
     /// While a statement is bound: notes its lookups if it is DDL.
     pub(super) fn record_binding(&mut self, kind: StatementKind) -> Option<Recording> {
         let tx = self.tx.as_mut().filter(|tx| matches!(kind, StatementKind::Ddl(_)) && !tx.is_as_of)?;
@@ -29,7 +49,7 @@ impl Session {
         )
     }
 
-    /// After a DDL statement: see [`Tx::claim_names`](exec_state::state::Tx::claim_names).
+    /// After a DDL statement: see [`Tx::claim_names`].
     pub(super) async fn claim_names(&mut self) -> Result<()> {
         let wait = self.catalog_wait();
         self.parts()?.0.claim_names(wait).await
@@ -52,6 +72,7 @@ impl Session {
         let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
         let Some(tx) = &mut self.tx else { return Ok(()) };
         tx.txn.guard_all_reads();
+        tx.set_session(&self.shared);
         self.log.contested = tx.contested_keys();
         guard(&cancel, deadline, tx.queue_at(&self.log.contested, wait)).await?;
         guard(&cancel, deadline, tx.lock_catalog(wait)).await?;

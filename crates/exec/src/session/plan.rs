@@ -147,6 +147,9 @@ impl Session {
         versions: BoundVersions,
         variables: Option<&(dyn sql::Variables + Sync)>,
     ) -> Result<Bound> {
+        if matches!(parsed.kind(), StatementKind::Ddl(_)) {
+            exec_operators::dml::erased(self.load_temporary_tables()).await?;
+        }
         let _recording = self.record_binding(parsed.kind());
         let session = self.statement_session();
         // The enum may have new values since the client named it.
@@ -218,15 +221,17 @@ impl Session {
     /// The versions that a binding depends on, as they are now.
     pub(super) fn versions(&self) -> BoundVersions {
         let settings = self.shared.change_settings(|settings| settings.generation);
+        let own = &self.shared.temporary_commits;
         match &self.tx {
             Some(tx) => {
-                let present = if tx.is_as_of { self.node.catalog.latest().version } else { 0 };
-                let (version, local, analyzed) = (tx.catalog.version, tx.catalog.local, tx.catalog.analyzed);
+                let present = if tx.is_as_of { own.plan_version(&self.node.catalog.latest()) } else { 0 };
+                let (version, local, analyzed) =
+                    (own.plan_version(&tx.catalog), tx.catalog.local, tx.catalog.analyzed);
                 BoundVersions { version, local, present, analyzed, settings }
             }
             None => {
                 let latest = self.node.catalog.latest();
-                let (version, local, analyzed) = (latest.version, latest.local, latest.analyzed);
+                let (version, local, analyzed) = (own.plan_version(&latest), latest.local, latest.analyzed);
                 BoundVersions { version, local, present: 0, analyzed, settings }
             }
         }

@@ -528,7 +528,8 @@ impl Session {
                 (None, None) => ReadsAt::Now,
             };
             if moment == ReadsAt::Now {
-                self.tx = Tx::begin_at_once(&self.node.catalog, &self.memory, first);
+                self.tx = Tx::begin_at_once(&self.node.catalog, &self.memory, first)
+                    .filter(|tx| self.shared.temporary_commits.are_in(&tx.catalog));
             }
             if self.tx.is_none() {
                 Box::pin(self.begin_tx(first, moment)).await?;
@@ -549,7 +550,7 @@ impl Session {
             self.wait_until_past(read_ts).await?;
             self.follow_privileges().await;
         }
-        self.tx = Some(Tx::begin(&self.node.catalog, &self.memory, first, moment).await?);
+        self.tx = Some(self.new_tx(first, moment).await?);
         Ok(())
     }
 
@@ -587,6 +588,7 @@ impl Session {
         if let Some((cached, catalog, rights)) = &self.catalog
             && *cached == versions
             && versions.local == 0
+            && self.tx.as_ref().is_none_or(|tx| tx.catalog.version == catalog.snapshot.version)
         {
             return (catalog.clone(), rights.clone());
         }

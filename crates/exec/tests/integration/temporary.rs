@@ -151,3 +151,79 @@ async fn rollback_to_a_savepoint_keeps_earlier_temporary_tables() {
     assert_eq!(one.one("SELECT (SELECT count(*) FROM a) + (SELECT count(*) FROM b)").await, "1");
     assert_eq!(one.one("SELECT count(*) FROM c").await, "0");
 }
+
+/// The version that all gateways have a read lease on.
+fn shared_version(world: &World) -> u64 {
+    world.node.catalog.latest().shared_version
+}
+
+/// C6, C7
+#[tokio::test]
+async fn temporary_tables_keep_the_leases_and_plans_of_other_sessions() {
+    let world = World::new().await;
+    let far = world.beside(NodeId(2), ProcessId(1)).await;
+    let mut owner = world.client().await;
+    owner.rows("CREATE TYPE mood AS ENUM ('ok'); CREATE TABLE t (m mood); INSERT INTO t VALUES ('ok')").await;
+    let mut readers = [(&world, world.client().await), (&far, far.client().await)];
+    let mut plans = async || {
+        let mut count = 0;
+        for (world, reader) in &mut readers {
+            reader.code("PREPARE q AS SELECT count(*) FROM t").await;
+            let before = world.node.counters.plans.get();
+            assert_eq!(reader.one("EXECUTE q").await, "1");
+            count += world.node.counters.plans.get() - before;
+        }
+        count
+    };
+    plans().await;
+    let (usual, version) = (plans().await, shared_version(&world));
+    owner.rows("PREPARE q AS SELECT count(*) FROM t").await;
+    for (change, own_rows) in [
+        ("CREATE TEMP TABLE t (id serial PRIMARY KEY, m mood)", "0"),
+        ("INSERT INTO t (m) VALUES ('ok'), ('ok'); ALTER TABLE t ADD n int DEFAULT 3", "2"),
+        ("CREATE INDEX i ON t (n); COMMENT ON INDEX i IS 'mine'; GRANT SELECT ON t TO PUBLIC", "2"),
+        ("ANALYZE t", "2"),
+        ("CREATE TEMP VIEW v AS TABLE public.t", "2"),
+        ("TRUNCATE t", "0"),
+        ("DROP TABLE t", "1"),
+    ] {
+        owner.rows(change).await;
+        assert_eq!(owner.one("EXECUTE q").await, own_rows, "{change}");
+        far.node.newest_catalog().await.unwrap();
+        assert_eq!((plans().await, shared_version(&world)), (usual, version), "{change}");
+    }
+    owner.session.close().await;
+    exec::testing::collect_garbage(&world.node).await.unwrap();
+    assert_eq!(left(&world).await, "0 0");
+    assert_eq!((plans().await, shared_version(&world)), (usual, version));
+    world.client().await.rows("CREATE TEMP TABLE u (); CREATE TABLE w ()").await;
+    assert!(plans().await > usual && shared_version(&world) > version);
+}
+
+#[tokio::test]
+async fn ddl_knows_the_temporary_tables_of_other_nodes() {
+    let world = World::new().await;
+    let (mut owner, mut far) = (world.client().await, world.distant_client().await);
+    far.rows("CREATE TYPE a AS ENUM ('x'); CREATE TYPE b AS ENUM ('x')").await;
+    owner.rows("CREATE TEMP TABLE t (n int, a a)").await;
+    assert_eq!(far.code("DROP TYPE a").await, "2BP01");
+    owner.rows("DROP TABLE t").await;
+    far.rows("DROP TYPE a").await;
+    far.rows("BEGIN; DROP TYPE b").await;
+    owner.rows("CREATE TEMP TABLE u (b b)").await;
+    assert_eq!(far.code("COMMIT").await, "40001");
+    owner.rows("INSERT INTO u VALUES ('x')").await;
+}
+
+/// C7
+#[tokio::test]
+async fn a_read_of_the_past_has_the_temporary_tables_of_that_time() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE TEMP TABLE t AS SELECT 1 AS n").await;
+    let then = client.one("SELECT cluster_logical_timestamp()").await;
+    world.advance(Duration::from_secs(1));
+    client.rows("DROP TABLE t; CREATE TEMP TABLE t AS SELECT 2 AS n").await;
+    assert_eq!(client.one(&format!("SELECT n FROM t AS OF SYSTEM TIME {then}")).await, "1");
+    assert_eq!(client.one("SELECT n FROM t").await, "2");
+}
