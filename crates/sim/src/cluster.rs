@@ -115,6 +115,8 @@ struct Machine {
     has_started: Rc<Cell<bool>>,
     /// The replicas of the node. Its process owns them, so they end with it.
     store: Rc<RefCell<Weak<Store>>>,
+    /// Its SQL layer, likewise.
+    sql: Rc<RefCell<Weak<Arc<exec::Node>>>>,
 }
 
 /// How a node has stopped.
@@ -156,6 +158,7 @@ impl Cluster {
             has_served: Rc::default(),
             has_started: Rc::default(),
             store: Rc::default(),
+            sql: Rc::default(),
         };
         let machines = (0..nodes).map(machine).collect();
         Cluster {
@@ -210,6 +213,19 @@ impl Cluster {
         self.machines[node].store.borrow().upgrade()
     }
 
+    /// Starts a task in the process of a node, if that serves.
+    pub fn run_at<F: Future<Output = ()> + 'static>(
+        &self,
+        node: Host,
+        task: impl FnOnce(Arc<exec::Node>) -> F,
+    ) {
+        let machine = &self.machines[node];
+        let sql = machine.sql.borrow().upgrade();
+        if let (Some(process), Some(sql)) = (&machine.process, sql) {
+            process.spawn(task((*sql).clone()));
+        }
+    }
+
     /// Ends the run, because a fault has seen this node violate an invariant.
     pub fn report(&mut self, node: Host, what: &str) {
         self.violation.get_or_insert_with(|| format!("{} {what}", NODES[node]));
@@ -247,6 +263,7 @@ impl Cluster {
         let has_started = machine.has_started.clone();
         has_started.set(false);
         let shown_store = machine.store.clone();
+        let shown_sql = machine.sql.clone();
         process.spawn(async move {
             let end = match Node::start(env, config, engines, Box::new(|_| Ok(()))).await {
                 Ok(running) => {
@@ -255,6 +272,8 @@ impl Cluster {
                     has_started.set(true);
                     let store = Rc::new(running.store().clone());
                     *shown_store.borrow_mut() = Rc::downgrade(&store);
+                    let sql = Rc::new(running.sql().clone());
+                    *shown_sql.borrow_mut() = Rc::downgrade(&sql);
                     journal.note(NODES[node], "serves");
                     let transferring = async {
                         loop {
@@ -476,7 +495,8 @@ impl Cluster {
     }
 }
 
-fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &Webhook) -> Config {
+/// The configuration of a node.
+pub fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &Webhook) -> Config {
     // Garbage is kept for longer than the longest deadline of a commit (T5a, T9), and dropped data for three of them.
     let (gc_ttl, gc_interval, commit_deadline_max) =
         if settings.collects { (2, 1, 4) } else { (3600, 60, 600) };

@@ -32,6 +32,7 @@ mod restart;
 mod set_back;
 mod slow_apply;
 mod slow_disk;
+mod system_split;
 mod torn_log;
 mod transfer;
 mod turncoat;
@@ -135,6 +136,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Draw)] = &[
     ("frozen-machine", |seed| seed % 53 % 15 == 12, frozen_machine::draw),
     ("lost-answers", |seed| seed % 59 % 12 == 10, lost_answers::draw),
     ("turncoat", |seed| seed % 61 % 15 == 11, turncoat::draw),
+    ("system-split", |seed| seed % 71 % 4 == 3, system_split::draw),
     ("lone-learner", |seed| seed % 67 % 16 == 13, lone_learner::draw),
 ];
 

@@ -26,6 +26,7 @@ mod planted;
 mod process;
 mod progress;
 mod record_collection;
+mod scale;
 mod session;
 mod thresholds;
 mod time;
@@ -67,6 +68,9 @@ struct Options {
     /// Run only the check of progress, under this fault, such as `closed-port`.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["faults", "workloads"])]
     outage: Option<String>,
+    /// Run no faults, but count the calls of transactions in a cluster of this many nodes.
+    #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u64).range(3..=200), requires = "default_thresholds")]
+    scale: Option<u64>,
     /// The nodes' `--max-offset`, in milliseconds. Clocks differ by up to two fifths of it. By default, the seed chooses.
     #[arg(long, value_name = "MS")]
     max_offset: Option<u64>,
@@ -173,7 +177,11 @@ fn main() -> ExitCode {
     if let Some(until) = options.until {
         time::end_at(Duration::from_millis(until));
     }
-    let outcome = match world::run(&options, &journal) {
+    let outcome = match options.scale {
+        Some(nodes) => scale::run(nodes as usize, options.seed),
+        None => world::run(&options, &journal),
+    };
+    let outcome = match outcome {
         Err(_) if time::is_up() => Ok("cut short by --until, without a failure".to_owned()),
         outcome => outcome,
     };

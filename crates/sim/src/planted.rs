@@ -214,6 +214,12 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("forget-missed-name", "--faults hand-over --workloads ddl-objects", || {
         catalog(catalog::planted::Bug::ForgetMissedName)
     }),
+    ("version-used-twice", "--faults hand-over --workloads temporary", || {
+        exec(exec::planted::Bug::VersionUsedTwice)
+    }),
+    ("shared-change-keeps-leases", "--faults hand-over --workloads temporary", || {
+        exec(exec::planted::Bug::SharedChangeKeepsLeases)
+    }),
     ("forget-search", "--faults hand-over --workloads ddl-objects", || {
         catalog(catalog::planted::Bug::ForgetSearch)
     }),

@@ -31,6 +31,7 @@ mod set;
 mod stranded;
 mod streams;
 mod table_lock;
+mod temporary;
 mod tenants;
 mod ttl;
 
@@ -126,6 +127,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("notify", |seed| seed % 43 % 11 == 9, || Box::new(notify::Notify::default())),
     ("payments", |seed| seed % 29 % 7 == 1, || Box::new(payments::Payments::default())),
     ("advisory", |seed| seed % 43 % 4 == 3, || Box::new(advisory::Advisory::default())),
+    ("temporary", |seed| seed % 53 % 13 == 8, || Box::new(temporary::Temporary::default())),
     ("row-mutex", |seed| seed % 47 == 34, || Box::new(row_mutex::RowMutex::default())),
     ("tenants", |seed| seed % 53 % 6 == 5, || Box::new(tenants::Tenants::default())),
     // It needs the fault `ambush`, so it runs only if it is named.

@@ -1,4 +1,5 @@
 //! Runs of the simulator.
 
 mod planted;
+mod scale;
 mod seeds;
