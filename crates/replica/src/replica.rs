@@ -226,6 +226,9 @@ impl Replica {
         }
         if replica.group.is_sole_voter() {
             // No other replica can stand for election, so there is no reason to wait.
+            if replica.group.has_own_vote() {
+                replica.group.resume_voting();
+            }
             replica.group.elect().await.map_err(|e| error(e.to_string()))?;
         }
         Ok(replica)

@@ -88,8 +88,8 @@ pub(crate) struct Group {
     log_retention: LogRetention,
     /// The replica was opened with a vote and without a log.
     vote_without_log: bool,
-    /// T7a: the replica was opened less than L ago, with a vote for another node on its disk. It does not hibernate
-    /// meanwhile.
+    /// T7a: the replica was opened less than L ago, with a vote for another node or a candidacy on its disk. It does not
+    /// hibernate meanwhile.
     voting_suspended: Mutex<Option<Running>>,
     /// When to ask for votes, while there is no leader.
     campaign: Mutex<Campaign>,
@@ -171,7 +171,7 @@ fn raft_config(range: RangeId, config: &Config) -> openraft::Config {
 
 impl Group {
     /// Opens the instance, which applies again the entries that it knows to be committed. If the disk has a vote for
-    /// another node, the replica neither votes nor stands for election until [`Group::resume_voting`] is called (T7a).
+    /// another node or a candidacy, the replica neither votes nor stands until [`Group::resume_voting`] is called (T7a).
     pub(crate) async fn open(
         with: GroupConfig<'_>,
         log: LogStore,
@@ -180,8 +180,9 @@ impl Group {
         let range = with.range;
         let error = |why: String| GroupError { range, why };
         let config = raft_config(range, with.config).validate().map_err(|e| error(e.to_string()))?;
-        let foreign_vote = log.vote().is_some_and(|vote| vote.node != with.node);
-        let voting_suspended = foreign_vote && !with.bugs.has(Bug::VoteWithinLease);
+        // LP2: openraft may have stored a candidacy during a promise.
+        let may_have_promised = log.vote().is_some_and(|vote| vote.node != with.node || !vote.committed);
+        let voting_suspended = may_have_promised && !with.bugs.has(Bug::VoteWithinLease);
         let vote_without_log = log.vote().is_some() && log.is_empty();
         let (env, rng) = (with.env.clone(), with.env.rng().clone());
         let log_retention = LogRetention::default();
@@ -619,6 +620,11 @@ impl Group {
     /// Whether the replica was opened with a vote but without a log, like a replica that was removed and added again.
     pub(crate) fn has_vote_without_log(&self) -> bool {
         self.vote_without_log
+    }
+
+    /// Whether the stored vote is for this replica.
+    pub(crate) fn has_own_vote(&self) -> bool {
+        self.log.vote().is_some_and(|vote| vote.node == self.node)
     }
 
     /// T7a: whether this replica must not vote yet.

@@ -18,21 +18,23 @@ struct Cluster {
     leader: Store,
     followers: Vec<Store>,
     term: u64,
+    disks: [Disks; 3],
 }
 
 impl Cluster {
     /// The first range is awake, and openraft has seen no message of it for longer than a lease.
     async fn start(ranges: u64, bugs: Bugs) -> Cluster {
         let network = TestNetwork::default();
-        for node in 1..=3 {
+        let disks: [Disks; 3] = Default::default();
+        for (node, disks) in (1..).zip(&disks) {
             let setup = Setup { ranges, bugs: bugs.clone(), ..network.setup(NodeId(node)) };
-            network.open_as(setup, &Disks::default()).await;
+            network.open_as(setup, disks).await;
         }
         let (node, _) = network.increment().await;
         let mut followers: Vec<Store> = network.all().into_iter().map(|(_, store)| store).collect();
         let leader = followers.remove(node.0 as usize - 1);
         let term = leader.replica(R1).unwrap().incarnation().unwrap().term();
-        let cluster = Cluster { network, leader, followers, term };
+        let cluster = Cluster { network, leader, followers, term, disks };
         cluster.read_for(2).await;
         cluster
     }
@@ -164,6 +166,26 @@ async fn lp2_an_election_that_openraft_has_begun_fails_during_a_promise() {
     cluster.leader.send(R1, get("k")).await.unwrap();
     assert!(cluster.followers.iter().all(|store| !store.is_leading(R1)));
     cluster.network.increment().await;
+    cluster.network.shutdown().await;
+}
+
+/// The candidacy replaces the stored vote for the leader.
+#[tokio::test(start_paused = true)]
+async fn lp2_a_promise_survives_a_candidacy_and_a_restart() {
+    let cluster = Cluster::start(1, Bugs::default()).await;
+    let follower = &cluster.followers[0];
+    let node = follower.node();
+    cluster.network.cut(node);
+    follower.replica(R1).unwrap().group().elect_without_pre_vote().await;
+    tokio::time::sleep(Duration::from_millis(10)).await;
+    follower.shutdown().await;
+    cluster.network.forget(node);
+    let disks = cluster.disks[node.0 as usize - 1].crashed(true);
+    let restarted = cluster.network.open_as(cluster.network.setup(node), &disks).await;
+    assert!(restarted.replica(R1).unwrap().group().has_own_vote());
+    assert!(!granted(restarted.receive(R1, vote_request(cluster.term + 2, 9)).await.unwrap()));
+    tokio::time::sleep(SECOND).await;
+    assert!(granted(restarted.receive(R1, vote_request(cluster.term + 2, 9)).await.unwrap()));
     cluster.network.shutdown().await;
 }
 
