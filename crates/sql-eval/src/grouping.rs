@@ -174,7 +174,7 @@ impl Grouping {
     }
 
     /// One row for each group: its values, then the aggregates' partial states.
-    pub(crate) fn finish_partial(self) -> Result<Batch> {
+    pub fn finish_partial(self) -> Result<Batch> {
         let width = self.widths.iter().sum();
         self.into_rows(width, |state, _, out| state.append_partial(out))
     }

@@ -2,6 +2,7 @@
 //! row. All their expressions are immutable, without parameters or registers.
 
 mod batches;
+mod colocated;
 mod joins;
 mod runner;
 
@@ -12,6 +13,7 @@ use datum::row::RowLayout;
 use datum::value::Datum;
 
 pub use self::batches::{BatchRunner, KeyUnpacker, Limits};
+pub use self::colocated::{ColocatedJoin, ColocatedRunner, ColocatedScan};
 pub use self::joins::{FAN_OUT_MAX, JoinCounts, Joins, Probe, ProbeKind, STEPS_MAX, Step};
 pub use self::runner::ProgramRunner;
 use crate::aggregate::AggregateCall;
@@ -44,6 +46,8 @@ pub enum Output {
     },
     /// Joins, and then one of the others. Since cluster version 6.
     Joined(Arc<Joins>),
+    /// Several scans take the place of the program's own. Only in a batch, and since cluster version 7.
+    Colocated(Arc<ColocatedJoin>),
 }
 
 impl Output {
@@ -63,6 +67,7 @@ impl Output {
             Output::Rows(columns) => columns.len(),
             Output::Partial { group_by, aggregates } => group_by.len() + aggregates.len(),
             Output::Joined(joins) => joins.output.width(),
+            Output::Colocated(join) => join.scans.last().map_or(0, |scan| scan.joins.output.width()),
         }
     }
 }

@@ -48,6 +48,7 @@ mod retry;
 mod scan;
 mod settings;
 mod settle;
+mod shard_reads;
 mod skip_locked;
 mod span_list;
 mod temp_room;

@@ -35,6 +35,8 @@ base::planted_bugs! {
     AheadIgnoresUncertainty,
     /// Against RA3: a key that a batch has refused counts as absent.
     RefusedIsAbsent,
+    /// Against RA6: the first table of a colocated join stays out of the read set.
+    ColocatedJoinForgetsRead,
     /// Against T3: intents are resolved before the record says COMMITTED.
     ResolveUnrecorded,
     /// Against A6: an open commit ignores its promises.

@@ -112,7 +112,7 @@ impl Joins {
             Output::Partial { group_by, aggregates } => {
                 group_by.iter().chain(aggregates.iter().flat_map(|call| call.exprs())).for_each(add);
             }
-            Output::Joined(_) => {}
+            Output::Joined(_) | Output::Colocated(_) => {}
         }
         columns
     }
@@ -149,7 +149,7 @@ impl JoinCounts {
     }
 
     /// The inverse of [`JoinCounts::take_from`].
-    fn append_to(self, rows: &Batch) -> Batch {
+    pub(super) fn append_to(self, rows: &Batch) -> Batch {
         let mut page = Batch::with_capacity(rows.width() + 1, rows.len() + 1);
         for row in rows.rows() {
             page.push(row.iter().cloned().chain([Datum::Null]));

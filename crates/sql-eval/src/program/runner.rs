@@ -66,7 +66,9 @@ impl ProgramRunner {
             decoder(&|column| columns.contains(&column) && !filtered.contains(&column))
         };
         let (out, for_output) = match program.output.after_joins() {
-            Output::Joined(_) => return Err(Error::internal("a program has nested joins")),
+            Output::Joined(_) | Output::Colocated(_) => {
+                return Err(Error::internal("a program has nested joins"));
+            }
             Output::Rows(exprs) if joins.is_some() => {
                 (Out::Rows(Batch::new(exprs.len())), others(&mut exprs.iter()))
             }

@@ -22,7 +22,7 @@ impl Wire for Joins {
 
     fn take(input: &mut &[u8]) -> Decoded<Joins> {
         let (key_filters, steps, is_counted) = Wire::take(input)?;
-        if input.first() == Some(&super::program::JOINED) {
+        if input.first().is_some_and(|tag| *tag >= super::program::JOINED) {
             return Err(DecodeError("nested joins"));
         }
         let joins = Joins { key_filters, steps, is_counted, output: Wire::take(input)? };
@@ -101,7 +101,10 @@ mod tests {
     use super::*;
     use crate::Expr;
     use crate::join::KeyCollector;
-    use crate::program::{FAN_OUT_MAX, JoinCounts, Output, Program, ProgramRunner};
+    use crate::program::{
+        ColocatedJoin, ColocatedRunner, ColocatedScan, FAN_OUT_MAX, JoinCounts, Output, Program,
+        ProgramRunner,
+    };
     use datum::row::{KeyColumn, RowLayout};
     use datum::{Datum, Type};
 
@@ -147,6 +150,31 @@ mod tests {
         let (rows, counts) = JoinCounts::take_from(run(received).unwrap()).unwrap();
         assert_eq!(rows.values(), [2, 0, 2, 1].map(Datum::Int4));
         assert_eq!(counts, JoinCounts { removed: 3, rows: vec![1, 2] });
+    }
+
+    #[test]
+    fn a_received_colocated_join_builds_its_table() {
+        let Program { layout, output: Output::Joined(probe), .. } = program(0) else { panic!("no joins") };
+        let output = Output::Rows(vec![Expr::Column(0, Type::Int4); 2]);
+        let build = Joins { key_filters: Vec::new(), steps: Vec::new(), output, is_counted: true };
+        let spans = vec![base::Span::prefix(vec![4_u8].into())];
+        let scan =
+            |joins| ColocatedScan { spans: spans.clone(), layout: layout.clone(), filter: None, joins };
+        let sent =
+            Output::Colocated(Arc::new(ColocatedJoin { scans: vec![scan(Arc::new(build)), scan(probe)] }));
+        let Ok(Output::Colocated(join)) = Output::from_bytes(&sent.to_bytes()) else {
+            panic!("another output")
+        };
+        assert!(ColocatedRunner::default().begin_scan(&join.scans[1]).is_err());
+        let mut runner = ColocatedRunner::default();
+        for scan in &join.scans {
+            assert_eq!(scan.spans, spans);
+            let program = runner.begin_scan(scan).unwrap().unwrap();
+            runner.end_scan(run(program).unwrap(), 4).unwrap();
+        }
+        let (rows, counts) = JoinCounts::take_from(runner.finish().unwrap()).unwrap();
+        assert_eq!(rows.values(), [2, 2].map(Datum::Int4));
+        assert_eq!(counts.rows, [4, 4, 4, 1, 1]);
     }
 
     #[test]

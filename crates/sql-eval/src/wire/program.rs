@@ -3,10 +3,12 @@
 use base::encoding::{DecodeError, take_u8};
 use datum::wire::{Decoded, Wire, put_list};
 
-use crate::program::{OnRow, Output, Program, RowCheck, RowUpdate};
+use crate::program::{ColocatedJoin, OnRow, Output, Program, RowCheck, RowUpdate};
 
 /// The tag of [`Output::Joined`], which earlier versions refuse.
 pub(super) const JOINED: u8 = 2;
+/// The same for [`Output::Colocated`].
+const COLOCATED: u8 = 3;
 
 impl Wire for Output {
     fn put(&self, out: &mut Vec<u8>) {
@@ -24,6 +26,10 @@ impl Wire for Output {
                 out.push(JOINED);
                 joins.put(out);
             }
+            Output::Colocated(join) => {
+                out.push(COLOCATED);
+                put_list(&join.scans, out);
+            }
         }
     }
 
@@ -32,6 +38,7 @@ impl Wire for Output {
             0 => Ok(Output::Rows(Wire::take(input)?)),
             1 => Ok(Output::Partial { group_by: Wire::take(input)?, aggregates: Wire::take(input)? }),
             JOINED => Ok(Output::Joined(Wire::take(input)?)),
+            COLOCATED => Ok(Output::Colocated(ColocatedJoin { scans: Wire::take(input)? }.into())),
             _ => Err(DecodeError("unknown kind of output")),
         }
     }

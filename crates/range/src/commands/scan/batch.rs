@@ -3,6 +3,8 @@
 //! The reads share what costs most in a small request: the snapshot, the entry in the timestamp cache, the cursor and
 //! the decoders of the program. A read that meets an intent, an uncertain version or an error is refused alone.
 
+mod colocated;
+
 use std::sync::Arc;
 
 use base::{RangeId, Span};
@@ -12,6 +14,7 @@ use proto::{
     BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, KvError, ReadOptions, Response,
     ScanRequest, ScanRows,
 };
+use sql_eval::program::Output;
 use storage::{ReadAt, Reader};
 
 use super::{Pass, Progress, Source};
@@ -161,6 +164,10 @@ async fn pages(
                 return pages;
             }
             let source = shared.fork();
+            if let Some(Output::Colocated(join)) = scan.program.as_ref().map(|program| &program.output) {
+                pages.push(Box::pin(reading.colocated(source, join, &spans[0], scan.byte_limit)).await);
+                continue;
+            }
             match reading.pages(source, scan, spans).await {
                 Ok(found) => pages.extend(found),
                 Err(_) => pages.extend(spans.iter().map(|_| BatchAnswer::Refused)),

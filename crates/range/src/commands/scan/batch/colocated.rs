@@ -1,0 +1,85 @@
+//! A [`ColocatedJoin`] in a batch: all its scans run at one snapshot, and it is answered whole or refused (RA6).
+
+use std::sync::Arc;
+
+use base::Span;
+use proto::{BatchAnswer, BatchPage, KvError, ScanRequest, ScanRows};
+use sql_eval::program::{ColocatedJoin, ColocatedRunner};
+
+use super::Reading;
+use crate::commands::scan::{Pass, Source};
+
+/// The bytes of a batch limit the hash tables. The answers, which go into one message, may have this part of them.
+const ANSWER_PART: u64 = 8;
+
+base::threshold! {
+    /// A leaseholder leaves the join of a shard to the gateway after about this many keys. A batch must be answered
+    /// quickly, and has one thread.
+    KEYS_MAX: u64 = 512 << 10, Count "range.colocated_join_keys", drawn 16..=1024;
+}
+
+impl Reading<'_> {
+    /// `span` is what the batch has asked this range for. The hash tables may have `byte_limit` together.
+    pub(super) async fn colocated(
+        &mut self,
+        source: Source,
+        join: &ColocatedJoin,
+        span: &Span,
+        byte_limit: u64,
+    ) -> BatchAnswer<BatchPage> {
+        // The range may have only a part of the shard. And the timestamp cache knows of no read outside of `span`.
+        if !join.spans().all(|part| !part.is_empty() && span.contains_span(part)) {
+            return BatchAnswer::Refused;
+        }
+        let keys_left = std::mem::replace(&mut self.budget.keys, KEYS_MAX.get());
+        let page = self.run_scans(source, join, span, byte_limit).await;
+        self.budget.keys = keys_left.saturating_sub(KEYS_MAX.get() - self.budget.keys);
+        page.ok().flatten().map_or(BatchAnswer::Refused, BatchAnswer::Clean)
+    }
+
+    /// `None` beyond a limit.
+    async fn run_scans(
+        &mut self,
+        source: Source,
+        join: &ColocatedJoin,
+        span: &Span,
+        byte_limit: u64,
+    ) -> Result<Option<BatchPage>, KvError> {
+        let mut runner = ColocatedRunner::default();
+        let mut bytes_left = byte_limit.min(self.request.bytes_max);
+        let mut examined = 0;
+        for (position, scan) in join.scans.iter().enumerate() {
+            let is_last = position + 1 == join.scans.len();
+            if is_last {
+                bytes_left = byte_limit.min(self.request.bytes_max / ANSWER_PART);
+            }
+            let Some(program) = runner.begin_scan(scan)? else { return Ok(None) };
+            let request = ScanRequest {
+                span: span.clone(),
+                reverse: false,
+                row_limit: 0,
+                byte_limit: bytes_left.max(1),
+                program: Some(Arc::new(program)),
+                read: self.request.read.clone(),
+            };
+            let mut pass = Pass::new(&source, &request, span, self.at, self.settings, self.range)?;
+            for part in &scan.spans {
+                let scanner = source.reader.scan(part, false, self.at);
+                pass.scanner = scanner.map_err(|e| e.into_kv(self.range))?.with_intents_max(1);
+                pass.span = part.clone();
+                let rest = self.run(&mut pass).await?;
+                if rest.is_some() || pass.bytes() >= pass.byte_limit {
+                    return Ok(None);
+                }
+            }
+            bytes_left = bytes_left.saturating_sub(pass.bytes());
+            if is_last {
+                self.budget.bytes = self.budget.bytes.saturating_sub(pass.bytes() * ANSWER_PART);
+            }
+            examined += pass.examined;
+            let ScanRows::Program(output) = pass.sink.finish()? else { return Ok(None) };
+            runner.end_scan(output, pass.examined)?;
+        }
+        Ok(Some(BatchPage { rows: ScanRows::Program(runner.finish()?), resume: None, examined }))
+    }
+}
