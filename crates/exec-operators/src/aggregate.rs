@@ -22,6 +22,8 @@ use super::chunks::Chunks;
 use super::cte::piece;
 use super::groups::{Groups, Input};
 use super::key_filters::{have_no_effect, key_column};
+use super::pipeline::colocated::{Colocation, GroupBy};
+use super::shard_join::ShardJoin;
 use super::{BoxOperator, Cx, Next, Operator, eval_into, eval_row, pipeline};
 
 /// The operator of an aggregation, which is pushed down if possible.
@@ -101,9 +103,31 @@ impl Aggregate<'_> {
         Ok(None)
     }
 
+    /// The groups, if the leaseholders of shards can run the joins of the input, and aggregate their rows.
+    async fn join_in_shards(&mut self, colocation: Colocation, cx: &mut Cx<'_>) -> Result<Option<Groups>> {
+        let group_by = GroupBy { keys: self.group_by, calls: self.aggregates };
+        let join = ShardJoin::begin(self.input, &colocation, Some(group_by), cx).await?;
+        let Some(mut join) = join else { return Ok(None) };
+        cx.note_in_scan(self.plan);
+        let mut groups = Groups::new(self.group_by.len(), self.aggregates, Input::States, cx);
+        let mut ordinary = super::build(self.input);
+        while let Some(batch) = join.next(&mut ordinary, cx).await? {
+            merge_states(&mut groups, self.group_by.len(), &batch, cx).await?;
+        }
+        Ok(Some(groups))
+    }
+
     /// Reads the current chunk of the input.
     async fn read(&mut self, cx: &mut Cx<'_>) -> Result<Vec<(Vec<usize>, Groups)>> {
         let (all, is_plain) = ((0..self.group_by.len()).collect::<Vec<usize>>(), self.is_plain());
+        if is_plain
+            && self.chunks.is_none()
+            && self.presorted.is_empty()
+            && let Some(colocation) = Colocation::of_joins(self.input)
+            && let Some(groups) = Box::pin(self.join_in_shards(colocation, cx)).await?
+        {
+            return Ok(vec![(all, groups)]);
+        }
         if self.chunks.is_none()
             && pipeline::is_large(self.input)
             && let Some(groups) = Box::pin(self.start_large(cx)).await?

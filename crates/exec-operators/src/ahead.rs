@@ -5,6 +5,7 @@
 //! cut off or forgotten, and it never waits for more round trips than the task at hand needs.
 
 use base::Span;
+use catalog::Place;
 use exec_state::hot_rows::Guard;
 use sql::plan::{Plan, PlanKind, Query};
 use txn::ScanOptions;
@@ -127,8 +128,9 @@ fn allows_dry_runs(cx: &Cx<'_>) -> bool {
 fn reads_far(plan: &Plan, cx: &Cx<'_>) -> bool {
     plan.subtree().into_iter().any(|plan| match &plan.kind {
         PlanKind::Scan(scan) | PlanKind::LookupJoin { right: scan, .. } => {
-            let table = catalog::keys::storage_span(scan.table.storage_id);
-            cx.txn.is_far(&table.start, &table.end)
+            let is_far = |span: Span| cx.txn.is_far(&span.start, &span.end);
+            is_far(Span::prefix(Place::Unsharded.prefix(scan.table.storage_id, None)))
+                || scan.table.shard_group().is_some_and(|group| is_far(group.span()))
         }
         _ => false,
     })

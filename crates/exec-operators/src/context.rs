@@ -1,5 +1,6 @@
 //! [`Cx`]: the context of a running statement.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -65,6 +66,8 @@ pub struct StatementState {
     pub substitutes: Option<super::recheck::Substitutes>,
     /// Set while a plan with a way out is tried.
     pub trial: Option<Box<super::way_out::Trial>>,
+    /// Set while a colocated join runs at the gateway: its scans read only these shards.
+    pub only_shards: Option<Arc<BTreeSet<u16>>>,
 }
 
 impl StatementState {
@@ -99,6 +102,7 @@ impl StatementState {
             may_restart: false,
             substitutes: None,
             trial: None,
+            only_shards: None,
         }
     }
 }
@@ -120,6 +124,8 @@ pub struct Profile {
     pub(crate) removed_by_keys: u64,
     /// It has run as a part of the program of a scan.
     pub(crate) is_in_scan: bool,
+    /// The shards whose leaseholders have run this join.
+    pub(crate) joined_shards: u64,
 }
 
 impl Profile {

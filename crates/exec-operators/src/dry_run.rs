@@ -13,6 +13,7 @@ use exec_state::table_usage::TableUsage;
 use sql::plan::{ApplyKind, Plan, PlanKind};
 use sql_eval::Expr;
 
+use super::pipeline::colocated::Colocation;
 use super::{Calls, Cx, StatementState, build};
 
 /// The work of a call of an operator beside its rows, and that between two yield points.
@@ -190,6 +191,8 @@ fn is_chain<'p>(plan: &'p Plan, found: &mut Vec<&'p Plan>) -> bool {
         PlanKind::Insert { .. } | PlanKind::ByRow { .. } => plan.inputs(),
         // The others lock what their inputs read, so they would ask again.
         _ if has_effects(plan) => return false,
+        // Its leaseholders read its inputs.
+        PlanKind::HashJoin { .. } if Colocation::of_joins(plan).is_some() => return false,
         _ => plan.inputs(),
     };
     sql::with_stack(|| match inputs.len() {

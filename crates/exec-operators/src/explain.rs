@@ -56,6 +56,7 @@ pub fn render(
             reads: profile.reads,
             removed_by_keys: profile.removed_by_keys,
             is_in_scan: profile.is_in_scan,
+            joined_shards: profile.joined_shards,
         })
     };
     let whole = measured.map(|(_, took, reads)| (took, reads));

@@ -107,5 +107,10 @@ pub(super) fn narrow_spans(
         return Ok(spans);
     }
     let allowed = bounds::spans(layout, &[bound], None, eval)?;
-    Ok(spans.iter().flat_map(|span| allowed.iter().filter_map(move |part| span.intersect(part))).collect())
+    let mut narrowed = Vec::with_capacity(spans.len());
+    for span in &spans {
+        let first = allowed.partition_point(|part| part.end <= span.start);
+        narrowed.extend(allowed[first..].iter().map_while(|part| span.intersect(part)));
+    }
+    Ok(narrowed)
 }

@@ -160,7 +160,7 @@ impl Builder<'_, '_> {
             self.spans(layout, &[KeyBounds { eq: eq.to_vec(), lower, upper, ..KeyBounds::default() }])
         };
         // The transaction's own ranges may overlap until the constraint is checked.
-        let is_checked = !self.cx.txn.has_writes_in(&Span::prefix(Key::from(layout.prefix.clone())));
+        let is_checked = !layout.spans().iter().any(|span| self.cx.txn.has_writes_in(span));
         let (spans, before) = match range::keys_within(tag, operand, is_element)? {
             Some((first, end)) if is_checked => {
                 (between(Some(&first), Some(&end))?, between(None, Some(&first))?)

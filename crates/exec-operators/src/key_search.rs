@@ -117,7 +117,8 @@ impl Search<'_> {
             KeyQuery::Entries(entries) => {
                 let limit = self.limit.max(2 * entries.expected).min(self.entries_left);
                 let options = ScanOptions { row_limit: limit as u64 + 1, ..ScanOptions::default() };
-                for span in entries.spans.iter().take(PARTS_MAX) {
+                let shards = entries.layout.shards.map_or(1, |shards| usize::from(shards.count));
+                for span in entries.spans.iter().take(PARTS_MAX * shards) {
                     is_wanted |= cx.txn.is_far(&span.start, &span.end) && cx.txn.want_scan(span, &options);
                 }
             }

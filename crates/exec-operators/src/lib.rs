@@ -58,6 +58,8 @@ mod running;
 mod runs;
 pub mod scan;
 mod set_op;
+mod shard_join;
+mod shards;
 mod sort;
 mod sorted_states;
 pub mod spill;
@@ -158,7 +160,7 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
         PlanKind::HashJoin { left, right, kind, left_keys, right_keys, residual } => {
             let join =
                 hash_join::HashJoin::new(plan, left, right, *kind, left_keys, right_keys, residual.as_ref());
-            pacing::join(plan, left, *kind, join)
+            shard_join::around(plan, pacing::join(plan, left, *kind, join))
         }
         PlanKind::LookupJoin { left, right, kind, keys, residual } => {
             Box::new(lookup_join::LookupJoin::new(left, right, *kind, keys, residual.as_ref(), plan.pace))

@@ -113,6 +113,8 @@ fn locking<'p>(plan: &'p Plan, target: &LockTarget, wanted: u64, cx: &Cx<'_>) ->
             let all = wanted == u64::MAX && scan.limit.is_none() && !scan.reverse && !cx.txn.has_writes();
             // A search also finds rows that the filter drops.
             let all = all && !scan.searches();
+            // A merge would lock a page of one shard after the other, in an order that depends on the rows.
+            let all = all && (!scan.merges_shards() || is_by_key(scan));
             if !is_one_row(scan) && !all {
                 return None;
             }
@@ -134,6 +136,8 @@ fn is_one_snapshot(plan: &Plan) -> bool {
         // The snapshot can move while rows wait for their calls.
         _ if plan.pace != Pace::Pure => false,
         PlanKind::Project { input, .. } => is_one_snapshot(input),
+        // A merge keeps rows of earlier pages.
+        PlanKind::Scan(scan) if super::shards::is_merged(scan) => false,
         PlanKind::Scan(scan) => catalog::layout::is_primary_index(&scan.table, scan.index),
         _ => false,
     }

@@ -9,7 +9,7 @@ use base::map::HashMap;
 use base::{Key, Span};
 use catalog::TableLayout;
 use datum::{Batch, Datum, Result, RowLayout};
-use exec_state::bounds::{Preconditions, key_values};
+use exec_state::bounds::{Preconditions, keep_filtered_shards, key_values};
 use exec_state::counters::ScanTarget;
 use exec_state::pushdown;
 use sql::plan::{JoinKind, Pace, Plan, Scan};
@@ -180,12 +180,12 @@ impl Open {
         };
         if is_first {
             let index = self.layout.row_layout(plan.index)?;
-            let spans = spans_of(index, key)?;
+            let spans = spans_of(index, key, options)?;
             if !later.is_empty() && want_scans(&spans, options, cx) {
                 let count = self.window.miss(later.len() + 1, cx.state.rows_wanted);
                 for key in later[..count - 1].iter().flatten() {
                     if !self.found.contains_key(key) {
-                        want_scans(&spans_of(index, key).unwrap_or_default(), options, cx);
+                        want_scans(&spans_of(index, key, options).unwrap_or_default(), options, cx);
                     }
                 }
                 cx.state.reads_in_batches = true;
@@ -204,8 +204,14 @@ impl Open {
 }
 
 /// The spans of an index that have the entries with these first columns.
-fn spans_of(index: &RowLayout, key: &[Datum]) -> Result<Vec<Span>> {
-    Ok(index.key_prefixes(key)?.into_iter().map(|prefix| Span::prefix(Key::from(prefix))).collect())
+fn spans_of(index: &RowLayout, key: &[Datum], options: &ScanOptions) -> Result<Vec<Span>> {
+    let mut spans: Vec<Span> =
+        index.key_prefixes(key)?.into_iter().map(|prefix| Span::prefix(Key::from(prefix))).collect();
+    if spans.len() > 1 {
+        let filter = options.program.as_ref().and_then(|program| program.filter.as_ref());
+        keep_filtered_shards(&mut spans, index, filter);
+    }
+    Ok(spans)
 }
 
 /// Adds the first pages of these spans to the next read ahead. Returns whether any is not in memory.

@@ -5,6 +5,7 @@
 //! ```
 //! The first node that does not fit runs the pipeline as its input. See docs/internals/execution.md.
 
+pub(crate) mod colocated;
 mod heavy;
 mod pages;
 
@@ -26,7 +27,7 @@ use sql_eval::program::{FAN_OUT_MAX, Output, Probe, ProbeKind, STEPS_MAX, Step};
 use self::pages::Pages;
 use super::key_filters::{key_column, narrow_spans};
 use super::partitions::Budget;
-use super::{BoxOperator, Cx, node_id};
+use super::{BoxOperator, Cx, node_id, shards};
 
 /// Projections are substituted into each other, which may double their size each time.
 const EXPRESSION_PARTS_MAX: usize = 256;
@@ -94,6 +95,8 @@ pub struct Pipeline {
     layout: Arc<RowLayout>,
     /// In key order.
     spans: Vec<Span>,
+    /// The estimated rows in each of them.
+    span_rows: f64,
     reverse: bool,
     first_rows: Option<u64>,
     target: ScanTarget,
@@ -140,7 +143,7 @@ impl Pipeline {
         let has_few_spans =
             scan.bounds.len() <= BOUNDS_MAX.get() && scan.bounds.iter().all(|b| b.any.is_none());
         let may_lock = cx.session().guard == Guard::All || cx.state.substitutes.is_some();
-        if !reads_plainly || !has_few_spans || may_lock {
+        if !reads_plainly || !has_few_spans || may_lock || shards::is_merged(scan) {
             return Ok(None);
         }
         if scan.searches() || scan.table.is_unpopulated() || !is_enabled(cx) {
@@ -169,9 +172,11 @@ impl Pipeline {
         });
         let spans =
             cx.waiting(|cx| bounds::spans(&layout, &scan.bounds, filter.as_ref(), &cx.eval())).await?;
-        let spans = narrow_spans(spans, &layout, &key_filters, &cx.eval())?;
+        let mut spans = narrow_spans(spans, &layout, &key_filters, &cx.eval())?;
+        spans.retain(|span| shards::is_read(&span.start, cx));
         let is_far = spans.iter().any(|span| cx.txn.is_far(&span.start, &span.end));
         Ok(Some(Box::new(Pipeline {
+            span_rows: plan.cost / spans.len().max(1) as f64,
             reverse: scan.reverse,
             first_rows: scan.first_rows,
             target: ScanTarget::of(scan),

@@ -8,6 +8,7 @@
 //!                                          primary key
 //! ```
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,6 +30,7 @@ use super::ahead::{Window, gathers, want_spans};
 use super::filter::filter_batch;
 use super::get_rows::get_rows;
 use super::one_by_one::PendingRows;
+use super::shards::{self, ShardMerge};
 use super::way_out::Watch;
 use super::{BATCH_ROWS, Cx, Next, Operator, eval_count, key_search};
 
@@ -123,12 +125,16 @@ enum Source {
     Points(std::vec::IntoIter<Key>),
     /// The remaining spans of an index, and the current scan.
     Spans { left: std::vec::IntoIter<Span>, stream: Option<ScanStream> },
+    /// Spans in several shards, whose rows must come in the order of the index.
+    Merge(Box<ShardMerge>),
 }
 
 /// A scan that has begun.
 pub(super) struct Open {
     layout: Arc<TableLayout>,
     source: Source,
+    /// Its spans lie in several shards.
+    is_spread: bool,
     reverse: bool,
     lock: Option<LockOptions>,
     /// The program that runs at the leaseholder.
@@ -208,6 +214,8 @@ impl Open {
         };
 
         if let Some(mut keys) = points {
+            keys.retain(|key| shards::is_read(key, cx));
+            shards::sort_keys(plan, &mut keys);
             if plan.reverse {
                 keys.reverse();
             }
@@ -215,6 +223,7 @@ impl Open {
                 Fetcher::new(&layout, &plan.output, filter.as_ref(), lock).untracked(plan.skips_locked);
             return Ok(Open {
                 source: Source::Points(keys.into_iter()),
+                is_spread: false,
                 reverse: plan.reverse,
                 lock,
                 program: None,
@@ -237,6 +246,7 @@ impl Open {
 
         let mut spans =
             cx.waiting(|cx| bounds::spans(index, &plan.bounds, filter.as_ref(), &cx.eval())).await?;
+        spans.retain(|span| shards::is_read(&span.start, cx));
         if plan.reverse {
             spans.reverse();
         }
@@ -248,14 +258,26 @@ impl Open {
         open.target = target;
         open.restart(spans, limit, first_rows);
         open.watch = Watch::begin(plan, open.program.as_mut(), &mut open.first_rows, cx);
+        if let Source::Spans { left, .. } = &open.source
+            && open.is_spread
+            && (plan.ordered || shards::is_merged(plan))
+        {
+            let merge = ShardMerge::new(left.as_slice().to_vec(), open.options())?;
+            open.source = Source::Merge(Box::new(merge));
+        }
         Ok(open)
     }
 
     /// Makes the scan read these spans of its index, in this order.
     pub(super) fn restart(&mut self, spans: Vec<Span>, limit: Option<u64>, first_rows: u64) {
-        // One search has a span in each bucket.
+        self.is_spread = shards::are_spread(&spans);
+        // One search has a span in each bucket, and may have these in each shard.
+        let searches = match self.is_spread {
+            true => spans.iter().map(|span| shards::in_index(&span.start)).collect::<BTreeSet<_>>().len(),
+            false => spans.len(),
+        };
         let buckets = self.program.as_ref().and_then(|program| program.layout.buckets.as_ref());
-        self.uncounted = (spans.len() as u64).div_ceil(buckets.map_or(1, |it| u64::from(it.count).max(1)));
+        self.uncounted = (searches as u64).div_ceil(buckets.map_or(1, |it| u64::from(it.count).max(1)));
         self.source = Source::Spans { left: spans.into_iter(), stream: None };
         (self.limit, self.first_rows) = (limit, first_rows);
         self.unfiltered = PendingRows::default();
@@ -339,6 +361,7 @@ impl Open {
         let program = Program { layout: index.clone(), filter: split.pushed, output: columns(&fetched) };
         Ok(Open {
             source: Source::Spans { left: Vec::new().into_iter(), stream: None },
+            is_spread: false,
             reverse: plan.reverse,
             lock,
             program: Some(Arc::new(program)),
@@ -365,6 +388,7 @@ impl Open {
         match (&mut self.fetcher, &mut self.source) {
             (Some(fetcher), _) => fetcher.lock = lock,
             (None, Source::Spans { stream: Some(stream), .. }) => stream.set_lock(lock),
+            (None, Source::Merge(merge)) => merge.set_lock(lock),
             (None, _) => {}
         }
     }
@@ -376,6 +400,7 @@ impl Open {
             _ if !self.unfiltered.is_empty() => false,
             _ if !self.unfetched.is_empty() => false,
             Source::Points(keys) => keys.len() == 0,
+            Source::Merge(merge) => merge.is_finished(),
             Source::Spans { left, stream } => {
                 left.len() == 0 && stream.as_ref().is_none_or(|stream| stream.remaining().is_none())
             }
@@ -435,6 +460,7 @@ impl Open {
                 }
                 Ok(Some(rows))
             }
+            Source::Merge(_) => Box::pin(self.fetch_merged(cx)).await,
             Source::Spans { left, stream } => loop {
                 if let Some(fetcher) = self.fetcher.as_mut().filter(|_| !self.unfetched.is_empty()) {
                     let (rows, count) = fetcher.fetch_first(&self.unfetched, cx).await?;
@@ -444,6 +470,14 @@ impl Open {
                 }
                 if stream.is_none() {
                     let Some(span) = left.next() else { return Ok(None) };
+                    if self.is_spread
+                        && options.lock.is_some()
+                        && let Some(examined) =
+                            Box::pin(shards::pass_if_empty(&span, left.as_slice(), &options, cx)).await
+                    {
+                        cx.counters().scanned(self.target, std::mem::take(&mut self.uncounted), examined);
+                        continue;
+                    }
                     if want_spans(&mut self.window, &span, left.as_slice(), &options, cx) {
                         cx.txn.read_ahead().await;
                     }
@@ -495,6 +529,38 @@ impl Open {
                 }
             },
         }
+    }
+
+    /// The same for a merge of shards.
+    async fn fetch_merged(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        if let Source::Merge(merge) = &mut self.source
+            && self.unfetched.is_empty()
+        {
+            if merge.is_finished() {
+                return Ok(None);
+            }
+            if let Some(watch) = &self.watch {
+                watch.check(cx)?;
+            }
+            let (mut batch, examined) = merge.next(cx).await?;
+            cx.counters().scanned(self.target, std::mem::take(&mut self.uncounted), examined);
+            if let Some(watch) = &mut self.watch {
+                batch = watch.kept(batch);
+            }
+            if self.fetcher.is_none() {
+                return Ok(Some(batch));
+            }
+            for row in batch.rows() {
+                self.unfetched.push(self.layout.key_of(row)?);
+            }
+        }
+        let Some(fetcher) = self.fetcher.as_mut().filter(|_| !self.unfetched.is_empty()) else {
+            return Ok(Some(Batch::new(self.layout.table.columns.len())));
+        };
+        let (rows, count) = fetcher.fetch_first(&self.unfetched, cx).await?;
+        self.unfetched.drain(..count);
+        cx.counters().fetched(self.target, count);
+        Ok(Some(rows))
     }
 }
 

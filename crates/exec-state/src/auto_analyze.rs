@@ -125,18 +125,22 @@ impl Node {
         let (decoder, mut sample) = (layout.primary.decoder(None), Sample::new(table.columns.len()));
         let mut memory = self.memory.reservation();
         let options = ScanOptions { byte_limit: PAGE_BYTES, untracked: true, ..ScanOptions::default() };
-        let mut scan = txn.scan(keys::index_span(table.storage_id, table.indexes[0].id), options);
-        let mut begun = tokio::time::Instant::now();
-        while let Some(page) = txn.next_page(&mut scan).await? {
-            let ScanRows::Raw(page) = page else { return Err(corrupt("a scan returned rows of a program")) };
-            for (key, value) in page {
-                let mut row = Vec::with_capacity(decoder.width());
-                if decoder.decode(key.as_bytes(), &value, &mut row).is_ok() && sample.add(&row) {
-                    memory.grow(Sample::bytes_of(&row)).map_err(out_of_memory)?;
+        for span in table.row_spans().to_vec() {
+            let mut scan = txn.scan(span, options.clone());
+            let mut begun = tokio::time::Instant::now();
+            while let Some(page) = txn.next_page(&mut scan).await? {
+                let ScanRows::Raw(page) = page else {
+                    return Err(corrupt("a scan returned rows of a program"));
+                };
+                for (key, value) in page {
+                    let mut row = Vec::with_capacity(decoder.width());
+                    if decoder.decode(key.as_bytes(), &value, &mut row).is_ok() && sample.add(&row) {
+                        memory.grow(Sample::bytes_of(&row)).map_err(out_of_memory)?;
+                    }
                 }
+                tokio::time::sleep((begun.elapsed() * PAUSE_FACTOR).min(Duration::from_secs(1))).await;
+                begun = tokio::time::Instant::now();
             }
-            tokio::time::sleep((begun.elapsed() * PAUSE_FACTOR).min(Duration::from_secs(1))).await;
-            begun = tokio::time::Instant::now();
         }
         let statistics = sample.statistics(&table, taken);
         if is_first && statistics.rows < ROWS_MIN {

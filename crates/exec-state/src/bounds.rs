@@ -4,13 +4,16 @@
 //! $1::int`. Therefore each function here checks the [`Preconditions`] first.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use base::{Key, Span};
 use datum::volatility::Volatility;
-use datum::{Datum, Result, RowLayout};
-use sql::plan::KeyBounds;
+use datum::{Datum, Result, RowLayout, Shards};
+use sql::plan::{KeyBounds, fixed_values};
 use sql_eval::key_bound::{self, End};
 use sql_eval::{EvalContext, Expr};
+
+use crate::planted::{self, Bug};
 
 /// The conditions that need no row of the index. If one is not true, nothing matches, and no bound is computed.
 #[derive(Default)]
@@ -84,6 +87,7 @@ pub fn spans(
         spans_of(layout, bound, eval, &mut spans)?;
     }
     if spans.len() > 1 {
+        keep_filtered_shards(&mut spans, layout, filter);
         // Alternatives from parameters come in any order, and may overlap.
         spans.sort_by(|a, b| a.start.cmp(&b.start));
         let mut merged: Vec<Span> = Vec::with_capacity(spans.len());
@@ -97,9 +101,28 @@ pub fn spans(
                 _ => merged.push(span),
             }
         }
+        if layout.shards.is_some() && planted::on(Bug::ScanSkipsShard) {
+            merged.pop();
+        }
         return Ok(merged);
     }
     Ok(spans)
+}
+
+/// Drops the spans of the shards in which no row can pass the filter, whose parameters must be folded.
+pub fn keep_filtered_shards(spans: &mut Vec<Span>, layout: &RowLayout, filter: Option<&Expr>) {
+    let Some((shards, filter)) = layout.shards.zip(filter) else { return };
+    let column = &layout.key[shards.column as usize];
+    let values = fixed_values(filter, column.ordinal, column.ty).filter(|_| !column.is_nondeterministic());
+    let Some(values) = values else { return };
+    let mut kept = BTreeSet::new();
+    for value in values {
+        let value = value.is_immutable().then(|| value.eval(&[], &EvalContext::none()));
+        // An error is left to the filter, which may never reach it.
+        let Some(Ok(shard)) = value.map(|value| shards.of(&value?, column)) else { return };
+        kept.insert(shard.to_be_bytes().to_vec());
+    }
+    spans.retain(|span| kept.contains(&span.start.as_bytes()[Shards::KEY_BYTES]));
 }
 
 /// The keys of a primary index, sorted and without duplicates. `None` if one of the bounds is not a complete key.
@@ -179,7 +202,7 @@ fn unfolded<'b>(bounds: &'b [KeyBounds], eval: &EvalContext<'_>) -> Result<Cow<'
     Ok(Cow::Owned(all))
 }
 
-/// Appends the spans of one bound: one for each bucket that can contain such rows.
+/// Appends the spans of one bound: one for each shard and bucket that can contain such rows.
 fn spans_of(
     layout: &RowLayout,
     bound: &KeyBounds,
@@ -187,13 +210,27 @@ fn spans_of(
     spans: &mut Vec<Span>,
 ) -> Result<()> {
     if bound.is_whole() {
-        spans.push(Span::prefix(Key::from(layout.prefix.clone())));
+        match layout.shards {
+            Some(_) => spans.extend(layout.spans()),
+            None => spans.push(Span::prefix(Key::from(layout.prefix.clone()))),
+        }
         return Ok(());
     }
     let Some(values) = equal_values(layout, &bound.eq, &[], eval)? else { return Ok(()) };
-    for prefix in layout.key_prefixes(&values)? {
-        spans.extend(span(layout, prefix, values.len(), bound, eval)?);
+    let mut prefixes = layout.key_prefixes(&values)?.into_iter();
+    let Some(prefix) = prefixes.next() else { return Ok(()) };
+    let Some(first) = span(layout, prefix, values.len(), bound, eval)? else { return Ok(()) };
+    if layout.buckets.is_some() {
+        for prefix in prefixes {
+            spans.extend(span(layout, prefix, values.len(), bound, eval)?);
+        }
+    } else {
+        // The others differ only in their shards, so the bounds are computed once.
+        let place = Shards::KEY_BYTES.end;
+        let moved = |key: &Key, to: &[u8]| Key::from([&to[..place], &key.as_bytes()[place..]].concat());
+        spans.extend(prefixes.map(|to| Span::new(moved(&first.start, &to), moved(&first.end, &to))));
     }
+    spans.push(first);
     Ok(())
 }
 

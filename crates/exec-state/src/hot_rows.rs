@@ -76,7 +76,7 @@ impl AccessPath {
 
     /// The key of the gate, which is below all rows of the table.
     pub fn gate(self) -> Key {
-        catalog::keys::storage_span(self.storage).start
+        catalog::Place::Unsharded.prefix(self.storage, None)
     }
 }
 

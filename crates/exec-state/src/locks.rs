@@ -8,7 +8,7 @@ use std::sync::Arc;
 use advisory_locks::{Announcement, Peers, Usage};
 use base::map::HashMap;
 use base::{Key, TxnId};
-use catalog::{DescriptorId, Snapshot, TableDescriptor, layout};
+use catalog::{DescriptorId, KeyOwner, Snapshot, TableDescriptor};
 use proto::{BoxFuture, LockStrength, RowLockStatus};
 use serde::{Deserialize, Serialize};
 use system_views::{Lock, LockTarget};
@@ -119,8 +119,7 @@ fn relation_lock(lock: &table_locks::LockStatus) -> Lock {
 
 /// The storage that a key of a row or of an index entry lies in.
 pub fn storage_of(key: &Key) -> Option<u32> {
-    let id = key.as_bytes().strip_prefix(&[layout::TABLE_PREFIX])?.first_chunk::<4>()?;
-    Some(u32::from_be_bytes(*id))
+    KeyOwner::of(key.as_bytes()).map(|owner| owner.storage)
 }
 
 /// The mode that PostgreSQL shows for the lock on a tuple.

@@ -17,6 +17,8 @@ base::planted_bugs! {
     ReplanDropsTableLock,
     /// RC2: after a wait for a lock, a statement goes on with the row as its snapshot has it.
     SkipRecheck,
+    /// A scan of several shards leaves out its last span.
+    ScanSkipsShard,
     /// Against J4: dropped rows are cleared although a job needs them.
     ClearIgnoresProtection,
     /// Against C4: DDL overlooks the versions that have changed only temporary tables.

@@ -4,7 +4,7 @@
 //! may lock tables (`session::escalation`). They are taken from keys, so they include triggers, cascades and routines.
 
 use base::{Key, Span};
-use catalog::{DescriptorId, keys};
+use catalog::{DescriptorId, KeyOwner};
 
 use crate::locks::storage_of;
 use crate::state::SessionShared;
@@ -43,9 +43,12 @@ impl TableUsage {
 
     /// A scan begins.
     pub fn scan(&mut self, span: &Span) {
-        let (start, end) = (span.start.as_bytes().len(), span.end.as_bytes().len());
+        let is_open = |key: &Key| {
+            KeyOwner::of(key.as_bytes()).is_none_or(|owner| owner.index.is_none() || owner.rest.is_empty())
+        };
         if let Some(counts) = self.of(&span.start)
-            && start.max(end) <= keys::index_span(counts.storage, 0).start.as_bytes().len()
+            && is_open(&span.start)
+            && is_open(&span.end)
         {
             counts.is_scanned_whole = true;
         }

@@ -6,6 +6,7 @@
 
 mod key_search;
 mod pace;
+mod shards;
 mod way_out;
 mod window_flow;
 
@@ -20,6 +21,8 @@ pub use sql_parser::clause::{LockWaitPolicy, RowLock};
 
 pub use self::key_search::{KeySearch, KeySource};
 pub use self::pace::Pace;
+pub(crate) use self::shards::plain_distribution_column;
+pub use self::shards::{fixed_values, shards_searched};
 pub use self::way_out::{EarlyEnd, WayOut};
 pub use self::window_flow::{Lookahead, WindowFlow};
 
@@ -214,7 +217,7 @@ pub struct Scan {
     /// By which index; if the output needs columns that it lacks, exec fetches the rows by primary key.
     pub index: IndexId,
     /// The parts that are read; empty = nothing. A full scan is one default bound. They may overlap and have any order:
-    /// each row comes once, in the order of the index.
+    /// each row comes once, in the order of the index. Across shards that holds only if it is `ordered`.
     pub bounds: Vec<KeyBounds>,
     /// From the end.
     pub reverse: bool,

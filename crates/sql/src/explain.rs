@@ -34,6 +34,8 @@ pub struct Actual {
     pub removed_by_keys: u64,
     /// It has run as a part of the program of a scan.
     pub is_in_scan: bool,
+    /// The shards whose leaseholders have run this join, in total.
+    pub joined_shards: u64,
 }
 
 /// What the reads of a node or of a statement have cost, in total over all loops.
@@ -201,6 +203,9 @@ impl Output<'_> {
                 if actual.removed_by_keys > 0 {
                     let removed = actual.removed_by_keys as f64 / actual.loops.max(1) as f64;
                     out.push(("Rows Removed by Join Keys".to_owned(), Value::Number(removed.round())));
+                }
+                if actual.joined_shards > 0 {
+                    out.push(("Joined In Shards".to_owned(), Value::Number(actual.joined_shards as f64)));
                 }
                 if actual.is_in_scan {
                     out.push(("Evaluated In".to_owned(), Value::Text("scan".to_owned())));

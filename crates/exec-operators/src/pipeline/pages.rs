@@ -18,7 +18,7 @@ use super::{Pipeline, is_serial};
 use crate::ahead::{Window, want_spans};
 use crate::context::Stopwatch;
 use crate::partitions::Budget;
-use crate::{BATCH_ROWS, Cx, Next, Operator, batch_bytes};
+use crate::{BATCH_ROWS, Cx, Next, Operator, batch_bytes, shards};
 
 /// A page has the size of work_mem, within these limits. Only a large one can be the work of several threads.
 const PAGE_BYTES: (u64, u64) = (64 << 10, 4 << 20);
@@ -26,6 +26,11 @@ const PAGE_BYTES: (u64, u64) = (64 << 10, 4 << 20);
 base::threshold! {
     /// The fewest stored rows in the first page of a join below a LIMIT. Some of them find no match.
     FIRST_ROWS_MIN: u64 = 64, Count "pushdown.first_page_rows", drawn 1..=8;
+    /// An aggregate over shards with this many estimated rows each sends a request for each shard instead of batches,
+    /// which have one thread.
+    LONG_SPAN_ROWS: u32 = 4096, Count "pushdown.long_shard_rows", drawn 0..=16;
+    /// So many of these requests go out together.
+    LONG_SPANS: usize = 16, Count "pushdown.parallel_shards", drawn 1..=4;
 }
 
 pub(super) struct Pages {
@@ -36,6 +41,8 @@ pub(super) struct Pages {
     window: Window,
     /// Another node leads one of its ranges.
     is_far: bool,
+    /// It aggregates large shards, so their nodes should work at the same time.
+    is_parallel: bool,
     /// The requests have a program that must not go to another node.
     is_heavy: bool,
     /// Has that program instead, once a range has turned out to be far.
@@ -64,6 +71,14 @@ impl Pages {
         if reverse {
             spans.reverse();
         }
+        let is_parallel = output.is_partial()
+            && pipeline.is_far
+            && shards::are_spread(&spans)
+            && pipeline.span_rows >= f64::from(LONG_SPAN_ROWS.get())
+            && !is_serial(cx);
+        if is_parallel {
+            spans.sort_by_key(|span| shards::scattered(shards::shard_of(&span.start)));
+        }
         let page_bytes = cx.state.work_mem.clamp(PAGE_BYTES.0, PAGE_BYTES.1);
         let has_room = cx.state.memory.reserve(page_bytes).is_ok();
         let few = (wanted <= BATCH_ROWS.get() as u64).then_some(wanted.max(FIRST_ROWS_MIN.get()));
@@ -83,6 +98,7 @@ impl Pages {
             stream: None,
             window: Window::default(),
             is_far: pipeline.is_far,
+            is_parallel,
             is_heavy: pipeline.is_heavy,
             at_gateway: None,
             batches: Vec::new().into_iter(),
@@ -118,9 +134,16 @@ impl Pages {
                 if self.is_heavy && cx.state.dry_run.is_none() && !Box::pin(is_near(&span, cx)).await? {
                     self.move_to_gateway();
                 }
+                if self.is_parallel {
+                    let later = self.spans.as_slice();
+                    let later = &later[..later.len().min(LONG_SPANS.get() - 1)];
+                    let spans = [std::slice::from_ref(&span), later].concat();
+                    cx.txn.inner().scan_ahead(spans, &self.options).await;
+                }
                 // At this node a batch saves nothing. It has one thread, and the transaction would encode the tables.
                 if (self.is_far || cx.state.dry_run.is_some())
                     && !self.is_heavy
+                    && !self.is_parallel
                     && want_spans(&mut self.window, &span, self.spans.as_slice(), &self.options, cx)
                 {
                     cx.txn.read_ahead().await;

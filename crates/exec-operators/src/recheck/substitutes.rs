@@ -84,8 +84,7 @@ async fn entries(plan: &Scan, cx: &mut Cx<'_>) -> Result<Vec<(Key, Vec<Datum>)>>
     let inverted = layout.inverted.iter().find(|index| index.id == plan.index);
     let index = layout.index(plan.index).filter(|_| inverted.is_none());
     let all = cx.state.substitutes.iter().flat_map(|substitutes| &substitutes.rows);
-    let own: Vec<_> =
-        all.filter(|(key, _)| key.as_bytes().starts_with(&layout.primary.prefix)).cloned().collect();
+    let own: Vec<_> = all.filter(|(key, _)| layout.primary.contains(key.as_bytes())).cloned().collect();
     let decoder = layout.primary.decoder(None);
     let mut entries = Vec::with_capacity(own.len());
     for (key, value) in own {

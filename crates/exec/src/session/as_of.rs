@@ -303,7 +303,7 @@ fn only_outside_block() -> Error {
 /// The spans that a plan may read, and the key that shows whether the plan is current.
 fn spans(tx: &Tx, query: &Query) -> Vec<Span> {
     let tables = query.depends_on.iter().filter_map(|(id, _)| tx.catalog.table_by_id(*id));
-    let mut spans: Vec<Span> = tables.map(|table| keys::storage_span(table.storage_id)).collect();
+    let mut spans: Vec<Span> = tables.flat_map(|table| table.spans().to_vec()).collect();
     spans.push(Span::point(keys::catalog_version()));
     spans
 }

@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use base::version::Version;
-use catalog::{DescriptorId, TableDescriptor, keys};
+use catalog::{DescriptorId, TableDescriptor};
 use datum::Result;
 use exec_operators::SHORT_DRAIN;
 use exec_state::locks::storage_of;
@@ -226,11 +226,25 @@ impl Session {
 
     /// Statistics may be missing or old, so this looks.
     async fn has_many_rows(&mut self, table: &TableDescriptor) -> Result<bool> {
-        let Some(primary) = table.indexes.first() else { return Ok(false) };
+        if table.indexes.is_empty() {
+            return Ok(false);
+        }
         let first = ScanOptions { row_limit: LARGE_READ.get(), untracked: true, ..ScanOptions::default() };
-        let found =
-            self.parts()?.0.txn.scan_keys(keys::index_span(table.storage_id, primary.id), first).await?;
-        Ok(found.len() as u64 >= LARGE_READ.get())
+        let (txn, spans) = (&mut self.parts()?.0.txn, table.row_spans().to_vec());
+        if spans.len() > 1 {
+            for span in &spans {
+                txn.want_scan(span, &first);
+            }
+            txn.read_ahead().await;
+        }
+        let mut found = 0;
+        for span in spans {
+            found += txn.scan_keys(span, first.clone()).await?.len() as u64;
+            if found >= LARGE_READ.get() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn has_table_locks(&self) -> bool {

@@ -14,12 +14,14 @@ use super::sargs::{self, Sarg, Test, narrow};
 use super::special_indexes::SpecialIndexes;
 use super::{Planner, inverted};
 use crate::logical::{ColId, expr_cols, strip, volatile};
-use crate::plan::{EarlyEnd, KeyBounds, SortKey};
+use crate::plan::{EarlyEnd, KeyBounds, SortKey, fixed_values, plain_distribution_column, shards_searched};
 
 /// Cost of a seek in an index, in rows scanned.
 pub(super) const SEEK: f64 = 4.0;
 /// Cost of a full row compared with a narrow index entry.
 const NARROW: f64 = 0.8;
+/// Cost of a row in a merge of shards.
+const MERGE: f64 = 1.0;
 /// An OR with at most so many parts is used whenever it bounds more keys.
 const FEW_PARTS: usize = 8;
 
@@ -247,11 +249,20 @@ fn path(
     let columns: Vec<usize> =
         keys.iter().take(if index.unique { declared } else { usize::MAX }).map(|key| key.column).collect();
     let is_complete = |ranges: &Ranges| ranges.bounds.iter().all(|part| part.eq.len() >= declared);
+    let fixed = plain_distribution_column(wanted.table).and_then(|(ordinal, ty)| {
+        let column = *wanted.cols.get(ordinal)?;
+        wanted.conds.iter().find_map(|cond| fixed_values(cond, column, ty)).map(<[Expr]>::len)
+    });
+    let shards = |ranges: &Ranges| {
+        let known = ranges.bounds.iter().map(KeyBounds::known_keys).min().unwrap_or(0);
+        usize::from(shards_searched(wanted.table, index, known)).min(fixed.unwrap_or(usize::MAX)).max(1)
+            as f64
+    };
     let seeks = |ranges: &Ranges| {
         // For an array, the estimate of the condition includes the number of elements.
         let parts = ranges.bounds.len() * if ranges.bounds.iter().any(|b| b.any.is_some()) { 10 } else { 1 };
         let buckets = index.buckets.filter(|_| ranges.depth() > 0 && !is_complete(ranges));
-        (parts * usize::from(buckets.unwrap_or(1))) as f64
+        (parts * usize::from(buckets.unwrap_or(1))) as f64 * shards(ranges)
     };
     let rows = planner.table_rows(wanted.table);
     let rows_with = |conds: &[&Expr]| {
@@ -288,11 +299,13 @@ fn path(
     }
     let rest = (0..wanted.conds.len()).filter(|i| !ranges.used.contains(i));
     let rest = planner.selectivity_of_all(rest.map(|i| &wanted.conds[i]));
+    // A merge needs a row of each other shard before it returns its first one.
+    let other_shards = if sorted > 0 { shards(&ranges) - 1.0 } else { 0.0 };
     let mut scanned = matched;
     if let Some(first) = wanted.rows.filter(|_| sorted > 0 || wanted.order.is_empty()) {
         let ties =
             if sorted < wanted.order.len() { planner.ties(matched, &wanted.order[..sorted]) } else { 0.0 };
-        scanned = scanned.min(first / rest + ties).max(1.0);
+        scanned = scanned.min((first + other_shards) / rest + ties).max(1.0);
     }
     let primary = layout::is_primary_index(wanted.table, index.id);
     let covering = primary || {
@@ -315,7 +328,8 @@ fn path(
     };
     let is_sequential = primary && ranges.depth() == 0 && sorted == 0;
     let is_enabled = if is_sequential { planner.settings.seqscan } else { planner.settings.indexscan };
-    let cost = SEEK * seeks(&ranges) + scanned * per_row + penalty(is_enabled);
+    let merge = if other_shards > 0.0 { MERGE * scanned * rest } else { 0.0 };
+    let cost = SEEK * seeks(&ranges) + scanned * per_row + merge + penalty(is_enabled);
     let sort = wanted.sort_cost(planner, sorted, scanned * rest);
     let Ranges { bounds, used, enforced } = ranges;
     Some(Path {

@@ -296,7 +296,8 @@ impl Planner<'_> {
             }
             let rows = prefix.iter().fold(self.table_rows(table), |rows, id| rows * self.equal_part(**id));
             let row = if index.primary { 1.0 } else { 1.0 + self.costs.fetch };
-            Some(self.costs.lookup + rows.max(1.0) * row)
+            let shards = f64::from(crate::plan::shards_searched(table, index, prefix.len()));
+            Some(self.costs.lookup * shards + rows.max(1.0) * row)
         };
         table.indexes.iter().filter_map(by_index).reduce(f64::min)
     }

@@ -157,13 +157,14 @@ impl Lowering<'_, '_> {
 
     /// If all calls are `min` or `max`: reads only the rows that they return, at the ends of indexes.
     fn extremes(&mut self, parts: &Aggregation<'_>) -> Result<Option<Subplan>> {
-        let (scan @ Rel::Scan { .. }, conds) = scan_and_filter(parts.input) else { return Ok(None) };
+        let (scan @ Rel::Scan { table, .. }, conds) = scan_and_filter(parts.input) else { return Ok(None) };
         if !parts.group.is_empty()
             || parts.aggs.is_empty()
             || (parts.aggs.len() > 1 && conds.iter().any(volatile))
         {
             return Ok(None);
         }
+        let shards = table.sharding.map_or(1.0, |sharding| f64::from(sharding.shard_count));
         let (mut ends, one) = (Vec::new(), one());
         for (_, call) in &parts.aggs {
             let (name @ ("min" | "max"), [value], None) = (call.function.name, &call.args[..], &call.filter)
@@ -179,7 +180,7 @@ impl Lowering<'_, '_> {
             let order = [SortKey { expr: value.clone(), desc: name == "max", nulls_first: name == "max" }];
             let found = self.lower_for(&known, &parts.below, Request::first(&order, &one))?;
             // If a filter keeps few rows, each call would search its whole index.
-            if found.sorted == 0 || (parts.aggs.len() > 1 && found.plan.cost > FIRST_ENTRY) {
+            if found.sorted == 0 || (parts.aggs.len() > 1 && found.plan.cost > FIRST_ENTRY * shards) {
                 return Ok(None);
             }
             let found = self.with_way_out(found, &known, &parts.below, Request::first(&order, &one))?;

@@ -345,7 +345,10 @@ impl Lowering<'_, '_> {
             };
             let Some(at) = table.column_ordinal(*id) else { return false };
             let ty = table.columns[at].ty.ty;
-            bounds(cols[at], ty, true) && bounds(cols[at], ty, false)
+            let shards = f64::from(crate::plan::shards_searched(table, index, 0));
+            self.planner.table_rows(table) >= RANGE_JOIN_ROWS * shards
+                && bounds(cols[at], ty, true)
+                && bounds(cols[at], ty, false)
         })
     }
 

@@ -758,6 +758,16 @@ impl<'p> Shape<'p> {
         if let Some(condition) = condition {
             shown.properties.push(("Index Cond", text(condition)));
         }
+        if let Some(count) = scan.shard_count() {
+            let most = scan.shards_in_bounds().into_iter().chain(scan.shards_in_filter()).min();
+            let read = match most {
+                Some(read) if read <= 1 || read == usize::from(count) => read.to_string(),
+                Some(read) => format!("up to {read}"),
+                None => "some".to_owned(),
+            };
+            let merged = if scan.merges_shards() && most != Some(1) { ", merged" } else { "" };
+            shown.properties.push(("Shards", text(format!("{read} of {count}{merged}"))));
+        }
         self.scan_rest(&mut shown, scan);
         shown
     }
@@ -803,6 +813,11 @@ impl<'p> Shape<'p> {
             format!("({name} = {})", self.show(key, &[left]))
         });
         shown.properties.push(("Index Cond", text(and(pairs.collect()))));
+        if let Some((index, count)) = index.zip(right.shard_count()) {
+            let read = crate::plan::shards_searched(table, index, keys.len());
+            let read = usize::from(read).min(right.shards_in_filter().unwrap_or(usize::MAX));
+            shown.properties.push(("Shards", text(format!("{read} of {count} for each row"))));
+        }
         self.scan_rest(&mut shown, right);
         if let Some(residual) = residual {
             let mut labels = self.labels(left);
