@@ -286,6 +286,12 @@ const BUGS: &[(&str, &str, fn())] = &[
         txn(txn::planted::Bug::MemorySurvivesRefresh)
     }),
     ("memory-not-read", "--faults hand-over --workloads batches", || txn(txn::planted::Bug::MemoryNotRead)),
+    ("scan-skips-shard", "--workloads bank --pin test.forced_shard_count=4", || {
+        exec(exec::planted::Bug::ScanSkipsShard)
+    }),
+    ("colocated-join-forgets-read", "--faults hand-over --workloads shard-reads", || {
+        txn(txn::planted::Bug::ColocatedJoinForgetsRead)
+    }),
     ("refused-is-absent", "--faults hand-over --workloads batches", || {
         txn(txn::planted::Bug::RefusedIsAbsent)
     }),

@@ -28,6 +28,7 @@ mod register;
 mod row_mutex;
 mod sequence;
 mod set;
+mod shard_reads;
 mod stranded;
 mod streams;
 mod table_lock;
@@ -129,6 +130,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("advisory", |seed| seed % 43 % 4 == 3, || Box::new(advisory::Advisory::default())),
     ("temporary", |seed| seed % 53 % 13 == 8, || Box::new(temporary::Temporary::default())),
     ("row-mutex", |seed| seed % 47 == 34, || Box::new(row_mutex::RowMutex::default())),
+    ("shard-reads", |seed| seed % 59 == 37, || Box::new(shard_reads::ShardReads)),
     ("tenants", |seed| seed % 53 % 6 == 5, || Box::new(tenants::Tenants::default())),
     // It needs the fault `ambush`, so it runs only if it is named.
     ("stranded", |_| false, || Box::new(stranded::Stranded::default())),
