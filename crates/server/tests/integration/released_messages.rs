@@ -44,6 +44,7 @@ fn calls_of_version_4_keep_their_bytes() {
         "Export",
         "DeferredCommit",
         "Batch",
+        "ExportShards",
     ]);
     recorded.has_variants::<Response>(&[
         "Frozen",
@@ -101,7 +102,7 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<Answer>(recorded, "answer");
 
     // As for version 4, a later variant is listed here once its sender checks the cluster version.
-    recorded.has_variants::<proto::Request>(&[]);
+    recorded.has_variants::<proto::Request>(&["ExportShards"]);
     recorded.has_variants::<Response>(&[]);
     recorded.has_variants::<KvError>(&[]);
     recorded.has_variants::<table_locks::Message>(&[]);
