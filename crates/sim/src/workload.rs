@@ -130,7 +130,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("advisory", |seed| seed % 43 % 4 == 3, || Box::new(advisory::Advisory::default())),
     ("temporary", |seed| seed % 53 % 13 == 8, || Box::new(temporary::Temporary::default())),
     ("row-mutex", |seed| seed % 47 == 34, || Box::new(row_mutex::RowMutex::default())),
-    ("shard-reads", |seed| seed % 59 == 37, || Box::new(shard_reads::ShardReads)),
+    ("shard-reads", |seed| seed % 59 == 37 && seed % 7 != 6, || Box::new(shard_reads::ShardReads)),
     ("tenants", |seed| seed % 53 % 6 == 5, || Box::new(tenants::Tenants::default())),
     // It needs the fault `ambush`, so it runs only if it is named.
     ("stranded", |_| false, || Box::new(stranded::Stranded::default())),

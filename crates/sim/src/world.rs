@@ -47,7 +47,9 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         _ => (1 << 40, 0),
     };
     let range_limits = Limits { bytes, requests, merge_after: Duration::from_secs(1), ..Limits::default() };
-    let upgrades = options.seed % 7 == 6 && options.outage.is_none();
+    // The oldest cluster version has no distribution columns.
+    let needs_shards = options.workloads.iter().any(|name| name == "shard-reads");
+    let upgrades = options.seed % 7 == 6 && !needs_shards && options.outage.is_none();
     // In most runs, replicas hibernate between two heartbeats, or between two writes.
     let hibernate_after = Duration::from_millis([5_000, 5, 5_000, 50, 20][(options.seed % 5) as usize]);
     // The other runs have the deadlines of a real node.

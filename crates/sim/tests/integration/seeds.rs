@@ -38,6 +38,12 @@ fn t5a_the_collection_of_records_keeps_up_between_far_nodes() {
     assert!(String::from_utf8_lossy(&one_by_one.stdout).contains("the collection falls behind"));
 }
 
+#[test]
+fn ra6_reads_across_shards_succeed() {
+    let options = vec!["--workloads", "shard-reads,bank", "--pin", "test.forced_shard_count=3"];
+    all_succeed(std::iter::once(("1".to_owned(), options)));
+}
+
 /// Otherwise a failure could not be repeated.
 #[test]
 fn a_seed_always_gives_the_same_run() {
