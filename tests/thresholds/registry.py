@@ -10,6 +10,7 @@ from harness import ROOT, holdfast
 
 SEED = "HOLDFAST_TEST_THRESHOLD_SEED"
 PINS = "HOLDFAST_TEST_THRESHOLDS"
+FORCED_SHARDS = "test.forced_shard_count"
 PAGE = ROOT / "docs/contributing/threshold-list.md"
 PAGE_HEAD = """\
 # List of thresholds
