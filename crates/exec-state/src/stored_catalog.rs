@@ -462,3 +462,20 @@ pub(crate) fn publish_at(
 pub fn read_span(table: DescriptorId) -> Span {
     Span::point(keys::descriptor(table))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_counters_of_versions_keep_their_bytes() {
+        assert_eq!(
+            version_keys().map(|key| key.as_bytes().to_vec()),
+            [b"\x02ch".to_vec(), b"\x02cv".to_vec()]
+        );
+        let counter = |version: u8| Some(bytes::Bytes::from(vec![1, 0, 0, 0, 0, 0, 0, 0, version]));
+        for counters in [[None, counter(7)], [counter(6), counter(7)], [counter(7), counter(6)]] {
+            assert_eq!(newest_version(&counters).unwrap(), 7);
+        }
+    }
+}

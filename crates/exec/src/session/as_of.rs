@@ -160,7 +160,7 @@ impl Session {
                 Moment::Since(_) => Err(only_outside_block()),
             };
         }
-        Box::pin(self.begin_as_of(moment, &portal.prepared)).await
+        Box::pin(self.begin_as_of(moment, &portal.prepared, Some(&portal.params[..]))).await
     }
 
     fn inconsistent(&self) -> Error {
@@ -192,13 +192,18 @@ impl Session {
         }
         self.enter_block();
         match self.moment(prepared, &[])? {
-            Some(moment) => self.begin_as_of(moment, prepared).await,
+            Some(moment) => self.begin_as_of(moment, prepared, None).await,
             None => Ok(()),
         }
     }
 
-    /// Replaces the session's transaction by one at this timestamp.
-    pub(super) async fn begin_as_of(&mut self, moment: Moment, prepared: &Prepared) -> Result<()> {
+    /// Replaces the session's transaction by one at this timestamp. Without `params`, the statement is only described.
+    pub(super) async fn begin_as_of(
+        &mut self,
+        moment: Moment,
+        prepared: &Prepared,
+        params: Option<&[Datum]>,
+    ) -> Result<()> {
         let moment = self.reach_moment(moment).await?;
         self.follow_privileges().await;
         let first = match moment {
@@ -216,8 +221,17 @@ impl Session {
         let Moment::Since(at_least) = moment else { return Ok(()) };
         // The plan says which spans the query reads; these decide how new the timestamp can be.
         let bound = self.bind_here(prepared).await?;
+        // A read of one row depends on one range, however many its table has.
+        let row = match (self.point_read(&bound), params) {
+            (Some(read), Some(params)) => read.keys(params).ok(),
+            (Some(_), None) => return Ok(()),
+            (None, _) => None,
+        };
         let Some(tx) = &self.tx else { return Ok(()) };
-        let spans = bound.query.as_ref().map_or_else(Vec::new, |query| spans(tx, query));
+        let spans: Vec<Span> = match row {
+            Some(row) => row.into_iter().chain([keys::catalog_version()]).map(Span::point).collect(),
+            None => bound.query.as_ref().map_or_else(Vec::new, |query| spans(tx, query)),
+        };
         let newest = self.node.coordinator.newest_near(&spans, at_least).await;
         let newest = newest.map_err(|error| from_txn(&error))?;
         if newest != first {

@@ -84,7 +84,7 @@ impl Session {
         match params {
             Some(params) => {
                 if let Some(moment) = self.moment(&prepared, params)? {
-                    self.begin_as_of(moment, &prepared).await?;
+                    self.begin_as_of(moment, &prepared, Some(params)).await?;
                 }
             }
             None => self.enter_as_of_if_known(&prepared).await?,

@@ -77,6 +77,13 @@ impl PointRead {
         })
     }
 
+    /// The key of the row. A NULL gives none.
+    pub(super) fn keys(&self, params: &[Datum]) -> Result<Vec<base::Key>> {
+        let eval = EvalContext { params, ..EvalContext::none() };
+        let keys = exec_state::bounds::points(&self.layout.primary, &self.key, self.filter.as_ref(), &eval)?;
+        Ok(keys.unwrap_or_default())
+    }
+
     /// The row, if there is one.
     async fn read(
         &self,
@@ -85,10 +92,7 @@ impl PointRead {
         counters: &SessionCounters,
     ) -> Result<Option<Batch>> {
         let eval = || EvalContext { params, ..EvalContext::none() };
-        // A NULL gives no key.
-        let keys =
-            exec_state::bounds::points(&self.layout.primary, &self.key, self.filter.as_ref(), &eval())?
-                .unwrap_or_default();
+        let keys = self.keys(params)?;
         let values = txn.get_plain(&keys).await?;
         counters.scanned(self.target, keys.len() as u64, values.iter().flatten().count() as u64);
         let ([key], [Some(value)]) = (keys.as_slice(), values.as_slice()) else { return Ok(None) };

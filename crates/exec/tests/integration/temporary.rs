@@ -1,8 +1,11 @@
 //! Temporary objects belong to one session: other sessions do not see them, and they are removed with the session.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Key, NodeId, ProcessId, Span};
+use parking_lot::Mutex;
+use proto::{BoxFuture, KvError, KvSender, Request, Response};
 use txn::{ScanOptions, TxnOptions};
 
 use crate::support::World;
@@ -226,4 +229,44 @@ async fn a_read_of_the_past_has_the_temporary_tables_of_that_time() {
     client.rows("DROP TABLE t; CREATE TEMP TABLE t AS SELECT 2 AS n").await;
     assert_eq!(client.one(&format!("SELECT n FROM t AS OF SYSTEM TIME {then}")).await, "1");
     assert_eq!(client.one("SELECT n FROM t").await, "2");
+}
+
+/// While it has a list, commits go there instead of to their range. The outcome of the first one stays unknown.
+struct DelayingSender(range::LocalKv, Arc<Mutex<Option<Vec<Request>>>>);
+
+impl KvSender for DelayingSender {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
+        if let Request::ReadLease(_) = request {
+            // The end of a read lease would stop a late commit too.
+            return Box::pin(async { Ok(Response::ReadLease(None)) });
+        }
+        let mut delayed = self.1.lock();
+        let Some(delayed) = delayed.as_mut().filter(|_| matches!(request, Request::Commit(_))) else {
+            return self.0.send(request);
+        };
+        let error = if delayed.is_empty() { KvError::Unknown("no answer".into()) } else { KvError::DiskFull };
+        delayed.push(request);
+        Box::pin(async { Err(error) })
+    }
+}
+
+/// C8
+#[tokio::test(start_paused = true)]
+async fn a_change_with_an_unknown_outcome_is_decided_before_the_next_transaction() {
+    for arrives_in_time in [true, false] {
+        let delayed = Arc::new(Mutex::new(None));
+        let world = World::over(|kv| Arc::new(DelayingSender(kv.clone(), delayed.clone())), |_| {}).await;
+        let mut client = world.client().await;
+        client.rows("CREATE TEMP TABLE t (n int)").await;
+        *delayed.lock() = Some(Vec::new());
+        assert_eq!(client.code("ALTER TABLE t RENAME n TO m").await, "40003");
+        let commit = delayed.lock().take().unwrap().remove(0);
+        if arrives_in_time {
+            world.kv.send(commit).await.unwrap();
+            client.rows("SELECT m FROM t").await;
+        } else {
+            client.rows("SELECT n FROM t").await;
+            assert!(world.kv.send(commit).await.is_err());
+        }
+    }
 }
