@@ -26,6 +26,7 @@ mod evaluator;
 mod incoming_snapshots;
 mod lease;
 mod load;
+mod lock_gate;
 mod metrics;
 mod missing_spans;
 mod node_heartbeat;
@@ -51,7 +52,7 @@ pub use checksum::{CheckError, Chunk, Position};
 pub use closed_ts::Closed;
 pub use config::Config;
 pub use evaluator::{Begin, Evaluator, Evaluators, Ranges};
-pub use load::Indivisible;
+pub use load::{Activity, Indivisible, KeySample, RangeCpu};
 pub use node_heartbeat::{NodeHeartbeat, NodeHeartbeatReply};
 pub use planted::Bugs;
 #[cfg(any(test, debug_assertions))]

@@ -1,5 +1,5 @@
-//! [`LoadRecorder`]: how many requests a range gets, on which keys, and from which nodes. [`split_key`] finds a key that
-//! divides them.
+//! [`LoadRecorder`]: how many requests a range gets, on which keys, from which nodes, and how much CPU time they take.
+//! [`split_key`] finds a key that divides them.
 //!
 //! A leaseholder keeps this in memory. Every request is counted, and a few are sampled.
 
@@ -7,28 +7,80 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::{Key, NodeId, Span};
+use base::{Key, NodeId, RangeId, Span};
 use parking_lot::Mutex;
-use proto::{RangeLoad, Request};
+use proto::{BoxFuture, KvError, RangeLoad, Request, Response};
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use crate::metrics::Metrics;
+use crate::evaluator::Evaluator;
+use crate::store::Shared;
 
-/// One of this many requests is sampled.
+/// One of this many requests is sampled …
 const SAMPLED: u64 = 16;
+/// … or more of them, if the whole node would then have fewer samples per second than this.
+const NODE_SAMPLES_PER_SECOND: f64 = 200.0;
 /// The newest samples are kept: those of a few seconds in a busy range.
 const SAMPLES_MAX: usize = 512;
+/// Twice as many are kept while they are younger than this.
+const FRESH_FOR: Duration = Duration::from_secs(12);
 /// Fewer samples say nothing.
 const SAMPLES_MIN: usize = 128;
 /// A rate is measured over at least this time.
 const MEASURED_OVER: Duration = Duration::from_secs(1);
 /// The measured rates are averaged over about this time.
 const AVERAGED_OVER: Duration = Duration::from_secs(10);
+/// The same for CPU time, which is compared with what the node has used in the last seconds.
+const CPU_AVERAGED_OVER: Duration = Duration::from_secs(3);
+/// What the simulator's model of a CPU charges for a read, for any other request, and for applying a command.
+const MODELLED_READ: Duration = Duration::from_micros(20);
+const MODELLED_WRITE: Duration = Duration::from_micros(40);
+pub(crate) const MODELLED_APPLY: Duration = Duration::from_micros(20);
+
+/// The CPU time in which a leaseholder evaluates requests, in cores.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct RangeCpu {
+    /// For reads and locks.
+    pub reads: f64,
+    /// For requests that go through the log.
+    pub writes: f64,
+    /// The share of its commits that write in other ranges too.
+    pub divided: f64,
+}
+
+/// What a leaseholder knows of its range without reading the engine.
+pub struct Activity {
+    /// The range.
+    pub range: RangeId,
+    /// The last applied entry.
+    pub applied: Option<u64>,
+    /// Its requests.
+    pub load: RangeLoad,
+    /// Their CPU time.
+    pub cpu: RangeCpu,
+}
+
+/// A sampled request, for the planner.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct KeySample {
+    /// Its smallest key.
+    pub first: Key,
+    /// Its greatest key.
+    pub last: Key,
+    /// Whether it writes them.
+    pub is_write: bool,
+    /// The CPU time of its evaluation.
+    pub cpu_ns: u64,
+}
 
 /// Counts the requests of a range, and samples their keys and nodes.
 pub(crate) struct LoadRecorder {
     requests: AtomicU64,
     writes: AtomicU64,
+    /// Also counts the requests that only lock, validate or clean up.
+    evaluations: AtomicU64,
+    /// One of this many evaluations is sampled.
+    stride: AtomicU64,
     recent: Mutex<Recent>,
 }
 
@@ -39,6 +91,72 @@ struct Recent {
     writes: u64,
     load: RangeLoad,
     samples: VecDeque<Sample>,
+    has_new_samples: bool,
+    /// Since the rates were last measured.
+    new: Work,
+    /// Before that. Older work counts less and less, and so does the time in which it was done.
+    earlier: Work,
+    earlier_seconds: f64,
+}
+
+/// Totals that are estimated from the samples.
+#[derive(Clone, Copy, Default)]
+struct Work {
+    read_seconds: f64,
+    write_seconds: f64,
+    commits: f64,
+    divided_commits: f64,
+}
+
+impl Work {
+    fn add(&mut self, other: Work, times: f64) {
+        self.read_seconds += other.read_seconds * times;
+        self.write_seconds += other.write_seconds * times;
+        self.commits += other.commits * times;
+        self.divided_commits += other.divided_commits * times;
+    }
+}
+
+/// What a request counts as.
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Read,
+    Lock,
+    Commit,
+    Prepare,
+    CleanUp,
+}
+
+impl Kind {
+    /// `None` for background work.
+    fn of(request: &Request) -> Option<Kind> {
+        Some(match request {
+            Request::Get(_) | Request::Scan(_) | Request::Batch(_) => Kind::Read,
+            Request::Lock(_) | Request::LockFree(_) | Request::Unlock(_) | Request::Validate(_) => Kind::Lock,
+            Request::Commit(_) | Request::DeferredCommit(_) | Request::Update(_) => Kind::Commit,
+            Request::Prepare(_) => Kind::Prepare,
+            Request::Record(_) | Request::Resolve(_) | Request::ResolveAll(_) => Kind::CleanUp,
+            _ => return None,
+        })
+    }
+
+    fn is_commit(self) -> bool {
+        matches!(self, Kind::Commit | Kind::Prepare)
+    }
+
+    fn is_logged(self) -> bool {
+        !matches!(self, Kind::Read | Kind::Lock)
+    }
+
+    fn work(self, took: Duration) -> Work {
+        let write_seconds = if self.is_logged() { took.as_secs_f64() } else { 0.0 };
+        Work {
+            read_seconds: took.as_secs_f64() - write_seconds,
+            write_seconds,
+            commits: f64::from(self.is_commit()),
+            divided_commits: f64::from(self == Kind::Prepare),
+        }
+    }
 }
 
 /// A sampled request.
@@ -49,6 +167,8 @@ struct Sample {
     last: Key,
     is_write: bool,
     gateway: NodeId,
+    took: Duration,
+    at: Instant,
 }
 
 /// Why no key divides the load of a range.
@@ -76,8 +196,18 @@ impl Default for LoadRecorder {
             writes: 0,
             load: RangeLoad::default(),
             samples: VecDeque::new(),
+            has_new_samples: false,
+            new: Work::default(),
+            earlier: Work::default(),
+            earlier_seconds: 0.0,
         };
-        LoadRecorder { requests: AtomicU64::new(0), writes: AtomicU64::new(0), recent: Mutex::new(recent) }
+        LoadRecorder {
+            requests: AtomicU64::new(0),
+            writes: AtomicU64::new(0),
+            evaluations: AtomicU64::new(0),
+            stride: AtomicU64::new(SAMPLED),
+            recent: Mutex::new(recent),
+        }
     }
 }
 
@@ -90,35 +220,98 @@ impl LoadRecorder {
         recent.writes = self.writes.load(Ordering::Relaxed);
         recent.load = RangeLoad::default();
         recent.samples.clear();
+        (recent.new, recent.earlier, recent.earlier_seconds) = Default::default();
     }
 
-    /// Records a request from this node. Background work does not count.
-    pub fn record(&self, request: &Request, gateway: NodeId, metrics: &Metrics) {
-        let is_write = match request {
-            Request::Get(_) | Request::Scan(_) | Request::Batch(_) => false,
-            Request::Commit(_) | Request::DeferredCommit(_) | Request::Update(_) | Request::Prepare(_) => {
-                true
-            }
-            _ => return,
-        };
-        let number = self.requests.fetch_add(1, Ordering::Relaxed);
-        if is_write {
+    /// Evaluates a request from the node `gateway`, and records it.
+    pub fn evaluate<'a>(
+        &'a self,
+        evaluator: &'a dyn Evaluator,
+        request: Request,
+        gateway: NodeId,
+        shared: &'a Shared,
+    ) -> BoxFuture<'a, Result<Response, KvError>> {
+        let Some(kind) = Kind::of(&request) else { return evaluator.execute(request) };
+        if kind.is_commit() {
+            self.requests.fetch_add(1, Ordering::Relaxed);
             self.writes.fetch_add(1, Ordering::Relaxed);
-            metrics.writes.inc();
-        } else {
-            metrics.reads.inc();
+            shared.metrics.writes.inc();
+        } else if kind == Kind::Read {
+            self.requests.fetch_add(1, Ordering::Relaxed);
+            shared.metrics.reads.inc();
         }
-        if number.is_multiple_of(SAMPLED)
-            && let Some((first, last)) = extent(request)
-            && let Some(mut recent) = self.recent.try_lock()
-        {
-            if recent.samples.len() == SAMPLES_MAX {
+        let cpu = shared.env.cpu();
+        let modelled = if kind.is_logged() { MODELLED_WRITE } else { MODELLED_READ };
+        let stride = self.stride.load(Ordering::Relaxed);
+        // By the golden ratio: a fixed step could meet the same statement of each transaction.
+        let lot = self.evaluations.fetch_add(1, Ordering::Relaxed).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        if lot > u64::MAX / stride {
+            cpu.charge(modelled);
+            return evaluator.execute(request);
+        }
+        // Copies, because a key of a message keeps the whole message in memory.
+        let keys =
+            extent(&request).map(|(first, last)| (Key::from(first.as_bytes()), Key::from(last.as_bytes())));
+        let begun = cpu.thread_time();
+        cpu.charge(modelled);
+        let mut evaluating = evaluator.execute(request);
+        let mut took = cpu.thread_time().saturating_sub(begun);
+        Box::pin(async move {
+            let timed = std::future::poll_fn(|context| {
+                let begun = cpu.thread_time();
+                let polled = evaluating.as_mut().poll(context);
+                took += cpu.thread_time().saturating_sub(begun);
+                polled
+            });
+            let answer = timed.await;
+            let (is_write, at) = (kind.is_commit(), Instant::now());
+            let sample = keys.map(|(first, last)| Sample { first, last, is_write, gateway, took, at });
+            self.record(kind.work(took), stride, sample);
+            answer
+        })
+    }
+
+    fn record(&self, work: Work, stride: u64, sample: Option<Sample>) {
+        let recent = &mut *self.recent.lock();
+        recent.new.add(work, stride as f64);
+        if let Some(sample) = sample {
+            if recent.samples.len() == 2 * SAMPLES_MAX {
                 recent.samples.pop_front();
             }
-            // Copies, because a key of a message keeps the whole message in memory.
-            let (first, last) = (Key::from(first.as_bytes()), Key::from(last.as_bytes()));
-            recent.samples.push_back(Sample { first, last, is_write, gateway });
+            recent.samples.push_back(sample);
+            recent.has_new_samples = true;
         }
+    }
+
+    /// The node has so many requests per second. A slow one samples more of them, so that it knows their keys as soon.
+    pub fn pace(&self, node_requests: f64) {
+        let stride = (node_requests / NODE_SAMPLES_PER_SECOND) as u64;
+        self.stride.store(stride.clamp(1, SAMPLED), Ordering::Relaxed);
+    }
+
+    /// The CPU time, as of the last call of [`LoadRecorder::load`].
+    pub fn cpu(&self) -> RangeCpu {
+        let recent = self.recent.lock();
+        let (work, seconds) = (recent.earlier, recent.earlier_seconds.max(MEASURED_OVER.as_secs_f64()));
+        RangeCpu {
+            reads: work.read_seconds / seconds,
+            writes: work.write_seconds / seconds,
+            divided: work.divided_commits / work.commits.max(1.0),
+        }
+    }
+
+    /// The samples of the last seconds in a span, the oldest first. Older ones are added if these are too few.
+    pub fn samples(&self, span: &Span) -> Vec<KeySample> {
+        let recent = self.recent.lock();
+        let stale = recent.samples.partition_point(|sample| sample.at.elapsed() > FRESH_FOR);
+        let fresh = recent.samples.iter().skip(stale.min(recent.samples.len().saturating_sub(SAMPLES_MIN)));
+        let sent = |sample: &Sample| KeySample {
+            first: sample.first.clone(),
+            last: sample.last.clone(),
+            is_write: sample.is_write,
+            cpu_ns: sample.took.as_nanos() as u64,
+        };
+        fresh.filter(|sample| span.contains(sample.first.as_bytes())).map(sent).collect()
     }
 
     /// The load now.
@@ -133,14 +326,23 @@ impl LoadRecorder {
                 |before: f64, count: u64| before * old + count as f64 / passed.as_secs_f64() * (1.0 - old);
             recent.load.requests = average(recent.load.requests, requests - recent.requests);
             recent.load.writes = average(recent.load.writes, writes - recent.writes);
-            let samples = recent.samples.len();
-            let gateway = most_common(recent.samples.iter().map(|sample| &sample.gateway));
-            recent.load.gateway =
-                gateway.filter(|(_, count)| count * 3 >= samples * 2).map(|(node, _)| *node);
-            let points = recent.samples.iter().filter(|sample| sample.first == sample.last);
-            let hot_key = most_common(points.map(|sample| &sample.first));
-            recent.load.hot_key =
-                hot_key.filter(|(_, count)| count * 3 >= samples).map(|(key, _)| key.clone());
+            let kept = (-passed.as_secs_f64() / CPU_AVERAGED_OVER.as_secs_f64()).exp();
+            recent.new.add(recent.earlier, kept);
+            recent.earlier = std::mem::take(&mut recent.new);
+            recent.earlier_seconds = recent.earlier_seconds * kept + passed.as_secs_f64();
+            while recent.samples.len() > SAMPLES_MAX && recent.samples[0].at.elapsed() > FRESH_FOR {
+                recent.samples.pop_front();
+            }
+            if std::mem::take(&mut recent.has_new_samples) {
+                let samples = recent.samples.len().min(SAMPLES_MAX);
+                let gateway = most_common(newest(&recent.samples).map(|sample| &sample.gateway));
+                recent.load.gateway =
+                    gateway.filter(|(_, count)| count * 3 >= samples * 2).map(|(node, _)| *node);
+                let points = newest(&recent.samples).filter(|sample| sample.first == sample.last);
+                let hot_key = most_common(points.map(|sample| &sample.first));
+                recent.load.hot_key =
+                    hot_key.filter(|(_, count)| count * 3 >= samples).map(|(key, _)| key.clone());
+            }
             (recent.since, recent.requests, recent.writes) = (Instant::now(), requests, writes);
         }
         recent.load.clone()
@@ -157,9 +359,13 @@ impl LoadRecorder {
     /// If there is none.
     pub fn split_key(&self, span: &Span) -> Result<Key, Indivisible> {
         let samples = self.recent.lock();
-        let samples = samples.samples.iter().filter(|sample| span.contains(sample.first.as_bytes()));
+        let samples = newest(&samples.samples).filter(|sample| span.contains(sample.first.as_bytes()));
         split_key(&samples.cloned().collect::<Vec<_>>())
     }
+}
+
+fn newest(samples: &VecDeque<Sample>) -> impl Iterator<Item = &Sample> {
+    samples.iter().skip(samples.len().saturating_sub(SAMPLES_MAX))
 }
 
 /// The smallest and the greatest key of a request.
@@ -266,14 +472,34 @@ mod tests {
     }
 
     fn samples(keys: impl Fn(u64) -> (u64, u64)) -> Vec<Sample> {
-        let sample =
-            |(first, last)| Sample { first: key(first), last: key(last), is_write: true, gateway: NodeId(1) };
+        let sample = |(first, last)| Sample {
+            first: key(first),
+            last: key(last),
+            is_write: true,
+            gateway: NodeId(1),
+            took: Duration::ZERO,
+            at: Instant::now(),
+        };
         (0..512).map(|n| sample(keys(n))).collect()
     }
 
     /// A scattered number for each sample.
     fn scattered(n: u64) -> u64 {
         n.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn cpu_time_is_known_after_a_second_and_fades() {
+        let recorder = LoadRecorder::default();
+        for kind in [Kind::Read, Kind::Commit, Kind::Prepare] {
+            recorder.record(kind.work(Duration::from_millis(125)), 2, None);
+        }
+        tokio::time::advance(MEASURED_OVER).await;
+        recorder.load();
+        assert_eq!(recorder.cpu(), RangeCpu { reads: 0.25, writes: 0.5, divided: 0.5 });
+        tokio::time::advance(Duration::from_secs(20)).await;
+        recorder.load();
+        assert!(recorder.cpu().writes < 0.001 && recorder.cpu().divided < 0.01);
     }
 
     #[test]

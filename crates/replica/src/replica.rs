@@ -34,6 +34,7 @@ use crate::election_timer::ElectionTimer;
 use crate::evaluator::{Begin, Evaluator};
 use crate::lease::Lease;
 use crate::load::LoadRecorder;
+use crate::lock_gate::LockGate;
 use crate::planted::Bug;
 use crate::proposer::{self, Limits, Log, RaftProposer};
 use crate::quiescence::Quiescence;
@@ -95,6 +96,8 @@ pub(crate) struct Replica {
     closed_ts: ClosedTs,
     /// The requests to this leaseholder.
     pub(crate) load: LoadRecorder,
+    /// Closed for a moment before a merge.
+    pub(crate) lock_gate: LockGate,
     /// The size of the data on disk when it was last estimated.
     pub(crate) size: Mutex<Option<Size>>,
 }
@@ -213,6 +216,7 @@ impl Replica {
             has_missed_split: AtomicBool::new(false),
             closed_ts: ClosedTs::default(),
             load: LoadRecorder::default(),
+            lock_gate: LockGate::default(),
             size: Mutex::default(),
             group,
             shared,
@@ -496,6 +500,9 @@ impl Replica {
 
     /// Evaluates a request of a gateway node here, if this replica leads or is about to lead.
     pub(crate) async fn send(&self, gateway: NodeId, request: Request) -> Result<Response, KvError> {
+        if self.lock_gate.is_closed() {
+            Box::pin(self.lock_gate.pass(&request)).await;
+        }
         // RC5: a lock is granted only above the low-water mark, as a write is.
         let waits_for_mark = request.is_locking_read() && !self.shared.bugs.has(Bug::GrantBelowMark);
         let is_read = request.is_read();
@@ -505,8 +512,8 @@ impl Replica {
             Some(incarnation) if !was_quiescent => incarnation,
             _ => Box::pin(self.get_ready(is_served_early, was_quiescent)).await?,
         };
-        self.load.record(&request, gateway, &self.shared.metrics);
-        self.while_quorum(is_read, incarnation.evaluator.execute(request)).await
+        let evaluating = self.load.evaluate(&*incarnation.evaluator, request, gateway, &self.shared);
+        self.while_quorum(is_read, evaluating).await
     }
 
     /// The incarnation for a request to a range that was quiescent, or does not serve it yet.
@@ -578,6 +585,11 @@ impl Replica {
     /// The attempt to merge for which the range is frozen, if this replica leads.
     pub(crate) fn frozen(&self) -> Option<Merge> {
         self.incarnation()?.evaluator.frozen()
+    }
+
+    /// When the oldest transaction with a row lock here began.
+    pub(crate) fn oldest_lock(&self) -> Option<Timestamp> {
+        self.incarnation()?.evaluator.held_locks().iter().map(|lock| lock.txn.age).min()
     }
 
     /// See [`Evaluator::report_locks`].

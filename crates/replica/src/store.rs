@@ -52,6 +52,7 @@ mod consistency;
 mod create_replica;
 pub mod damaged_engine;
 mod descriptor_index;
+mod drain_locks;
 mod followers;
 mod heartbeats;
 mod idle_logs;

@@ -265,6 +265,7 @@ impl StateMachine {
                     self.merge = Some(merge.clone());
                 }
                 self.metrics.commands_applied.inc();
+                self.env.cpu().charge(crate::load::MODELLED_APPLY);
             } else {
                 self.metrics.commands_not_applied.inc();
             }

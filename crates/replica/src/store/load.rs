@@ -5,7 +5,7 @@ use proto::{KvError, RangeDescriptor, RangeLoad};
 use storage::{Space, keys, split_key};
 
 use super::{RangeSelection, Store};
-use crate::load::Indivisible;
+use crate::load::{Activity, Indivisible, KeySample};
 use crate::replica::{Replica, Size};
 
 impl Store {
@@ -19,6 +19,33 @@ impl Store {
     pub fn active_loads(&self) -> Vec<(RangeId, RangeLoad)> {
         let led = self.0.among(RangeSelection::Active, Replica::is_leading);
         led.into_iter().map(|replica| (replica.range(), replica.load.load())).collect()
+    }
+
+    /// The requests and the CPU time of some of the ranges that this node leads.
+    pub fn activities(&self, among: RangeSelection) -> Vec<Activity> {
+        let led = self.0.among(among, Replica::is_leading).into_iter();
+        led.map(|replica| {
+            let load = replica.load.load();
+            Activity {
+                range: replica.range(),
+                applied: replica.applied_index(),
+                load,
+                cpu: replica.load.cpu(),
+            }
+        })
+        .collect()
+    }
+
+    /// Adapts the share of requests that are sampled to the rate of this node.
+    pub fn pace_samples(&self) {
+        let led = self.0.among(RangeSelection::Active, Replica::is_leading);
+        let requests: f64 = led.iter().map(|replica| replica.load.load().requests).sum();
+        led.iter().for_each(|replica| replica.load.pace(requests));
+    }
+
+    /// Recent requests to a span of a range that is led here, the oldest first.
+    pub fn key_samples(&self, range: RangeId, span: &Span) -> Vec<KeySample> {
+        self.0.get(range).map(|replica| replica.load.samples(span)).unwrap_or_default()
     }
 
     /// The snapshots that this node is sending.
