@@ -1,20 +1,35 @@
-//! The memory limit of the cgroup of this process, in version 1 or 2.
+//! The cgroups of this process, in version 1 or 2, and their memory limit.
 
 use std::path::{Path, PathBuf};
 
 /// Version 1 shows a number near 2^63 if there is no limit.
 const NO_LIMIT: u64 = 1 << 60;
 
+/// Reads a file. Tests have their own.
+pub type Read<'a> = &'a dyn Fn(&Path) -> Option<String>;
+
 /// The smallest limit of this process's cgroup and of its ancestors; `None` if there is none.
 pub fn memory_limit() -> Option<u64> {
-    #[allow(clippy::disallowed_methods)] // Only the binary reads files outside of the data directory.
-    limit_in(&|path| std::fs::read_to_string(path).ok())
+    limit_in(&read_file)
 }
 
-fn limit_in(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
-    let (groups, mounts) = (read("/proc/self/cgroup".as_ref())?, read("/proc/self/mountinfo".as_ref())?);
-    let has_memory = |list: &str| list.split(',').any(|word| word == "memory");
-    let mut files: Vec<PathBuf> = Vec::new();
+/// Reads a real file.
+pub fn read_file(path: &Path) -> Option<String> {
+    std::fs::read_to_string(path).ok()
+}
+
+fn limit_in(read: Read<'_>) -> Option<u64> {
+    let names = ["memory.max", "memory.high", "memory.limit_in_bytes"];
+    let files = folders("memory", read).into_iter().flat_map(|folder| names.map(|name| folder.join(name)));
+    files.filter_map(|file| read(&file)?.trim().parse::<u64>().ok()).filter(|bytes| *bytes < NO_LIMIT).min()
+}
+
+/// The folders of this process's cgroup and of its ancestors that may have files of a controller.
+pub fn folders(controller: &str, read: Read<'_>) -> Vec<PathBuf> {
+    let [groups, mounts] =
+        ["/proc/self/cgroup", "/proc/self/mountinfo"].map(|path| read(Path::new(path)).unwrap_or_default());
+    let has_controller = |list: &str| list.split(',').any(|word| word == controller);
+    let mut folders = Vec::new();
     for mount in mounts.lines() {
         // ID PARENT DEVICE ROOT MOUNT-POINT … - TYPE SOURCE OPTIONS
         let Some((place, kind)) = mount.split_once(" - ") else { continue };
@@ -23,19 +38,17 @@ fn limit_in(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
         for group in groups.lines() {
             // ID:CONTROLLERS:PATH
             let [_, controllers, path] = group.splitn(3, ':').collect::<Vec<_>>()[..] else { continue };
-            let names: &[&str] = match *kind {
-                "cgroup2" if controllers.is_empty() => &["memory.max", "memory.high"],
-                "cgroup" if has_memory(options) && has_memory(controllers) => &["memory.limit_in_bytes"],
+            match *kind {
+                "cgroup2" if controllers.is_empty() => {}
+                "cgroup" if has_controller(options) && has_controller(controllers) => {}
                 _ => continue,
-            };
+            }
             // A container sees its own group at the mount point.
             let Ok(below) = Path::new(path).strip_prefix(root) else { continue };
-            for group in below.ancestors() {
-                files.extend(names.iter().map(|name| Path::new(at).join(group).join(name)));
-            }
+            folders.extend(below.ancestors().map(|group| Path::new(at).join(group)));
         }
     }
-    files.iter().filter_map(|file| read(file)?.trim().parse().ok()).filter(|bytes| *bytes < NO_LIMIT).min()
+    folders
 }
 
 #[cfg(test)]

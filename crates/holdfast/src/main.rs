@@ -19,6 +19,7 @@ mod memory;
 mod node;
 mod options;
 mod otlp;
+mod processors;
 mod repair;
 mod runtime;
 mod sql;

@@ -231,7 +231,7 @@ pub struct StartOptions {
     /// Size at which a range is split, in bytes on disk [default: 268435456].
     #[arg(long, env = "HOLDFAST_RANGE_MAX_BYTES", value_name = "BYTES")]
     pub range_max_bytes: Option<u64>,
-    /// Requests per second at which a range is split, if the cluster has several nodes; 0 means never [default: 2500].
+    /// Requests per second at which a range is split, if the cluster has several nodes; 0 means never [default: by CPU time].
     #[arg(long, env = "HOLDFAST_RANGE_MAX_REQUESTS", value_name = "N")]
     pub range_max_requests: Option<u64>,
     /// How long small neighbouring ranges must have had few requests before they are merged [default: 5min].

@@ -189,7 +189,7 @@ impl NodeSettings {
             pod: options.kubernetes_pod.as_deref().map(Pod::named).transpose()?,
             range_limits: Limits {
                 bytes: range_max_bytes,
-                requests: options.range_max_requests.unwrap_or(Limits::default().requests),
+                requests: options.range_max_requests,
                 merge_after: merge_after.unwrap_or(Limits::default().merge_after),
                 size_check_interval: size_check_interval.unwrap_or(Limits::default().size_check_interval),
             },
@@ -204,7 +204,9 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut hangup = settings.security.as_ref().map(|_| signal(SignalKind::hangup())).transpose()?;
-    let env = base::env::os::env();
+    let processors =
+        crate::processors::Processors::new(tokio::runtime::Handle::current().metrics().num_workers());
+    let env = base::env::os::env().with_cpu(std::sync::Arc::new(processors));
     let external = settings.external_io_dir.as_deref();
     let entry = external.and_then(|dir| external_io::entry_of_data_dir(dir, &settings.data_dir));
     let guests: Vec<PathBuf> = settings.audit_file.clone().into_iter().chain(entry).collect();

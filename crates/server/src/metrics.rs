@@ -93,6 +93,11 @@ impl Sampler {
     }
 
     fn placement(&self) {
+        let usage = self.ranges.overview.reporter().usage();
+        let help = "Cores that this node may use.";
+        self.metrics.float_gauge("placement_cpu_capacity_cores", &[], help).set(usage.cores);
+        let help = "Share of this node's CPU capacity that is taken, as last reported to the planner.";
+        self.metrics.float_gauge("placement_cpu_utilization_ratio", &[], help).set(usage.utilization);
         for (action, name) in Action::ALL {
             let counts = self.ranges.overview.log().counts(action);
             for (result, count) in ["done", "failed"].into_iter().zip(counts) {

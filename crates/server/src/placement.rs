@@ -3,15 +3,18 @@
 //! ```text
 //!   every node            zones        reads the zone configurations from the catalog
 //!                         ties         samples which ranges its transactions use together
+//!                         reporter     tells the planner its usage, and which of its ranges have changed
 //!   every leaseholder     splitter     splits its ranges that are large or busy, or lie in two zones
 //!                         mover        moves a replica or a leadership, or merges two ranges, as the planner asks
 //!                         frozen       ends merges that were interrupted
-//!   the planner           balancer     survey of all nodes ──► groups ──► plan ──► sends moves to the leaseholders
+//!   the planner           balancer     survey ──► cost ──► groups, trials ──► plan ──► queue ──► the leaseholders
 //! ```
 //! The planner is the leaseholder of the first range. So there is one at a time, and another node takes over when it
 //! fails. Each leaseholder keeps the number of its replicas itself, without a planner (`cluster::replication`).
 
 pub mod balancer;
+pub mod cost;
+pub mod cuts;
 pub mod departures;
 pub mod fit;
 pub mod frozen;
@@ -20,18 +23,24 @@ pub mod locality;
 pub mod mover;
 pub mod overview;
 pub mod plan;
+pub mod queue;
 pub mod range_log;
+pub mod reporter;
+pub mod shards;
 pub mod splitter;
 pub mod survey;
 pub mod ties;
+pub mod trials;
+pub mod usage;
 pub mod zones;
 
 use std::time::Duration;
 
+use base::version::{ClusterVersion, Version};
 pub use catalog::zone::RANGE_BYTES_MIN;
 pub use locality::Locality;
 
-use crate::settings::{MERGE_AFTER, RANGE_REQUESTS_MAX};
+use crate::settings::{MERGE_AFTER, RANGE_REQUESTS_MAX, SPLITS_BY_LOAD};
 
 /// When ranges are split and merged.
 #[derive(Clone, Copy, Debug)]
@@ -39,7 +48,8 @@ pub struct Limits {
     /// A range with more bytes on disk is split, unless its zone has another limit.
     pub bytes: u64,
     /// A range with more requests per second is split, if there are several nodes to share them; 0 means never.
-    pub requests: u64,
+    /// Without a value, the planner splits ranges by their CPU time.
+    pub requests: Option<u64>,
     /// A range is merged only after it has had few requests for so long.
     pub merge_after: Duration,
     /// How often the size of a range without writes is checked: its data move from memory to files without requests.
@@ -51,7 +61,7 @@ impl Default for Limits {
         let bytes = catalog::zone::Zone::default().range_max_bytes;
         Limits {
             bytes,
-            requests: RANGE_REQUESTS_MAX.entry().default,
+            requests: None,
             merge_after: Duration::from_millis(MERGE_AFTER.entry().default),
             size_check_interval: replica::Config::default().size_check_interval,
         }
@@ -59,6 +69,16 @@ impl Default for Limits {
 }
 
 impl Limits {
+    /// Whether load is CPU time. Otherwise it is a number of requests: the operator wants that, or older nodes may run.
+    fn measures_cpu(&self, version: &ClusterVersion) -> bool {
+        self.requests.unwrap_or(0) == 0 && version.is_active(Version::RELEASE_0_4)
+    }
+
+    /// Whether the planner may split ranges of this node for their CPU time.
+    fn splits_by_cpu(&self) -> bool {
+        self.requests.is_none() && SPLITS_BY_LOAD.get()
+    }
+
     /// A range with fewer requests per second may be merged. Two of them are far from a split.
     fn quiet_below(&self) -> f64 {
         self.range_load() / 20.0
@@ -66,7 +86,7 @@ impl Limits {
 
     /// The requests per second of a range that is about to be split, also if ranges are never split by load.
     fn range_load(&self) -> f64 {
-        let limit = if self.requests == 0 { Limits::default().requests } else { self.requests };
+        let limit = self.requests.filter(|limit| *limit > 0).unwrap_or(RANGE_REQUESTS_MAX.entry().default);
         limit as f64
     }
 }

@@ -22,7 +22,8 @@ base::threshold! {
         settable Duration::from_secs(1)..=Duration::from_secs(30 * DAY_SECONDS);
     /// Whether ranges with many requests are split.
     pub(crate) SPLITS_BY_LOAD: bool = true, Switch "kv.range_split.by_load.enabled", settable false..=true;
-    /// The requests per second at which a range is split. Replaces `--range-max-requests`.
+    /// The requests per second at which a range is split. Replaces `--range-max-requests`. If neither is set, CPU time
+    /// decides.
     pub(crate) RANGE_REQUESTS_MAX: u64 = 2_500, Count "kv.range_split.load_qps_threshold", settable 10..=10_000_000;
     /// How long a node may be silent before its replicas are rebuilt on other nodes. Replaces `--dead-after`.
     pub(crate) DEAD_AFTER: Duration = Duration::from_secs(300), Time "server.time_until_store_dead",
@@ -37,7 +38,7 @@ impl Limits {
     /// These limits, with the cluster settings for requests and merges in place of the flags.
     pub(crate) fn with_settings(self) -> Limits {
         Limits {
-            requests: RANGE_REQUESTS_MAX.setting_or(self.requests),
+            requests: RANGE_REQUESTS_MAX.entry().setting().or(self.requests),
             merge_after: MERGE_AFTER.setting_or(self.merge_after),
             ..self
         }
@@ -49,7 +50,10 @@ pub(crate) fn flag_values(config: &Config) -> Vec<(&'static str, u64)> {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let mut values = vec![
         (MERGE_AFTER.entry().name, millis(config.range_limits.merge_after)),
-        (RANGE_REQUESTS_MAX.entry().name, config.range_limits.requests),
+        (
+            RANGE_REQUESTS_MAX.entry().name,
+            config.range_limits.requests.unwrap_or(RANGE_REQUESTS_MAX.entry().default),
+        ),
         (DEAD_AFTER.entry().name, millis(config.dead_after)),
         (CHECK_INTERVAL.entry().name, millis(config.check_interval)),
         (replica::SNAPSHOT_RATE.entry().name, config.rebalance_rate),

@@ -6,7 +6,7 @@ use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::env::{Blocking, Env, Rng};
+use base::env::{Blocking, Env, ModelCpu, Rng};
 use base::version::Version;
 use replica::Store;
 use server::placement::{Limits, Locality};
@@ -74,6 +74,8 @@ pub struct Settings {
     pub hibernate_after: Duration,
     /// See [`Config::range_limits`].
     pub range_limits: Limits,
+    /// The capacity of each node's [`ModelCpu`].
+    pub cores: f64,
     /// The cluster is created at the oldest version. The first node keeps it there until it is restarted.
     pub upgrades: bool,
     /// Deadlines are so short that versions, transaction records and dropped data are removed during the run.
@@ -248,6 +250,7 @@ impl Cluster {
         let (seed, follows_exports) = (machine.rng.next_u64(), self.follows_exports.clone());
         let env = Env::new(machine.clock.clone(), seed, Blocking::Inline)
             .with_net(Arc::new(SimNet { network: self.network.clone(), host: node }))
+            .with_cpu(Arc::new(ModelCpu::new(self.settings.cores)))
             .with_lag(machine.disk.pace.clone());
         let (engines, drain, ended) = (machine.disk.engines(), machine.drain.clone(), machine.ended.clone());
         let (mut config, journal) = (

@@ -42,10 +42,12 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         Duration::from_millis(options.max_offset.unwrap_or(if options.seed % 3 == 2 { 2_500 } else { 250 }));
     // In half of the runs, ranges are split by size or load all the time. In all runs, they are merged soon.
     let (bytes, requests) = match options.seed % 4 {
-        0 => (20_000, 0),
-        3 => (100_000, 30),
-        _ => (1 << 40, 0),
+        0 => (20_000, Some(0)),
+        3 => (100_000, Some(30)),
+        _ => (1 << 40, None),
     };
+    // In some of the other runs, a few requests fill a node.
+    let cores = if options.seed % 8 == 2 { 0.002 } else { 1.0 };
     let range_limits = Limits { bytes, requests, merge_after: Duration::from_secs(1), ..Limits::default() };
     // The oldest cluster version has no distribution columns.
     let needs_shards = options.workloads.iter().any(|name| name == "shard-reads");
@@ -63,6 +65,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         max_offset,
         hibernate_after,
         range_limits,
+        cores,
         upgrades,
         collects,
         log_bytes_max: options.raft_log_bytes,

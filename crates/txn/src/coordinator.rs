@@ -172,6 +172,12 @@ impl Coordinator {
         &self.partition
     }
 
+    /// How many transactions have committed here, with those that only read.
+    pub fn commits(&self) -> u64 {
+        let metrics = &self.metrics;
+        metrics.read_only.get() + metrics.one_range.get() + metrics.several_ranges.get() + metrics.open.get()
+    }
+
     /// The keys that some transactions have used together since the last call.
     pub fn take_footprints(&self) -> FootprintSample {
         self.footprints.take()

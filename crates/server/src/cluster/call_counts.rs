@@ -92,6 +92,8 @@ impl CallCounts {
             Call::Without(..)
             | Call::WithoutVoteOf(..)
             | Call::Placement(_)
+            | Call::PlacementChanges(..)
+            | Call::KeySamples(_)
             | Call::Move(_)
             | Call::ReadyToMerge(..)
             | Call::Locality

@@ -183,19 +183,13 @@ impl Handlers {
             },
             Call::OfferNotifications(notices, ages) => encode(&self.accepts(&notices, ages)),
             Call::Placement(summary) => {
-                let (peers, overview) = (&self.ranges.peers, &self.mover.overview);
-                overview.learn(peers.network(), summary);
-                if overview.is_draining() {
-                    return Vec::new();
-                }
-                match survey::report(store, peers, overview) {
-                    Ok(report) => encode(&report),
-                    Err(error) => {
-                        tracing::warn!(%error, "cannot report the ranges of this node");
-                        vec![u8::MAX]
-                    }
-                }
+                survey::answer(&self.mover, summary, || survey::whole_report(&self.mover))
             }
+            Call::PlacementChanges(summary, since) => {
+                let commits = self.txns.sql.get().map_or(0, |sql| sql.coordinator.commits());
+                survey::answer(&self.mover, summary, || survey::report(&self.mover, since, commits))
+            }
+            Call::KeySamples(range) => encode(&survey::key_samples(&self.mover, range)),
             Call::Move(step) => encode(&self.mover.execute(&step).await),
             Call::ReadyToMerge(merge, frozen) => encode(&store.is_ready_to_merge(&merge, frozen).await),
             Call::Locality => encode(self.mover.overview.locality()),

@@ -18,6 +18,7 @@ use super::range_request::RangeRequest;
 use crate::external_io::FolderCall;
 use crate::placement::overview::Summary;
 use crate::placement::plan::Move;
+use crate::placement::reporter::Cursor;
 use crate::repair::RepairCall;
 
 /// A message from one node to another. The comment of each one begins with the type of its answer. New variants go to the
@@ -168,6 +169,10 @@ pub enum Call {
     Committed(Vec<(RangeId, Bytes)>),
     /// `NodeHeartbeatReply`: renews the leases of the ranges that the sender leads and the node follows.
     NodeHeartbeat(replica::NodeHeartbeat),
+    /// `survey::Report`: as [`Call::Placement`], but only what has changed since the report with this cursor.
+    PlacementChanges(Summary, Option<Cursor>),
+    /// `Vec<KeySample>`: recent requests to a range that the node leads. None if it is not to be split for its CPU time.
+    KeySamples(RangeId),
 }
 
 impl Call {
@@ -229,6 +234,7 @@ impl Call {
             Call::Bundle(_) => Version::RELEASE_0_4,
             Call::Committed(_) => Version::RELEASE_0_4,
             Call::NodeHeartbeat(_) => Version::RELEASE_0_4,
+            Call::PlacementChanges(..) | Call::KeySamples(_) => Version::RELEASE_0_4,
             Call::OfferNotifications(..) => Version::RELEASE_0_4,
             Call::HasAdvisoryLease => Version::RELEASE_0_4,
         }

@@ -59,6 +59,7 @@ use crate::listen::Port;
 use crate::placement::balancer::Balancer;
 use crate::placement::mover::Mover;
 use crate::placement::overview::Overview;
+use crate::placement::reporter::Reporter;
 use crate::placement::zones::Zones;
 use crate::placement::{frozen, splitter};
 use crate::ranges::{FIRST_RANGE, Ranges as RangesOfCluster};
@@ -448,7 +449,8 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let pressure =
             write_pressure::run(self.admission.clone(), self.engines.clone(), store.clone(), peers.clone());
         self.spawn_until_stop("write-pressure", pressure);
-        let overview = Overview::new(self.config.locality.clone(), self.config.dead_after);
+        let reporter = Reporter::new(self.env.cpu().clone(), self.config.range_limits);
+        let overview = Overview::new(self.config.locality.clone(), self.config.dead_after, reporter);
         let status = RangeStatuses { peers: peers.clone(), store: store.clone(), overview: overview.clone() };
         let gateways = OtherGateways::new(status.clone());
         let repair = Repair::new(repair::Parts {
@@ -794,7 +796,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let splitting = splitter::run(
             store.clone(),
             peers.clone(),
-            ranges,
+            ranges.clone(),
             overview.clone(),
             self.config.range_limits,
             stop.clone(),
@@ -803,6 +805,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let balancer = Balancer {
             here: Mover { store: store.clone(), overview: overview.clone(), peers: peers.clone() },
             coordinator: coordinator.clone(),
+            ranges,
             limits: self.config.range_limits,
         };
         self.spawn(

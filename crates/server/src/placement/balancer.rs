@@ -5,35 +5,40 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::version::Version;
-use base::{NodeId, ProcessId};
+use base::{NodeId, ProcessId, RangeId};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use proto::{BoxFuture, RangeEvent};
+use replica::KeySample;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use txn::Coordinator;
 
-use super::Limits;
+use super::cuts::Profile;
 use super::departures::{self, Departure, Departures};
-use super::groups;
 use super::mover::Mover;
 use super::overview::{NodeSummary, Summary};
-use super::plan::{Change, Move, View, plan};
+use super::plan::{Change, Move, View, plan, relief};
+use super::queue::{MoveQueue, QUEUED_MAX};
 use super::range_log::Action;
-use super::survey::{History, Survey};
+use super::survey::{self, ANSWERED_WITHIN, History, Survey};
 use super::ties::Ties;
+use super::trials::Trials;
+use super::{Limits, groups, splitter};
 use crate::cluster::calls::Call;
-use crate::ranges::FIRST_RANGE;
+use crate::ranges::{FIRST_RANGE, Ranges};
 
 /// The interval between two plans.
 const PLAN_EVERY: Duration = Duration::from_secs(5);
+/// The same while a trial has moves left.
+const PLAN_TRIAL_EVERY: Duration = Duration::from_secs(1);
 /// A plan looks at each range. If it has nothing to do, the next one comes later by this much for each range …
 const DELAY_PER_RANGE: Duration = Duration::from_millis(5);
 /// … up to this.
 const DELAY_MAX: Duration = Duration::from_secs(10);
 /// When a move is complete, the next plan follows after this pause. The new leaseholder has begun by then.
 const PLAN_AFTER_MOVE: Duration = Duration::from_millis(200);
-/// That pause is at least so many times as long as the last plan took.
+/// That pause is at least so many times as long as the last plan took, without its waits for other nodes.
 const PAUSE_PER_PLAN: u32 = 10;
 /// A large replica needs minutes if `--rebalance-rate` is low.
 const MOVE_MAX: Duration = Duration::from_secs(1800);
@@ -46,6 +51,8 @@ pub struct Balancer {
     pub here: Mover,
     /// Reads and writes the record of nodes that leave.
     pub coordinator: Arc<Coordinator>,
+    /// Splits ranges.
+    pub ranges: Arc<Ranges>,
     /// When ranges are merged.
     pub limits: Limits,
 }
@@ -56,10 +63,15 @@ type Running = FuturesUnordered<BoxFuture<'static, (Move, Result<(), String>)>>;
 #[derive(Default)]
 struct Memory {
     running: Running,
-    moving: Vec<Move>,
+    queue: MoveQueue,
+    /// The splits of a trial.
+    splitting: Option<AbortOnDropHandle<()>>,
     /// Moves that have failed, and when. They are not repeated at once.
     failed: Vec<(Move, Instant)>,
+    survey: Survey,
     history: History,
+    trials: Trials,
+    ties: Ties,
     replaced: BTreeMap<NodeId, ProcessId>,
     /// How long the last plan took.
     took: Duration,
@@ -74,16 +86,15 @@ impl Balancer {
             let mut memory = Memory::default();
             loop {
                 self.wait(&mut memory).await;
+                memory.queue.clear_waiting();
                 if !self.here.store.is_leading(FIRST_RANGE) {
                     // Another planner begins with the ranges as they are. Moves that have begun are completed.
-                    (memory.history, memory.replaced) = Default::default();
+                    (memory.survey, memory.history, memory.trials, memory.replaced) = Default::default();
                     continue;
                 }
-                let begun = Instant::now();
                 if let Err(error) = self.pass(&mut memory).await {
                     tracing::debug!(%error, "cannot plan the placement of ranges now");
                 }
-                memory.took = begun.elapsed();
             }
         };
         stop.run_until_cancelled(planning).await;
@@ -91,15 +102,22 @@ impl Balancer {
 
     /// Waits for the next plan. Meanwhile moves are carried out.
     async fn wait(&self, memory: &mut Memory) {
-        let interval = PLAN_EVERY + std::mem::take(&mut memory.delay);
+        let pause = PLAN_AFTER_MOVE.max(memory.took * PAUSE_PER_PLAN).min(PLAN_EVERY);
+        let interval = if memory.trials.is_moving() { PLAN_TRIAL_EVERY.max(pause) } else { PLAN_EVERY };
+        let interval = interval + std::mem::take(&mut memory.delay);
         let mut next =
             Instant::now() + interval.min(self.limits.with_settings().merge_after.max(PLAN_AFTER_MOVE));
         loop {
+            while let Some((leader, step)) = memory.queue.start() {
+                tracing::info!(range = %step.range, change = %step.change, why = step.reason.text(), "begins");
+                memory.running.push(self.carry_out(leader, step));
+            }
             tokio::select! {
                 biased;
                 Some((step, done)) = memory.running.next() => {
-                    if done.is_ok() {
-                        next = next.min(Instant::now() + PLAN_AFTER_MOVE.max(memory.took * PAUSE_PER_PLAN));
+                    let has_successor = memory.queue.end(&step);
+                    if done.is_ok() && !has_successor {
+                        next = next.min(Instant::now() + pause);
                     }
                     self.ended(step, done, memory);
                 }
@@ -109,7 +127,6 @@ impl Balancer {
     }
 
     fn ended(&self, step: Move, done: Result<(), String>, memory: &mut Memory) {
-        memory.moving.retain(|other| *other != step);
         match &done {
             Ok(()) => tracing::info!(range = %step.range, change = %step.change, "done"),
             Err(why) => {
@@ -140,7 +157,7 @@ impl Balancer {
     }
 
     async fn pass(&self, memory: &mut Memory) -> Result<(), String> {
-        let Mover { store, peers, overview } = &self.here;
+        let Mover { peers, overview, .. } = &self.here;
         let zones = overview.zones().ok_or("the zones are not known yet")?;
         let known = overview.summary();
         overview.apply(peers.network(), &known);
@@ -150,14 +167,18 @@ impl Balancer {
             1 if known.nodes.len() <= 1 => known.left.iter().map(|node| (*node, Departure::Left)).collect(),
             _ => departures::update(&self.coordinator, |_| Ok(())).await?,
         };
-        let survey = Survey::take(store, peers, overview, &known).await.map_err(|error| error.to_string())?;
+        let surveying = memory.survey.update(&self.here, &known, self.coordinator.commits());
+        surveying.await.map_err(|error| error.to_string())?;
+        let begun = Instant::now();
         let limits = self.limits.with_settings();
         let mut view =
-            survey.view(nodes.into_iter(), &known, &departures, &zones, &limits, &mut memory.history);
-        view.moving.clone_from(&memory.moving);
+            memory.survey.view(nodes.into_iter(), &known, &departures, &zones, &limits, &mut memory.history);
+        view.moving = memory.queue.running().to_vec();
+        view.queued_max = QUEUED_MAX.get();
+        memory.took = begun.elapsed();
         if view.complete {
             let departures = self.remove_empty(&view, &known, departures).await?;
-            self.forget_replaced(&view, &survey, memory);
+            self.forget_replaced(&view, memory);
             overview.set(summary(&view, &departures, memory));
         } else {
             // Some ranges are not counted, so the earlier counts are better.
@@ -172,38 +193,101 @@ impl Balancer {
             // Older nodes neither report their ranges nor carry out moves.
             return Ok(());
         }
-        self.assign_groups(&mut view, &mut memory.history).await;
+        self.assign_groups(&mut view, memory).await;
+        self.advance_trials(&mut view, memory).await;
+        let begun = Instant::now();
         memory.failed.retain(|(_, at)| at.elapsed() < PLAN_EVERY);
+        let mut is_idle = view.moving.is_empty() && !memory.trials.is_active();
         for step in plan(&view) {
             let Some(range) = view.ranges.get(&step.range) else { continue };
             if memory.failed.iter().any(|(failed, _)| *failed == step) {
                 continue;
             }
-            tracing::info!(range = %step.range, change = %step.change, why = step.reason.text(), "begins");
             if matches!(step.change, Change::Leader { .. }) && (range.is_busy() || range.group.is_some()) {
                 memory.history.transferred.insert(step.range, (Instant::now(), range.load.clone()));
+                if range.cost().is_hot && view.usage(range.leader).is_full() {
+                    memory.trials.measure_anew();
+                }
             }
-            memory.moving.push(step.clone());
-            memory.running.push(self.carry_out(range.leader, step));
+            memory.queue.push(range.leader, step);
+            is_idle = false;
         }
+        memory.took += begun.elapsed();
         let is_steady = view.complete && view.nodes.values().all(|node| node.live && !node.leaving);
-        if is_steady && memory.moving.is_empty() && memory.failed.is_empty() {
+        if is_steady && is_idle && memory.failed.is_empty() {
             let ranges = u32::try_from(view.ranges.len()).unwrap_or(u32::MAX);
             memory.delay = (DELAY_PER_RANGE * ranges).min(DELAY_MAX);
         }
         Ok(())
     }
 
+    /// Begins or judges a trial, and splits ranges for it. The plan makes its other steps.
+    async fn advance_trials(&self, view: &mut View, memory: &mut Memory) {
+        if tracing::enabled!(tracing::Level::DEBUG) && view.usages().any(|(_, usage)| usage.is_full()) {
+            let nodes: Vec<_> = view.usages().collect();
+            let hot = view.ranges.iter().filter(|(_, range)| range.cost().is_hot);
+            let hot: Vec<_> =
+                hot.map(|(id, range)| (id, range.leader, &range.voters, range.cost())).collect();
+            tracing::debug!(view.complete, "a node is full: {nodes:.3?}; hot ranges: {hot:.3?}");
+        }
+        if memory.trials.observe(view, &memory.ties, Instant::now()) {
+            let mut asking = Vec::new();
+            for id in relief::split_candidates(view, &memory.trials.barred(view)) {
+                asking.push(self.profile(view, id));
+            }
+            let profiles: BTreeMap<RangeId, Profile> =
+                futures::future::join_all(asking).await.into_iter().flatten().collect();
+            memory.trials.begin(view, &memory.ties, &profiles, Instant::now());
+        }
+        memory.trials.mark(view);
+        let splits = view.splits();
+        if splits.is_empty() || memory.splitting.as_ref().is_some_and(|task| !task.is_finished()) {
+            return;
+        }
+        let (here, ranges) = (self.here.clone(), self.ranges.clone());
+        let task = tokio::spawn(async move {
+            // From the right, so that each new range is final and can move at once.
+            for (range, at, reason) in splits.into_iter().rev() {
+                let reason = reason.text().to_owned();
+                if let Err(error) =
+                    splitter::split(&here.store, &ranges, &here.overview, range, at, reason).await
+                {
+                    tracing::info!(%range, %error, "cannot split a range now");
+                    return;
+                }
+            }
+        });
+        memory.splitting = Some(AbortOnDropHandle::new(task));
+    }
+
+    /// Asks a leaseholder which keys the requests to its range use.
+    async fn profile(&self, view: &View, id: RangeId) -> Option<(RangeId, Profile)> {
+        let range = view.ranges.get(&id)?;
+        let samples: Vec<KeySample> = if range.leader == self.here.store.node() {
+            survey::key_samples(&self.here, id)
+        } else {
+            let call = Call::KeySamples(id);
+            let asking = self.here.peers.call_around(range.leader, &call);
+            tokio::time::timeout(ANSWERED_WITHIN, asking).await.ok()?.ok()?
+        };
+        let profile = splitter::profile(&range.span, &samples);
+        tracing::debug!(range = %id, samples = samples.len(), halves = ?profile.parts(2), "a range may be split");
+        Some((id, profile))
+    }
+
     /// Notes the group of each range. While a range or an answer is missing, the groups stay as they were (GR2).
-    async fn assign_groups(&self, view: &mut View, history: &mut History) {
+    async fn assign_groups(&self, view: &mut View, memory: &mut Memory) {
+        let history = &mut memory.history;
         let is_active = self.here.peers.network().version().is_active(Version::RELEASE_0_3);
         if is_active
             && view.complete
+            && !memory.trials.is_moving()
             && view.nodes.len() > 1
             && view.ranges.len() > 1
             && let Some(ties) = self.ties(view).await
         {
             history.groups = Some(groups::assign(view, &ties, history.groups.as_ref()));
+            memory.ties = ties;
         }
         for (id, group) in history.groups.iter().flatten() {
             view.ranges.entry(*id).and_modify(|range| range.group = Some(*group));
@@ -216,11 +300,13 @@ impl Balancer {
         let mut others: Vec<NodeId> = view.nodes.keys().copied().collect();
         others.retain(|node| *node != store.node() && view.nodes[node].live);
         let call = &Call::Ties;
-        let asking = others.into_iter().map(|node| async move { peers.look_up::<Ties>(node, call).await });
+        let asking = others.into_iter().map(|node| async move {
+            tokio::time::timeout(ANSWERED_WITHIN, peers.call_around::<Ties>(node, call)).await
+        });
         let answers = futures::future::join_all(asking).await;
         let mut all = overview.ties().report(&self.coordinator).await;
         for answer in answers {
-            all.add(answer?);
+            all.add(answer.ok()?.ok()?);
         }
         Some(all)
     }
@@ -255,10 +341,11 @@ impl Balancer {
     }
 
     /// Finds nodes that were lost and whose replicas have been replaced.
-    fn forget_replaced(&self, view: &View, survey: &Survey, memory: &mut Memory) {
-        memory.replaced.retain(|node, _| !survey.0.contains_key(node));
+    fn forget_replaced(&self, view: &View, memory: &mut Memory) {
+        let survey = &memory.survey;
+        memory.replaced.retain(|node, _| survey.answered().all(|(other, _)| other != *node));
         for entry in self.here.peers.network().nodes() {
-            let lost = survey.0.values().all(|report| report.lost.contains(&entry.node));
+            let lost = survey.answered().all(|(_, report)| report.lost.contains(&entry.node));
             // A founder that has never started has no process yet. It may still come.
             if lost && entry.process != ProcessId(0) && !has_replicas(view, entry.node) {
                 memory.replaced.insert(entry.node, entry.process);

@@ -48,6 +48,10 @@ pub fn assign(view: &View, ties: &Ties, before: Option<&Groups>) -> Groups {
     let load = |ids: &[RangeId]| -> f64 {
         ids.iter().filter_map(|id| view.ranges.get(id)).map(|range| range.load.requests).sum()
     };
+    let weight = |ids: &[RangeId]| -> f64 {
+        let ranges = ids.iter().filter_map(|id| view.ranges.get(id));
+        ranges.map(|range| range.cost.map_or(range.load.requests, |cost| cost.lead)).sum()
+    };
     let (mut groups, mut members) = (Groups::new(), BTreeMap::<RangeId, Vec<RangeId>>::new());
     for (a, b, rate, was_together) in all {
         let [a, b] = [a, b].map(|id| groups.get(&id).copied().unwrap_or(id));
@@ -56,10 +60,11 @@ pub fn assign(view: &View, ties: &Ties, before: Option<&Groups>) -> Groups {
         }
         let [left, right] = [a, b].map(|name| members.get(&name).cloned().unwrap_or_else(|| vec![name]));
         let (left_load, right_load) = (load(&left), load(&right));
+        let together = weight(&left) + weight(&right);
         let joins = if was_together {
-            left_load + right_load <= capacity.overload
+            together <= capacity.overload
         } else {
-            left_load + right_load <= capacity.gather && rate >= SHARE_MIN * left_load.min(right_load)
+            together <= capacity.gather && rate >= SHARE_MIN * left_load.min(right_load)
         };
         if joins && left.len() + right.len() <= RANGES_MAX {
             let (name, both) = (a.min(b), [left, right].concat());

@@ -67,7 +67,19 @@ impl Mover {
             }
             Change::Merge { right, generation } => {
                 let (right, _claim) = self.claim(right, generation)?;
-                let merged = self.store.merge(range, right, |merge, frozen| self.all_ready(merge, frozen));
+                let gates = &parking_lot::Mutex::new(None);
+                let merged = self.store.merge(range, right, |merge: Merge, frozen: bool| async move {
+                    // From the freeze on, no locks are granted anyway.
+                    *gates.lock() = None;
+                    let (left, right) = (merge.left.id, merge.right.id);
+                    let is_ready = self.all_ready(merge, frozen).await;
+                    if is_ready && !frozen && step.reason.is_trial() {
+                        // If locks remain, the freeze fails and says so.
+                        let closed = self.store.drain_locks(left, right).await;
+                        *gates.lock() = closed;
+                    }
+                    is_ready
+                });
                 merged.await.map_err(|error| error.to_string())
             }
             Change::Replica { from, to } => {

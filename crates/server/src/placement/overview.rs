@@ -15,6 +15,7 @@ use tokio::sync::watch;
 
 use super::locality::Locality;
 use super::range_log::RangeLog;
+use super::reporter::Reporter;
 use super::ties::TieRecorder;
 
 /// What the planner tells all nodes.
@@ -57,7 +58,7 @@ pub struct NodeSummary {
     pub leaving: bool,
 }
 
-/// What a node tells the planner.
+/// What a node tells the planner below cluster version 7.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NodeReport {
     /// Where the node is.
@@ -96,6 +97,7 @@ struct Inner {
     moving: Mutex<BTreeSet<RangeId>>,
     log: RangeLog,
     ties: TieRecorder,
+    reporter: Reporter,
 }
 
 /// While this exists, nothing else changes the replicas of the range.
@@ -112,7 +114,7 @@ impl Drop for Claim {
 
 impl Overview {
     /// For a node at this place. A node is lost when it has been silent for `dead_after`.
-    pub fn new(locality: Locality, dead_after: Duration) -> Overview {
+    pub fn new(locality: Locality, dead_after: Duration, reporter: Reporter) -> Overview {
         Overview(Arc::new(Inner {
             locality,
             dead_after,
@@ -123,12 +125,18 @@ impl Overview {
             moving: Mutex::default(),
             log: RangeLog::default(),
             ties: TieRecorder::default(),
+            reporter,
         }))
     }
 
     /// Which ranges the transactions of this node use together.
     pub fn ties(&self) -> &TieRecorder {
         &self.0.ties
+    }
+
+    /// Measures this node for the planner.
+    pub fn reporter(&self) -> &Reporter {
+        &self.0.reporter
     }
 
     /// Where this node is.

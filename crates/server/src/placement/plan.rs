@@ -5,7 +5,7 @@
 //! 1. Nodes that are leaving have no replicas.
 //! 2. The replicas of a range fit its zone, and are in different areas ([`super::fit::Misfit`]).
 //! 3. A range is led where its zone prefers, and where its requests come from.
-//! 4. No node is overloaded ([`Capacity`]).
+//! 4. No node is overloaded ([`Capacity`]), and ranges reach the targets of a trial ([`super::trials`]).
 //! 5. One node leads the ranges that transactions use together ([`super::groups`]).
 //! 6. All nodes lead about the same load.
 //! 7. Small and quiet neighbours are one range.
@@ -18,7 +18,10 @@
 mod draft;
 mod leaders;
 mod merges;
+pub mod rejoin;
+pub mod relief;
 mod replicas;
+mod targets;
 mod together;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,16 +32,24 @@ use catalog::zone::Zone;
 use proto::RangeLoad;
 use serde::{Deserialize, Serialize};
 
+use super::cost::Cost;
 use super::locality::Locality;
+use super::usage::Usage;
 use crate::settings::{MERGES, REBALANCES};
 use draft::Draft;
+pub use targets::Target;
 
-/// The load of a range with fewer requests per second does not matter.
+/// P6: only a trial brings work to a node that would then use more than this share of its cores.
+const FITS_UP_TO: f64 = 0.7;
+/// A range with so many requests per second is busy, however little they cost.
 const BUSY: f64 = 100.0;
 /// [`Capacity::gather`]: so many times [`View::range_load`], or so many times the average of the nodes if that is more.
 const GATHER_UP_TO: (f64, f64) = (4.0, 1.2);
 /// The same for [`Capacity::overload`]. Transactions are faster when their ranges are together, so there is a gap.
 const OVERLOAD_ABOVE: (f64, f64) = (8.0, 1.5);
+/// [`Capacity::slack`], in requests per second or as a share of the cores.
+const SLACK_REQUESTS: f64 = 500.0;
+const SLACK_SHARE: f64 = 0.1;
 
 /// The next moves. Empty if the cluster is even, or if enough moves have begun.
 pub fn plan(view: &View) -> Vec<Move> {
@@ -46,6 +57,7 @@ pub fn plan(view: &View) -> Vec<Move> {
     draft.empty_leaving_nodes();
     draft.fit_zones();
     draft.lead_where_preferred();
+    draft.approach_targets(view);
     let rebalances = view.complete && REBALANCES.get();
     if rebalances {
         draft.gather_groups();
@@ -73,26 +85,49 @@ pub struct View {
     pub moving: Vec<Move>,
     /// The ranges contain all keys. Otherwise the sums for the nodes are wrong.
     pub complete: bool,
-    /// The requests per second at which a range is split. It is the measure of what a node can do.
+    /// The requests per second at which a range is split. If load is not measured, it stands for what a node can do.
     pub range_load: f64,
+    /// Load is CPU time, in cores. Otherwise it is requests per second.
+    pub is_measured: bool,
+    /// Where a trial wants some ranges.
+    pub targets: Vec<Target>,
+    /// How many replicas may be planned for a node beyond those that move at once.
+    pub queued_max: usize,
 }
 
-/// How many requests per second one node may lead for the sake of groups.
+/// How much load one node may lead for the sake of groups.
 #[derive(Clone, Copy, Debug)]
 pub struct Capacity {
     /// Ranges are brought together up to this load.
     pub gather: f64,
     /// Above this load they are taken apart.
     pub overload: f64,
+    /// Two nodes that differ by less are even.
+    pub slack: f64,
 }
 
 impl View {
     /// The same for each node. No move changes it.
     pub fn capacity(&self) -> Capacity {
+        if self.is_measured {
+            let cores = self.usages().map(|(_, usage)| usage.cores).fold(0.0, f64::max);
+            return Capacity { gather: FITS_UP_TO * cores, overload: cores, slack: SLACK_SHARE * cores };
+        }
         let staying = self.nodes.values().filter(|node| node.live && !node.leaving).count();
         let average = self.ranges.values().map(leaders::load).sum::<f64>() / staying.max(1) as f64;
         let limit = |(ranges, averages): (f64, f64)| (ranges * self.range_load).max(averages * average);
-        Capacity { gather: limit(GATHER_UP_TO), overload: limit(OVERLOAD_ABOVE) }
+        Capacity { gather: limit(GATHER_UP_TO), overload: limit(OVERLOAD_ABOVE), slack: SLACK_REQUESTS }
+    }
+
+    /// The usage of a node; all zero if it is not known.
+    pub fn usage(&self, node: NodeId) -> Usage {
+        self.nodes.get(&node).map(|node| node.usage).unwrap_or_default()
+    }
+
+    /// The usage of each node that can take work.
+    pub fn usages(&self) -> impl Iterator<Item = (NodeId, Usage)> {
+        let able = self.nodes.iter().filter(|(_, node)| node.live && !node.leaving && node.usage.cores > 0.0);
+        able.map(|(id, node)| (*id, node.usage))
     }
 }
 
@@ -105,6 +140,8 @@ pub struct NodeView {
     pub live: bool,
     /// It must have no replicas.
     pub leaving: bool,
+    /// How busy it is.
+    pub usage: Usage,
 }
 
 /// A range.
@@ -122,6 +159,8 @@ pub struct RangeView {
     pub bytes: u64,
     /// Its requests.
     pub load: RangeLoad,
+    /// Their CPU time, if load is measured.
+    pub cost: Option<Cost>,
     /// Its keys.
     pub span: Span,
     /// Its zone.
@@ -139,7 +178,23 @@ pub struct RangeView {
 impl RangeView {
     /// Whether its load matters.
     pub fn is_busy(&self) -> bool {
-        self.load.requests >= BUSY
+        self.load.requests >= BUSY || self.cost().is_hot
+    }
+
+    /// Its cost; zero if load is not measured.
+    pub fn cost(&self) -> Cost {
+        self.cost.unwrap_or_default()
+    }
+
+    /// The cores that it takes on a node.
+    pub fn cost_at(&self, node: NodeId) -> f64 {
+        if node == self.leader {
+            self.cost().lead
+        } else if self.voters.contains(&node) {
+            self.cost().follow()
+        } else {
+            0.0
+        }
     }
 }
 
@@ -215,9 +270,20 @@ pub enum Reason {
     Load,
     /// The other node leads ranges of its group. Only since cluster version 6, because there are no groups before.
     Together,
+    /// A node lacks CPU time. This and the next two only since cluster version 7, because there are no trials before.
+    Full,
+    /// Most commits write on both sides of a boundary.
+    Divided,
+    /// A trial has not helped.
+    Undo,
 }
 
 impl Reason {
+    /// Whether the move belongs to a trial.
+    pub fn is_trial(self) -> bool {
+        matches!(self, Reason::Full | Reason::Divided | Reason::Undo)
+    }
+
     /// The reason for people.
     pub fn text(self) -> &'static str {
         match self {
@@ -231,6 +297,9 @@ impl Reason {
             Reason::Clients => "most requests come from the other node",
             Reason::Load => "the node has more load than others",
             Reason::Together => "transactions use the range together with ranges of the other node",
+            Reason::Full => "a node lacks CPU time that others have",
+            Reason::Divided => "most commits write in the range and its neighbours",
+            Reason::Undo => "the last change did not raise what the cluster can do",
         }
     }
 }

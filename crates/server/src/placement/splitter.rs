@@ -1,4 +1,6 @@
 //! Splits the ranges that this node leads and that are large or busy, or lie in two zones.
+//!
+//! Splits for CPU time are the planner's decision ([`super::trials`]), because only it knows whether another node has room.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,16 +10,18 @@ use base::version::Version;
 use base::{Key, RangeId, Span};
 use catalog::zone::ZoneMap;
 use proto::{KvError, RangeDescriptor, RangeEvent, RangeLoad};
-use replica::{Indivisible, Store};
+use replica::{Activity, Indivisible, KeySample, RangeSelection, Store};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::Limits;
+use super::cuts::Profile;
 use super::overview::Overview;
 use super::range_log::Action;
+use super::{Limits, shards};
 use crate::cluster::peers::Peers;
 use crate::ranges::Ranges;
 use crate::settings::SPLITS_BY_LOAD;
+use crate::system_keys;
 
 /// Interval between two passes over the ranges with requests.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -26,6 +30,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const ZONES_EVERY: u32 = 3;
 /// A large range that cannot be split is not examined again before this time has passed.
 const AGAIN_AFTER: Duration = Duration::from_secs(60);
+/// Every so many passes, a full node notes why its costliest range cannot be split.
+const EXPLAIN_EVERY: u32 = 10;
 
 /// Splits ranges until `stop`.
 pub async fn run(
@@ -54,6 +60,38 @@ pub async fn run(
         }
     };
     stop.run_until_cancelled(splitting).await;
+}
+
+/// Where a range with these requests may be cut.
+pub(super) fn profile(span: &Span, samples: &[KeySample]) -> Profile {
+    let align = |key: &Key| system_keys::boundary(span, shards::align(key.clone(), span));
+    Profile::new(&span.start, samples, |key| align(key).filter(|at| *at < span.end))
+}
+
+/// Splits a range on any node, and logs that here.
+pub(super) async fn split(
+    store: &Store,
+    ranges: &Ranges,
+    overview: &Overview,
+    range: RangeId,
+    at: Key,
+    reason: String,
+) -> Result<(), KvError> {
+    tracing::info!(%range, reason, "splitting a range");
+    let done = ranges.split(at.clone(), true).await;
+    overview.log().add(
+        Action::Split,
+        RangeEvent {
+            at: store.wall_time(),
+            node: store.node(),
+            range,
+            change: "split".to_owned(),
+            key: Some(at),
+            reason,
+            error: done.as_ref().err().map(ToString::to_string),
+        },
+    );
+    done
 }
 
 struct Splitter {
@@ -85,12 +123,12 @@ impl Splitter {
         let idle_every = (interval.as_secs() / LOOK_EVERY.as_secs()).max(1);
         let also_idle = u64::from(number).is_multiple_of(idle_every) || self.checked.as_ref() != Some(&zones);
         self.checked = Some(zones.clone());
+        let costliest = self.mind_cpu();
         for (range, load) in if also_idle { self.store.loads() } else { self.store.active_loads() } {
             let led = self.store.led_range(range)?.filter(|_| !self.unsuitable.contains_key(&range));
             let Some(RangeDescriptor { span, .. }) = led else { continue };
             let bytes_max = zones.at(&span).range_max_bytes;
-            // System keys stay together.
-            let rows = Span::new(span.start.max(exec::first_row_key()), span.end);
+            let rows = system_keys::divisible(&span, self.peers.network().version());
             if rows.is_empty() {
                 continue;
             }
@@ -98,6 +136,11 @@ impl Splitter {
                 self.split_by_size(range, rows, bytes_max).await?;
             } else if self.is_busy(&load) {
                 self.split_by_load(range, &rows, &load).await?;
+            } else if costliest == Some(range) {
+                if number.is_multiple_of(EXPLAIN_EVERY) {
+                    let refusal = profile(&span, &self.store.key_samples(range, &span)).parts(2).err();
+                    self.store.set_not_split(range, refusal.filter(|why| *why != Indivisible::Idle).as_ref());
+                }
             } else if load.not_split.is_some() {
                 self.store.set_not_split(range, None);
             }
@@ -120,13 +163,37 @@ impl Splitter {
         Ok(())
     }
 
+    /// If load is CPU time, paces the samples. Returns the costliest range if this node is full of its own work.
+    fn mind_cpu(&self) -> Option<RangeId> {
+        let limits = self.limits.with_settings();
+        if !limits.measures_cpu(self.peers.network().version()) {
+            return None;
+        }
+        self.store.pace_samples();
+        let usage = self.overview.reporter().usage();
+        if !usage.is_full()
+            || usage.used * 2.0 < usage.cores
+            || !limits.splits_by_cpu()
+            || self.peers.live().is_empty()
+        {
+            return None;
+        }
+        let cpu = |activity: &Activity| activity.cpu.reads + activity.cpu.writes;
+        let all = self.store.activities(RangeSelection::Active).into_iter();
+        all.max_by(|a, b| cpu(a).total_cmp(&cpu(b))).map(|activity| activity.range)
+    }
+
     fn is_busy(&self, load: &RangeLoad) -> bool {
-        let limit = self.limits.with_settings().requests;
-        SPLITS_BY_LOAD.get() && limit > 0 && load.requests > limit as f64 && !self.peers.live().is_empty()
+        let limits = self.limits.with_settings();
+        let counts = limits.requests != Some(0) && !limits.measures_cpu(self.peers.network().version());
+        SPLITS_BY_LOAD.get() && counts && load.requests > limits.range_load() && !self.peers.live().is_empty()
     }
 
     async fn split_by_size(&mut self, range: RangeId, rows: Span, bytes_max: u64) -> Result<(), KvError> {
-        let Some(at) = self.store.split_key_by_size(range, rows).await? else {
+        let middle = self.store.split_key_by_size(range, rows.clone()).await?;
+        let size = self.store.size(range)?;
+        let at = middle.and_then(|at| shards::split_by_size(at, &rows, size, bytes_max));
+        let Some(at) = at.and_then(|at| system_keys::boundary(&rows, at)) else {
             self.unsuitable.insert(range, Instant::now());
             return Ok(());
         };
@@ -135,7 +202,10 @@ impl Splitter {
 
     async fn split_by_load(&mut self, range: RangeId, rows: &Span, load: &RangeLoad) -> Result<(), KvError> {
         match self.store.split_key_by_load(range, rows) {
-            Ok(at) => self.split(range, at, format!("{:.0} requests per second", load.requests)).await,
+            Ok(at) => match system_keys::boundary(rows, shards::align(at, rows)) {
+                Some(at) => self.split(range, at, format!("{:.0} requests per second", load.requests)).await,
+                None => Ok(()),
+            },
             Err(Indivisible::Idle) => Ok(()),
             Err(why) => {
                 if load.not_split.is_none() {
@@ -148,21 +218,7 @@ impl Splitter {
     }
 
     async fn split(&mut self, range: RangeId, at: Key, reason: String) -> Result<(), KvError> {
-        tracing::info!(%range, reason, "splitting a range");
-        let done = self.ranges.split(at.clone(), true).await;
-        self.overview.log().add(
-            Action::Split,
-            RangeEvent {
-                at: self.store.wall_time(),
-                node: self.store.node(),
-                range,
-                change: "split".to_owned(),
-                key: Some(at),
-                reason,
-                error: done.as_ref().err().map(ToString::to_string),
-            },
-        );
-        done?;
+        split(&self.store, &self.ranges, &self.overview, range, at, reason).await?;
         base::sometimes!("a range was split automatically");
         self.store.reset_load(range);
         self.checked = None;

@@ -3,27 +3,60 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use base::version::Version;
 use base::{Key, NodeId, RangeId, Span};
 use catalog::zone::ZoneMap;
+use proto::wire::message::encode;
 use proto::{KvError, RangeLoad};
-use replica::Store;
+use replica::{KeySample, RangeCpu};
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::Limits;
 use super::departures::Departures;
 use super::groups::Groups;
-use super::overview::{LedRange, NodeReport, Overview, Summary};
+use super::mover::Mover;
+use super::overview::{LedRange, NodeReport, Summary};
 use super::plan::{NodeView, RangeView, View};
+use super::reporter::{Changes, Cursor, LedRanges};
+use super::usage::Usage;
+use super::{Limits, Locality, cost};
 use crate::cluster::calls::Call;
-use crate::cluster::peers::Peers;
 
+/// A full node answers late, and needs the planner most.
+pub(super) const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
 /// A new leaseholder counts requests anew. Until then, what the previous one has counted is valid.
 const LOAD_KNOWN_AFTER: Duration = Duration::from_secs(20);
 /// The leadership of a busy range, or of one in a group, does not move again before this time has passed.
 const LED_AT_LEAST: Duration = Duration::from_secs(60);
 
-/// The reports of the nodes that have answered.
-pub struct Survey(pub BTreeMap<NodeId, NodeReport>);
+/// What the nodes have reported.
+#[derive(Default)]
+pub struct Survey {
+    nodes: BTreeMap<NodeId, Surveyed>,
+    /// Load is CPU time.
+    is_measured: bool,
+}
+
+/// The sum of the reports of one node.
+#[derive(Default)]
+pub struct Surveyed {
+    /// Nodes that have been silent for so long that their replicas are replaced.
+    pub lost: Vec<NodeId>,
+    has_answered: bool,
+    locality: Locality,
+    usage: Usage,
+    cursor: Option<Cursor>,
+    led: LedRanges,
+}
+
+/// What a node tells the planner.
+#[derive(Serialize, Deserialize)]
+pub struct Report {
+    locality: Locality,
+    lost: Vec<NodeId>,
+    usage: Usage,
+    changes: Changes,
+}
 
 /// What the planner remembers of earlier surveys.
 #[derive(Default)]
@@ -36,48 +69,117 @@ pub struct History {
     pub groups: Option<Groups>,
 }
 
-/// What this node tells the planner.
+/// Learns the planner's summary, and encodes a report for it.
+pub fn answer<T: Serialize>(
+    here: &Mover,
+    summary: Summary,
+    report: impl FnOnce() -> Result<T, KvError>,
+) -> Vec<u8> {
+    here.overview.learn(here.peers.network(), summary);
+    if here.overview.is_draining() {
+        return Vec::new();
+    }
+    match report() {
+        Ok(report) => encode(&report),
+        Err(error) => {
+            tracing::warn!(%error, "cannot report the ranges of this node");
+            vec![u8::MAX]
+        }
+    }
+}
+
+/// The report of this node, which has had so many `commits`, for a planner that has the report `since`.
 ///
 /// # Errors
 /// If an engine cannot be read.
-pub fn report(store: &Store, peers: &Peers, overview: &Overview) -> Result<NodeReport, KvError> {
-    let mut loads: BTreeMap<RangeId, RangeLoad> = store.loads().into_iter().collect();
-    let mut led = Vec::new();
-    for descriptor in store.led_ranges()? {
-        // A merge may have absorbed it by now.
-        let Ok(bytes) = store.size(descriptor.id) else { continue };
-        let (load, mergeable) =
-            (loads.remove(&descriptor.id).unwrap_or_default(), store.is_mergeable(descriptor.id)?);
-        led.push(LedRange { descriptor, bytes, load, mergeable });
+pub fn report(here: &Mover, since: Option<Cursor>, commits: u64) -> Result<Report, KvError> {
+    let reporter = here.overview.reporter();
+    let changes = reporter.changes(&here.store, here.peers.me().process, since)?;
+    let usage = reporter.measure(commits);
+    Ok(Report { locality: here.overview.locality().clone(), lost: lost(here), usage, changes })
+}
+
+/// The same with all ranges, as nodes below cluster version 7 understand it.
+///
+/// # Errors
+/// If an engine cannot be read.
+pub fn whole_report(here: &Mover) -> Result<NodeReport, KvError> {
+    let all = here.overview.reporter().changes(&here.store, here.peers.me().process, None)?;
+    let led = all.changed.into_iter().map(|(range, _)| range).collect();
+    Ok(NodeReport { locality: here.overview.locality().clone(), led, lost: lost(here) })
+}
+
+/// Recent requests to a range that is led here, if the planner may split it.
+pub fn key_samples(here: &Mover, range: RangeId) -> Vec<KeySample> {
+    match here.store.led_range(range) {
+        Ok(Some(led)) if here.overview.reporter().limits().splits_by_cpu() => {
+            here.store.key_samples(range, &led.span)
+        }
+        _ => Vec::new(),
     }
-    let network = peers.network();
-    let is_lost =
-        |node: &NodeId| network.silent_for(*node).is_some_and(|silent| silent > overview.dead_after());
-    let lost = network.nodes().into_iter().map(|entry| entry.node).filter(is_lost).collect();
-    Ok(NodeReport { locality: overview.locality().clone(), led, lost })
+}
+
+fn lost(here: &Mover) -> Vec<NodeId> {
+    let (network, dead_after) = (here.peers.network(), here.overview.dead_after());
+    let is_lost = |node: &NodeId| network.silent_for(*node).is_some_and(|silent| silent > dead_after);
+    network.nodes().into_iter().map(|entry| entry.node).filter(is_lost).collect()
+}
+
+impl Surveyed {
+    async fn ask(&mut self, here: &Mover, node: NodeId, known: &Summary) {
+        let peers = &here.peers;
+        if peers.network().version().is_active(Version::RELEASE_0_4) {
+            let call = Call::PlacementChanges(known.clone(), self.cursor);
+            if let Ok(Ok(report)) =
+                tokio::time::timeout(ANSWERED_WITHIN, peers.call_around::<Report>(node, &call)).await
+            {
+                self.add(report);
+            }
+        } else if let Some(report) = peers.look_up::<NodeReport>(node, &Call::Placement(known.clone())).await
+        {
+            let NodeReport { locality, led, lost } = report;
+            let led =
+                led.into_iter().map(|range| (range.descriptor.id, (range, RangeCpu::default()))).collect();
+            *self = Surveyed { has_answered: true, locality, lost, led, ..Surveyed::default() };
+        }
+    }
+
+    fn add(&mut self, Report { locality, lost, usage, changes }: Report) {
+        let (mut led, cursor) = (std::mem::take(&mut self.led), Some(changes.cursor));
+        changes.apply(&mut led);
+        *self = Surveyed { has_answered: true, locality, lost, usage, cursor, led };
+    }
 }
 
 impl Survey {
-    /// Asks all live nodes for the ranges that they lead, and tells them what is `known`.
+    /// Asks all live nodes what has changed, and tells them what is `known`. This node has had so many `commits`.
     ///
     /// # Errors
     /// If an engine of this node cannot be read.
-    pub async fn take(
-        store: &Store,
-        peers: &Peers,
-        overview: &Overview,
-        known: &Summary,
-    ) -> Result<Survey, KvError> {
-        let call = &Call::Placement(known.clone());
-        let asking = peers.live().into_iter().map(|node| async move {
-            peers.look_up::<NodeReport>(node, call).await.map(|report| (node, report))
-        });
-        let mut reports: BTreeMap<_, _> =
-            futures::future::join_all(asking).await.into_iter().flatten().collect();
-        if !overview.is_draining() {
-            reports.insert(store.node(), report(store, peers, overview)?);
+    pub async fn update(&mut self, here: &Mover, known: &Summary, commits: u64) -> Result<(), KvError> {
+        self.is_measured = here.overview.reporter().limits().measures_cpu(here.peers.network().version());
+        let mut before = std::mem::take(&mut self.nodes);
+        let mut asking = Vec::new();
+        for node in here.peers.live() {
+            let mut surveyed = before.remove(&node).unwrap_or_default();
+            surveyed.has_answered = false;
+            asking.push(async move {
+                surveyed.ask(here, node, known).await;
+                (node, surveyed)
+            });
         }
-        Ok(Survey(reports))
+        self.nodes = futures::future::join_all(asking).await.into_iter().collect();
+        if !here.overview.is_draining() {
+            let mut own = before.remove(&here.store.node()).unwrap_or_default();
+            own.add(report(here, own.cursor, commits)?);
+            self.nodes.insert(here.store.node(), own);
+        }
+        Ok(())
+    }
+
+    /// The nodes that have answered the last time.
+    pub fn answered(&self) -> impl Iterator<Item = (NodeId, &Surveyed)> {
+        self.nodes.iter().filter(|(_, node)| node.has_answered).map(|(id, node)| (*id, node))
     }
 
     /// The cluster with these nodes. A node that has not answered is where it was `known` to be.
@@ -92,16 +194,18 @@ impl Survey {
     ) -> View {
         let mut view = View { range_load: limits.range_load(), ..View::default() };
         for node in nodes {
-            let report = self.0.get(&node);
+            let report = self.nodes.get(&node).filter(|report| report.has_answered);
+            let usage = report.map(|report| report.usage).unwrap_or_default();
             let locality =
                 report.map(|report| &report.locality).or(known.node(node).map(|node| &node.locality));
             let (locality, leaving) = (locality.cloned().unwrap_or_default(), departures.contains_key(&node));
-            view.nodes.insert(node, NodeView { locality, live: report.is_some(), leaving });
+            view.nodes.insert(node, NodeView { locality, live: report.is_some(), leaving, usage });
         }
         history.transferred.retain(|_, (at, _)| at.elapsed() < LED_AT_LEAST);
         let reported =
-            self.0.iter().flat_map(|(node, report)| report.led.iter().map(move |led| (*node, led)));
-        for (leader, LedRange { descriptor, bytes, load, mergeable }) in reported {
+            self.answered().flat_map(|(node, report)| report.led.values().map(move |led| (node, led)));
+        let mut measured = BTreeMap::new();
+        for (leader, (LedRange { descriptor, bytes, load, mergeable }, cpu)) in reported {
             if view.ranges.get(&descriptor.id).is_some_and(|known| known.generation >= descriptor.generation)
             {
                 // A node that leads no more does not know it yet.
@@ -131,10 +235,17 @@ impl Survey {
                 quiet: quiet_since.elapsed() >= limits.merge_after && zones.boundary_in(&span).is_none(),
                 mergeable: *mergeable,
                 group: None,
+                cost: None,
                 moved_recently: history.transferred.contains_key(&descriptor.id),
                 span,
             };
+            measured.insert(descriptor.id, *cpu);
             view.ranges.insert(descriptor.id, range);
+        }
+        if self.is_measured {
+            cost::assign(&mut view, &measured);
+            let hot = view.ranges.iter().filter(|(_, range)| range.cost().is_hot);
+            history.quiet_since.extend(hot.map(|(id, _)| (*id, Instant::now())));
         }
         view.complete = covers_all(view.ranges.values().map(|range| &range.span).collect());
         if view.complete {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::{NodeId, RangeId};
 
-use super::{Capacity, Change, Move, NodeView, RangeView, Reason, View};
+use super::{Capacity, Change, FITS_UP_TO, Move, NodeView, RangeView, Reason, View};
 use crate::placement::fit::Misfit;
 use crate::settings::{ARRIVING_MAX, TRANSFERS_MAX};
 
@@ -12,6 +12,8 @@ use crate::settings::{ARRIVING_MAX, TRANSFERS_MAX};
 pub(super) const REPLICA_COST: u64 = 16 << 20;
 /// Of ranges with few requests, one in so many may move its leadership, beyond the setting. Each plan reads all ranges.
 const RANGES_PER_TRANSFER: usize = 64;
+/// Work below this share of a node's cores fits anywhere.
+const NEGLIGIBLE: f64 = 1e-4;
 
 /// The placement as it will be after the moves that were begun or planned.
 pub(super) struct Draft<'v> {
@@ -22,7 +24,10 @@ pub(super) struct Draft<'v> {
     pub free: BTreeSet<RangeId>,
     /// The size of all replicas of a node.
     stored: BTreeMap<NodeId, u64>,
+    /// The cores that the process of a node uses.
+    used: BTreeMap<NodeId, f64>,
     arriving: BTreeMap<NodeId, usize>,
+    arriving_max: usize,
     transfers: usize,
     pub merges: usize,
     pub moves: Vec<Move>,
@@ -50,7 +55,9 @@ impl<'v> Draft<'v> {
             capacity: view.capacity(),
             free,
             stored,
+            used: view.nodes.iter().map(|(id, node)| (*id, node.usage.used)).collect(),
             arriving: BTreeMap::new(),
+            arriving_max: ARRIVING_MAX.get() + view.queued_max,
             transfers: 0,
             merges: 0,
             moves: Vec::new(),
@@ -73,6 +80,9 @@ impl<'v> Draft<'v> {
             }
         }
         let Some(range) = self.ranges.get_mut(&step.range) else { return };
+        for node in &range.voters {
+            *self.used.entry(*node).or_default() -= range.cost_at(*node);
+        }
         match step.change {
             Change::Replica { from, to } => {
                 let weight = weight(range);
@@ -89,6 +99,9 @@ impl<'v> Draft<'v> {
             }
             Change::Leader { to } => range.leader = to,
             Change::Merge { .. } => {}
+        }
+        for node in &range.voters {
+            *self.used.entry(*node).or_default() += range.cost_at(*node);
         }
     }
 
@@ -122,7 +135,19 @@ impl<'v> Draft<'v> {
 
     /// Whether a node can get another replica now.
     pub fn has_room(&self, node: NodeId) -> bool {
-        self.arriving.get(&node).copied().unwrap_or(0) < ARRIVING_MAX.get()
+        self.arriving.get(&node).copied().unwrap_or(0) < self.arriving_max
+    }
+
+    /// P6: whether a node can take work of so many cores.
+    pub fn fits(&self, node: NodeId, more: f64) -> bool {
+        let cores = self.nodes.get(&node).map_or(0.0, |node| node.usage.cores);
+        more <= NEGLIGIBLE * cores
+            || self.used.get(&node).is_some_and(|used| used + more <= FITS_UP_TO * cores)
+    }
+
+    /// The same for the leaderships of these ranges.
+    pub fn fits_leader<'r>(&self, node: NodeId, ranges: impl IntoIterator<Item = &'r RangeView>) -> bool {
+        self.fits(node, ranges.into_iter().map(|range| range.cost().lead - range.cost_at(node)).sum())
     }
 
     /// Whether any replica moves.

@@ -9,8 +9,6 @@ use super::{Change, RangeView, Reason};
 
 /// Two nodes whose load differs by less than this share of the average are even. Load changes all the time.
 const EVEN_LOAD: f64 = 0.2;
-/// Differences below this do not matter, in requests per second.
-const LOAD_MIN: f64 = 500.0;
 /// Two nodes whose numbers of leaderships differ by less than this share of the average are even.
 const EVEN_COUNT: f64 = 0.05;
 
@@ -21,7 +19,11 @@ pub(super) fn must_stay(range: &RangeView) -> bool {
 
 /// What a range counts for the load of its leaseholder.
 pub(super) fn load(range: &RangeView) -> f64 {
-    if range.is_busy() { range.load.requests } else { 0.0 }
+    match range.cost {
+        Some(cost) => cost.lead,
+        None if range.is_busy() => range.load.requests,
+        None => 0.0,
+    }
 }
 
 /// Whether this is the first range. The next planner would not know the moves that have begun.
@@ -35,6 +37,7 @@ impl Draft<'_> {
             let Some(range) = self.ranges.get(&id).filter(|_| self.can_transfer()) else { continue };
             let suitable = || range.voters.iter().copied().filter(|node| self.may_lead(range, *node));
             let near = suitable().find(|node| range.is_busy() && range.load.gateway == Some(*node));
+            let near = near.filter(|node| self.fits_leader(*node, [range]));
             let reason = match self.may_lead(range, range.leader) {
                 false if self.is_leaving(range.leader) => Reason::Leaving,
                 false => Reason::Preference,
@@ -79,7 +82,10 @@ impl Draft<'_> {
                 // By this much the sum of the squares falls.
                 let gain = moved * rest;
                 let is_better = rest > slack && gain > best.map_or(0.0, |(most, _, _)| most);
-                if is_better && ranges.iter().all(|range| can(range, *to)) {
+                if is_better
+                    && ranges.iter().all(|range| can(range, *to))
+                    && self.fits_leader(*to, ranges.iter().copied())
+                {
                     best = Some((gain, ids, *to));
                 }
             }
@@ -100,7 +106,8 @@ impl Draft<'_> {
     }
 
     pub(super) fn even_out_load(&mut self) {
-        let slack = |average: f64| (average * EVEN_LOAD).max(LOAD_MIN);
+        let least = self.capacity.slack;
+        let slack = |average: f64| (average * EVEN_LOAD).max(least);
         while self.can_transfer() {
             let can = |range: &RangeView, to| !must_stay(range) && self.may_lead(range, to);
             let to_voter = |range: &RangeView, to| range.voters.contains(&to) && can(range, to);
@@ -183,7 +190,7 @@ impl Draft<'_> {
                 return;
             };
             match movable.get_mut(&(from, to)).and_then(VecDeque::pop_front) {
-                Some(id) if self.free.contains(&id) => {
+                Some(id) if self.free.contains(&id) && self.fits_leader(to, self.ranges.get(&id)) => {
                     self.add(id, Change::Leader { to }, Reason::Leaders);
                     led.entry(from).and_modify(|count| *count -= 1.0);
                     led.entry(to).and_modify(|count| *count += 1.0);

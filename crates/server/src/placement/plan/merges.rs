@@ -7,7 +7,7 @@ use super::leaders::is_planner;
 use super::{Change, RangeView, Reason};
 
 /// How many merges run at the same time. Each makes its nodes flush their data.
-const MERGES_MAX: usize = 2;
+pub(super) const MERGES_MAX: usize = 2;
 /// How many pairs are prepared at the same time.
 const PAIRS_MAX: usize = 8;
 

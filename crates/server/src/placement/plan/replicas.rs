@@ -99,6 +99,7 @@ impl Draft<'_> {
                     && (is_clear || !self.is_moving())
                     && !((range.is_busy() || range.group.is_some()) && range.leader == from)
                     && self.can_move(range, from, to)
+                    && self.fits(to, range.cost().follow())
             };
             // The best one has half of the difference.
             let distance = |range: &RangeView| (weight(range) * 2).abs_diff(more);

@@ -7,12 +7,18 @@ use super::draft::{REPLICA_COST, weight};
 use super::*;
 use crate::placement::fit::{Misfit, zone};
 
+mod closed_loop;
 mod together;
 
 const MIB: u64 = 1 << 20;
 
 fn node(locality: &str) -> NodeView {
-    NodeView { locality: Locality::parse(locality).expect("a locality"), live: true, leaving: false }
+    NodeView {
+        locality: Locality::parse(locality).expect("a locality"),
+        live: true,
+        leaving: false,
+        usage: Usage::default(),
+    }
 }
 
 fn range(voters: &[u64], leader: u64, bytes: u64) -> RangeView {
@@ -23,6 +29,7 @@ fn range(voters: &[u64], leader: u64, bytes: u64) -> RangeView {
         leader: NodeId(leader),
         bytes,
         load: RangeLoad::default(),
+        cost: None,
         span: Span::all(),
         zone: Arc::default(),
         quiet: false,
@@ -41,9 +48,9 @@ fn cluster(nodes: &[&str], mut ranges: Vec<RangeView>) -> View {
     View {
         nodes: (1..).map(NodeId).zip(nodes.iter().map(|locality| node(locality))).collect(),
         ranges: (1..).map(RangeId).zip(ranges).collect(),
-        moving: Vec::new(),
         complete: true,
         range_load: 2_500.0,
+        ..View::default()
     }
 }
 
@@ -123,6 +130,7 @@ fn moves_at_the_same_time_do_not_overshoot() {
         let ranges =
             (0..20).map(|_| range(&[1, 2, 3], 1 + rng.below(3), (120 + rng.below(60)) * MIB)).collect();
         let (mut view, mut moved) = (cluster(&[""; 5], ranges), 0);
+        view.queued_max = if seed % 2 == 0 { 0 } else { 14 };
         loop {
             let planned = plan(&view);
             view.moving.extend(planned);

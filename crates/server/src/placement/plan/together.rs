@@ -41,10 +41,11 @@ impl Draft<'_> {
                     more += load(range);
                 }
             }
-            if more > 0.0 && has + more > self.capacity.gather {
+            let fits = self.fits_leader(node, arriving.iter().filter_map(|id| self.ranges.get(id)));
+            if !fits || (more > 0.0 && has + more > self.capacity.gather) {
                 arriving.clear();
             }
-            ((led + arriving.len(), led, Reverse(has as u64)), node, arriving)
+            ((led + arriving.len(), led, Reverse((has * 1e3) as u64)), node, arriving)
         });
         let ((count, _, _), node, arriving) = homes.max_by_key(|(merit, _, _)| *merit)?;
         (count > 1).then_some((node, arriving))

@@ -1,0 +1,264 @@
+//! [`Trials`]: changes the placement for the sake of CPU time, measures the result, and undoes what has not helped.
+//! No I/O. The rules P1 to P6 are in docs/internals/load.md.
+//!
+//! ```text
+//!   watch ──► a steady load needs a change ──► move ──► measure ─┬─ the cluster does more ──► watch
+//!                                                                └─ it does not ──► move back ──► watch
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use base::{NodeId, RangeId};
+use tokio::time::Instant;
+
+use super::cuts::Profile;
+use super::plan::{Change, Reason, Target, View, rejoin, relief};
+use super::ties::Ties;
+use super::usage::WINDOW;
+use crate::settings::REBALANCES;
+
+/// Moves are given up when none has succeeded for so long.
+const STALLED_AFTER: Duration = Duration::from_secs(60);
+/// P5: how long the result of a trial holds.
+const HOLDS_FOR: Duration = Duration::from_secs(300);
+/// Two rates of commits within this factor belong to one steady load.
+const STEADY_WITHIN: f64 = 1.5;
+/// A rate that differs by more than this factor belongs to another load.
+const SAME_LOAD_WITHIN: f64 = 2.0;
+/// Rates within this factor count as equal.
+const EQUAL_WITHIN: f64 = 1.05;
+/// At an equal rate, the busiest node must come down to this share of its utilization.
+const RELIEVED: f64 = 0.9;
+
+/// The trial in progress, and the results of earlier ones.
+#[derive(Default)]
+pub struct Trials {
+    running: Option<Trial>,
+    /// When a change was first seen to be needed, and the rate of commits then.
+    needed: Option<(Instant, f64)>,
+    results: Vec<TrialResult>,
+}
+
+struct Trial {
+    targets: Vec<Target>,
+    /// The same keys as they lay before.
+    earlier: Vec<Target>,
+    is_rejoin: bool,
+    is_undone: bool,
+    before: Measurement,
+    phase: Phase,
+    /// When the phase began, or last made progress.
+    since: Instant,
+}
+
+#[derive(Clone, Copy)]
+enum Phase {
+    /// So many steps were left at best.
+    Moving(usize),
+    /// With the first of two measurements.
+    Measuring(Option<Measurement>),
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Measurement {
+    nodes: usize,
+    /// Of the whole cluster, per second.
+    commits: f64,
+    /// The highest utilization among the nodes of the trial.
+    peak: f64,
+    is_full: bool,
+}
+
+struct TrialResult {
+    targets: Vec<Target>,
+    /// The load under which the change has not helped.
+    failed_under: Option<Measurement>,
+    at: Instant,
+}
+
+impl Trials {
+    /// Takes the next view. Returns whether it is time for [`Trials::begin`].
+    pub fn observe(&mut self, view: &View, ties: &Ties, now: Instant) -> bool {
+        if !view.is_measured || !REBALANCES.get() {
+            *self = Trials::default();
+            return false;
+        }
+        self.results.retain(|result| now - result.at < HOLDS_FOR);
+        if !view.complete {
+            return false;
+        }
+        if let Some(trial) = &mut self.running {
+            if let Some(has_helped) = trial.advance(view, now) {
+                if !has_helped || !trial.is_rejoin {
+                    let failed_under = (!has_helped).then_some(trial.before);
+                    self.results.push(TrialResult { targets: trial.targets.clone(), failed_under, at: now });
+                }
+                self.running = None;
+            }
+            return false;
+        }
+        if !relief::is_needed(view) && rejoin::propose(view, ties, &BTreeSet::new()).is_none() {
+            self.needed = None;
+            return false;
+        }
+        let (since, rate) = *self.needed.get_or_insert((now, commits(view)));
+        if now - since < WINDOW.get() {
+            return false;
+        }
+        let is_steady = is_within(rate, commits(view), STEADY_WITHIN);
+        if !is_steady {
+            self.needed = Some((now, commits(view)));
+        }
+        is_steady
+    }
+
+    /// Another goal moves work off a full node, so what was measured no longer holds.
+    pub fn measure_anew(&mut self) {
+        self.needed = None;
+    }
+
+    /// P5: the ranges for which a trial has failed under this load, with these nodes.
+    pub fn barred(&self, view: &View) -> BTreeSet<RangeId> {
+        let is_same = |then: Measurement| {
+            then.nodes == view.usages().count() && is_within(then.commits, commits(view), SAME_LOAD_WITHIN)
+        };
+        let failed = self.results.iter().filter(|result| result.failed_under.is_some_and(is_same));
+        failed.flat_map(|result| view.ranges_of(&result.targets)).collect()
+    }
+
+    /// Begins a trial, if one is expected to help. Only ranges with `profiles` are split.
+    pub fn begin(&mut self, view: &View, ties: &Ties, profiles: &BTreeMap<RangeId, Profile>, now: Instant) {
+        let Some((_, first_rate)) = self.needed.take() else { return };
+        let barred = self.barred(view);
+        let rejoined = rejoin::propose(view, ties, &barred);
+        let is_rejoin = rejoined.is_some();
+        let targets = match rejoined {
+            Some(target) => vec![target],
+            None if relief::is_needed(view) => relief::propose(view, profiles, &barred),
+            None => return,
+        };
+        if targets.is_empty() {
+            return;
+        }
+        let ranges = view.ranges_of(&targets).into_iter().filter_map(|id| view.ranges.get(&id));
+        let mut trial = Trial {
+            earlier: ranges.map(|range| Target::of(range, Reason::Undo)).collect(),
+            targets,
+            is_rejoin,
+            is_undone: false,
+            before: Measurement::default(),
+            phase: Phase::Moving(usize::MAX),
+            since: now,
+        };
+        trial.before = Measurement { commits: first_rate.midpoint(commits(view)), ..trial.measure(view) };
+        tracing::info!(
+            from = trial.earlier.len(),
+            to = trial.targets.len(),
+            "trying another placement of ranges"
+        );
+        tracing::debug!(targets = ?trial.targets, before = ?trial.before, "the trial");
+        self.running = Some(trial);
+    }
+
+    /// Gives the view the targets of the trial, and keeps other goals from undoing this trial or a recent one.
+    pub fn mark(&self, view: &mut View) {
+        view.targets = self.running.as_ref().map(|trial| trial.targets.clone()).unwrap_or_default();
+        let recent = self.results.iter().flat_map(|result| &result.targets);
+        let all: Vec<Target> = recent.chain(&view.targets).cloned().collect();
+        if all.is_empty() {
+            return;
+        }
+        for id in view.ranges_of(&all) {
+            view.ranges.entry(id).and_modify(|range| {
+                range.moved_recently = true;
+                range.load.gateway = Some(range.leader);
+            });
+        }
+    }
+
+    /// Whether a trial runs, or may begin soon.
+    pub fn is_active(&self) -> bool {
+        self.running.is_some() || self.needed.is_some()
+    }
+
+    /// Whether a trial has moves left.
+    pub fn is_moving(&self) -> bool {
+        self.running.as_ref().is_some_and(|trial| matches!(trial.phase, Phase::Moving(_)))
+    }
+}
+
+impl Trial {
+    /// When the trial is over, returns whether it has helped.
+    fn advance(&mut self, view: &View, now: Instant) -> Option<bool> {
+        let waited = now - self.since;
+        let next = match self.phase {
+            Phase::Moving(least) => match view.distance(&self.targets) {
+                left if left > 0 && left < least => Phase::Moving(left),
+                left if left > 0 && (waited < STALLED_AFTER || is_copying(view)) => return None,
+                left if self.is_undone || (left > 0 && self.is_rejoin) => return Some(false),
+                _ => Phase::Measuring(None),
+            },
+            Phase::Measuring(_) if waited < WINDOW.get() => return None,
+            // Without all nodes the rates cannot be compared.
+            Phase::Measuring(_) if view.usages().count() < self.before.nodes => {
+                return (waited >= STALLED_AFTER).then_some(true);
+            }
+            Phase::Measuring(None) => Phase::Measuring(Some(self.measure(view))),
+            Phase::Measuring(Some(first)) => {
+                let mut after = self.measure(view);
+                after.commits = after.commits.midpoint(first.commits);
+                after.peak = after.peak.midpoint(first.peak);
+                let is_kept = self.is_kept(after);
+                tracing::info!(before = ?self.before, ?after, is_kept, "another placement of ranges was tried");
+                if is_kept {
+                    return Some(true);
+                }
+                std::mem::swap(&mut self.targets, &mut self.earlier);
+                self.is_undone = true;
+                Phase::Moving(usize::MAX)
+            }
+        };
+        (self.phase, self.since) = (next, now);
+        None
+    }
+
+    fn measure(&self, view: &View) -> Measurement {
+        let all = self.targets.iter().chain(&self.earlier);
+        let nodes: BTreeSet<NodeId> = all.flat_map(|target| target.voters.iter().copied()).collect();
+        Measurement {
+            nodes: view.usages().count(),
+            commits: commits(view),
+            peak: nodes.iter().map(|node| view.usage(*node).utilization).fold(0.0, f64::max),
+            is_full: nodes.iter().any(|node| view.usage(*node).is_full()),
+        }
+    }
+
+    /// P3 and P4.
+    fn is_kept(&self, after: Measurement) -> bool {
+        let before = self.before;
+        let is_slower = after.commits * EQUAL_WITHIN < before.commits;
+        if self.is_rejoin {
+            return !(is_slower && after.is_full);
+        }
+        // Then the trial says nothing. Quiet ranges are merged anyway.
+        let has_load_ended =
+            after.commits * SAME_LOAD_WITHIN < before.commits && after.peak * SAME_LOAD_WITHIN < before.peak;
+        has_load_ended
+            || after.commits > before.commits * EQUAL_WITHIN
+            || (!is_slower && after.peak <= before.peak * RELIEVED)
+    }
+}
+
+fn commits(view: &View) -> f64 {
+    view.nodes.values().map(|node| node.usage.commits).sum()
+}
+
+fn is_within(a: f64, b: f64, factor: f64) -> bool {
+    a.max(b) <= a.min(b) * factor
+}
+
+/// Whether a replica moves for a trial. A large one takes long.
+fn is_copying(view: &View) -> bool {
+    view.moving.iter().any(|step| step.reason.is_trial() && matches!(step.change, Change::Replica { .. }))
+}
