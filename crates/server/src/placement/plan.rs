@@ -8,13 +8,14 @@
 //! 4. No node is overloaded ([`Capacity`]), and ranges reach the targets of a trial ([`super::trials`]).
 //! 5. One node leads the ranges that transactions use together ([`super::groups`]).
 //! 6. All nodes lead about the same load.
-//! 7. Small and quiet neighbours are one range.
+//! 7. Small and quiet neighbours are one range. The ranges of one shard stay together.
 //! 8. All nodes store about the same amount of data.
 //! 9. All nodes lead about the same number of ranges.
 //!
 //! Each move makes one of these better, and none of those before it worse. So the moves end: the cluster then is as even
 //! as its ranges allow. A range moves only while all of its replicas are on live nodes.
 
+mod cut_shards;
 mod draft;
 mod leaders;
 mod merges;
@@ -67,6 +68,7 @@ pub fn plan(view: &View) -> Vec<Move> {
         draft.merge_small_ranges();
     }
     if rebalances {
+        draft.hold_cut_shards();
         draft.even_out_sizes();
         draft.even_out_leaders();
         draft.even_out_parties();

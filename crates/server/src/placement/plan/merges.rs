@@ -4,7 +4,7 @@ use base::RangeId;
 
 use super::draft::Draft;
 use super::leaders::is_planner;
-use super::{Change, RangeView, Reason};
+use super::{Change, RangeView, Reason, cut_shards};
 
 /// How many merges run at the same time. Each makes its nodes flush their data.
 pub(super) const MERGES_MAX: usize = 2;
@@ -13,6 +13,8 @@ const PAIRS_MAX: usize = 8;
 
 /// A split leaves a third of the maximum in each part, and a merge at most half of it. So neither is soon undone.
 fn should_merge(left: &RangeView, right: &RangeView) -> bool {
+    let are_small = left.bytes.min(right.bytes) < left.zone.merge_below()
+        && left.bytes + right.bytes < left.zone.range_max_bytes / 2;
     left.span.end == right.span.start
         && right.mergeable
         && left.quiet
@@ -21,8 +23,7 @@ fn should_merge(left: &RangeView, right: &RangeView) -> bool {
         && !right.is_busy()
         && left.zone == right.zone
         && left.voters.len() == right.voters.len()
-        && left.bytes.min(right.bytes) < left.zone.merge_below()
-        && left.bytes + right.bytes < left.zone.range_max_bytes / 2
+        && (are_small || cut_shards::fit_in_one_range(left, right))
 }
 
 impl Draft<'_> {

@@ -8,6 +8,7 @@ use super::*;
 use crate::placement::fit::{Misfit, zone};
 
 mod closed_loop;
+mod cut_shards;
 mod together;
 
 const MIB: u64 = 1 << 20;
