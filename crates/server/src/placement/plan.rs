@@ -40,7 +40,7 @@ use crate::settings::{MERGES, REBALANCES};
 use draft::Draft;
 pub use targets::Target;
 
-/// P6: only a trial brings work to a node that would then use more than this share of its cores.
+/// PL6: only a trial brings work to a node that would then use more than this share of its cores.
 const FITS_UP_TO: f64 = 0.7;
 /// A range with so many requests per second is busy, however little they cost.
 const BUSY: f64 = 100.0;

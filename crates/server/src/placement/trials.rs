@@ -1,5 +1,5 @@
 //! [`Trials`]: changes the placement for the sake of CPU time, measures the result, and undoes what has not helped.
-//! No I/O. The rules P1 to P6 are in docs/internals/load.md.
+//! No I/O. The rules PL1 to PL6 are in docs/internals/load.md.
 //!
 //! ```text
 //!   watch ──► a steady load needs a change ──► move ──► measure ─┬─ the cluster does more ──► watch
@@ -20,7 +20,7 @@ use crate::settings::REBALANCES;
 
 /// Moves are given up when none has succeeded for so long.
 const STALLED_AFTER: Duration = Duration::from_secs(60);
-/// P5: how long the result of a trial holds.
+/// PL5: how long the result of a trial holds.
 const HOLDS_FOR: Duration = Duration::from_secs(300);
 /// Two rates of commits within this factor belong to one steady load.
 const STEADY_WITHIN: f64 = 1.5;
@@ -118,7 +118,7 @@ impl Trials {
         self.needed = None;
     }
 
-    /// P5: the ranges for which a trial has failed under this load, with these nodes.
+    /// PL5: the ranges for which a trial has failed under this load, with these nodes.
     pub fn barred(&self, view: &View) -> BTreeSet<RangeId> {
         let is_same = |then: Measurement| {
             then.nodes == view.usages().count() && is_within(then.commits, commits(view), SAME_LOAD_WITHIN)
@@ -234,7 +234,7 @@ impl Trial {
         }
     }
 
-    /// P3 and P4.
+    /// PL3 and PL4.
     fn is_kept(&self, after: Measurement) -> bool {
         let before = self.before;
         let is_slower = after.commits * EQUAL_WITHIN < before.commits;

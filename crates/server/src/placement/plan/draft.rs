@@ -138,7 +138,7 @@ impl<'v> Draft<'v> {
         self.arriving.get(&node).copied().unwrap_or(0) < self.arriving_max
     }
 
-    /// P6: whether a node can take work of so many cores.
+    /// PL6: whether a node can take work of so many cores.
     pub fn fits(&self, node: NodeId, more: f64) -> bool {
         let cores = self.nodes.get(&node).map_or(0.0, |node| node.usage.cores);
         more <= NEGLIGIBLE * cores

@@ -1,4 +1,4 @@
-//! [`propose`]: the placement that takes most work off the full nodes (P1 and P2 in docs/internals/load.md).
+//! [`propose`]: the placement that takes most work off the full nodes (PL1 and PL2 in docs/internals/load.md).
 //!
 //! It compares forecasts: with transfers of leaderships only, with moves of replicas too, and with ever finer splits.
 //! In each, one range after the other makes the move that most lessens the sum of the squared utilizations.
@@ -145,7 +145,7 @@ fn split(range: &RangeView, profile: Option<&Profile>, count: usize) -> Vec<Rang
     pieces.collect()
 }
 
-/// P2: neighbouring parts of a range that would lie on the same nodes are not split from each other.
+/// PL2: neighbouring parts of a range that would lie on the same nodes are not split from each other.
 fn targets(view: &View, mut pieces: Vec<(RangeId, RangeView)>) -> Vec<Target> {
     pieces.sort_by(|a, b| a.1.span.start.cmp(&b.1.span.start));
     pieces.dedup_by(|(id, piece), (left_id, left)| {

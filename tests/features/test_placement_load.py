@@ -1,0 +1,35 @@
+"""Full nodes shed work, and splits that do not pay are undone (docs/internals/load.md)."""
+
+import pytest
+from psycopg.rows import dict_row
+
+from capacity.loaded_cluster import Workload, under_load
+from harness import eventually
+
+READS = Workload("reads", ["kv", "--rows=2000"], ["kv", "--read-percent=100"])
+TRANSFERS = Workload("transfers", ["bank", "--accounts=900"], ["bank"])
+
+
+def changes(admin, reason):
+    return [row["change"] for row in admin.execute("SHOW RANGE LOG") if reason in row["reason"] and not row["error"]]
+
+
+@pytest.mark.long
+def test_a_full_node_sheds_reads_without_a_flag(cluster):
+    nodes = cluster(3, cores=0.15)
+    with under_load(nodes, READS):
+        admin = nodes[0].connect(row_factory=dict_row)
+        eventually(lambda: sum("leadership" in change for change in changes(admin, "lacks CPU time")) >= 2, seconds=120)
+        assert any(change.startswith("split") for change in changes(admin, "lacks CPU time"))
+
+
+@pytest.mark.long
+def test_busy_ranges_that_divide_their_commits_are_merged(cluster):
+    nodes = cluster(3, cores=0.3)
+    with under_load(nodes, TRANSFERS):
+        admin = nodes[0].connect(row_factory=dict_row)
+        # These boundaries are like those that a split for reads leaves.
+        admin.execute("ALTER TABLE accounts SPLIT AT VALUES (300), (600)")
+        admin.execute("ALTER TABLE accounts UNSPLIT AT VALUES (300), (600)")
+        eventually(lambda: sum("merge" in change for change in changes(admin, "most commits write")) == 2, seconds=120)
+        assert len(admin.execute("SHOW RANGES").fetchall()) == 1
