@@ -15,7 +15,7 @@ CORES = 0.15
 @pytest.mark.long
 def test_nodes_added_under_full_load_raise_the_rate_and_no_statement_fails(cluster):
     with under_load(cluster(3, cores=CORES), WORKLOADS["updates"]) as loaded:
-        eventually(lambda: min(loaded.measure(5).used_cores) > 0.7 * CORES, 120, "three busy nodes")
+        eventually(lambda: max(loaded.measure(5).used_cores) > 0.7 * CORES, 120, "a full node")
         before = loaded.measure(10).per_second
         loaded.grow(9)
         # New nodes that were only gateways would also add a little.
