@@ -8,7 +8,8 @@ use golden::messages::Recorded;
 use sql_eval::{Expr, Program, RowUpdate};
 
 /// Fields that were added later, with the values that released messages must give them.
-const LATER_FIELDS: [&str; 5] = [
+const LATER_FIELDS: [&str; 6] = [
+    ", shards: None",
     ", collation: None",
     ", order: None",
     ", composite: None",

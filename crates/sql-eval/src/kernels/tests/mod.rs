@@ -141,7 +141,7 @@ fn by_definition(program: &Program, rows: &[Row]) -> Result<Vec<Vec<Datum>>> {
     let (exprs, calls) = match &program.output {
         Output::Rows(exprs) => (exprs, None),
         Output::Partial { group_by, aggregates } => (group_by, Some(aggregates)),
-        Output::Joined(_) => unreachable!("no random program has joins"),
+        Output::Joined(_) | Output::Colocated(_) => unreachable!("no random program has joins"),
     };
     let states = || calls.into_iter().flatten().map(Accumulator::new).collect();
     if exprs.is_empty() && calls.is_some() {
