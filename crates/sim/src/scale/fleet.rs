@@ -155,6 +155,7 @@ fn config(temp_dir: &Path, rng: &Rng) -> Config {
         max_offset: Duration::from_millis(250),
         hibernate_after: Duration::from_secs(5),
         range_limits: Limits::default(),
+        cores: 1.0,
         upgrades: false,
         collects: false,
         slice_keys: admission::SLICE_KEYS,
