@@ -29,7 +29,7 @@ def test_busy_ranges_that_divide_their_commits_are_merged(cluster):
     with under_load(nodes, TRANSFERS):
         admin = nodes[0].connect(row_factory=dict_row)
         # These boundaries are like those that a split for reads leaves.
-        admin.execute("ALTER TABLE accounts SPLIT AT VALUES (300), (600)")
-        admin.execute("ALTER TABLE accounts UNSPLIT AT VALUES (300), (600)")
+        admin.execute("ALTER TABLE bank.accounts SPLIT AT VALUES (300), (600)")
+        admin.execute("ALTER TABLE bank.accounts UNSPLIT AT VALUES (300), (600)")
         eventually(lambda: sum("merge" in change for change in changes(admin, "most commits write")) == 2, seconds=120)
         assert len(admin.execute("SHOW RANGES").fetchall()) == 1
