@@ -17,7 +17,7 @@ thread_local! {
 /// The replicas that have answered some reads.
 #[derive(Debug, Default)]
 pub struct ReadSources {
-    /// Only keys that begin with this byte count. `None`: nobody collects.
+    /// Only keys that begin with at least this byte count. `None`: nobody collects.
     prefix: Option<u8>,
     read_ts: Timestamp,
     replicas: Vec<(RangeId, NodeId)>,
@@ -28,7 +28,7 @@ impl ReadSources {
         ReadSources { prefix: None, read_ts: Timestamp::ZERO, replicas: Vec::new() }
     }
 
-    /// Forgets earlier answers, and notes those that a future gets for keys with this first byte. Reads of the tasks
+    /// Forgets earlier answers, and notes those that a future gets for keys from this first byte on. Reads of the tasks
     /// that it starts do not count.
     pub fn collect<F: Future + Unpin>(&mut self, prefix: u8, future: F) -> Collecting<'_, F> {
         (self.prefix, self.read_ts) = (Some(prefix), Timestamp::ZERO);
@@ -40,7 +40,7 @@ impl ReadSources {
     #[inline]
     pub fn note(key: &Key, read_ts: Timestamp, range: RangeId, node: NodeId) {
         CURRENT.with_borrow_mut(|sources| {
-            if sources.prefix.is_none() || sources.prefix.as_ref() != key.as_bytes().first() {
+            if sources.prefix.is_none() || sources.prefix.as_ref() > key.as_bytes().first() {
                 return;
             }
             sources.read_ts = sources.read_ts.max(read_ts);
@@ -107,13 +107,13 @@ mod tests {
     }
 
     #[test]
-    fn only_reads_of_the_future_with_the_prefix_count() {
+    fn only_reads_of_the_future_from_the_prefix_on_count() {
         let mut sources = ReadSources::default();
         note(b"a", 9, 9);
         let reading = pin!(async {
             note(b"ax", 2, 7);
-            note(b"b", 8, 8);
-            note(b"ay", 3, 5);
+            note(b"A", 8, 8);
+            note(b"by", 3, 5);
             note(b"az", 1, 7);
         });
         let polled =
