@@ -85,7 +85,7 @@ pub async fn count_rows(txn: &mut Txn, table: &TableDescriptor, most: u64) -> Re
         if found >= most {
             break;
         }
-        txn.read_spans_ahead(&spans, at, &options).await;
+        txn.inner().read_spans_ahead(&spans[at..], at, &options).await;
         let mut scan = txn.inner().scan(span.clone(), options.clone());
         while found < most {
             let Some(ScanRows::Raw(rows)) = txn.next_page(&mut scan).await? else { break };

@@ -9,7 +9,7 @@ use std::time::Duration;
 use base::encoding::{put_bytes, put_u64, take_bytes, take_u64};
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
-use catalog::{TableSpans, keys};
+use catalog::{ShardGroup, TableSpans, keys};
 use txn::{ScanOptions, TxnOptions};
 
 use crate::error::{corrupt, from_kv, from_txn};
@@ -79,10 +79,15 @@ impl Record {
         for span in &spans {
             node.coordinator.clear_span(span.clone(), read_below).await.map_err(|error| from_txn(&error))?;
         }
-        if self.format == ALL_SHARDS {
+        if let Some(group) = ShardGroup::of_key(&self.span.start) {
             // Ranges seldom begin inside of a shard, and one list of them saves a list for each.
             let ranges = node.ranges.statuses(&self.span).await.map_err(|error| from_kv(&error))?;
             spans.retain(|span| ranges.iter().any(|it| span.contains(it.descriptor.span.start.as_bytes())));
+            let catalog = node.newest_catalog().await?;
+            if catalog.tables(group.database).all(|table| table.shard_group() != Some(group)) {
+                // No statement could name the splits between its shards any more.
+                spans = vec![group.span()];
+            }
         }
         for span in &spans {
             node.ranges.unsplit(span).await.map_err(|error| from_kv(&error))?;
@@ -178,7 +183,7 @@ pub async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>> {
 
 #[cfg(test)]
 mod tests {
-    use catalog::{DescriptorId, ShardGroup};
+    use catalog::DescriptorId;
 
     use super::*;
 

@@ -254,7 +254,7 @@ impl Search<'_> {
         for (at, span) in self.spans.iter().enumerate() {
             let options = scan_options(layout, &self.program, max, cx);
             if !cx.txn.is_relaxed() {
-                cx.txn.read_spans_ahead(&self.spans, at, &options).await;
+                cx.txn.inner().read_spans_ahead(&self.spans[at..], at, &options).await;
             }
             let mut stream = cx.txn.scan(span.clone(), options);
             while let Some(page) = cx.txn.next_checked_page(&mut stream).await? {
