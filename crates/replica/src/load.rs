@@ -24,6 +24,8 @@ const NODE_SAMPLES_PER_SECOND: f64 = 200.0;
 const SAMPLES_MAX: usize = 512;
 /// Twice as many are kept while they are younger than this.
 const FRESH_FOR: Duration = Duration::from_secs(12);
+/// Older samples are dropped, so idle ranges keep none.
+const KEPT_FOR: Duration = Duration::from_secs(300);
 /// Fewer samples say nothing.
 const SAMPLES_MIN: usize = 128;
 /// A rate is measured over at least this time.
@@ -330,8 +332,12 @@ impl LoadRecorder {
             recent.new.add(recent.earlier, kept);
             recent.earlier = std::mem::take(&mut recent.new);
             recent.earlier_seconds = recent.earlier_seconds * kept + passed.as_secs_f64();
-            while recent.samples.len() > SAMPLES_MAX && recent.samples[0].at.elapsed() > FRESH_FOR {
-                recent.samples.pop_front();
+            let older = |age: Duration| recent.samples.partition_point(|sample| sample.at.elapsed() > age);
+            let surplus = older(FRESH_FOR).min(recent.samples.len().saturating_sub(SAMPLES_MAX));
+            let dropped = surplus.max(older(KEPT_FOR));
+            recent.samples.drain(..dropped);
+            if recent.samples.is_empty() {
+                recent.samples.shrink_to_fit();
             }
             if std::mem::take(&mut recent.has_new_samples) {
                 let samples = recent.samples.len().min(SAMPLES_MAX);

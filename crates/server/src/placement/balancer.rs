@@ -107,7 +107,12 @@ impl Balancer {
         let interval = interval + std::mem::take(&mut memory.delay);
         let mut next =
             Instant::now() + interval.min(self.limits.with_settings().merge_after.max(PLAN_AFTER_MOVE));
+        let live = self.here.peers.live();
         loop {
+            // The plan has relied on these nodes, and the loss of one changes no generation.
+            if self.here.peers.live() != live {
+                memory.queue.clear_waiting();
+            }
             while let Some((leader, step)) = memory.queue.start() {
                 tracing::info!(range = %step.range, change = %step.change, why = step.reason.text(), "begins");
                 memory.running.push(self.carry_out(leader, step));
@@ -196,7 +201,7 @@ impl Balancer {
         self.assign_groups(&mut view, memory).await;
         self.advance_trials(&mut view, memory).await;
         let begun = Instant::now();
-        memory.failed.retain(|(_, at)| at.elapsed() < PLAN_EVERY);
+        memory.failed.retain(|(step, at)| at.elapsed() < retry_after(step));
         let mut is_idle = view.moving.is_empty() && !memory.trials.is_active();
         for step in plan(&view) {
             let Some(range) = view.ranges.get(&step.range) else { continue };
@@ -383,6 +388,14 @@ impl Balancer {
         });
         let task = AbortOnDropHandle::new(task);
         Box::pin(async move { (same, task.await.unwrap_or_else(|error| Err(error.to_string()))) })
+    }
+}
+
+/// The pause after a move has failed. Each attempt to merge busy ranges holds up their writers.
+fn retry_after(step: &Move) -> Duration {
+    match step.change {
+        Change::Merge { .. } if step.reason.is_trial() => 2 * PLAN_EVERY,
+        _ => PLAN_EVERY,
     }
 }
 

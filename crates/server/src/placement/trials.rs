@@ -28,6 +28,8 @@ const STEADY_WITHIN: f64 = 1.5;
 const SAME_LOAD_WITHIN: f64 = 2.0;
 /// Rates within this factor count as equal.
 const EQUAL_WITHIN: f64 = 1.05;
+/// Fewer commits in a window are too few to compare.
+const COMMITS_MIN: f64 = 10.0;
 /// At an equal rate, the busiest node must come down to this share of its utilization.
 const RELIEVED: f64 = 0.9;
 
@@ -63,6 +65,8 @@ enum Phase {
 #[derive(Clone, Copy, Debug, Default)]
 struct Measurement {
     nodes: usize,
+    /// Those with a replica of the trial.
+    involved: usize,
     /// Of the whole cluster, per second.
     commits: f64,
     /// The highest utilization among the nodes of the trial.
@@ -228,6 +232,7 @@ impl Trial {
         let nodes: BTreeSet<NodeId> = all.flat_map(|target| target.voters.iter().copied()).collect();
         Measurement {
             nodes: view.usages().count(),
+            involved: nodes.len(),
             commits: commits(view),
             peak: nodes.iter().map(|node| view.usage(*node).utilization).fold(0.0, f64::max),
             is_full: nodes.iter().any(|node| view.usage(*node).is_full()),
@@ -244,14 +249,17 @@ impl Trial {
         // Then the trial says nothing. Quiet ranges are merged anyway.
         let has_load_ended =
             after.commits * SAME_LOAD_WITHIN < before.commits && after.peak * SAME_LOAD_WITHIN < before.peak;
+        // A few nodes of a large cluster add little to its commits.
+        let part = before.involved as f64 / before.nodes.max(1) as f64;
         has_load_ended
-            || after.commits > before.commits * EQUAL_WITHIN
+            || after.commits > before.commits * EQUAL_WITHIN.powf(part)
             || (!is_slower && after.peak <= before.peak * RELIEVED)
     }
 }
 
 fn commits(view: &View) -> f64 {
-    view.nodes.values().map(|node| node.usage.commits).sum()
+    let rate: f64 = view.nodes.values().map(|node| node.usage.commits).sum();
+    rate.max(COMMITS_MIN / WINDOW.get().as_secs_f64())
 }
 
 fn is_within(a: f64, b: f64, factor: f64) -> bool {
