@@ -68,7 +68,7 @@ def test_analyze_fetches_only_the_counters_of_its_table(nodes):
     one, whole = (min(received(sql) for _ in range(3)) for sql in ["ANALYZE counted_0", "SELECT sum(seq_scan) FROM pg_stat_user_tables"])
     print(one, whole)
     assert one * 3 < whole
-    assert nodes[0].sql("SELECT n_live_tup, n_mod_since_analyze FROM pg_stat_user_tables WHERE relname = 'counted_0'").strip() == "2|0"
+    assert nodes[0].sql("SELECT n_live_tup, n_mod_since_analyze FROM pg_stat_user_tables WHERE relname = 'counted_0'") == [(2, 0)]
 
 
 @pytest.mark.long
@@ -85,8 +85,8 @@ def test_busy_system_keys_leave_the_range_of_the_catalog(cluster):
 
         eventually(is_split_after_some_locks, 90)
         session.execute("SELECT pg_advisory_lock(0), pg_advisory_lock(49)")
-        assert nodes[1].sql("SELECT pg_try_advisory_lock(0), pg_try_advisory_lock(49)").strip() == "f|f"
+        assert nodes[1].sql("SELECT pg_try_advisory_lock(0), pg_try_advisory_lock(49)") == [(False, False)]
     nodes.stop()
     nodes.start()
     nodes[2].sql("ALTER TABLE t ADD n int; INSERT INTO t DEFAULT VALUES; SELECT pg_advisory_xact_lock(49)")
-    assert nodes[1].sql("SELECT count(DISTINCT id) FROM t").strip() == "2"
+    assert nodes[1].sql("SELECT count(DISTINCT id) FROM t") == [(2,)]
