@@ -80,13 +80,16 @@ def test_a_group_shares_its_ranges_and_its_zone(shop):
     run(shop, "CREATE TABLE plain (LIKE totals, PRIMARY KEY (tenant)); INSERT INTO plain TABLE totals")
     assert 1 <= one(shop, "SELECT pg_relation_size('totals')::float / pg_relation_size('plain') AS ratio").ratio < 2
 
+    run(shop, f"BACKUP TABLE totals INTO '{URL}'")
     run(shop, "ALTER TABLE orders CONFIGURE ZONE USING gc.ttlseconds = 777")
     refused(shop, "55000", "zone of its own", "ALTER INDEX by_note CONFIGURE ZONE USING gc.ttlseconds = 888")
     run(shop, "ALTER TABLE plain CONFIGURE ZONE USING gc.ttlseconds = 888")
     refused(shop, "55000", "other zone settings", "ALTER TABLE plain SET (distribution_column = 'tenant')")
     run(shop, "ALTER TABLE plain CONFIGURE ZONE DISCARD; ALTER TABLE plain SET (distribution_column = 'tenant')")
     run(shop, "DROP TABLE orders, totals")
-    assert "gc.ttlseconds = 777" in one(shop, "SHOW ZONE CONFIGURATION FROM TABLE plain").raw_config_sql
+    run(shop, f"RESTORE TABLE totals FROM LATEST IN '{URL}'")
+    run(shop, "DROP TABLE plain")
+    assert "gc.ttlseconds = 777" in one(shop, "SHOW ZONE CONFIGURATION FROM TABLE totals").raw_config_sql
 
 
 def test_rows_expire_in_each_shard(shop):

@@ -47,7 +47,7 @@ impl Snapshot {
         }
     }
 
-    /// The settings of a group. Each table has a copy, so that they outlast a DROP. A restored table may lack it.
+    /// The settings of a group. Each table has a copy, so that they outlast a DROP.
     pub fn group_zone_config(&self, group: ShardGroup) -> Option<&ZoneConfig> {
         let is_member =
             |of: DescriptorId| self.table_by_id(of).is_some_and(|table| table.shard_group() == Some(group));

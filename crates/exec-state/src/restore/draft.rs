@@ -86,7 +86,7 @@ impl Draft {
             ids.restored.extend(&roles.known);
         }
         shards::number_databases(plan, &wanted, &mut ids);
-        let id_count = number(backup, &wanted, plan, &mut ids)?;
+        let mut id_count = number(backup, &wanted, plan, &mut ids)?;
         let names =
             if is_tables { Names::choose(restore, &missing, &ids, &mut warnings)? } else { Names::default() };
         let mapper = Mapper { restore, plan, ids: &ids, roles: &roles, renamed: &names.renamed };
@@ -131,7 +131,11 @@ impl Draft {
             warnings.extend(new.iter().filter_map(|(id, _)| stored_oids(&catalog, *id)));
         }
         warnings.extend(new.iter().filter_map(|(id, _)| paused_ttl(&catalog, *id)));
-        let (restored, emptied) = (by_new_id(&ids, &restored), occupied.databases);
+        let (mut restored, emptied) = (by_new_id(&ids, &restored), occupied.databases);
+        for zone in shards::zone_copies(&catalog, &restored) {
+            restored.push((DescriptorId(first + id_count), zone));
+            id_count += 1;
+        }
         Ok(Draft { restored, referenced, removed, emptied, catalog, ids, id_count, roles, warnings })
     }
 

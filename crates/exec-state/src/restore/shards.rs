@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeFrom;
 
-use catalog::{Descriptor, DescriptorId, ShardGroup};
+use catalog::{Descriptor, DescriptorId, ShardGroup, Snapshot};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
@@ -88,6 +88,12 @@ pub(super) fn settle_zones(restore: &Restore<'_>, restored: &mut Restored, warni
         }
         is_same
     });
+}
+
+/// The copies of their group's zone that restored tables lack. Without them the zone would go with the other tables.
+pub(super) fn zone_copies(catalog: &Snapshot, restored: &[(DescriptorId, Descriptor)]) -> Vec<Descriptor> {
+    let lacking = restored.iter().map(|(id, _)| *id).filter(|id| catalog.zone_config(*id).is_none());
+    lacking.filter_map(|id| Some(Descriptor::Zone(id, catalog.own_zone_config(id)?.clone().into()))).collect()
 }
 
 /// The stored form of a plan's moves. Those of the first shard stand for all, so a checkpoint does not grow with shards.
