@@ -16,7 +16,8 @@ use crate::placement::cuts::Profile;
 base::threshold! {
     /// A full node sheds work only if it is then expected to serve so many percent more.
     GAIN_PERCENT: u32 = 10, Count "placement.gain_percent";
-    /// Writes are expected to cost so many percent more after a split, because fewer of them share a log entry.
+    /// Writes are expected to cost so many percent more after a split if each node has all parts, because fewer of them
+    /// share a log entry.
     SPLIT_COST_PERCENT: u32 = 25, Count "placement.split_cost_percent";
 }
 
@@ -36,8 +37,10 @@ const SWEEPS: usize = 6;
 const SLACK: f64 = 0.01;
 /// A forecast with more changes is chosen only if it frees so much more of each full node.
 const SIMPLER_WITHIN: f64 = 0.05;
-/// The cost of the replicas of a node may be wrong by this share.
-const COST_ERROR: f64 = 0.5;
+/// The cheapest ranges, with together this share of the cost, are not worth their moves.
+const TAIL: f64 = 0.05;
+/// Nodes whose commits are within this factor of the average have equal sessions.
+const EQUAL_SESSIONS_WITHIN: f64 = 1.5;
 
 /// Whether a node is full while the cluster is not.
 pub fn is_needed(view: &View) -> bool {
@@ -65,6 +68,7 @@ pub fn propose(
     let mut ranges = candidates(view, barred);
     ranges.retain(|(_, range)| range.voters.iter().all(|node| rules.rank(range, *node) != usize::MAX));
     let total: f64 = ranges.iter().map(|(_, range)| range.cost().lead).sum();
+    let nodes = view.usages().count();
     let full = view.usages().filter(|(_, usage)| usage.is_full()).count();
     let (mut best, mut to_beat) = (Vec::new(), 0.0);
     let with_splits = (1..=PARTS_PER_NODE_MAX).map(|parts_per_node| (ARRIVALS_MAX, parts_per_node));
@@ -75,7 +79,8 @@ pub fn propose(
             let profile = profiles.get(&id).filter(|_| parts_per_node > 0);
             let parts = split(range, profile, part_count(range, part_cost));
             if parts.len() > 1 {
-                split_writes += range.cost().writes;
+                // The more nodes there are, the smaller the share of the additional entries that each has.
+                split_writes += range.cost().writes * range.voters.len() as f64 / nodes as f64;
             }
             pieces.extend(parts.into_iter().map(|part| (id, part)));
         }
@@ -121,13 +126,19 @@ fn candidates<'v>(view: &'v View, barred: &BTreeSet<RangeId>) -> Vec<(RangeId, &
     let mut all: Vec<_> = view.ranges.iter().map(|(id, range)| (*id, range)).collect();
     all.retain(|(id, range)| {
         let burdens = |node: &NodeId| range.cost_at(*node) > 0.0 && view.usage(*node).utilization > mean;
-        !barred.contains(id) && range.voters.iter().any(burdens)
+        // In the middle of a change, the descriptor names only some of the voters.
+        let is_joint = range.changing && range.voters.len() < range.zone.num_replicas;
+        !is_joint && !barred.contains(id) && range.voters.iter().any(burdens)
     });
     all.sort_by(|a, b| b.1.cost().lead.total_cmp(&a.1.cost().lead));
     all.truncate(RANGES_MAX);
-    // Ranges that are tiny beside the others are not worth their moves.
     let total: f64 = all.iter().map(|(_, range)| range.cost().lead).sum();
-    all.retain(|(_, range)| range.cost().lead * (2 * RANGES_MAX) as f64 >= total);
+    let mut rest = total;
+    all.retain(|(_, range)| {
+        let matters = rest > TAIL * total;
+        rest -= range.cost().lead;
+        matters
+    });
     all
 }
 
@@ -183,24 +194,25 @@ struct Shift {
 }
 
 impl<'d> Forecast<'d> {
+    /// Work that belongs to no range is expected where the sessions are. What a node has beyond that, such as a job, may
+    /// end soon, and does not grow with the rate. So it counts half. It does not count for splits: it would outweigh
+    /// several of the small parts, and leave nodes without one.
     fn new(view: &View, rules: &'d Draft<'d>, room: usize, has_splits: bool) -> Forecast<'d> {
         let costs = cost::by_node(view);
+        let other = |id: NodeId| view.usage(id).used - costs.get(&id).copied().unwrap_or(0.0);
+        let count = view.usages().count().max(1) as f64;
+        let mean_other = view.usages().map(|(id, _)| other(id)).sum::<f64>() / count;
+        let mean_commits = view.usages().map(|(_, usage)| usage.commits).sum::<f64>() / count;
+        let ignored = if has_splits { 1.0 } else { 0.5 };
         let mut nodes = BTreeMap::new();
-        let mut unexplained = Vec::new();
         for (id, usage) in view.usages() {
-            nodes.insert(id, NodeForecast { cores: usage.cores, utilization: usage.utilization, room });
-            let cost = costs.get(&id).copied().unwrap_or(0.0);
-            unexplained.push((usage.utilization * usage.cores - cost, cost * COST_ERROR, id));
-        }
-        if has_splits {
-            // A small error in the cost of a large range is as much as one of its parts. So nodes count as having
-            // the usual amount of other work, as far as such an error can explain the difference.
-            unexplained.sort_by(|a, b| a.0.total_cmp(&b.0));
-            let usual = unexplained.get(unexplained.len() / 2).map_or(0.0, |middle| middle.0);
-            for (other, error, id) in unexplained {
-                let excess = (other - usual).abs().min(error).copysign(other - usual);
-                nodes.entry(id).and_modify(|node| node.utilization -= excess / node.cores);
-            }
+            let is_usual =
+                usage.commits.max(mean_commits) <= usage.commits.min(mean_commits) * EQUAL_SESSIONS_WITHIN;
+            // Unusual sessions explain a difference, but never more than was measured.
+            let by_commits = if is_usual { mean_other } else { mean_other * usage.commits / mean_commits };
+            let expected = by_commits.max(mean_other.min(other(id))).min(mean_other.max(other(id)));
+            let utilization = usage.utilization - ignored * (other(id) - expected) / usage.cores;
+            nodes.insert(id, NodeForecast { cores: usage.cores, utilization, room });
         }
         Forecast { rules, nodes }
     }

@@ -170,6 +170,19 @@ fn one_range_comes_to_keep_nine_nodes_of_any_size_busy_within_a_minute() {
 }
 
 #[test]
+fn background_work_leaves_no_node_without_a_part() {
+    let model = Model::new(9, 0.15, 1);
+    let (mut view, _) = model.survey(UPDATES);
+    for node in view.nodes.values_mut().skip(3).take(3) {
+        node.usage.used += 0.3 * model.cores;
+        node.usage.utilization += 0.3;
+    }
+    let profiles = BTreeMap::from([(RangeId(1), model.profile(&view.ranges[&RangeId(1)], UPDATES))]);
+    let targets = relief::propose(&view, &profiles, &BTreeSet::new());
+    assert_eq!(targets.iter().map(|target| target.leader).collect::<BTreeSet<_>>().len(), 9, "{targets:?}");
+}
+
+#[test]
 fn three_nodes_do_not_get_slower() {
     for work in [READS, UPDATES, ORDERS] {
         let mut model = Model::new(3, 0.15, 1);
