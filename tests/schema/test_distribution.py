@@ -101,6 +101,7 @@ def test_options_choose_the_group(session):
         ("BEGIN; SELECT undistribute_table('b'); ROLLBACK", "b", "v 64"),
         ("CREATE TABLE c (LIKE b INCLUDING ALL)", "c", ""),
         ("CREATE TABLE d WITH (distribution_column = t) AS TABLE b", "d", "t 64"),
+        ("ALTER TABLE d ADD PRIMARY KEY (v), SET (distribution_column = v)", "d", "v 64"),
         ("SELECT undistribute_table(oid) FROM pg_class WHERE relname IN ('a', 'b')", "b", ""),
         ("CREATE TABLE p (t int PRIMARY KEY) PARTITION BY LIST (t) WITH (distribution_column = t)", "p", "t 64"),
         ("CREATE TABLE q PARTITION OF p DEFAULT; INSERT INTO p VALUES (1)", "q", "t 64"),
@@ -121,6 +122,7 @@ def test_errors(session):
         ("22004", "SELECT create_distributed_table('plan', NULL)"),
         ("0A000", "SELECT create_distributed_table('plan', 'id', 'append')"),
         ("42809", "SELECT create_distributed_table('v', 'id')"),
+        ("42809", "SELECT create_distributed_table('plan_pkey', 'id')"),
         ("42809", f"CREATE MATERIALIZED VIEW m {BY_TENANT} AS TABLE log"),
         ("0A000", f"CREATE TEMP TABLE n (tenant int) {BY_TENANT}"),
         ("42704", f"CREATE TABLE n (tenant json) {BY_TENANT}"),
@@ -137,7 +139,7 @@ def test_errors(session):
         ("42804", "ALTER TABLE log SET (distribution_column = note, colocate_with = orders)"),
         ("55006", "SELECT undistribute_table('log') FROM log"),
         ("25006", "SET TRANSACTION READ ONLY; SELECT undistribute_table('log')"),
-        ("42501", "SET ROLE no_distributor; SELECT undistribute_table('log')"),
+        ("42501", "SET enforce_privileges = on; SET ROLE no_distributor; SELECT undistribute_table('log')"),
     ]:
         session.fails(code, statement)
 
@@ -163,6 +165,14 @@ def test_pg_dump_keeps_the_groups(node, session):
     with Session(node.url("dumped_shop")) as copy:
         assert [options(copy, table) for table in TABLES] == ["tenant 7 1", "tenant 7 1", "tenant 64"]
         assert contents(copy) == contents(session)
+
+
+def test_a_waiting_update_follows_a_row_to_another_shard(connect, session):
+    session.run(SHOP.replace("#", BY_TENANT))
+    waiter = connect()
+    waiter.run("SET isolation_levels = 'postgresql'; SET default_transaction_isolation = 'read committed'")
+    update = "UPDATE log SET tenant = tenant + 1 WHERE note = '1@1' RETURNING tenant"
+    assert waiter.start_beside(update, session, update).result() == [(3,)]
 
 
 def order(session, tenant, number, plan):

@@ -14,7 +14,7 @@ use crate::bind::from::without_position;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, missing_relation};
 use crate::parse::ast::{AlterAction as Alter, InheritanceChange, Name, ObjectKind, TableConstraintKind};
-use crate::statement::{AlterTable, Drop, Statement};
+use crate::statement::{AlterAction, AlterTable, Drop, Statement};
 
 impl Binder<'_> {
     pub(crate) fn alter_relation(
@@ -49,6 +49,11 @@ impl Binder<'_> {
                 }
                 [Alter::Inheritance(InheritanceChange::Attach(part, None))] => {
                     self.attach_index(table, index, part)
+                }
+                [Alter::SetOptions(options)]
+                    if options.iter().any(|it| catalog::is_sharding_option(&it.0)) =>
+                {
+                    Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", full(name))))
                 }
                 [Alter::Nothing | Alter::SetOptions(_)] => Ok(Statement::Nothing("ALTER INDEX")),
                 _ => Err(Error::unsupported("this form of ALTER INDEX")),
@@ -137,7 +142,9 @@ impl Binder<'_> {
             out.push(bound);
         }
         if !sharding.is_empty() {
-            out.push(crate::statement::AlterAction::SetSharding(sharding));
+            // A new primary key may lack the old distribution column.
+            let at = out.iter().position(|action| matches!(action, AlterAction::AddConstraint(_)));
+            out.insert(at.unwrap_or(out.len()), AlterAction::SetSharding(sharding));
         }
         Ok(Statement::AlterTable(Box::new(AlterTable { table, actions: out, only })))
     }
