@@ -1,9 +1,10 @@
 """The calls between nodes for commits in several ranges, and the view that shows such commits."""
 
 import collections
+import contextlib
 import re
+from concurrent.futures import ThreadPoolExecutor
 
-import psycopg
 import pytest
 
 import harness
@@ -36,13 +37,18 @@ def count_calls(nodes):
     return counts
 
 
-def calls_for_each(nodes, statement):
-    """The calls of all nodes by kind, for each transaction of one client at a node that leads nothing."""
-    with psycopg.connect(nodes[1].url(), autocommit=True) as session:
-        session.execute(statement(COMMITS))
+def calls_for_each(nodes, statement, clients=1):
+    """The calls of all nodes by kind, for each transaction of clients at a node that leads nothing."""
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(clients) as threads:
+        sessions = [stack.enter_context(nodes[1].connect()) for _ in range(clients)]
+
+        def work(client):
+            for row in range(client, COMMITS, clients):
+                sessions[client].execute(statement(row))
+
+        sessions[0].execute(statement(COMMITS))
         before = count_calls(nodes)
-        for row in range(COMMITS):
-            session.execute(statement(row))
+        list(threads.map(work, range(clients)))
         calls = {kind: count / COMMITS for kind, count in (count_calls(nodes) - before).items()}
     print(calls)
     return calls
@@ -54,9 +60,10 @@ def transfer(row):
 
 
 def test_the_calls_of_a_transfer_between_two_ranges(nodes):
-    calls = calls_for_each(nodes, transfer)
-    # Two reads, the prepares, the record with the unlocks, and at most one for resolutions.
-    assert calls["range"] <= 5.5, calls
+    # Two reads, the prepares, the record, the unlocks if they miss it, and at most one for resolutions.
+    assert calls_for_each(nodes, transfer)["range"] <= 6
+    # With one client, the speed of the machine decides whether the clean-up shares a log entry with the next transfer.
+    calls = calls_for_each(nodes, transfer, clients=6)
     assert sum(calls.values()) <= 9, calls
 
 
