@@ -30,14 +30,14 @@ def changes(node):
 
 
 def test_each_distribution_can_be_restored(shop, single):
-    run(shop, f"BACKUP INTO '{URL}'")
+    run(shop, f"BACKUP INTO '{URL}' WITH revision_history")
     assert {row.rows for row in run(shop, f"SHOW BACKUP FROM LATEST IN '{URL}'")} == {None, 40, 200}
     moments = []
     for change in ["SET (shard_count = 5)", "RESET (distribution_column)", "SET (distribution_column = 'tenant')"]:
         run(shop, "UPDATE orders SET tenant = tenant + 1 WHERE id % 3 = 0; UPDATE totals SET total = total + 1")
         moments.append(now(shop))
         run(shop, f"ALTER TABLE orders {change}")
-    run(shop, f"BACKUP INTO LATEST IN '{URL}'")
+    run(shop, f"BACKUP INTO LATEST IN '{URL}' WITH revision_history")
     for number, at in enumerate(moments):
         run(shop, f"RESTORE TABLE orders AS copy{number} FROM LATEST IN '{URL}' AS OF SYSTEM TIME {at}")
         assert rows(shop, f"copy{number}") == rows(shop, "orders", at)
