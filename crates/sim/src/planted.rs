@@ -139,9 +139,11 @@ const BUGS: &[(&str, &str, fn())] = &[
         "--faults hand-over --fault-length 200 --fault-gap 400 --workloads register --latency 50",
         || replica::plant(replica::Bug::ServeAfterTransfer),
     ),
-    ("acknowledge-in-flight", "--faults distance,power --workloads counter,set", || {
-        replica::plant(replica::Bug::AcknowledgeInFlight)
-    }),
+    (
+        "acknowledge-in-flight",
+        "--faults isolation --fault-gap 1500 --nodes 3 --latency 50 --workloads set --pin raft.pipeline_round_trip=0",
+        || replica::plant(replica::Bug::AcknowledgeInFlight),
+    ),
     ("acknowledge-before-sync", "--faults power --workloads counter", || {
         replica::plant(replica::Bug::AcknowledgeBeforeSync)
     }),
