@@ -332,9 +332,8 @@ impl Shared {
     /// The number of nodes whose clocks count for the comparison. Two entries with one address are one node: the later
     /// one has replaced the other. Nodes that have been silent for long do not count, as they may never come back.
     fn clock_count(&self) -> usize {
-        let (all, silent) = (self.directory.all(), self.silent.lock());
-        let present = all.iter().filter(|entry| !silent.contains(&entry.node));
-        present.map(|entry| entry.addr.as_str()).collect::<BTreeSet<_>>().len()
+        let silent = self.silent.lock().clone();
+        self.directory.address_count(&silent)
     }
 
     /// Compares the physical clock of another node with that of this node.

@@ -39,6 +39,8 @@ pub(crate) struct NodeDirectory {
     /// The last entries of the nodes that were forgotten in this run.
     unlisted: Mutex<BTreeMap<NodeId, NodeEntry>>,
     earlier: Mutex<EarlierRuns>,
+    /// The last argument and result of [`NodeDirectory::address_count`]. Lock `entries` first.
+    counted: Mutex<Option<(BTreeSet<NodeId>, usize)>>,
     changed: watch::Sender<()>,
 }
 
@@ -49,6 +51,7 @@ impl NodeDirectory {
             forgotten: RwLock::default(),
             unlisted: Mutex::default(),
             earlier: Mutex::new(earlier),
+            counted: Mutex::default(),
             changed: watch::Sender::new(()),
         };
         directory.learn(entries);
@@ -72,6 +75,7 @@ impl NodeDirectory {
                     runs.insert(replaced.process);
                 }
                 changed = true;
+                *self.counted.lock() = None;
             }
         }
         drop(known);
@@ -94,6 +98,7 @@ impl NodeDirectory {
         let known = self.forgotten.write().insert(node, process) == Some(process);
         let removed = {
             let mut entries = self.entries.write();
+            *self.counted.lock() = None;
             let old = entries.get(&node).is_some_and(|entry| entry.process <= process);
             if old { entries.remove(&node) } else { None }
         };
@@ -132,6 +137,19 @@ impl NodeDirectory {
         self.entries.read().values().cloned().collect()
     }
 
+    /// The number of addresses of all nodes but these. Each answer to a ping needs it, so it is counted only after a change.
+    pub fn address_count(&self, without: &BTreeSet<NodeId>) -> usize {
+        let entries = self.entries.read();
+        let mut counted = self.counted.lock();
+        if let Some((_, count)) = counted.as_ref().filter(|(before, _)| before == without) {
+            return *count;
+        }
+        let present = entries.values().filter(|entry| !without.contains(&entry.node));
+        let count = present.map(|entry| entry.addr.as_str()).collect::<BTreeSet<_>>().len();
+        *counted = Some((without.clone(), count));
+        count
+    }
+
     /// All known nodes, and an entry for each earlier run of the node `to`.
     pub fn report(&self, to: &NodeEntry) -> Vec<NodeEntry> {
         let mut entries = self.all();
@@ -164,6 +182,19 @@ impl NodeDirectory {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_count_of_addresses_follows_each_change() {
+        let entry =
+            |node, addr: &str| NodeEntry { node: NodeId(node), addr: addr.into(), process: ProcessId(1) };
+        let directory = NodeDirectory::new([entry(1, "a"), entry(2, "b"), entry(3, "b")], EarlierRuns::new());
+        assert_eq!(directory.address_count(&BTreeSet::new()), 2);
+        directory.learn([entry(4, "c")]);
+        assert_eq!(directory.address_count(&BTreeSet::new()), 3);
+        directory.remove(NodeId(1));
+        assert_eq!(directory.address_count(&BTreeSet::new()), 2);
+        assert_eq!(directory.address_count(&BTreeSet::from([NodeId(4)])), 1);
+    }
 
     #[test]
     fn earlier_runs_are_reported_until_a_later_one_confirms() {
