@@ -172,7 +172,8 @@ fn main() -> ExitCode {
     journal::print_logs(options.log.as_deref().unwrap_or("off"));
     entropy::seed(options.seed);
     panics::remember();
-    let _running = exit_after(LENGTH_MAX, options.seed);
+    let _running =
+        exit_after(if options.scale.is_some() { 5 * LENGTH_MAX } else { LENGTH_MAX }, options.seed);
     let journal = Rc::new(journal::Journal::default());
     if let Some(until) = options.until {
         time::end_at(Duration::from_millis(until));

@@ -1,6 +1,6 @@
 //! `--scale N`: counts what transactions cost in a cluster of N nodes without faults.
 //!
-//! A table has one range for each node, and the cluster's own placement spreads them. Each node then runs the same number of
+//! A table is split into one range for each node, and placement spreads them. Each node then runs the same number of
 //! transactions for a client, on ranges that two other nodes lead. All calls of that time count, also those of background work.
 //! The output has one line for each kind of transaction:
 //!
@@ -27,7 +27,7 @@ const RANGE_KEYS: usize = 1_000;
 const ROUNDS: usize = 10;
 /// The clean-up after a commit takes less time.
 const CLEAN_UP: Duration = Duration::from_millis(60);
-/// Placement has settled when no leadership has moved for so long.
+/// Placement has settled when no leadership has moved for so long, and no replaced replica has asked for votes.
 const SETTLED_AFTER: Duration = Duration::from_secs(1);
 
 /// Makes a transaction from the two rows of a client.
@@ -50,7 +50,7 @@ pub fn run(nodes: usize, seed: u64) -> Result<String, String> {
     let mut fleet = Fleet::start(nodes, &Rng::new(seed), temp.path())?;
     println!("{nodes} nodes serve after {} ms", time::now().as_millis());
     let leaders = spread_table(&mut fleet, nodes)?;
-    let rows: Vec<[usize; 2]> = (0..nodes).map(|gateway| rows_of(gateway, &leaders)).collect();
+    let rows: Vec<[usize; 2]> = (0..nodes).map(|gateway| rows_of(gateway, nodes, &leaders)).collect();
     let scripts = |statement: Statement, rounds: usize| -> Vec<Vec<String>> {
         rows.iter().map(|ids| vec![statement(*ids); rounds]).collect()
     };
@@ -86,10 +86,19 @@ fn spread_table(fleet: &mut Fleet, nodes: usize) -> Result<Vec<Host>, String> {
     ]])?;
     loop {
         let leaders = fleet.leaders();
+        let before = fleet.metrics();
         fleet.wait(SETTLED_AFTER)?;
+        let is_moving = before.iter().zip(&fleet.metrics()).any(|(before, after)| {
+            let calls = growth("holdfast_rpc_calls_total", before, after);
+            calls.contains_key("raft_election") || calls.contains_key("raft_snapshot")
+        });
         let leading = leaders.iter().collect::<BTreeSet<_>>().len();
         println!("{leading} nodes lead {} ranges after {} ms", leaders.len(), time::now().as_millis());
-        if leaders.len() == ranges && leading >= (nodes / 3).max(3) && leaders == fleet.leaders() {
+        if !is_moving
+            && leaders.len() == ranges
+            && leading >= (nodes / 3).max(3)
+            && leaders == fleet.leaders()
+        {
             return Ok(leaders);
         }
     }
@@ -97,9 +106,12 @@ fn spread_table(fleet: &mut Fleet, nodes: usize) -> Result<Vec<Host>, String> {
 
 /// Two rows for the client of a gateway, whose ranges two other nodes lead. With random rows, a third of the requests of
 /// three nodes would need no call.
-fn rows_of(gateway: Host, leaders: &[Host]) -> [usize; 2] {
+fn rows_of(gateway: Host, nodes: usize, leaders: &[Host]) -> [usize; 2] {
     let mut taken = BTreeSet::from([gateway]);
-    let mut ranges = (0..leaders.len()).cycle().skip(gateway).filter(|range| taken.insert(leaders[*range]));
+    let mut by_leader: Vec<usize> = (0..leaders.len()).collect();
+    by_leader.sort_by_key(|range| leaders[*range]);
+    let first = (gateway + 1) * leaders.len() / nodes;
+    let mut ranges = by_leader.into_iter().cycle().skip(first).filter(|range| taken.insert(leaders[*range]));
     [(); 2].map(|()| ranges.next().expect("a cycle has no end") * RANGE_KEYS + gateway)
 }
 

@@ -43,6 +43,11 @@ fn compare_with_three(nodes: u32) {
 }
 
 #[test]
+fn nine_nodes() {
+    compare_with_three(9);
+}
+
+#[test]
 fn thirty_nodes() {
     compare_with_three(30);
 }
