@@ -27,7 +27,7 @@ const WINDOW_MIN: usize = 32;
 
 base::threshold! {
     /// The size of the pages of all shards that a scan merges.
-    PAGES_BYTES: u64 = 1 << 20, Bytes "sql.shard_merge_bytes", drawn 64..=(64 << 10);
+    PAGES_BYTES: u64 = 4 << 20, Bytes "sql.shard_merge_bytes", drawn 64..=(64 << 10);
     /// Below a LIMIT, a merge first asks each shard for twice its share of the rows, or for this many.
     FIRST_ROWS_MIN: u64 = 4, Count "sql.shard_merge_first_rows", drawn 1..=2;
 }
