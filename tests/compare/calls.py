@@ -4,6 +4,7 @@ The queries have only forms in which the calls do not depend on PostgreSQL's cho
 column `x`, in a defined order.
 """
 
+import os
 import random
 
 from .pieces import Part, Piece, fill, sql
@@ -13,7 +14,9 @@ TICK = """CREATE FUNCTION tick(place int, x int) RETURNS int LANGUAGE plpgsql AS
     PERFORM set_config('compare.calls', concat(current_setting('compare.calls', true), ' ', place, ':', x), true);
     RETURN x;
 END $$"""
-SET_UP = [TICK, "CREATE TABLE steps (id int PRIMARY KEY)", "INSERT INTO steps SELECT generate_series(1, 5)"]
+# The queries rely on the order of this table's rows. Without a primary key it stays out of shards.
+KEY = "" if "test.forced_shard_count" in os.environ.get("HOLDFAST_TEST_THRESHOLDS", "") else " PRIMARY KEY"
+SET_UP = [TICK, f"CREATE TABLE steps (id int{KEY})", "INSERT INTO steps SELECT generate_series(1, 5)"]
 COUNT = """SELECT made, count(*) FROM unnest(string_to_array(current_setting('compare.calls', true), ' ')) made
 WHERE made <> '' GROUP BY made"""
 

@@ -20,7 +20,7 @@ def main() -> int:
     parser.add_argument("--parts", type=positive, default=1, metavar="N", help="divides the small golden sessions among N seeds")
     parser.add_argument("--large-parts", type=positive, default=1, metavar="N", help="the same for those with thousands of rows")
     parser.add_argument("--jobs", type=positive, default=1, metavar="N", help="runs N clusters at a time")
-    parser.add_argument("--shards", type=positive, metavar="N", help="gives each table with a primary key a distribution column and N shards")
+    parser.add_argument("--shards", action="store_true", help="gives each table with a primary key a distribution column")
     parser.add_argument("--postgres", metavar="URL", help="a PostgreSQL 15; without it, `compare` and `sessions` do not run")
     parser.add_argument("--blame", action="store_true", help="repeats a run that fails until it knows which thresholds cause that")
     parser.add_argument("--write-list", action="store_true", help="only generates the page that lists the thresholds")
@@ -30,7 +30,7 @@ def main() -> int:
         return 0
     os.environ[PARTS] = f"{options.parts},{options.large_parts}"
     if options.shards:
-        os.environ[registry.PINS] = f"{os.environ.get(registry.PINS, '')},{registry.FORCED_SHARDS}={options.shards}"
+        os.environ[registry.PINS] = f"{os.environ.get(registry.PINS, '')},{registry.IN_SHARDS}"
     suites = {}
     for name in options.suites or [name for name, suite in SUITES.items() if options.postgres or not suite.needs_postgres]:
         suite = SUITES.get(name, Suite([*PYTEST, name]))

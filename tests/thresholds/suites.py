@@ -37,7 +37,7 @@ class Suite:
 
 
 SUITES = {
-    "golden": Suite([*PYTEST, "thresholds/test_golden.py"]),
+    "golden": Suite([*PYTEST, "thresholds/test_golden.py::test_session"]),
     "locks": Suite([*PYTEST, "locks/test_schedules.py", "locks/test_read_committed.py::test_schedule"], SAME_WAITS),
     "writers": Suite([*PYTEST, "features/test_concurrent_writers.py"], SAME_WAITS),
     "compare": Suite(["compare", "--seed", "{seed}", "--minutes", "0.25"], needs_postgres=True),

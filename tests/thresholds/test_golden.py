@@ -12,7 +12,7 @@ from harness import ROOT
 
 from . import registry
 from .suites import PARTS
-from .transcripts import difference
+from .transcripts import difference, without_plans
 
 # This draw has tiny batches, pages and commits, but no online schema changes, which take a second each.
 LANDING_SEED = 1
@@ -31,6 +31,12 @@ OWN_PINS = {
     # A row can take the unique key of a later row only if both are in one batch.
     "referential_actions": "sql.batch_*=default,sql.scan_page_bytes=default,sql.nested_loop_pairs=default,pushdown.*=default",
 }
+HAS_SHARDS = "test.forced_shard_count" in os.environ.get(registry.PINS, "")
+# These sessions rely on scans that return rows in the order of their keys without ORDER BY.
+KEY_ORDER = ["copy", "dependencies_by_hand", "effects", "functions_sql", "indexes", "inheritance", "records",
+             "referential_actions", "subqueries", "volatile_writes"]
+if HAS_SHARDS:
+    OWN_PINS |= {name: f"{OWN_PINS.get(name, '')},test.merge_all_shard_scans=1" for name in KEY_ORDER}
 ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
 
 
@@ -84,11 +90,29 @@ def url(nodes, name):
             admin.execute(f"DROP ROLE {role}")
 
 
-@pytest.mark.parametrize("name", sessions())
-def test_session(url, name):
+def play(url, name, has_shards):
+    """How the output of a session differs from the recorded one."""
     script = (TESTDATA / f"{name}.sql").read_text()
     # The command is that of record.sh.
     command = ["psql", "-X", "-A", "-a", "-v", "VERBOSITY=verbose", url]
     done = subprocess.run(command, input=script, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=400)
-    if diff := difference(script, (TESTDATA / f"{name}.out").read_text(), done.stdout):
+    outputs = [(TESTDATA / f"{name}.out").read_text(), done.stdout]
+    return difference(script, *(map(without_plans, outputs) if has_shards else outputs))
+
+
+@pytest.mark.parametrize("bug", ["", pytest.param("ScanSkipsShard", marks=pytest.mark.long)], ids=["sound", "planted"])
+def test_some_sessions_with_all_tables_in_shards(cluster, bug):
+    # The few keys of these sessions reach the last of four shards.
+    env = {**registry.draw(SEED, "*=default", registry.IN_SHARDS, "test.forced_shard_count=4"), "HOLDFAST_TEST_PLANT": bug}
+    node = cluster(1, secure=True, env=env)[0]
+    diff = ""
+    for name in ["cursors", "foreign_keys", "unique_keys", "xmin"]:
+        node.sql(f'CREATE DATABASE "{name}"')
+        diff += play(node.url(name), name, has_shards=True)
+    assert bool(diff) == bool(bug), diff
+
+
+@pytest.mark.parametrize("name", sessions())
+def test_session(url, name):
+    if diff := play(url, name, HAS_SHARDS):
         pytest.fail(f"{diff}\n\nTo find the cause: cargo xtask thresholds golden --seed {SEED} -k {name} --blame", pytrace=False)

@@ -16,6 +16,7 @@ ERROR_POSITION = re.compile(r"^LINE \d+: .*\n *\^\n", re.M)
 # On real nodes, the size of a table shrinks for a moment after a large commit, while its intents are resolved.
 SIZE_CHECK = re.compile(r"^SELECT .*relation_size\(.*\n.*\n[tf|]+\n\(1 row\)\n", re.M)
 SOURCE_LOCATION = re.compile(r"^LOCATION: .*\n", re.M)
+PLAN = re.compile(r"^QUERY PLAN\n(?:.*\n)*?\(\d+ rows?\)\n", re.M)
 
 
 def difference(script: str, recorded: str, printed: str) -> str:
@@ -30,6 +31,10 @@ def difference(script: str, recorded: str, printed: str) -> str:
     expected = with_sorted_rows(script, without_varying_parts(recorded))
     found = with_sorted_rows(script, without_varying_parts(printed))
     return "\n".join(difflib.unified_diff(expected, found, "recorded", "printed", lineterm=""))
+
+
+def without_plans(output: str) -> str:
+    return PLAN.sub("", output)
 
 
 def without_varying_parts(output: str) -> str:

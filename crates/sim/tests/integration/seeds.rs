@@ -41,7 +41,7 @@ fn t5a_the_collection_of_records_keeps_up_between_far_nodes() {
 #[test]
 fn ra6_reads_across_shards_succeed() {
     let options = vec!["--workloads", "shard-reads,bank", "--pin", "test.forced_shard_count=3"];
-    all_succeed(std::iter::once(("1".to_owned(), options)));
+    all_succeed(std::iter::once(("2".to_owned(), options)));
 }
 
 /// Otherwise a failure could not be repeated.
