@@ -10,7 +10,7 @@ use base::{NodeId, RangeId, Span};
 use super::draft::Draft;
 use super::leaders::is_planner;
 use super::{RangeView, Reason, Target, View};
-use crate::placement::cost;
+use crate::placement::cost::{self, Cost};
 use crate::placement::cuts::Profile;
 
 base::threshold! {
@@ -34,7 +34,7 @@ const ARRIVALS_MAX: usize = 8;
 /// How often each range looks for a better place.
 const SWEEPS: usize = 6;
 /// A move needs this difference of utilization between its nodes, beyond what it moves.
-const SLACK: f64 = 0.01;
+const SLACK: f64 = 0.003;
 /// A forecast with more changes is chosen only if it frees so much more of each full node.
 const SIMPLER_WITHIN: f64 = 0.05;
 /// The cheapest ranges, with together this share of the cost, are not worth their moves.
@@ -74,7 +74,8 @@ pub fn propose(
     let with_splits = (1..=PARTS_PER_NODE_MAX).map(|parts_per_node| (ARRIVALS_MAX, parts_per_node));
     for (arrivals_max, parts_per_node) in [(0, 0), (ARRIVALS_MAX, 0)].into_iter().chain(with_splits) {
         let part_cost = lead_per_node(view) / f64::from(parts_per_node.max(1));
-        let (mut pieces, mut split_writes) = (Vec::new(), 0.0);
+        let mut pieces: Vec<(RangeId, RangeView)> = Vec::new();
+        let mut split_writes = 0.0;
         for &(id, range) in &ranges {
             let profile = profiles.get(&id).filter(|_| parts_per_node > 0);
             let parts = split(range, profile, part_count(range, part_cost));
@@ -90,7 +91,11 @@ pub fn propose(
         }
         let mut forecast = Forecast::new(view, &rules, arrivals_max, has_splits);
         let before = forecast.nodes.clone();
-        forecast.even_out(&mut pieces);
+        pieces.sort_by(|a, b| b.1.cost().lead.total_cmp(&a.1.cost().lead));
+        if has_splits {
+            forecast.deal_out(&mut pieces);
+        }
+        forecast.even_out(&mut pieces, true);
         let dearer =
             1.0 + (ratio(SPLIT_COST_PERCENT.get()) - 1.0) * split_writes / total.max(f64::MIN_POSITIVE);
         let relief = forecast.relief(view, &before, dearer);
@@ -217,12 +222,34 @@ impl<'d> Forecast<'d> {
         Forecast { rules, nodes }
     }
 
-    fn even_out(&mut self, pieces: &mut [(RangeId, RangeView)]) {
-        pieces.sort_by(|a, b| b.1.cost().lead.total_cmp(&a.1.cost().lead));
+    /// Spreads the leaderships as if followers cost nothing, and then the followers. All parts of a range begin on the
+    /// same nodes. With both at once, those would end with followers only, and others with two leaderships.
+    fn deal_out(&mut self, pieces: &mut [(RangeId, RangeView)]) {
+        let costs: Vec<Cost> = pieces.iter().map(|(_, piece)| piece.cost()).collect();
+        for ((_, piece), cost) in pieces.iter_mut().zip(&costs) {
+            self.set_cost(piece, Cost { writes: 0.0, ..*cost });
+        }
+        self.even_out(pieces, true);
+        for ((_, piece), cost) in pieces.iter_mut().zip(costs) {
+            self.set_cost(piece, cost);
+        }
+        self.even_out(pieces, false);
+    }
+
+    /// Changes what the followers of a range cost.
+    fn set_cost(&mut self, range: &mut RangeView, cost: Cost) {
+        let more = cost.follow() - range.cost().follow();
+        for id in range.voters.iter().filter(|id| **id != range.leader) {
+            self.nodes.entry(*id).and_modify(|node| node.utilization += more / node.cores);
+        }
+        range.cost = Some(cost);
+    }
+
+    fn even_out(&mut self, pieces: &mut [(RangeId, RangeView)], moves_leaders: bool) {
         for _ in 0..SWEEPS {
             let mut has_moved = false;
             for (_, piece) in pieces.iter_mut() {
-                if let Some(shift) = self.best_shift(piece) {
+                if let Some(shift) = self.best_shift(piece, moves_leaders) {
                     self.apply(piece, shift);
                     has_moved = true;
                 }
@@ -233,11 +260,11 @@ impl<'d> Forecast<'d> {
         }
     }
 
-    fn best_shift(&self, range: &RangeView) -> Option<Shift> {
+    fn best_shift(&self, range: &RangeView, moves_leaders: bool) -> Option<Shift> {
         let (mut best, mut most) = (None, 0.0);
         let mut consider = |shift: Shift| {
             let gain = self.gain(range, shift);
-            if gain > most && self.is_allowed(range, shift) {
+            if gain > most && (moves_leaders || !shift.leads) && self.is_allowed(range, shift) {
                 (best, most) = (Some(shift), gain);
             }
         };
