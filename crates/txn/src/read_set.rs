@@ -8,17 +8,25 @@ use std::collections::BTreeMap;
 
 use base::{Key, Span};
 
+/// The prefix of the keys that change in the background, such as heartbeats and sequences (`catalog::keys`). A gap
+/// there would conflict in each retry: between the record and the checkpoint of a job lies its session's own heartbeat.
+const BACKGROUND_PREFIX: &[u8] = b"\x02a";
+/// The gaps after such keys stay open and do not count for the limit, unless there are more than this.
+const OPEN_GAPS_MAX: usize = 1_000;
+
 /// The spans that were read.
 #[derive(Clone, Debug)]
 pub struct ReadSet {
     spans: BTreeMap<Key, Key>,
     spans_max: usize,
+    /// The gaps that stayed open when spans were last joined.
+    open_gaps: usize,
 }
 
 impl ReadSet {
     /// An empty set. It keeps at most about `spans_max` separate spans.
     pub fn new(spans_max: usize) -> ReadSet {
-        ReadSet { spans: BTreeMap::new(), spans_max: spans_max.max(2) }
+        ReadSet { spans: BTreeMap::new(), spans_max: spans_max.max(2), open_gaps: 0 }
     }
 
     /// Whether nothing was read.
@@ -64,7 +72,7 @@ impl ReadSet {
     }
 
     fn limit(&mut self) {
-        if self.spans.len() > self.spans_max {
+        if self.spans.len() > self.spans_max.saturating_add(self.open_gaps) {
             self.coarsen();
         }
     }
@@ -88,9 +96,16 @@ impl ReadSet {
     /// so that a large read of one table does not come to cover another table or the catalog.
     fn coarsen(&mut self) {
         let old: Vec<(Key, Key)> = std::mem::take(&mut self.spans).into_iter().collect();
-        let surplus = old.len().saturating_sub(self.spans_max / 2);
         let mut gaps: Vec<(usize, usize)> =
             (1..old.len()).map(|i| (shared(&old[i - 1].0, &old[i].0), i)).collect();
+        let stays_open = |i: usize| old[i - 1].0.as_bytes().starts_with(BACKGROUND_PREFIX);
+        self.open_gaps = (1..old.len()).filter(|i| stays_open(*i)).count();
+        if self.open_gaps <= OPEN_GAPS_MAX {
+            gaps.retain(|(_, i)| !stays_open(*i));
+        } else {
+            self.open_gaps = 0;
+        }
+        let surplus = old.len().saturating_sub(self.spans_max / 2 + self.open_gaps);
         // The longest common prefixes first, then the lower keys.
         gaps.sort_unstable_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
         gaps.truncate(surplus);
@@ -146,6 +161,24 @@ mod tests {
         assert!(!is_successor(&key(1), &Key::from(vec![2, 0])));
         assert!(!is_successor(&key(1), &Key::from(vec![1, 0])));
         assert!(!is_successor(&key(255), &key(0)));
+    }
+
+    #[test]
+    fn joined_spans_cover_no_key_that_changes_in_the_background() {
+        let mut set = ReadSet::new(4);
+        let read = ["\x02ajlj1", "\x02ajx1c", "\x02cv"].map(|key| Key::from(key.as_bytes()));
+        for key in read.iter().cloned().chain((0..50_u8).map(|table| Key::from(vec![3, table]))) {
+            set.add(Span::point(key));
+            assert!(set.len() <= 6);
+        }
+        assert!(read.iter().all(|key| set.contains(key)));
+        for unread in ["\x02ajx1a", "\x02aq1"] {
+            assert!(!set.contains(&Key::from(unread.as_bytes())), "{unread:?}");
+        }
+        for number in 0..3 * OPEN_GAPS_MAX {
+            set.add(Span::point(Key::from([BACKGROUND_PREFIX, &number.to_be_bytes()[..]].concat())));
+            assert!(set.len() <= 4 + OPEN_GAPS_MAX);
+        }
     }
 
     proptest! {
