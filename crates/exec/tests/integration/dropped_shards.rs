@@ -36,3 +36,22 @@ async fn dropped_keys_are_cleared_in_all_shards() {
         assert_eq!(stored(&world).await, keys, "{statement}");
     }
 }
+
+#[tokio::test]
+async fn the_splits_of_a_group_end_with_its_last_table() {
+    let world = World::with(|config| config.garbage_ttl = Duration::ZERO).await;
+    let mut client = world.client().await;
+    for name in ["a", "b"] {
+        client.rows(&format!("CREATE TABLE {name} (t int PRIMARY KEY) WITH (distribution_column = t)")).await;
+    }
+    client.rows("ALTER TABLE a SPLIT AT VALUES (1), (2)").await;
+    for (name, may_merge) in [("a", false), ("b", true)] {
+        client.rows(&format!("DROP TABLE {name}")).await;
+        exec::testing::collect_garbage(&world.node).await.unwrap();
+        let snapshot = world.kv.engine().snapshot();
+        let is_mergeable =
+            |id| range::is_mergeable(|key| snapshot.get(storage::Space::Local, key), id).unwrap();
+        let found: Vec<bool> = world.kv.descriptors().iter().skip(1).map(|it| is_mergeable(it.id)).collect();
+        assert_eq!(found, [may_merge; 2], "without {name}");
+    }
+}
