@@ -45,6 +45,7 @@ def test_a_cluster_with_lock_waits_across_nodes(cluster, visit):
         waits = [threads.submit(lambda: (waiter.execute(update), waiter.close())), threads.submit(advisory.execute, "SELECT pg_advisory_lock(7)")]
         desktop, phone = visit(nodes[2], "/hot-ranges"), visit(nodes[0], device=PHONE)
         expect(cell(row(desktop, "/</code><script> to <max>"), "Tables and keys")).to_contain_text(f"holdfast.{HOSTILE}")
+        expect(cell(row(desktop, "/</code><script> to <max>"), "Cores")).to_contain_text(".", timeout=30_000)
         for page in (desktop, phone):
             go(page, "Sessions")
             first, second, third = (page.locator(f"tr:has(#session-{pid})") for pid in pids)

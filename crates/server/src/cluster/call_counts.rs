@@ -103,6 +103,7 @@ impl CallCounts {
             Call::Signal(..) | Call::Sessions | Call::ForgetSequence(_) => &self.session,
             Call::Statuses(_)
             | Call::Loads
+            | Call::RangeCosts(_)
             | Call::RangeLog
             | Call::Inspect(_)
             | Call::Followers(_)

@@ -234,6 +234,7 @@ impl Handlers {
                 Some(sql) => encode(&Box::pin(self.mover.overview.ties().report(&sql.coordinator)).await),
                 None => Vec::new(),
             },
+            Call::RangeCosts(ranges) => encode(&self.mover.overview.costs(&ranges)),
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

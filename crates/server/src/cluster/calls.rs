@@ -173,6 +173,8 @@ pub enum Call {
     PlacementChanges(Summary, Option<Cursor>),
     /// `Vec<KeySample>`: recent requests to a range that the node leads. None if it is not to be split for its CPU time.
     KeySamples(RangeId),
+    /// `RangeCosts`: what these ranges cost. The called node is the planner.
+    RangeCosts(Vec<RangeId>),
 }
 
 impl Call {
@@ -234,7 +236,7 @@ impl Call {
             Call::Bundle(_) => Version::RELEASE_0_4,
             Call::Committed(_) => Version::RELEASE_0_4,
             Call::NodeHeartbeat(_) => Version::RELEASE_0_4,
-            Call::PlacementChanges(..) | Call::KeySamples(_) => Version::RELEASE_0_4,
+            Call::PlacementChanges(..) | Call::KeySamples(_) | Call::RangeCosts(_) => Version::RELEASE_0_4,
             Call::OfferNotifications(..) => Version::RELEASE_0_4,
             Call::HasAdvisoryLease => Version::RELEASE_0_4,
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::{NodeId, Span};
+use base::{NodeId, RangeId, Span};
 use exec::KeyNames;
 use proto::{RangeEvent, RangeMode, RangeStatus};
 
@@ -13,6 +13,7 @@ use super::layout::{choices, note, paged, search, warning};
 use super::{Visit, units};
 use crate::cluster::calls::Call;
 use crate::cluster::range_status::covers;
+use crate::placement::overview::RangeCosts;
 
 const LIST_WITHIN: Duration = Duration::from_secs(10);
 /// As in SHOW HOT RANGES.
@@ -161,6 +162,16 @@ pub async fn all(visit: &Visit<'_>) -> Html {
     )
 }
 
+/// What the planner, which leads the first range, has measured for these ranges.
+async fn costs(visit: &Visit<'_>, listed: &Listed, ranges: Vec<RangeId>) -> Option<RangeCosts> {
+    let planner = listed.as_ref().ok()?.first()?.leaseholder?;
+    let status = &visit.parts().ranges;
+    if planner == status.store.node() {
+        return Some(status.overview.costs(&ranges));
+    }
+    status.peers.look_up(planner, &Call::RangeCosts(ranges)).await
+}
+
 /// The page of the busiest ranges.
 pub async fn hot(visit: &Visit<'_>) -> Html {
     let (listed, names) = (list(visit).await, visit.observer.key_names());
@@ -169,6 +180,8 @@ pub async fn hot(visit: &Visit<'_>) -> Html {
     hot.sort_by(|a, b| requests(b).total_cmp(&requests(a)));
     let most = hot.first().map_or(0.0, |range| requests(range));
     let (shown, pages) = paged(&visit.query, &hot);
+    let ids: Vec<RangeId> = shown.iter().map(|range| range.descriptor.id).collect();
+    let costs = costs(visit, &listed, ids).await.unwrap_or_default();
     let rows = shown.iter().filter_map(|range| {
         let load = range.load.as_ref()?;
         let hot_key = load.hot_key.as_ref().map(|key| code(&names.key(key), KEY_BYTES_MAX));
@@ -186,6 +199,7 @@ pub async fn hot(visit: &Visit<'_>) -> Html {
             [hot_key, not_split].into_iter().flatten().collect(),
             optional(range.leaseholder.map(|node| node.0)),
             mode(range.mode),
+            optional(costs.get(&range.descriptor.id).map(|cores| format!("{cores:.3}"))),
         ])
     });
     let columns = [
@@ -196,10 +210,13 @@ pub async fn hot(visit: &Visit<'_>) -> Html {
         Long("Hot key"),
         Number("Leaseholder"),
         Word("Mode"),
+        Number("Cores"),
     ];
     let table = table(columns, rows, "No range has reported requests.");
-    let note =
-        note("Rates are averages over about ten seconds. A hot key gets at least a third of the requests.");
+    let note = note(
+        "Rates are averages over about ten seconds. A hot key gets at least a third of the requests. \
+         Cores are the planner's estimate of the CPU time that a range takes at its leaseholder.",
+    );
     [warnings(&listed), table, pages, note].into_iter().collect()
 }
 

@@ -180,6 +180,8 @@ impl Balancer {
             memory.survey.view(nodes.into_iter(), &known, &departures, &zones, &limits, &mut memory.history);
         view.moving = memory.queue.running().to_vec();
         view.queued_max = QUEUED_MAX.get();
+        overview
+            .set_costs(view.ranges.iter().filter_map(|(id, range)| Some((*id, range.cost?.lead))).collect());
         memory.took = begun.elapsed();
         if view.complete {
             let departures = self.remove_empty(&view, &known, departures).await?;

@@ -1,6 +1,6 @@
 //! [`Overview`]: what this node knows about the placement of replicas. The planner sends it to all nodes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -17,6 +17,9 @@ use super::locality::Locality;
 use super::range_log::RangeLog;
 use super::reporter::Reporter;
 use super::ties::TieRecorder;
+
+/// The cores that ranges take on the nodes of their leaseholders.
+pub type RangeCosts = BTreeMap<RangeId, f64>;
 
 /// What the planner tells all nodes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -98,6 +101,7 @@ struct Inner {
     log: RangeLog,
     ties: TieRecorder,
     reporter: Reporter,
+    costs: Mutex<RangeCosts>,
 }
 
 /// While this exists, nothing else changes the replicas of the range.
@@ -126,6 +130,7 @@ impl Overview {
             log: RangeLog::default(),
             ties: TieRecorder::default(),
             reporter,
+            costs: Mutex::default(),
         }))
     }
 
@@ -137,6 +142,17 @@ impl Overview {
     /// Measures this node for the planner.
     pub fn reporter(&self) -> &Reporter {
         &self.0.reporter
+    }
+
+    /// Keeps the costs that this node has found as the planner.
+    pub fn set_costs(&self, costs: RangeCosts) {
+        *self.0.costs.lock() = costs;
+    }
+
+    /// The costs of these ranges, as far as they are known.
+    pub fn costs(&self, ranges: &[RangeId]) -> RangeCosts {
+        let costs = self.0.costs.lock();
+        ranges.iter().filter_map(|id| Some((*id, *costs.get(id)?))).collect()
     }
 
     /// Where this node is.
