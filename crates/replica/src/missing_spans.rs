@@ -55,6 +55,11 @@ pub(crate) fn mark_all_missing(batch: &mut WriteBatch) {
     batch.put(Space::Local, &keys::range_state_key(no_range, RangeState::Overtaken), &all.encode());
 }
 
+/// Whether [`mark_all_missing`] holds. Then a span is missing unless a replica has some of its keys.
+pub(crate) fn are_all_marked(data: &dyn Engine) -> bool {
+    matches!(data.get(Space::Local, &keys::range_state_key(RangeId(0), RangeState::Overtaken)), Ok(Some(_)))
+}
+
 /// The recorded spans without the keys of these ranges. `counts` selects records by the range that has lost the keys.
 pub(crate) fn missing(
     data: &dyn Engine,

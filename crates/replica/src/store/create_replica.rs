@@ -69,13 +69,21 @@ impl Store {
     async fn ask_for_keys(&self, range: RangeId, leader: NodeId) -> Option<RangeDescriptor> {
         let pending_splits = &self.0.shared.pending_splits;
         let lost = pending_splits.missing().filter(|_| !pending_splits.awaits(range))?;
+        // A replica that moves here needs no list of all ranges.
+        let mut remote = None;
+        if missing_spans::are_all_marked(&*self.0.shared.engines.data) {
+            remote = self.descriptor_at(leader, range).await;
+            if remote.as_ref().is_some_and(|remote| self.is_missing(remote)) {
+                return remote;
+            }
+        }
         if self.missing(range)?.is_empty() {
             if self.has_all_keys(|_| true) {
                 pending_splits.found(lost);
             }
             return None;
         }
-        self.descriptor_at(leader, range).await
+        if remote.is_some() { remote } else { self.descriptor_at(leader, range).await }
     }
 
     /// Creates an empty replica for a range whose split this node has missed, so that it can vote.
@@ -127,9 +135,8 @@ impl Store {
         }
         if !self.is_missing(remote) {
             // The replicas that have these keys may have been removed from their ranges without noticing it.
-            let here = self.descriptors().unwrap_or_default().into_iter();
-            here.filter(|other| other.span.overlaps(&remote.span))
-                .for_each(|other| self.doubt_leader(other.id));
+            let here = self.descriptors_in(&remote.span).unwrap_or_default();
+            here.iter().for_each(|other| self.doubt_leader(other.id));
             return Ok(None);
         }
         let is_voter = remote.has_voter(self.0.shared.node);
@@ -197,10 +204,16 @@ impl Store {
         let is_obstacle = |other: &RangeDescriptor| {
             other.id != snapshot.id && other.span.overlaps(&snapshot.span) && !snapshot.supersedes(other)
         };
-        self.descriptors().is_ok_and(|all| !all.iter().any(is_obstacle))
+        self.descriptors_in(&snapshot.span).is_ok_and(|all| !all.iter().any(is_obstacle))
     }
 
     fn is_missing(&self, range: &RangeDescriptor) -> bool {
+        if !range.span.is_empty() && missing_spans::are_all_marked(&*self.0.shared.engines.data) {
+            // The claims come first: a snapshot that ends in between has its descriptor by then.
+            let claimed = self.0.incoming_snapshots.others(range.id);
+            return !claimed.iter().any(|other| other.span.overlaps(&range.span))
+                && self.descriptors_in(&range.span).is_ok_and(|here| here.is_empty());
+        }
         let missing = self.missing(range.id);
         missing.is_some_and(|missing| missing.iter().any(|missing| missing.contains_span(&range.span)))
     }
