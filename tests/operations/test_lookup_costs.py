@@ -36,6 +36,7 @@ def test_a_temporary_table_asks_no_other_gateway(nodes):
             "CREATE INDEX ON t (n)",
             "ALTER TABLE t ALTER n TYPE text",
             "ANALYZE t",
+            "SELECT setval('t_id_seq', 7)",
             "TRUNCATE t RESTART IDENTITY",
             "DROP TABLE t",
         ]:
@@ -71,9 +72,10 @@ def test_analyze_fetches_only_the_counters_of_its_table(nodes):
     assert nodes[0].sql("SELECT n_live_tup, n_mod_since_analyze FROM pg_stat_user_tables WHERE relname = 'counted_0'") == [(2, 0)]
 
 
-@pytest.mark.long
-def test_busy_system_keys_leave_the_range_of_the_catalog(cluster):
-    nodes = cluster(3, flags=["--range-max-requests", "20"])
+@pytest.fixture
+def split_nodes(cluster):
+    """A cluster whose system keys were split among busy advisory locks. So the catalog has left the first range."""
+    nodes = cluster(3, flags=["--range-max-requests", "20"], fixed_ports=True)
     nodes.await_replicas()
     with psycopg.connect(nodes[0].url(), autocommit=True) as session:
         session.execute("CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t DEFAULT VALUES")
@@ -84,9 +86,35 @@ def test_busy_system_keys_leave_the_range_of_the_catalog(cluster):
             return any(row["start_key"].startswith("/\\x02") for row in nodes.ranges())
 
         eventually(is_split_after_some_locks, 90)
+    return nodes
+
+
+def use_system_keys(node):
+    node.sql("ALTER TABLE t ADD n int; INSERT INTO t DEFAULT VALUES; SELECT pg_advisory_xact_lock(1000)")
+    assert node.sql("SELECT count(DISTINCT id) FROM t") == [(2,)]
+
+
+@pytest.mark.long
+def test_busy_system_keys_leave_the_range_of_the_catalog(split_nodes):
+    with psycopg.connect(split_nodes[0].url(), autocommit=True) as session:
         session.execute("SELECT pg_advisory_lock(0), pg_advisory_lock(49)")
-        assert nodes[1].sql("SELECT pg_try_advisory_lock(0), pg_try_advisory_lock(49)") == [(False, False)]
-    nodes.stop()
-    nodes.start()
-    nodes[2].sql("ALTER TABLE t ADD n int; INSERT INTO t DEFAULT VALUES; SELECT pg_advisory_xact_lock(49)")
-    assert nodes[1].sql("SELECT count(DISTINCT id) FROM t") == [(2,)]
+        assert split_nodes[1].sql("SELECT pg_try_advisory_lock(0), pg_try_advisory_lock(49)") == [(False, False)]
+    split_nodes.stop()
+    split_nodes.start()
+    use_system_keys(split_nodes[2])
+
+
+@pytest.mark.long
+def test_a_lost_quorum_is_repaired_with_split_system_keys(split_nodes):
+    split_nodes.await_replicas()
+    survivor, *lost = split_nodes
+    recover = ["debug", "recover", *(node.id for node in lost), "--rpc-addr", survivor.rpc_addr]
+    for node in lost:
+        node.kill()
+    eventually(lambda: harness.holdfast(*recover, "--dry-run")[0] == 0)
+    status, output = harness.holdfast(*recover, "--yes")
+    assert status == 0, output
+    eventually(lambda: harness.psql(survivor.url(), "-c", "TABLE t", check=False) == "1\n")
+    use_system_keys(survivor)
+    survivor.sql("CREATE TABLE later ()")
+    assert survivor.sql("SELECT 'later'::regclass::oid > 1000000") == [(True,)], "the counter of ids has skipped"

@@ -38,7 +38,9 @@ use crate::kv::Txn;
 use crate::planted::{self, Bug};
 
 /// Entries kept in the change log. A node that is further behind reads the whole catalog.
-const CHANGES_KEPT: u64 = 256;
+const CHANGES_KEPT: u64 = 16_384;
+/// A node reads more entries than this only if the catalog has even more descriptors.
+const FEW_CHANGES: usize = 256;
 /// How long a commit of DDL waits for other such commits, if no client can cancel it.
 pub const VERSION_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The number of ids in a block.
@@ -220,9 +222,13 @@ impl StoredCatalog {
         find(&self.snapshots).or_else(|| find(&self.older)).unwrap_or_default()
     }
 
-    /// Applies the changes since `base`. `None` if the log does not reach back that far.
+    /// Applies the changes since `base`. `None` if the log does not reach back that far, or the whole catalog is smaller.
     async fn advance(base: &Snapshot, version: u64, txn: &mut Txn) -> Result<Option<Snapshot>> {
         if base.version == 0 || base.version > version || version - base.version > CHANGES_KEPT {
+            return Ok(None);
+        }
+        let behind = (version - base.version) as usize;
+        if behind > FEW_CHANGES && base.descriptors().nth(behind).is_none() {
             return Ok(None);
         }
         let wanted: Vec<Key> = (base.version + 1..=version).map(keys::change).collect();

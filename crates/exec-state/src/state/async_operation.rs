@@ -23,9 +23,14 @@ impl StatementSession {
                 self.node.sequences.fetch(&sequence).await
             }
             AsyncOperation::Set(id, last, called) => {
-                self.node.sequences.set(id, SequenceState { last, called }).await?;
-                self.node.forget_sequence_elsewhere(id).await;
-                self.recorded.note_set(id, last, called);
+                let catalog = &self.catalog.snapshot;
+                let sequence = catalog.sequence_by_id(id).ok_or_else(|| undefined(id))?;
+                self.node.sequences.set(sequence.counter, SequenceState { last, called }).await?;
+                // No other node has values of the session's temporary sequences.
+                if Some(sequence.schema) != self.shared.temporary() {
+                    self.node.forget_sequence_elsewhere(sequence.counter).await;
+                }
+                self.recorded.note_set(sequence.counter, last, called);
                 Ok(())
             }
             // It needs the transaction: see `eval_rows`.

@@ -346,7 +346,7 @@ impl StatementSession {
             ));
         }
         if !self.recorded.was_set(sequence.counter, value, called) {
-            return Err(self.wait_for(AsyncOperation::Set(sequence.counter, value, called)));
+            return Err(self.wait_for(AsyncOperation::Set(id, value, called)));
         }
         if called {
             self.note_current_value(id, value)?;

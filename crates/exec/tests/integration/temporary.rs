@@ -270,3 +270,20 @@ async fn a_change_with_an_unknown_outcome_is_decided_before_the_next_transaction
         }
     }
 }
+
+#[tokio::test]
+async fn a_node_that_is_many_temporary_versions_behind_reads_only_the_changes() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    let schemas: String = (0..300).map(|n| format!("CREATE SCHEMA s{n};")).collect();
+    client.rows(&schemas).await;
+    let far = world.gateway(2, 1).await;
+    let before = far.newest_catalog().await.unwrap();
+    for _ in 0..260 {
+        client.rows("CREATE TEMP TABLE t () ON COMMIT DROP").await;
+    }
+    let after = far.newest_catalog().await.unwrap();
+    assert_eq!(after.version, before.version + 260);
+    let [old, new] = [before, after].map(|it| it.database_by_id(catalog::system::HOLDFAST).cloned().unwrap());
+    assert!(Arc::ptr_eq(&old, &new), "an unchanged descriptor was read again");
+}
