@@ -48,6 +48,19 @@ def test_idempotency_keys_return_with_their_database(single):
         run(restored, "SELECT holdfast_once('later'); SELECT holdfast_once('of ann')", database=database)
 
 
+def test_overlapping_first_backups_check_each_other(single):
+    node, jobs = single("--max-offset", "1s"), []
+    run(node, "CREATE TABLE t AS SELECT 1 AS id")
+    for _ in range(2):
+        # A backup waits for --max-offset, so it has written nothing when it is paused.
+        jobs.append(one(node, f"BACKUP INTO '{URL}' WITH detached, encryption_passphrase = 'sesame'").job_id)
+        run(node, f"PAUSE JOB {jobs[-1]}")
+    for job in jobs:
+        run(node, f"RESUME JOB {job}")
+        done = one(node, f"SHOW JOB WHEN COMPLETE {job}")
+        assert done.status == "succeeded" and "not checked" not in str(done)
+
+
 def test_nothing_is_restored_into_template0(single):
     node = single()
     run(node, "CREATE TABLE t (id int)")

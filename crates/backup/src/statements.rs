@@ -91,11 +91,18 @@ impl Service {
 
     /// The key for a new chain. It is that of the latest backup if the passphrase is the same, so that the job can check
     /// that backup. This also shows at once whether the store can be reached.
+    ///
+    /// The latest backup may still be running. Jobs are read before files, so one that ends meanwhile is seen too.
     async fn new_key(
         &self,
         collection: &Collection,
+        url: &Secret,
         passphrase: Option<&Secret>,
     ) -> Result<Option<ChainKey>> {
+        let running = match passphrase {
+            Some(_) => self.keys_of_running_backups(url).await?,
+            None => Vec::new(),
+        };
         let latest = match collection.list().await.or_job_error()?.latest() {
             Some(latest) => collection.layer(latest).await.ok(),
             None => None,
@@ -115,10 +122,28 @@ impl Service {
         }
         Ok(match (latest.and_then(|layer| layer.key), passphrase) {
             (None, Some(passphrase)) => {
+                for key in running {
+                    if key.is_of(&self.env, &passphrase.0).await {
+                        return Ok(Some(key));
+                    }
+                }
                 Some(ChainKey::new(&self.env, &passphrase.0, self.parts.limits.iterations).await)
             }
             (key, _) => key,
         })
+    }
+
+    async fn keys_of_running_backups(&self, url: &Secret) -> Result<Vec<ChainKey>> {
+        let destination = self.destination(&url.0)?;
+        let mut keys = Vec::new();
+        for bytes in self.node().durable_jobs.details_of(BACKUP).await? {
+            let details: backing_up::Details = decode(&bytes)?;
+            if details.target.destination == destination {
+                keys.extend(details.target.key);
+            }
+        }
+        keys.dedup();
+        Ok(keys)
     }
 
     async fn submit_backup(
@@ -146,7 +171,7 @@ impl Service {
             self.check_continues(&layer.manifest, &backup.scope)?;
             (Some(latest), layer.key)
         } else {
-            (None, self.new_key(&collection, backup.into.passphrase.as_ref()).await?)
+            (None, self.new_key(&collection, &backup.into.url, backup.into.passphrase.as_ref()).await?)
         };
         let end = match as_of {
             Some(at) => {
@@ -261,7 +286,7 @@ impl Service {
         let old_key = existing.and_then(|old| decode::<State>(&old.state).ok()?.target.key);
         let key = match (old_key, &backup.into.passphrase) {
             (Some(key), Some(passphrase)) if key.is_of(&self.env, &passphrase.0).await => Some(key),
-            (_, passphrase) => self.new_key(&collection, passphrase.as_ref()).await?,
+            (_, passphrase) => self.new_key(&collection, &backup.into.url, passphrase.as_ref()).await?,
         };
         let state = State::new(self.target(backup, key)?, full, retention, self.env.rng().next_u64());
         let (description, user) = (caller.description, caller.role);
