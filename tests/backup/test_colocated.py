@@ -50,6 +50,21 @@ def test_each_distribution_can_be_restored(shop, single):
         assert holdfast("debug", "check", "--rpc-addr", node.rpc_addr)[0] == 0
 
 
+def test_a_backup_does_not_ask_each_shard(shop):
+    def cost(statement, name):
+        before = shop.metrics()
+        run(shop, statement)
+        after = shop.metrics()
+        return sum(value - before.get(key, 0) for key, value in after.items() if key.startswith(name))
+
+    run(shop, "ALTER TABLE totals SET (shard_count = 1024)")
+    reads = cost(f"BACKUP TABLE totals INTO '{URL}'", 'holdfast_range_requests_total{kind="read"}')
+    assert 0 < reads < 256, "most of them are those of the job"
+    run(shop, "UPDATE totals SET total = 1")
+    pages = cost(f"BACKUP TABLE totals INTO LATEST IN '{URL}'", "holdfast_export_pages_total")
+    assert 0 < pages < 16
+
+
 def test_a_new_tenant_is_an_update_for_slots_and_a_new_key_for_feeds(shop):
     run(shop, "SELECT pg_create_logical_replication_slot('s', 'test_decoding')")
     cursor = now(shop)
@@ -77,6 +92,8 @@ def test_a_group_shares_its_ranges_and_its_zone(shop):
     assert one(shop, "ALTER TABLE orders SPLIT AT VALUES (7, 47)").pretty == f"{shard}/orders/orders_pkey/7/47"
     run(shop, "SHOW RANGES FROM TABLE totals", notices=notices)
     assert notices == [f"{shard} lies in several ranges"]
+    page = shop.get("/ranges?q=totals")
+    assert "holdfast.orders, holdfast.totals" in page and f"{shard}/orders/orders_pkey/7/47" in page
     run(shop, "CREATE TABLE plain (LIKE totals, PRIMARY KEY (tenant)); INSERT INTO plain TABLE totals")
     assert 1 <= one(shop, "SELECT pg_relation_size('totals')::float / pg_relation_size('plain') AS ratio").ratio < 2
 

@@ -177,3 +177,19 @@ async fn an_inverted_index_is_compared_term_by_term() {
     let count = |kind: &str| found.iter().filter(|problem| problem.starts_with(kind)).count();
     assert_eq!((count("by_terms: missing entry"), count("by_terms: dangling entry"), found.len()), (2, 1, 3));
 }
+
+#[tokio::test]
+async fn a_row_in_the_wrong_shard_is_found() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE TABLE t (id int PRIMARY KEY) WITH (distribution_column = 'id')").await;
+    client.rows("INSERT INTO t VALUES (1)").await;
+    assert_eq!(problems(&world).await, [""; 0]);
+    let mut txn = world.node.coordinator.begin(TxnOptions::default()).unwrap();
+    let (key, value) =
+        txn.scan_all(catalog::keys::all_rows(), ScanOptions::default()).await.unwrap().pop().unwrap();
+    let mut moved = key.as_bytes().to_vec();
+    moved[datum::Shards::KEY_BYTES.end - 1] ^= 1;
+    write(&world, [(key, None), (Key::from(moved), Some(value))]).await;
+    assert_eq!(problems(&world).await, ["t_pkey: wrong entry (id)=(1)"]);
+}

@@ -481,3 +481,23 @@ async fn damaged_descriptors_cause_no_panic() {
     }
     assert!((10..200).contains(&refused), "{refused}");
 }
+
+/// V6.
+#[tokio::test]
+async fn rows_in_shards_are_not_published_in_another_database() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE TABLE t (id int PRIMARY KEY) WITH (distribution_column = 'id')").await;
+    client.rows("INSERT INTO t SELECT generate_series(1, 20)").await;
+    let saved = backup(&world, Scope::Cluster).await;
+    client.rows("CREATE DATABASE other").await;
+    let table = TableRequest { name: vec!["t".to_owned()], new_name: None };
+    let into = options(Request::Tables { tables: vec![table], into_database: Some("other".to_owned()) });
+    let plan = saved.fill(&world, &into).await.unwrap();
+    client.rows("DROP DATABASE other").await;
+    client.rows("CREATE DATABASE other").await;
+    let error = saved.publish(&world, &into, &plan).await.unwrap_err();
+    assert!(error.fields().message.contains("dropped or renamed during the restore"), "{error:?}");
+    world.node.abandon_restore(&plan, &nothing).await.unwrap();
+    assert_eq!(exec::testing::leftovers(&world.node).await.unwrap(), [""; 0]);
+}
