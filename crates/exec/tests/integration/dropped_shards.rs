@@ -48,7 +48,7 @@ async fn the_splits_of_a_group_end_with_its_last_table() {
     for (name, may_merge) in [("a", false), ("b", true)] {
         client.rows(&format!("DROP TABLE {name}")).await;
         exec::testing::collect_garbage(&world.node).await.unwrap();
-        let snapshot = world.kv.engine().snapshot();
+        let snapshot = world.kv.engine().snapshot().unwrap();
         let is_mergeable =
             |id| range::is_mergeable(|key| snapshot.get(storage::Space::Local, key), id).unwrap();
         let found: Vec<bool> = world.kv.descriptors().iter().skip(1).map(|it| is_mergeable(it.id)).collect();
