@@ -138,8 +138,8 @@ def test_errors(session):
         ("22023", "ALTER TABLE log SET (colocate_with = orders, shard_count = 3)"),
         ("42804", "ALTER TABLE log SET (distribution_column = note, colocate_with = orders)"),
         ("55006", "SELECT undistribute_table('log') FROM log"),
-        ("25006", "SET TRANSACTION READ ONLY; SELECT undistribute_table('log')"),
         ("42501", "SET enforce_privileges = on; SET ROLE no_distributor; SELECT undistribute_table('log')"),
+        ("25006", "BEGIN READ ONLY; SELECT undistribute_table('log')"),
     ]:
         session.fails(code, statement)
 
