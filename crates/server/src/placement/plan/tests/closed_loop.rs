@@ -32,7 +32,7 @@ const READS: Workload = Workload { gateway: 90.0, lead: 50.0, follow: 0.0, when_
 const UPDATES: Workload =
     Workload { gateway: 350.0, lead: 130.0, follow: 26.0, when_split: 2.2, is_tied: false };
 const ORDERS: Workload =
-    Workload { gateway: 1_300.0, lead: 420.0, follow: 100.0, when_split: 6.0, is_tied: true };
+    Workload { gateway: 1_300.0, lead: 420.0, follow: 100.0, when_split: 14.0, is_tied: true };
 
 struct Model {
     view: View,
