@@ -23,7 +23,7 @@ def run(options: argparse.Namespace, report: Report) -> None:
         for name in names:
             rows = {TITLES.get(name, name): name}
             if name == "select" and "tpcb" in names and nodes > 1:
-                # Selects split the accounts by load, and that changes how TPC-B commits.
+                # Selects may split the accounts by load, and that changes how TPC-B commits.
                 rows["TPC-B after the selects"] = "tpcb"
             for title, cells in on_new_servers(rows, nodes, options, report).items():
                 table.append(((names.index(rows[title]), nodes, rows[title] != name), [title, str(nodes), *cells]))

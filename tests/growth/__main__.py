@@ -176,7 +176,7 @@ def main() -> None:
     if options.rebalance_rate:
         flags = [*flags, "--rebalance-rate", options.rebalance_rate]
     if options.cores:
-        # The default is meant for a node with a whole core at least.
+        # The nodes enter their cgroups after their start, so they do not know their capacity.
         flags = [*flags, "--range-max-requests", str(round(RANGE_MAX_REQUESTS * min(options.cores, 1)))]
     with Cluster(len(localities), binary=options.binary, folder=options.keep, localities=localities, flags=flags) as cluster:
         scenario(cluster, options)
