@@ -209,7 +209,16 @@ impl<'a> Batches<'a> {
             batch.rows.first().filter(|_| self.bytes_in_range >= node.default_zone().range_max_bytes / 2)
         {
             self.bytes_in_range = 0;
-            let first = Place::shard_around(first).map_or_else(|| first.clone(), |shard| shard.start);
+            let shard = Place::shard_around(first);
+            if let Some(shard) = &shard {
+                // Other tables use the shard too. A split that a user has made there must stay.
+                let ranges = node.ranges.statuses(shard).await.unwrap_or_default();
+                if ranges.first().is_none_or(|range| range.descriptor.span.start >= shard.start) {
+                    self.bytes_in_range = batch.bytes as u64;
+                    return;
+                }
+            }
+            let first = shard.map_or_else(|| first.clone(), |shard| shard.start);
             let split = node.ranges.split_at(first.clone()).await;
             // It may be merged like any other.
             if let Err(error) = split.and(node.ranges.unsplit(&Span::point(first)).await) {
