@@ -30,6 +30,10 @@ const SAME_LOAD_WITHIN: f64 = 2.0;
 const EQUAL_WITHIN: f64 = 1.05;
 /// Fewer commits in a window are too few to compare.
 const COMMITS_MIN: f64 = 10.0;
+/// A change that shows no gain is measured so many times …
+const MEASUREMENTS_MAX: usize = 5;
+/// … unless the rate has fallen by this factor, beyond what chance explains.
+const CLEARLY_SLOWER: f64 = 1.1;
 /// At an equal rate, the busiest node must come down to this share of its utilization.
 const RELIEVED: f64 = 0.9;
 
@@ -49,6 +53,7 @@ struct Trial {
     is_rejoin: bool,
     is_undone: bool,
     before: Measurement,
+    after: Vec<Measurement>,
     phase: Phase,
     /// When the phase began, or last made progress.
     since: Instant,
@@ -58,8 +63,7 @@ struct Trial {
 enum Phase {
     /// So many steps were left at best.
     Moving(usize),
-    /// With the first of two measurements.
-    Measuring(Option<Measurement>),
+    Measuring,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -93,9 +97,9 @@ impl Trials {
             return false;
         }
         if let Some(trial) = &mut self.running {
-            if let Some(has_helped) = trial.advance(view, now) {
-                if !has_helped || !trial.is_rejoin {
-                    let failed_under = (!has_helped).then_some(trial.before);
+            if let Some(has_failed) = trial.advance(view, now) {
+                if has_failed || !trial.is_rejoin {
+                    let failed_under = has_failed.then_some(trial.before);
                     self.results.push(TrialResult { targets: trial.targets.clone(), failed_under, at: now });
                 }
                 self.running = None;
@@ -152,6 +156,7 @@ impl Trials {
             is_rejoin,
             is_undone: false,
             before: Measurement::default(),
+            after: Vec::new(),
             phase: Phase::Moving(usize::MAX),
             since: now,
         };
@@ -193,30 +198,36 @@ impl Trials {
 }
 
 impl Trial {
-    /// When the trial is over, returns whether it has helped.
+    /// When the trial is over, returns whether it has failed, and is not to be repeated soon.
     fn advance(&mut self, view: &View, now: Instant) -> Option<bool> {
         let waited = now - self.since;
+        if self.is_undone && view.usages().count() > self.before.nodes {
+            // The verdict does not hold for more nodes, and they should not wait for the merges.
+            return Some(true);
+        }
+        let stalled_after = if self.is_undone { STALLED_AFTER / 2 } else { STALLED_AFTER };
         let next = match self.phase {
             Phase::Moving(least) => match view.distance(&self.targets) {
                 left if left > 0 && left < least => Phase::Moving(left),
-                left if left > 0 && (waited < STALLED_AFTER || is_copying(view)) => return None,
-                left if self.is_undone || (left > 0 && self.is_rejoin) => return Some(false),
-                _ => Phase::Measuring(None),
+                left if left > 0 && (waited < stalled_after || is_copying(view)) => return None,
+                // Parts that could not be merged are worst on one node, so the next trial may spread them.
+                left if self.is_undone => return Some(left == 0 || self.is_rejoin),
+                left if left > 0 && self.is_rejoin => return Some(true),
+                _ => Phase::Measuring,
             },
-            Phase::Measuring(_) if waited < WINDOW.get() => return None,
+            Phase::Measuring if waited < WINDOW.get() => return None,
             // Without all nodes the rates cannot be compared.
-            Phase::Measuring(_) if view.usages().count() < self.before.nodes => {
-                return (waited >= STALLED_AFTER).then_some(true);
+            Phase::Measuring if view.usages().count() < self.before.nodes => {
+                return (waited >= STALLED_AFTER).then_some(false);
             }
-            Phase::Measuring(None) => Phase::Measuring(Some(self.measure(view))),
-            Phase::Measuring(Some(first)) => {
-                let mut after = self.measure(view);
-                after.commits = after.commits.midpoint(first.commits);
-                after.peak = after.peak.midpoint(first.peak);
+            Phase::Measuring => {
+                self.after.push(self.measure(view));
+                self.since = now;
+                let after = self.outcome()?;
                 let is_kept = self.is_kept(after);
                 tracing::info!(before = ?self.before, ?after, is_kept, "another placement of ranges was tried");
                 if is_kept {
-                    return Some(true);
+                    return Some(false);
                 }
                 std::mem::swap(&mut self.targets, &mut self.earlier);
                 self.is_undone = true;
@@ -237,6 +248,23 @@ impl Trial {
             peak: nodes.iter().map(|node| view.usage(*node).utilization).fold(0.0, f64::max),
             is_full: nodes.iter().any(|node| view.usage(*node).is_full()),
         }
+    }
+
+    /// The mean of the measurements after the change; `None` if more are needed.
+    fn outcome(&self) -> Option<Measurement> {
+        let counted = match self.after.as_slice() {
+            [] | [_] => return None,
+            both @ [_, _] => both,
+            // The first one still has transactions that the moves have held up.
+            [_, later @ ..] => later,
+        };
+        let mean = |of: fn(&Measurement) -> f64| counted.iter().map(of).sum::<f64>() / counted.len() as f64;
+        let last = *counted.last()?;
+        let after = Measurement { commits: mean(|one| one.commits), peak: mean(|one| one.peak), ..last };
+        // Two standard deviations of the ratio of two counts, each of two windows.
+        let chance = 2.0 / (self.before.commits * WINDOW.get().as_secs_f64()).sqrt();
+        let is_clear = self.is_kept(after) || after.commits * (CLEARLY_SLOWER + chance) < self.before.commits;
+        (is_clear || self.after.len() >= MEASUREMENTS_MAX).then_some(after)
     }
 
     /// PL3 and PL4.

@@ -150,6 +150,13 @@ impl<'v> Draft<'v> {
         self.fits(node, ranges.into_iter().map(|range| range.cost().lead - range.cost_at(node)).sum())
     }
 
+    /// Whether a range is hot on a node that is full of its own work. A copy of all of it would take that node long, and
+    /// hold up the trial that moves its parts.
+    pub fn strains_leader(&self, range: &RangeView) -> bool {
+        let usage = self.nodes.get(&range.leader).map(|node| node.usage).unwrap_or_default();
+        range.cost().is_hot && usage.is_full() && usage.used > FITS_UP_TO * usage.cores
+    }
+
     /// Whether any replica moves.
     pub fn is_moving(&self) -> bool {
         !self.arriving.is_empty()

@@ -100,6 +100,7 @@ impl Draft<'_> {
                     && !((range.is_busy() || range.group.is_some()) && range.leader == from)
                     && self.can_move(range, from, to)
                     && self.fits(to, range.cost().follow())
+                    && !self.strains_leader(range)
             };
             // The best one has half of the difference.
             let distance = |range: &RangeView| (weight(range) * 2).abs_diff(more);

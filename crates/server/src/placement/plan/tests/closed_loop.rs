@@ -42,6 +42,8 @@ struct Model {
     cores: f64,
     /// All nodes run on the same cores.
     is_shared: bool,
+    /// Row locks make each merge fail.
+    is_locked: bool,
     /// The reason of each split and move.
     changes: Vec<Reason>,
 }
@@ -64,7 +66,7 @@ impl Model {
         let mut view = cluster(&vec![""; nodes], Vec::new());
         view.ranges.insert(RangeId(1), range(&[1, 2, 3], 1, 0));
         let (trials, now, rng) = (Trials::default(), Instant::now(), Rng::new(seed));
-        Model { view, trials, now, rng, cores, is_shared: false, changes: Vec::new() }
+        Model { view, trials, now, rng, cores, is_shared: false, is_locked: false, changes: Vec::new() }
     }
 
     /// The CPU seconds of one transaction on each node.
@@ -138,6 +140,9 @@ impl Model {
             }
             self.trials.mark(&mut view);
             for step in plan(&view) {
+                if self.is_locked && matches!(step.change, Change::Merge { .. }) {
+                    continue;
+                }
                 execute(&mut self.view, &step);
                 self.changes.push(step.reason);
             }
@@ -203,6 +208,18 @@ fn a_split_that_does_not_help_is_undone_and_not_repeated_soon() {
     // Another load gets its own trial.
     model.run(READS, 60);
     assert!(model.mean_utilization(READS) > 0.8);
+}
+
+#[test]
+fn parts_that_cannot_be_merged_do_not_stay_on_one_node() {
+    let work = Workload { when_split: 9.0, ..UPDATES };
+    let mut model = Model { is_locked: true, ..Model::new(9, 0.15, 1) };
+    model.run(work, 180);
+    assert!(
+        model.changes.contains(&Reason::Undo) && model.mean_utilization(work) > 0.6,
+        "{:?}",
+        model.changes
+    );
 }
 
 #[test]
