@@ -59,6 +59,8 @@ class Servers:
                         return "the outcome of writers before a build" if overtaken else "the outcome of another order"
             if any(agree(ours, self.postgres.play(order)) for order in orders_of_failed_builds(ours)):
                 return "the outcome of a failed build before open writers"
+            if any(agree(ours, self.postgres.play(order)) for order in orders_of_passing_queries(ours, theirs)):
+                return "the outcome of a query before a migration"
         # If one step lets two waiting sessions go on, they race.
         for _ in range(REPEATS if len(theirs.waited) > 1 else 0):
             again = self.postgres.play(theirs.sent)
@@ -126,6 +128,15 @@ def orders_of_failed_builds(history: History) -> Iterator[list[Step]]:
                     blocks.setdefault(step.session, []).append(step)
             begun = sorted(history.sent[: at + 1], key=lambda step: step in blocks.get(step.session, []))
             yield begun + history.sent[at + 1 :]
+
+
+def orders_of_passing_queries(ours: History, theirs: History) -> Iterator[list[Step]]:
+    """A query on its own passes an online migration also if its function writes. The migration then counts as begun after it."""
+    for at, query in enumerate(ours.sent):
+        if "noted(" in query.sql and query.sql.startswith("SELECT") and query in ours.outside_of_blocks:
+            migration = [step for step in ours.sent[:at] if step.session == "a"]
+            if query in theirs.waited - ours.waited and any(BUILD.search(step.sql) for step in migration):
+                yield sorted(ours.sent[: at + 1], key=migration.__contains__) + ours.sent[at + 1 :]
 
 
 def parts(steps: list[Step]) -> Iterator[list[Step]]:
