@@ -142,17 +142,23 @@ impl Node {
     }
 
     /// The sums of all nodes for some tables of one database, without their indexes.
-    pub async fn table_counters(&self, tables: &[Arc<TableDescriptor>], catalog: &Snapshot) -> CounterReport {
-        let Some(first) = tables.first() else { return CounterReport::default() };
-        let ids: BTreeSet<u32> = tables.iter().flat_map(|table| [table.id.0, table.storage_id]).collect();
-        let filter = CounterFilter { scope: first.database.0, ids: Some(ids.into_iter().collect()) };
-        if !tables.iter().all(|table| catalog.is_temporary(&Descriptor::Table(table.clone()))) {
-            return self.sum_counters(filter).await.found;
-        }
-        // Only this run of this node has used them.
-        let counts = self.counters_here(&filter).counts.into_iter();
-        let counts = counts.map(|(id, counts)| (DescriptorId(id), Counts(counts))).collect();
-        CounterReport { counts, ..CounterReport::default() }
+    pub fn table_counters<'a>(
+        &'a self,
+        tables: &'a [Arc<TableDescriptor>],
+        catalog: &'a Snapshot,
+    ) -> BoxFuture<'a, CounterReport> {
+        Box::pin(async move {
+            let Some(first) = tables.first() else { return CounterReport::default() };
+            let ids: BTreeSet<u32> = tables.iter().flat_map(|table| [table.id.0, table.storage_id]).collect();
+            let filter = CounterFilter { scope: first.database.0, ids: Some(ids.into_iter().collect()) };
+            if !tables.iter().all(|table| catalog.is_temporary(&Descriptor::Table(table.clone()))) {
+                return self.sum_counters(filter).await.found;
+            }
+            // Only this run of this node has used them.
+            let counts = self.counters_here(&filter).counts.into_iter();
+            let counts = counts.map(|(id, counts)| (DescriptorId(id), Counts(counts))).collect();
+            CounterReport { counts, ..CounterReport::default() }
+        })
     }
 
     /// The sums of all nodes in one scope.
