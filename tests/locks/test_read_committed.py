@@ -13,7 +13,7 @@ import pytest
 from psycopg.rows import dict_row
 from schedule import play
 
-from harness import holdfast
+from harness import eventually, holdfast
 
 SCHEDULES = sorted((pathlib.Path(__file__).parent / "read_committed").glob("*.steps"))
 
@@ -198,3 +198,27 @@ def test_a_lock_that_died_with_its_leaseholder_fails_the_commit(mortal):
             with pytest.raises(psycopg.errors.SerializationFailure, match="row lock was lost"):
                 session.execute("COMMIT")
         assert undone.execute("COMMIT").statusmessage == "COMMIT"
+
+
+def test_a_waiter_at_a_far_node_takes_no_row_of_the_commit_that_it_waits_for(cluster):
+    """The commit lies within the uncertainty interval of the waiter, whose node sends no other call meanwhile."""
+    nodes = cluster(3, env={"HOLDFAST_TEST_THRESHOLDS": "*=default"})
+    leader = nodes.pin_leases()
+    far = next(node for node in nodes if node is not leader)
+    leader.sql("ALTER DATABASE holdfast SET isolation_levels = 'postgresql'")
+    leader.sql("CREATE TABLE seat (id int PRIMARY KEY, taken bool)")
+    with (
+        psycopg.connect(leader.url(), autocommit=True) as writer,
+        psycopg.connect(far.url(), autocommit=True) as waiter,
+        concurrent.futures.ThreadPoolExecutor() as pool,
+    ):
+        for old in range(0, 16, 2):
+            new = old + old % 4 // 2
+            writer.execute(f"INSERT INTO seat VALUES ({old})")
+            writer.execute(f"BEGIN; DELETE FROM seat WHERE id = {old}; INSERT INTO seat VALUES ({new})")
+            update = pool.submit(waiter.execute, f"UPDATE seat SET taken = true WHERE id IN ({old}, {new})")
+            eventually(lambda: leader.sql(f"SELECT pg_blocking_pids({waiter.info.backend_pid})")[0][0])
+            # The length of the wait is the input here: above 10 ms, and below max_offset.
+            assert not concurrent.futures.wait([update], timeout=0.1).done
+            writer.execute("COMMIT")
+            assert update.result().rowcount == 0

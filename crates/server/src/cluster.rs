@@ -53,6 +53,7 @@ mod table_gates;
 mod traced_requests;
 pub mod txn_status;
 pub mod upgrade;
+mod wait_clocks;
 pub mod wait_peers;
 pub mod write_pressure;
 

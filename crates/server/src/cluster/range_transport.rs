@@ -18,6 +18,7 @@ use super::commit_notices;
 use super::forwarded_commits;
 use super::peers::Peers;
 use super::traced_requests;
+use super::wait_clocks;
 
 /// Sends requests to replicas of this node and of the other nodes.
 pub struct RangeTransport {
@@ -29,8 +30,8 @@ pub struct RangeTransport {
     pub store: Store,
 }
 
-impl RangeSender for RangeTransport {
-    fn send_to(
+impl RangeTransport {
+    fn deliver(
         &self,
         node: NodeId,
         range: RangeId,
@@ -69,6 +70,22 @@ impl RangeSender for RangeTransport {
                 Err(error) => Err(KvError::Unknown(error.to_string())),
             }
         })
+    }
+}
+
+impl RangeSender for RangeTransport {
+    fn send_to(
+        &self,
+        node: NodeId,
+        range: RangeId,
+        request: Request,
+    ) -> BoxFuture<'_, Result<Response, KvError>> {
+        let begun_ts = wait_clocks::begun_ts(&request);
+        let answering = self.deliver(node, range, request);
+        match begun_ts {
+            Some(begun_ts) => wait_clocks::beside(&self.peers, node, begun_ts, answering),
+            None => answering,
+        }
     }
 
     fn send_batches(
