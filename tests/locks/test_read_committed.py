@@ -222,3 +222,23 @@ def test_a_waiter_at_a_far_node_takes_no_row_of_the_commit_that_it_waits_for(clu
             assert not concurrent.futures.wait([update], timeout=0.1).done
             writer.execute("COMMIT")
             assert update.result().rowcount == 0
+
+
+def test_set_transaction_holds_for_the_rest_of_an_implicit_transaction(levels):
+    with psycopg.connect(levels, autocommit=True) as c:
+        notices = []
+        c.add_notice_handler(lambda notice: notices.append(notice.message_primary))
+        c.execute("CREATE TABLE t (k int)")
+        with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+            c.execute("SET TRANSACTION READ ONLY; INSERT INTO t VALUES (1)")
+        shown = c.execute("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; SHOW transaction_isolation")
+        assert shown.nextset() and shown.fetchone() == ("serializable",)
+        assert value(c, "SHOW transaction_isolation") == "read committed"
+        c.execute("SET LOCAL work_mem = '8MB'; INSERT INTO t VALUES (2)")
+        assert not notices
+        with pytest.raises(psycopg.errors.ReadOnlySqlTransaction), c.pipeline():
+            c.execute("SET TRANSACTION READ ONLY")
+            c.execute("INSERT INTO t VALUES (3)")
+        c.execute("SET TRANSACTION READ ONLY")
+        c.execute("INSERT INTO t VALUES (4)")
+        assert value(c, "SELECT sum(k) FROM t") == 6

@@ -51,8 +51,13 @@ impl Session {
             if bound.fields.is_none() {
                 output.no_columns();
             }
+            // Several statements of one query string are a block, too.
+            let in_block = self.is_in_block() || run.describe && !run.commit;
             match statement {
                 Statement::Set { name, value, local } => {
+                    if *local && !in_block {
+                        self.warn_of_no_block("SET LOCAL");
+                    }
                     self.set(name, value.as_deref(), *local).await?;
                     done("SET")
                 }
@@ -125,15 +130,11 @@ impl Session {
                     give(portal, bound, batch, tag)
                 }
                 Statement::SetTransaction { session: false, modes } => {
-                    if self.block != Block::Explicit {
-                        self.shared.notice(
-                            Severity::Warning,
-                            Error::new(
-                                sqlstate::NO_ACTIVE_SQL_TRANSACTION,
-                                "SET TRANSACTION can only be used in transaction blocks",
-                            ),
-                        );
-                    } else {
+                    if !in_block {
+                        self.warn_of_no_block("SET TRANSACTION");
+                    }
+                    // In a pipeline the implicit transaction goes on until Sync.
+                    if in_block || !run.commit {
                         let read_at = self.block_moment(&portal.prepared, modes)?;
                         self.set_modes(modes, read_at)?;
                     }
@@ -181,8 +182,6 @@ impl Session {
                     done("DEALLOCATE")
                 }
                 Statement::DeclareCursor { name, binary, hold, query, scroll } => {
-                    // Several statements of one query string are a block, too.
-                    let in_block = self.is_in_block() || run.describe && !run.commit;
                     if !hold && !in_block {
                         return Err(Error::new(
                             sqlstate::NO_ACTIVE_SQL_TRANSACTION,
@@ -251,8 +250,6 @@ impl Session {
                 Statement::Do(block) => self.run_block(block).await.and_then(|()| done(tag)),
                 Statement::Nothing(tag) => done(*tag),
                 Statement::LockTable { .. } => {
-                    // Several statements of one query string are a block, too.
-                    let in_block = self.is_in_block() || run.describe && !run.commit;
                     Box::pin(self.lock_table(&portal.prepared, bound, in_block)).await?;
                     done(tag)
                 }
@@ -370,17 +367,13 @@ impl Session {
         })
     }
 
+    fn warn_of_no_block(&self, what: &str) {
+        let message = format!("{what} can only be used in transaction blocks");
+        self.shared.notice(Severity::Warning, Error::new(sqlstate::NO_ACTIVE_SQL_TRANSACTION, message));
+    }
+
     /// SET.
     async fn set(&mut self, name: &str, value: Option<&[String]>, local: bool) -> Result<()> {
-        if local && !self.is_in_block() {
-            self.shared.notice(
-                Severity::Warning,
-                Error::new(
-                    sqlstate::NO_ACTIVE_SQL_TRANSACTION,
-                    "SET LOCAL can only be used in transaction blocks",
-                ),
-            );
-        }
         let text = value.map(|values| {
             if name == "search_path" {
                 values.iter().map(|name| catalog::names::quote(name)).collect::<Vec<_>>().join(", ")
@@ -426,8 +419,7 @@ impl Session {
         self.ensure_tx().await?;
         let catalog = self.session_catalog();
         if !self.is_in_block() && self.autocommit && self.tx.as_ref().is_some_and(|tx| tx.statements == 0) {
-            let message = "SET CONSTRAINTS can only be used in transaction blocks";
-            self.shared.notice(Severity::Warning, Error::new(sqlstate::NO_ACTIVE_SQL_TRANSACTION, message));
+            self.warn_of_no_block("SET CONSTRAINTS");
         }
         let oids = names.map(|names| deferred::constraints(names, deferred, &catalog)).transpose()?;
         if let Some(tx) = &self.tx {
