@@ -5,6 +5,9 @@ use std::fmt;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+/// The prefix of the keys that change outside of the transactions that use them, such as heartbeats and sequences.
+pub const BACKGROUND_PREFIX: &[u8] = b"\x02a";
+
 /// A key. All keys lie in one ordered keyspace. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Key(Bytes);

@@ -58,7 +58,7 @@ fn system(kind: u8, room: usize) -> Vec<u8> {
 
 /// A key that changes outside of the transactions that use it.
 fn apart(kind: u8) -> Vec<u8> {
-    vec![SYSTEM_PREFIX, b'a', kind]
+    [base::key::BACKGROUND_PREFIX, &[kind]].concat()
 }
 
 fn with_id(kind: u8, id: u32) -> Key {

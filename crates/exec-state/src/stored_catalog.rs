@@ -39,8 +39,6 @@ use crate::planted::{self, Bug};
 
 /// Entries kept in the change log. A node that is further behind reads the whole catalog.
 const CHANGES_KEPT: u64 = 16_384;
-/// A node reads more entries than this only if the catalog has even more descriptors.
-const FEW_CHANGES: usize = 256;
 /// How long a commit of DDL waits for other such commits, if no client can cancel it.
 pub const VERSION_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The number of ids in a block.
@@ -49,6 +47,8 @@ const ID_BLOCK: u32 = 64;
 base::threshold! {
     /// The versions of the catalog that a node keeps for transactions that read slightly in the past.
     SNAPSHOTS_KEPT: usize = 4, Count "cache.catalog_versions", drawn 1..=3;
+    /// A node reads more entries of the change log than this only if the catalog has even more descriptors.
+    FEW_CHANGES: usize = 256, Count "cache.catalog_changes", drawn 1..=8;
 }
 
 /// The catalog in the database, and the snapshots of it that this node has loaded.
@@ -228,7 +228,7 @@ impl StoredCatalog {
             return Ok(None);
         }
         let behind = (version - base.version) as usize;
-        if behind > FEW_CHANGES && base.descriptors().nth(behind).is_none() {
+        if behind > FEW_CHANGES.get() && base.descriptors().nth(behind).is_none() {
             return Ok(None);
         }
         let wanted: Vec<Key> = (base.version + 1..=version).map(keys::change).collect();

@@ -6,12 +6,11 @@
 
 use std::collections::BTreeMap;
 
+use base::key::BACKGROUND_PREFIX;
 use base::{Key, Span};
 
-/// The prefix of the keys that change in the background, such as heartbeats and sequences (`catalog::keys`). A gap
-/// there would conflict in each retry: between the record and the checkpoint of a job lies its session's own heartbeat.
-const BACKGROUND_PREFIX: &[u8] = b"\x02a";
-/// The gaps after such keys stay open and do not count for the limit, unless there are more than this.
+/// The gaps after keys that change in the background stay open and do not count for the limit, unless there are more
+/// than this. They would conflict in each retry: between the record and the checkpoint of a job lies its own heartbeat.
 const OPEN_GAPS_MAX: usize = 1_000;
 
 /// The spans that were read.
