@@ -229,22 +229,27 @@ impl Session {
         if table.indexes.is_empty() {
             return Ok(false);
         }
-        let first = ScanOptions { row_limit: LARGE_READ.get(), untracked: true, ..ScanOptions::default() };
-        let (txn, spans) = (&mut self.parts()?.0.txn, table.row_spans().to_vec());
-        if spans.len() > 1 {
-            for span in &spans {
-                txn.want_scan(span, &first);
+        let (txn, mut spans) = (&mut self.parts()?.0.txn, table.row_spans().to_vec());
+        let mut missing = LARGE_READ.get();
+        // The shards share the limit. Those that have filled their share continue in the next round.
+        while missing > 0 && !spans.is_empty() {
+            let row_limit = missing.div_ceil(spans.len() as u64);
+            let share = ScanOptions { row_limit, untracked: true, ..ScanOptions::default() };
+            if spans.len() > 1 {
+                for span in &spans {
+                    txn.want_scan(span, &share);
+                }
+                txn.read_ahead().await;
             }
-            txn.read_ahead().await;
-        }
-        let mut found = 0;
-        for span in spans {
-            found += txn.scan_keys(span, first.clone()).await?.len() as u64;
-            if found >= LARGE_READ.get() {
-                return Ok(true);
+            for span in std::mem::take(&mut spans) {
+                let keys = txn.scan_keys(span.clone(), share.clone()).await?;
+                missing = missing.saturating_sub(keys.len() as u64);
+                if let Some(last) = keys.last().filter(|_| keys.len() as u64 >= row_limit) {
+                    spans.push(base::Span::new(last.next(), span.end));
+                }
             }
         }
-        Ok(false)
+        Ok(missing == 0)
     }
 
     fn has_table_locks(&self) -> bool {
