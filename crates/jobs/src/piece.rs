@@ -6,8 +6,9 @@ use std::time::Duration;
 use base::metrics::FloatGauge;
 use base::{Key, Timestamp};
 use bytes::Bytes;
+use proto::BoxFuture;
 use tokio_util::sync::CancellationToken;
-use txn::Transaction;
+use txn::{LoadGuard, Transaction};
 
 use crate::claims::held_piece;
 use crate::control::{self, Action};
@@ -144,8 +145,21 @@ impl PieceRun {
             })
         });
         match writing.await {
-            Err(txn::Error::DiskFull) => Err(self.pause_job().await),
-            written => Ok(written?),
+            Ok(()) => Ok(()),
+            Err(error) => Err(self.write_failed(error).await),
+        }
+    }
+
+    /// Stops a loader once this attempt has lost the claim. All attempts of the piece must load the same keys (IN3).
+    pub fn load_guard(&self) -> Arc<dyn LoadGuard> {
+        Arc::new(ClaimGuard { jobs: self.jobs.clone(), holder: self.holder, piece: self.piece })
+    }
+
+    /// The error of the piece after a write or a load has failed. A full disk pauses the job.
+    pub async fn write_failed(&self, error: txn::Error) -> Error {
+        match error {
+            txn::Error::DiskFull => self.pause_job().await,
+            error => error.into(),
         }
     }
 
@@ -229,5 +243,23 @@ impl PieceRun {
         }
         txn.put(keys::piece(piece.job, piece.number), encode(&piece))?;
         Ok(piece.state != PieceState::Open)
+    }
+}
+
+/// The claim of one attempt, for the tasks of a loader.
+struct ClaimGuard {
+    jobs: Arc<Jobs>,
+    holder: Holder,
+    piece: (JobId, u32),
+}
+
+impl LoadGuard for ClaimGuard {
+    fn check(&self) -> BoxFuture<'_, txn::Result<Timestamp>> {
+        Box::pin(self.jobs.transact(self, |txn, guard| {
+            Box::pin(async move {
+                held_piece(txn, guard.piece, guard.holder).await?;
+                Ok(txn.read_ts().expect("the transaction has read"))
+            })
+        }))
     }
 }

@@ -14,6 +14,7 @@ use crate::batch::{BatchRequest, BatchResponse};
 use crate::deferred::DeferredCommitRequest;
 use crate::export::{ExportRequest, ExportResponse, ShardFilter};
 use crate::guard::Guard;
+use crate::load::LoadRequest;
 use crate::locks::{AnnounceRequest, LockOptions, UnlockNumbersRequest};
 use crate::merge::MergeRequest;
 use crate::records::{Evidence, Intent, RangeDescriptor, Staged, TxnRecord, TxnRef};
@@ -71,6 +72,8 @@ pub enum Request {
     Batch(BatchRequest),
     /// An export of some indexes in the shards of one group. Since cluster version 7.
     ExportShards(ExportRequest, ShardFilter),
+    /// Commits a block of sorted keys outside of a transaction. Since cluster version 7.
+    Load(Box<LoadRequest>),
 }
 
 /// Options of a read.
@@ -474,6 +477,8 @@ pub enum Response {
     Export(ExportResponse),
     /// For [`Request::Batch`].
     Batch(BatchResponse),
+    /// For [`Request::Load`]: this key has a value, and nothing was written.
+    Duplicate(Key),
 }
 
 impl Response {
@@ -601,6 +606,7 @@ impl Request {
             Request::DeferredCommit(r) => r.commit.writes.first().map(|w| &w.key),
             Request::Update(r) => Some(&r.key),
             Request::Prepare(r) => r.writes.first().map(|w| &w.key),
+            Request::Load(r) => Some(&r.block.span.start),
             Request::Record(r) => Some(&r.anchor),
             Request::QueryRecord(r) => Some(&r.anchor),
             Request::Recover(r) => Some(&r.evidence.key),

@@ -4,12 +4,14 @@
 //! in the top-level `proto` folder ([`wire`]), and every conversion handles all inputs. This crate has no behaviour.
 
 mod batch;
+mod block;
 mod deferred;
 pub mod error;
 mod export;
 mod forward;
 mod guard;
 pub mod kv;
+mod load;
 mod locks;
 mod merge;
 pub mod records;
@@ -17,12 +19,14 @@ pub mod traits;
 pub mod wire;
 
 pub use batch::{BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, row_keys};
+pub use block::{Block, BlockBuilder, Chunk, ChunkEntries};
 pub use deferred::{CommitRecord, DeferredCommitRequest, DeferredUpdate};
 pub use error::KvError;
 pub use export::{ExportPosition, ExportRequest, ExportResponse, ExportedVersion, ShardFilter};
 pub use forward::{ForwardOutcome, ForwardedCommit};
 pub use guard::{Guard, GuardKind};
 pub use kv::*;
+pub use load::{ExistingKeys, Load, LoadRequest};
 pub use locks::{AnnounceRequest, Grant, LockNumbers, LockOptions, LockPurpose, UnlockNumbersRequest};
 pub use merge::{Merge, MergeRequest};
 pub use records::*;

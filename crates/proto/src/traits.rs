@@ -226,6 +226,13 @@ pub trait RangeAdmin: Send + Sync + 'static {
     /// Makes sure that a range starts at this key.
     fn split_at(&self, at: Key) -> BoxFuture<'_, Result<(), KvError>>;
 
+    /// Prepares for a load: begins ranges at these keys, or at the starts of their shards, and spreads the empty ones
+    /// over the nodes. They may be merged again. It only saves cost, so it gives up after an error, and does nothing
+    /// where there are no nodes.
+    fn split_and_spread(&self, _starts: Vec<Key>) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::ready(()))
+    }
+
     /// Lets the ranges that begin in this span be merged into their left neighbours. Returns their first keys.
     fn unsplit<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<Key>, KvError>>;
 

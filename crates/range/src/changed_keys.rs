@@ -33,6 +33,8 @@ const GENERATION_BYTES: u64 = 448;
 const ENTRY_BYTES: u64 = 64;
 /// A step may pass this many entries for each key that it may return. They cost far less than a seek.
 const ENTRIES_PER_KEY: usize = 16;
+/// The most spans of loaded blocks that are listed.
+const SPANS_MAX: usize = 64;
 
 base::threshold! {
     /// A range begins a new list of changed keys after this time, so that an export passes few keys that are too old
@@ -93,6 +95,8 @@ struct State {
     since: Timestamp,
     /// The oldest first.
     generations: VecDeque<Generation>,
+    /// The spans of loaded blocks with their timestamps, the oldest first. Exports scan them.
+    spans: VecDeque<(Span, Timestamp)>,
     bytes: u64,
     /// Without it, no key is listed.
     demand: Option<Demand>,
@@ -119,7 +123,14 @@ struct Generation {
 impl ChangedKeys {
     /// The range has no version above `since`.
     pub(crate) fn new(node: Exports, since: Timestamp) -> ChangedKeys {
-        ChangedKeys(Mutex::new(State { node, since, generations: VecDeque::new(), bytes: 0, demand: None }))
+        ChangedKeys(Mutex::new(State {
+            node,
+            since,
+            generations: VecDeque::new(),
+            spans: VecDeque::new(),
+            bytes: 0,
+            demand: None,
+        }))
     }
 
     /// Notes the versions of an effect. Call it before the effect is proposed.
@@ -142,6 +153,15 @@ impl ChangedKeys {
             let bytes_max = state.node.bytes_max;
             state.drop_while(|state, _| state.bytes > bytes_max / 2 || state.node.used() > bytes_max);
         }
+    }
+
+    /// Notes that any key of a span may get a version. Call it before the effect is proposed.
+    pub(crate) fn note_span(&self, span: &Span, commit_ts: Timestamp) {
+        let state = &mut *self.0.lock();
+        state.spans.push_back((span.clone(), commit_ts));
+        let kept = if state.demand.is_some() { SPANS_MAX } else { 0 };
+        let excess = state.spans.len().saturating_sub(kept);
+        state.since = state.spans.drain(..excess).map(|(_, at)| at).fold(state.since, Timestamp::max);
     }
 
     /// The range gets versions up to this timestamp that were not noted.
@@ -189,6 +209,12 @@ impl ChangedKeys {
         if after < state.since {
             return Ok(None);
         }
+        let loaded = state.spans.iter().filter(|(loaded, at)| *at > after && loaded.overlaps(span));
+        let span = &match loaded.map(|(loaded, _)| &loaded.start).min() {
+            Some(start) if *start <= span.start => return Ok(None),
+            Some(start) => Span::new(span.start.clone(), start.clone()),
+            None => span.clone(),
+        };
         let (lower, upper) = mvcc_span(span);
         let bounds = (Bound::Included(lower.as_slice()), Bound::Excluded(upper.as_slice()));
         let recent = state.generations.iter().filter(|generation| generation.newest > after);

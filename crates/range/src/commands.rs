@@ -14,6 +14,7 @@ pub(crate) mod gc;
 pub(crate) mod get;
 pub(crate) mod guards;
 mod invariants;
+pub(crate) mod load;
 pub(crate) mod lock;
 pub(crate) mod lock_free;
 pub(crate) mod merge;
@@ -36,7 +37,7 @@ use std::time::Duration;
 use admission::Cost;
 use base::trace::{self, Kind, SpanGuard};
 use base::{Key, Span, Timestamp, TxnId};
-use proto::{KvError, LockStrength, LockWait, Response, TxnRef};
+use proto::{BoxFuture, KvError, LockStrength, LockWait, Response, TxnRef};
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -105,6 +106,11 @@ pub(crate) trait Write: Send + Sync {
 
     /// Called once its effect has a place in the chain, so that later evaluations see it.
     fn when_proposed(&self, _core: &Core) {}
+
+    /// Reads what is too much for one step (A1). It runs before each evaluation, under the same latches.
+    fn inspect<'a>(&'a self, _core: &'a Core) -> Option<BoxFuture<'a, Result<(), KvError>>> {
+        None
+    }
 
     /// Reads, and puts its writes into the batch of `eval`.
     fn evaluate(&self, eval: &mut Evaluation<'_>) -> Result<Response, KvError>;
@@ -231,6 +237,10 @@ impl Core {
                 polled
             })
             .await;
+            if let Some(inspection) = command.inspect(self) {
+                permit = None;
+                inspection.await?;
+            }
             let step = self.evaluate(command, latches, passes, &promises)?;
             permit.take_if(|_| !planted::on(Bug::PermitHeldWhileWaiting));
             if matches!(step, Step::Proposed { .. }) {
@@ -335,8 +345,8 @@ impl Core {
         let facts = eval.facts;
         let effect = eval.into_effect();
         match answer {
-            Ok(response) if !effect.writes.is_empty() || effect.split.is_some() => {
-                let (bytes, bytes_max) = (effect.writes.byte_len() as u64, self.settings.command_bytes_max);
+            Ok(response) if !effect.writes.is_empty() || effect.split.is_some() || effect.load.is_some() => {
+                let (bytes, bytes_max) = (effect.applied_bytes(), self.settings.command_bytes_max);
                 if bytes > bytes_max {
                     return Err(KvError::TooLarge { bytes, bytes_max });
                 }

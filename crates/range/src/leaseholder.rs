@@ -214,6 +214,7 @@ impl Leaseholder {
             }
             Request::Update(request) => Box::pin(async move { core.write(&request).await }),
             Request::Prepare(request) => Box::pin(async move { core.write(&request).await }),
+            Request::Load(request) => Box::pin(commands::load::execute(core, *request)),
             Request::Record(request) => Box::pin(commands::record::execute(core, request)),
             Request::QueryRecord(request) => Box::pin(commands::query_record::execute(core, request)),
             Request::Recover(request) => Box::pin(commands::recover::execute(core, request)),

@@ -79,6 +79,14 @@ base::planted_bugs! {
     ExportChecksGcAtEnd,
     /// B4: after a merge, the changed keys of the left range count for both.
     ChangedKeysSurviveMerge,
+    /// IN1: a block gets the timestamp of its sender's check, whatever was read since.
+    LoadBelowReads,
+    /// IN2: a block does not look for an earlier send of itself.
+    LoadForgetsEarlierSend,
+    /// IN3: a block overwrites versions that are newer than its sender's check.
+    LoadOverwritesSuccessor,
+    /// IN6: the changed keys do not learn of a block.
+    LoadHiddenFromExports,
     /// G4: a deferred update is applied without its filter and its checks.
     DeltaSkipsCheck,
     /// No row lock is packed, and a full lock table refuses all further ones.

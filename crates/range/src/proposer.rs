@@ -21,7 +21,7 @@
 
 use base::{NodeId, Timestamp};
 use proto::wire::replication::Split;
-use proto::{BoxFuture, Merge};
+use proto::{BoxFuture, Load, Merge};
 use storage::WriteBatch;
 
 /// What a command changes when it is applied. Applying it needs no clock, no randomness and no configuration.
@@ -36,6 +36,8 @@ pub struct Effect {
     /// Set if the next range is merged into this one. The replica that applies it stops its replica of that range, and
     /// writes the new descriptor together with `writes`.
     pub merge: Option<Box<Merge>>,
+    /// Set if each replica ingests a block. Then there are no other writes.
+    pub load: Option<Box<Load>>,
     /// The writes contain intents or a record, which must be cleaned up later.
     pub lays: bool,
     /// Requests hardly ever wait for it. It waits a moment to share the log entry of the next effect, unless
@@ -43,9 +45,16 @@ pub struct Effect {
     pub patient: bool,
 }
 
+impl Effect {
+    /// About the bytes that it adds to the engine of each replica.
+    pub(crate) fn applied_bytes(&self) -> u64 {
+        self.writes.byte_len() as u64 + self.load.as_ref().map_or(0, |load| load.block.expanded_bytes)
+    }
+}
+
 impl From<WriteBatch> for Effect {
     fn from(writes: WriteBatch) -> Effect {
-        Effect { writes, split: None, merge: None, lays: false, patient: false }
+        Effect { writes, split: None, merge: None, load: None, lays: false, patient: false }
     }
 }
 

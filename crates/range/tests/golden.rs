@@ -116,6 +116,7 @@ fn show_response(response: Response) -> String {
         Response::Export(page) => show_export(&page),
         Response::Done | Response::Unlocked { .. } => "done".into(),
         Response::Committed(at) => format!("committed @{}", time(at)),
+        Response::Duplicate(key) => format!("duplicate {}", text(key.as_bytes())),
         Response::Updated(_) => "updated".into(),
         Response::Batch(_) => "answers of a batch".into(),
         Response::Announced(keys) => format!("{} announced by others", keys.len()),

@@ -50,6 +50,7 @@ mod tests {
                 writes: Bytes::new(),
                 split: None,
                 merge: None,
+                load: None,
             })
             .collect();
         Proposal { term, node: NodeId(1), commands, transfer: None, check: None }

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use proto::RangeDescriptor;
 use proto::wire::replication::Applied;
@@ -44,7 +45,12 @@ pub(crate) struct CheckSnapshot {
 
 /// The engine snapshots that were taken for consistency checks, by the id of the check.
 #[derive(Default)]
-pub(crate) struct CheckSnapshots(watch::Sender<BTreeMap<CheckId, CheckSnapshot>>);
+pub(crate) struct CheckSnapshots {
+    held: watch::Sender<BTreeMap<CheckId, CheckSnapshot>>,
+    /// How many entries of checks were applied, and how many of them are known to be durable.
+    applied: AtomicU64,
+    durable: AtomicU64,
+}
 
 impl CheckSnapshots {
     /// The entry of a check has just been applied, and no later one.
@@ -55,11 +61,12 @@ impl CheckSnapshots {
         applied: &Applied,
         data: &dyn Engine,
     ) {
+        self.applied.fetch_add(1, Ordering::SeqCst);
         // Without a snapshot, the checksum of this replica stays unknown.
         let (Some(last), Ok(data)) = (applied.last, data.snapshot()) else { return };
         let changing = applied.membership.configs.len() > 1;
         let marker = CheckMarker { id, index: last.index, descriptor: descriptor.clone(), changing };
-        self.0.send_modify(|all| {
+        self.held.send_modify(|all| {
             if all.len() >= SNAPSHOTS_MAX
                 && let Some(oldest) = all.iter().max_by_key(|(_, held)| held.age).map(|(id, _)| *id)
             {
@@ -69,12 +76,22 @@ impl CheckSnapshots {
         });
     }
 
+    /// IN5: makes sure that no crash replays the checks so far. A replayed one would see blocks of later entries.
+    pub(crate) fn make_durable(&self, data: &dyn Engine) -> storage::Result<()> {
+        let applied = self.applied.load(Ordering::SeqCst);
+        if self.durable.load(Ordering::SeqCst) < applied {
+            data.sync()?;
+            self.durable.fetch_max(applied, Ordering::SeqCst);
+        }
+        Ok(())
+    }
+
     /// Waits until the entry of a check is applied here. That may never happen.
     pub(crate) async fn wait_for(&self, id: CheckId) -> CheckSnapshot {
-        let mut changes = self.0.subscribe();
+        let mut changes = self.held.subscribe();
         loop {
             let mut found = None;
-            self.0.send_if_modified(|all| {
+            self.held.send_if_modified(|all| {
                 found = all.get_mut(&id).map(|held| {
                     held.age = 0;
                     held.clone()
@@ -91,12 +108,12 @@ impl CheckSnapshots {
 
     /// The check is over.
     pub(crate) fn release(&self, id: CheckId) {
-        self.0.send_modify(|all| drop(all.remove(&id)));
+        self.held.send_modify(|all| drop(all.remove(&id)));
     }
 
     /// Call this about once a second.
     pub(crate) fn age(&self) {
-        self.0.send_if_modified(|all| {
+        self.held.send_if_modified(|all| {
             all.retain(|_, held| {
                 held.age += 1;
                 held.age <= AGE_MAX
@@ -107,7 +124,7 @@ impl CheckSnapshots {
 
     /// The store closes.
     pub(crate) fn clear(&self) {
-        self.0.send_modify(BTreeMap::clear);
+        self.held.send_modify(BTreeMap::clear);
     }
 }
 
@@ -128,12 +145,12 @@ mod tests {
         for n in 1..=2 * SNAPSHOTS_MAX {
             all.take(id(n), &range, &beginning(&range), &data);
         }
-        assert_eq!(all.0.borrow().len(), SNAPSHOTS_MAX);
+        assert_eq!(all.held.borrow().len(), SNAPSHOTS_MAX);
         for _ in 0..=AGE_MAX {
             all.age();
             assert!(has(1));
         }
-        assert_eq!(all.0.borrow().len(), 1);
+        assert_eq!(all.held.borrow().len(), 1);
         all.release(id(1));
         assert!(!has(1));
     }

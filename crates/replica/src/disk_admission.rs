@@ -97,6 +97,7 @@ impl Need {
             | Request::DeferredCommit(_)
             | Request::Update(_)
             | Request::Prepare(_)
+            | Request::Load(_)
             | Request::Split(_) => Need::Much,
         }
     }

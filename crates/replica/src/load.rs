@@ -135,7 +135,9 @@ impl Kind {
         Some(match request {
             Request::Get(_) | Request::Scan(_) | Request::Batch(_) => Kind::Read,
             Request::Lock(_) | Request::LockFree(_) | Request::Unlock(_) | Request::Validate(_) => Kind::Lock,
-            Request::Commit(_) | Request::DeferredCommit(_) | Request::Update(_) => Kind::Commit,
+            Request::Commit(_) | Request::DeferredCommit(_) | Request::Update(_) | Request::Load(_) => {
+                Kind::Commit
+            }
             Request::Prepare(_) => Kind::Prepare,
             Request::Record(_) | Request::Resolve(_) | Request::ResolveAll(_) => Kind::CleanUp,
             _ => return None,
@@ -379,6 +381,7 @@ fn extent(request: &Request) -> Option<(&Key, &Key)> {
     match request {
         Request::Get(request) => Some((request.keys.iter().min()?, request.keys.iter().max()?)),
         Request::Scan(request) => Some((&request.span.start, &request.span.end)),
+        Request::Load(request) => Some((&request.block.span.start, &request.block.span.end)),
         Request::Batch(request) => request.extent(),
         Request::Commit(request) => Some((&request.writes.first()?.key, &request.writes.last()?.key)),
         Request::DeferredCommit(request) => {

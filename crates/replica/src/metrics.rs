@@ -11,6 +11,8 @@ pub(crate) struct Metrics {
     pub(crate) commands_proposed: Counter,
     pub(crate) commands_applied: Counter,
     pub(crate) commands_not_applied: Counter,
+    pub(crate) blocks_ingested: Counter,
+    pub(crate) ingested_bytes: Counter,
     pub(crate) propose_seconds: Histogram,
     pub(crate) incarnations: Counter,
     pub(crate) replicas: Gauge,
@@ -65,6 +67,11 @@ impl Metrics {
                 "raft_command_not_applied_total",
                 "Commands that were committed but did nothing, since their chain was broken (T6).",
             ),
+            blocks_ingested: counter(
+                "load_blocks_total",
+                "Blocks of sorted keys that replicas of this node ingested.",
+            ),
+            ingested_bytes: counter("load_bytes_total", "Bytes of these blocks before compression."),
             propose_seconds: registry.histogram(
                 "raft_propose_seconds",
                 &[],

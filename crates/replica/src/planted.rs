@@ -36,6 +36,12 @@ pub enum Bug {
     ServeAfterTransfer,
     /// Delete the log and the vote of a new range when its split is applied.
     SplitResetsLog,
+    /// Ingest a block before the earlier entries are written (IN4).
+    LoadOvertakesBatch,
+    /// Make the applied index of a load durable before its block (IN4).
+    AppliedBeforeIngestion,
+    /// Ingest a block while an earlier consistency check can still be replayed (IN5).
+    LoadOvertakesCheck,
     /// Close a timestamp that no lease covers (T7a).
     CloseWithoutLease,
     /// Send a snapshot without the transaction records, intent marks and thresholds.

@@ -265,13 +265,16 @@ impl RaftProposer {
     }
 
     fn take_entry(&self, queue: &mut Queue) -> (Proposal, InFlight) {
-        let mut commands = Vec::with_capacity(queue.pending.len());
+        let mut commands: Vec<Command> = Vec::with_capacity(queue.pending.len());
         let mut waiting = Vec::with_capacity(queue.pending.len());
         let mut spans = Vec::new();
         let mut bytes = 0;
         while let Some(next) = queue.pending.front() {
-            bytes += next.command.writes.len();
-            if !commands.is_empty() && bytes > self.parts.limits.entry_bytes_max {
+            bytes += next.command.byte_len();
+            // IN4: a block enters the engine apart from the batch of its entry, so it shares that with no command.
+            let has_load =
+                commands.first().is_some_and(|first| first.load.is_some()) || next.command.load.is_some();
+            if !commands.is_empty() && (has_load || bytes > self.parts.limits.entry_bytes_max) {
                 break;
             }
             let Some(Pending { command, done, patient: _, span }) = queue.pending.pop_front() else { break };
@@ -279,7 +282,7 @@ impl RaftProposer {
             commands.push(command);
             spans.extend(span);
         }
-        let bytes: usize = commands.iter().map(|command| command.writes.len()).sum();
+        let bytes: usize = commands.iter().map(|command| command.byte_len()).sum();
         queue.bytes_in_flight += bytes;
         queue.hurried &= !queue.pending.is_empty();
         let proposal =
@@ -410,8 +413,14 @@ impl Proposer for RaftProposer {
                 let (number, predecessor) = (queue.last_number, queue.tail);
                 queue.tail = number;
                 let writes = Bytes::from(effect.writes.into_bytes());
-                let command =
-                    Command { number, predecessor, writes, split: effect.split, merge: effect.merge };
+                let command = Command {
+                    number,
+                    predecessor,
+                    writes,
+                    split: effect.split,
+                    merge: effect.merge,
+                    load: effect.load,
+                };
                 queue.pending.push_back(Pending { command, done, patient, span: trace::current() });
                 self.quiet.send_if_modified(|quiet| std::mem::replace(quiet, false));
                 None

@@ -148,6 +148,7 @@ impl Router {
             | Request::DeferredCommit(_)
             | Request::Update(_)
             | Request::Prepare(_)
+            | Request::Load(_)
             | Request::Record(_)
             | Request::QueryRecord(_)
             | Request::LockFree(_)
@@ -724,6 +725,7 @@ fn lies_within(request: &Request, range: &RangeDescriptor) -> bool {
         Request::DeferredCommit(r) => (r.commit.writes.as_slice(), r.commit.reads.spans.as_slice()),
         Request::Prepare(r) => (r.writes.as_slice(), r.reads.spans.as_slice()),
         Request::Update(r) => (&[][..], r.reads.spans.as_slice()),
+        Request::Load(r) => return range.span.contains_span(&r.block.span),
         _ => (&[][..], &[][..]),
     };
     writes.iter().all(|write| range.span.contains(write.key.as_bytes()))

@@ -28,6 +28,7 @@ pub mod range_log;
 pub mod reporter;
 pub mod shards;
 pub mod splitter;
+pub mod spread;
 pub mod survey;
 pub mod ties;
 pub mod trials;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use base::version::Version;
 use base::{Key, RangeId, Span};
+use catalog::Place;
 use proto::{
     BoxFuture, KvError, MergeRequest, RangeAdmin, RangeEvent, RangeStatus, Request, Response, SpanSizes,
     SplitRequest,
@@ -13,6 +14,7 @@ use txn::{Coordinator, TxnOptions};
 
 use crate::cluster::range_lookup::RangeLookup;
 use crate::cluster::range_status::RangeStatuses;
+use crate::placement::spread;
 
 /// The only range of a new cluster. All other ranges are made by splits and get their ids from a counter.
 pub const FIRST_RANGE: RangeId = RangeId(1);
@@ -20,8 +22,13 @@ pub const FIRST_RANGE: RangeId = RangeId(1);
 const UNAVAILABLE_MAX: Duration = Duration::from_secs(10);
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(20);
+/// A load has this many of its new ranges moved at once …
+const SPREAD_AT_ONCE: usize = 8;
+/// … and goes on without further moves if these take longer.
+const SPREAD_MAX: Duration = Duration::from_secs(10);
 
 /// Range operations for SQL: splits, and the status of ranges.
+#[derive(Clone)]
 pub struct Ranges {
     statuses: RangeStatuses,
     coordinator: Arc<Coordinator>,
@@ -78,6 +85,31 @@ impl Ranges {
         .await
     }
 
+    async fn prepare_load(&self, starts: Vec<Key>) -> Result<(), KvError> {
+        // From the right, so that no split waits for the election after the last one.
+        for start in starts.iter().rev() {
+            let (ranges, at) = (self.clone(), start.clone());
+            // A load that is cancelled between the split and its mark would leave a range that is never merged.
+            let Ok(split) = tokio::spawn(async move { ranges.split(at, true).await }).await else {
+                return Ok(());
+            };
+            split?;
+        }
+        for group in starts.chunks(SPREAD_AT_ONCE) {
+            let mut moves = Vec::new();
+            for start in group {
+                moves.push(Box::pin(spread::place(&self.statuses, &self.coordinator, start)));
+            }
+            let Ok(done) = tokio::time::timeout(SPREAD_MAX, futures::future::join_all(moves)).await else {
+                break;
+            };
+            for why in done.into_iter().filter_map(Result::err) {
+                tracing::debug!(why, "a new range of a load stays where it is");
+            }
+        }
+        Ok(())
+    }
+
     async fn allow_merge(&self, start: &Key, allowed: bool) -> Result<(), KvError> {
         if !self.statuses.peers.network().version().is_active(Version::PLACEMENT) {
             // Older nodes do not know the request, and no range has been allowed to merge yet.
@@ -109,6 +141,18 @@ where
 impl RangeAdmin for Ranges {
     fn split_at(&self, at: Key) -> BoxFuture<'_, Result<(), KvError>> {
         Box::pin(self.split(at, false))
+    }
+
+    fn split_and_spread(&self, starts: Vec<Key>) -> BoxFuture<'_, ()> {
+        let align = |start: Key| Place::shard_around(&start).map_or(start, |shard| shard.start);
+        let mut starts: Vec<Key> = starts.into_iter().map(align).collect();
+        starts.sort();
+        starts.dedup();
+        Box::pin(async move {
+            if let Err(error) = self.prepare_load(starts).await {
+                tracing::debug!(%error, "a load leaves its splits to the placement");
+            }
+        })
     }
 
     fn unsplit<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<Key>, KvError>> {

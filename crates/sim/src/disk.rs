@@ -219,6 +219,12 @@ impl Engine for Slow {
         if sync { self.sync() } else { Ok(()) }
     }
 
+    fn ingest_ahead(&self, sorted: &storage::sorted::Sorted) -> storage::Result<()> {
+        self.before_write()?;
+        self.pace.spend(&self.pace.sync_ms);
+        self.inner.ingest_ahead(sorted)
+    }
+
     fn sync(&self) -> storage::Result<()> {
         let took = self.pace.spend(&self.pace.sync_ms);
         let Some((log, syncing)) = self.log.as_ref().filter(|_| !took.is_zero()) else {

@@ -321,13 +321,21 @@ impl Engine for RocksEngine {
     }
 
     fn ingest(&self, sorted: &Sorted) -> Result<()> {
+        if matches!(sorted, Sorted::Files(_)) {
+            // The files are durable at once, and a crash must leave a prefix of all writes.
+            self.sync()?;
+        }
+        self.ingest_ahead(sorted)
+    }
+
+    /// RocksDB flushes by itself if a memtable has keys between those of the files.
+    fn ingest_ahead(&self, sorted: &Sorted) -> Result<()> {
         let files = match sorted {
             Sorted::Batch(batch) => return self.write_reserved(batch, false),
             Sorted::Files(files) => files.iter().map(SortedFile::path).collect(),
         };
-        // The files are durable at once, and a crash must leave a prefix of all writes.
-        self.sync()?;
         let shared = &*self.shared;
+        shared.check()?;
         let mut options = IngestExternalFileOptions::default();
         options.set_move_files(true);
         let family = shared.column_family(Space::Mvcc)?;

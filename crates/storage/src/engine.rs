@@ -113,6 +113,12 @@ pub trait Engine: Send + Sync + 'static {
         }
     }
 
+    /// [`Engine::ingest`] that saves a flush: the entries may survive a crash that loses earlier writes. This is the one
+    /// exception to the rule that a crash leaves a prefix. Later writes never survive without them.
+    fn ingest_ahead(&self, sorted: &Sorted) -> Result<()> {
+        self.ingest(sorted)
+    }
+
     /// The approximate size of `[start, end)` in bytes, without reading the data. Writes that were not synced may be
     /// missing. Meant for the data engine.
     fn approximate_size(&self, space: Space, start: &[u8], end: &[u8]) -> Result<u64>;

@@ -162,6 +162,11 @@ impl Engine for FaultEngine {
         if sync { self.sync() } else { Ok(()) }
     }
 
+    fn ingest_ahead(&self, sorted: &crate::sorted::Sorted) -> Result<()> {
+        self.enter(Call::Write)?;
+        self.inner.ingest_ahead(sorted)
+    }
+
     fn write_unless_stalled(&self, batch: &WriteBatch) -> Result<bool> {
         if self.plan.state.lock().stalled == Some(Call::Write) {
             return Ok(false);

@@ -216,6 +216,16 @@ impl HeadCache {
         HeadCache { inner, table: Arc::new(table) }
     }
 
+    fn around_ingestion(&self, sorted: &Sorted, ingest: impl FnOnce() -> Result<()>) -> Result<()> {
+        if let Sorted::Batch(batch) = sorted {
+            return self.around(batch, ingest);
+        }
+        // For the cache it is a range deletion: any head may change.
+        let mut any = WriteBatch::new();
+        any.delete_range(Space::Mvcc, &[], &[0xff]);
+        self.around(&any, ingest)
+    }
+
     fn around(&self, batch: &WriteBatch, write: impl FnOnce() -> Result<()>) -> Result<()> {
         let mut writing = Writing::begin(&self.table, batch);
         write()?;
@@ -266,13 +276,11 @@ impl Engine for HeadCache {
     }
 
     fn ingest(&self, sorted: &Sorted) -> Result<()> {
-        if let Sorted::Batch(batch) = sorted {
-            return self.around(batch, || self.inner.ingest(sorted));
-        }
-        // For the cache it is a range deletion: any head may change.
-        let mut any = WriteBatch::new();
-        any.delete_range(Space::Mvcc, &[], &[0xff]);
-        self.around(&any, || self.inner.ingest(sorted))
+        self.around_ingestion(sorted, || self.inner.ingest(sorted))
+    }
+
+    fn ingest_ahead(&self, sorted: &Sorted) -> Result<()> {
+        self.around_ingestion(sorted, || self.inner.ingest_ahead(sorted))
     }
 
     fn approximate_size(&self, space: Space, start: &[u8], end: &[u8]) -> Result<u64> {

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use crate::batch::{Op, WriteBatch};
 use crate::engine::{Cursor, CursorOptions, Engine, EngineStats, Health, Snapshot, Space};
 use crate::error::{Error, Result};
+use crate::sorted::Sorted;
 
 type Map = OrdMap<Bytes, Bytes>;
 type Maps = [Map; Space::ALL.len()];
@@ -187,6 +188,15 @@ impl Engine for MemEngine {
             state.write(batch, capacity)?;
         }
         if sync { self.sync() } else { Ok(()) }
+    }
+
+    /// The entries are durable at once, as the files of a real engine are.
+    fn ingest_ahead(&self, sorted: &Sorted) -> Result<()> {
+        self.ingest(sorted)?;
+        if let Sorted::Batch(batch) = sorted {
+            apply(&mut self.state.lock().durable, batch);
+        }
+        Ok(())
     }
 
     fn sync(&self) -> Result<()> {

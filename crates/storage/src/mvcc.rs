@@ -24,6 +24,7 @@ mod decided;
 mod export;
 mod gc;
 mod intent_index;
+pub mod load;
 mod reader;
 mod scanner;
 mod shared_cursor;

@@ -66,6 +66,8 @@ pub struct Coordinator {
     /// See [`Coordinator::fence_local_commits`].
     pub(crate) local_fence_ts: parking_lot::Mutex<Timestamp>,
     pub(crate) footprints: Footprints,
+    /// One for each block that loaders may have in flight.
+    pub(crate) load_permits: tokio::sync::Semaphore,
     /// Transactions that have ended without writing, and are still releasing their locks.
     pub(crate) unlocking: Registry,
     pub(crate) peers: Option<Arc<dyn Peers>>,
@@ -101,6 +103,7 @@ impl Coordinator {
             rounds: Rounds::default(),
             local_fence_ts: parking_lot::Mutex::default(),
             footprints: Footprints::default(),
+            load_permits: tokio::sync::Semaphore::new(crate::loader::NODE_BLOCKS_AT_ONCE.get()),
             unlocking: Registry::default(),
             peers: parts.peers,
             spill_dir,

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Durable, WireError};
 use crate::kv::LockStrength;
+use crate::load::Load;
 use crate::locks::{Grant, LockNumbers};
 use crate::merge::Merge;
 use crate::records::{RangeDescriptor, TxnRef};
@@ -70,6 +71,15 @@ pub struct Command {
     pub split: Option<Box<Split>>,
     /// Set if the command merges the next range into this one.
     pub merge: Option<Box<Merge>>,
+    /// Set if the command loads a block. Then it is the only command of its entry.
+    pub load: Option<Box<Load>>,
+}
+
+impl Command {
+    /// About its size in the log.
+    pub fn byte_len(&self) -> usize {
+        self.writes.len() + self.load.as_ref().map_or(0, |load| load.block.byte_len())
+    }
 }
 
 /// A split: the descriptors of both ranges after it.
@@ -274,6 +284,7 @@ impl Proposal {
                     right: split.right.encode().into(),
                 }),
                 merge: c.merge.as_deref().map(Merge::to_message),
+                load: c.load.as_deref().map(Load::to_message),
             })
             .collect();
         let transfer = self.transfer.as_ref().map(|transfer| transfer.to_message());
@@ -289,8 +300,9 @@ impl Proposal {
             }
             let split = c.split.map(Split::from_message).transpose()?.map(Box::new);
             let merge = c.merge.map(Merge::from_message).transpose()?.map(Box::new);
+            let load = c.load.map(Load::from_message).transpose()?.map(Box::new);
             let (number, predecessor, writes) = (c.number, c.predecessor, c.writes);
-            commands.push(Command { number, predecessor, writes, split, merge });
+            commands.push(Command { number, predecessor, writes, split, merge, load });
         }
         let transfer = m.transfer.map(TransferState::from_message).transpose()?.map(Arc::new);
         Ok(Proposal {
@@ -418,6 +430,7 @@ mod tests {
             writes: Bytes::from_static(writes),
             split: None,
             merge: None,
+            load: None,
         };
         let Split { left, right } = *split();
         let merge = Some(Box::new(Merge { left, right, begun: Timestamp::new(5, 6) }));

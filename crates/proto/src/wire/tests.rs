@@ -162,6 +162,7 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
         predecessor: number - 1,
         writes: Bytes::from_static(b"writes"),
         merge: None,
+        load: None,
         split,
     };
     let split = Box::new(Split { left: side(1, b"a", b"m"), right: side(2, b"m", b"z") });

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use base::{Key, RangeId, Span, Timestamp, TxnId};
 use proto::wire::replication::Split;
-use proto::{Decision, Intent, KvError, Merge, TxnRef, Validation};
+use proto::{Decision, Intent, KvError, Load, Merge, TxnRef, Validation};
 use storage::mvcc::{History, ValidationConflict, write};
 use storage::{Reader, Snapshot, WriteBatch};
 
@@ -28,6 +28,8 @@ pub(crate) struct Evaluation<'a> {
     pub split: Option<Box<Split>>,
     /// Set if the command merges the next range into this one.
     pub merge: Option<Box<Merge>>,
+    /// Set if the command loads a block.
+    pub load: Option<Box<Load>>,
     /// It writes intents or a record.
     pub lays: bool,
     /// Requests hardly ever wait for it ([`Effect::patient`]).
@@ -71,6 +73,7 @@ impl<'a> Evaluation<'a> {
             batch,
             split: None,
             merge: None,
+            load: None,
             lays: false,
             patient: false,
             command,
@@ -85,6 +88,7 @@ impl<'a> Evaluation<'a> {
             writes: self.batch,
             split: self.split,
             merge: self.merge,
+            load: self.load,
             lays: self.lays,
             patient: self.patient,
         }

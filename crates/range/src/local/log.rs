@@ -52,6 +52,9 @@ impl LocalLog {
     }
 
     fn write(&self, effect: &Effect) -> storage::Result<()> {
+        if let Some(load) = &effect.load {
+            storage::mvcc::load::ingest(&*self.engine, load)?;
+        }
         let Some(split) = &effect.split else { return self.engine.write(&effect.writes) };
         let mut batch = effect.writes.clone();
         put_split(&mut batch, split);

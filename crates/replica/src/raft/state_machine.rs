@@ -19,7 +19,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, Raf
 use openraft::type_config::alias::SnapshotOf;
 use proto::wire::Durable;
 use proto::wire::replication::{Applied, ChainHead, LogId, Membership, Proposal, Split, TransferState};
-use proto::{Merge, RangeDescriptor, ReplicaDescriptor};
+use proto::{Load, Merge, RangeDescriptor, ReplicaDescriptor};
 use range::put_split;
 use storage::keys::{self, RangeState};
 use storage::{Engine, Error, Op, Space, WriteBatch};
@@ -37,6 +37,7 @@ use crate::pending_splits::PendingSplits;
 use crate::planted::{Bug, Bugs};
 use crate::store::Neighbours;
 
+mod load;
 mod replay;
 
 pub(crate) use replay::{Replayed, Replayer};
@@ -121,6 +122,8 @@ pub(crate) struct StateMachine {
     neighbours: Neighbours,
     /// The merge in the last entry of the current batch.
     merge: Option<Box<Merge>>,
+    /// The load in the last entry of the current batch.
+    load: Option<Box<Load>>,
     metrics: Metrics,
     bugs: Bugs,
 }
@@ -173,6 +176,7 @@ impl StateMachine {
             new_ranges: Vec::new(),
             neighbours,
             merge: None,
+            load: None,
             metrics,
             bugs,
         };
@@ -263,6 +267,12 @@ impl StateMachine {
                     let key = keys::range_state_key(self.range, RangeState::Descriptor);
                     batch.put(Space::Local, &key, &self.descriptor.insert(merge.merged()).encode());
                     self.merge = Some(merge.clone());
+                }
+                if let Some(load) = &command.load {
+                    if proposal.commands.len() > 1 {
+                        return Err(self.corrupt("a load shares its entry with other commands"));
+                    }
+                    self.load = Some(load.clone());
                 }
                 self.metrics.commands_applied.inc();
                 self.env.cpu().charge(crate::load::MODELLED_APPLY);
@@ -424,7 +434,14 @@ impl RaftStateMachine<Types> for StateMachine {
                 self.neighbours.quarantine(self.range).await?;
                 return Err(io::Error::other(violation));
             }
+            if pending && self.begins_batch(&entry) {
+                self.write(&mut batch).await?;
+                self.answer(&mut waiting);
+            }
             let verdicts = self.step(&entry, &mut batch)?;
+            if self.load.is_some() {
+                Box::pin(self.ingest_load()).await?;
+            }
             waiting.extend(responder.map(|r| (r, verdicts)));
             pending = true;
             if self.bugs.has(Bug::AnswerBeforeApply) {

@@ -72,6 +72,7 @@ pub(super) fn name(request: &Request) -> &'static str {
         Request::Commit(_) | Request::DeferredCommit(_) => "Commit",
         Request::Update(_) => "Update",
         Request::Prepare(_) => "Prepare",
+        Request::Load(_) => "Load",
         Request::Record(_) => "Record",
         Request::QueryRecord(_) => "QueryRecord",
         Request::Recover(_) => "Recover",

@@ -100,14 +100,14 @@ pub fn resolve_intents(
     Ok(count)
 }
 
-fn set_intent_key(entry: &mut Vec<u8>, key: &[u8]) {
+pub(super) fn set_intent_key(entry: &mut Vec<u8>, key: &[u8]) {
     entry.clear();
     put_user_key(entry, key);
     entry.extend_from_slice(&INTENT_SUFFIX);
 }
 
 /// Moves forward to the first entry at or above `target`. Returns whether that is `target`.
-fn advance(cursor: &mut dyn Cursor, target: &[u8]) -> Result<bool> {
+pub(super) fn advance(cursor: &mut dyn Cursor, target: &[u8]) -> Result<bool> {
     for _ in 0..STEPS_BEFORE_SEEK {
         if !cursor.valid() || cursor.key() >= target {
             return Ok(cursor.valid() && cursor.key() == target);

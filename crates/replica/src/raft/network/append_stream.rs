@@ -171,5 +171,5 @@ impl<'p> AppendStream<'p> {
 
 fn bytes_of(entry: &RaftEntry) -> usize {
     let EntryPayload::Normal(proposal) = &entry.payload else { return ENTRY_OVERHEAD_BYTES };
-    ENTRY_OVERHEAD_BYTES + proposal.0.commands.iter().map(|command| command.writes.len()).sum::<usize>()
+    ENTRY_OVERHEAD_BYTES + proposal.0.commands.iter().map(|command| command.byte_len()).sum::<usize>()
 }

@@ -84,7 +84,13 @@ impl Replayer {
                 if is_stuck {
                     break;
                 }
+                if write && machine.begins_batch(entry) {
+                    machine.write(&mut batch).await?;
+                }
                 machine.step(entry, &mut batch)?;
+                if write {
+                    machine.ingest_load().await?;
+                }
                 if let Some(merge) = machine.merge.take() {
                     remove_state(merge.right.id, &mut batch);
                 }
