@@ -6,6 +6,7 @@
 //! ```
 
 mod piece;
+mod writer;
 
 use std::sync::Arc;
 

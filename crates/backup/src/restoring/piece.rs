@@ -5,15 +5,13 @@ use std::collections::VecDeque;
 use backup_files::{Contents, Merge, SpanCursor, Sum, Totals};
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
-use catalog::Place;
 use exec::restore::{Plan, Rewriter};
-use futures::TryStreamExt as _;
-use futures::stream::{self, BoxStream};
 use jobs::{PieceRun, Result, decode, encode};
 use serde::{Deserialize, Serialize};
 use txn::{ScanOptions, TxnOptions};
 
 use super::Input;
+use super::writer::Writer;
 use crate::Service;
 use crate::error::OrJobError as _;
 
@@ -23,10 +21,8 @@ base::threshold! {
 }
 
 base::threshold! {
-    /// The size of one commit of a restore. A batch in one range commits with one log entry, and leaves no intents.
+    /// The rows that a restore rewrites in one step. Below cluster version 7 they are one commit.
     BATCH_BYTES: usize = 1 << 20, Bytes "backup.restore_batch_bytes", drawn 512..=(16 << 10);
-    /// The batches that a piece of a restore commits at the same time.
-    BATCHES_AT_ONCE: usize = 3, Count "backup.restore_batches_at_once", drawn 1..=2;
 }
 
 /// The checkpoint of a piece.
@@ -49,6 +45,8 @@ struct Batch {
     bytes: usize,
     /// The key of the last one in the backup.
     last: Key,
+    /// The next batch goes to another place.
+    ends_storage: bool,
 }
 
 struct Batches<'a> {
@@ -58,8 +56,6 @@ struct Batches<'a> {
     merge: Merge,
     rows: VecDeque<(Key, Bytes)>,
     cursor: SpanCursor,
-    /// The next batch begins a range when this reaches half the size of a range.
-    bytes_in_range: u64,
 }
 
 impl Service {
@@ -77,29 +73,29 @@ impl Service {
         let files = input.path.iter().take(1).flat_map(|layer| layer.manifest.data_files());
         let file_ends: Vec<&Key> =
             files.map(|file| &file.last).filter(|last| whole.contains(last.as_bytes())).collect();
-        let batches = Batches {
+        let mut batches = Batches {
             service: self,
             plan,
             rewriter: plan.rewriter(&input.source)?,
             merge: input.collection.merge(&input.path, Contents::Data, &left, at).await.or_job_error()?,
             rows: VecDeque::new(),
             cursor: SpanCursor::default(),
-            // Each piece writes to ranges of its own.
-            bytes_in_range: if run.number() > 0 && run.checkpoint().is_none() { u64::MAX } else { 0 },
         };
-        let (mut writes, mut unsaved) = (batches.write(run), 0);
-        while let Some(batch) = writes.try_next().await? {
+        let (mut writer, mut unsaved) = (Writer::new(self, run), 0);
+        while let Some(batch) = batches.next().await? {
+            writer.write(&batch.rows, batch.ends_storage).await?;
             progress.add(&batch, plan);
             run.report(
                 file_ends.partition_point(|last| **last < batch.last) as f64 / (file_ends.len() + 1) as f64,
             );
             unsaved += batch.bytes;
             if unsaved >= input.collection.limits.file_bytes {
+                writer.flush().await?;
                 run.save(encode(&progress)).await?;
                 unsaved = 0;
             }
         }
-        drop(writes);
+        writer.flush().await?;
         self.read_back(&progress).await?;
         Ok(progress.totals)
     }
@@ -150,17 +146,7 @@ impl Progress {
     }
 }
 
-impl<'a> Batches<'a> {
-    /// Writes them, and gives each one in order when it has committed.
-    fn write(self, run: &'a PieceRun) -> BoxStream<'a, Result<Batch>> {
-        let batches = stream::try_unfold(self, |mut batches: Batches<'a>| async move {
-            Ok(batches.next().await?.map(|batch| (batch, batches)))
-        });
-        let writes =
-            batches.map_ok(move |batch: Batch| async move { run.write(&batch.rows).await.map(|()| batch) });
-        Box::pin(writes.try_buffered(BATCHES_AT_ONCE.get()))
-    }
-
+impl Batches<'_> {
     async fn next(&mut self) -> Result<Option<Batch>> {
         let keys_max = self.service.node().coordinator.settings().admission.step_keys_max();
         let mut batch: Option<Batch> = None;
@@ -174,13 +160,15 @@ impl<'a> Batches<'a> {
                 continue;
             };
             let Some(moved) = self.cursor.find(&self.plan.moves, |moved| &moved.from, &key) else { continue };
-            if let Some(&last) = batch.as_ref().and_then(|batch| batch.moves.last())
+            if let Some(batch) = &mut batch
+                && let Some(&last) = batch.moves.last()
                 && last != moved
                 && self.plan.moves[last]
                     .group()
                     .is_none_or(|group| Some(group) != self.plan.moves[moved].group())
             {
                 self.rows.push_front((key, value));
+                batch.ends_storage = true;
                 break;
             }
             let (new_key, value) = self.rewriter.rewrite(moved, key.as_bytes(), value)?;
@@ -189,6 +177,7 @@ impl<'a> Batches<'a> {
                 rows: Vec::new(),
                 bytes: 0,
                 last: Key::MIN,
+                ends_storage: false,
             });
             batch.bytes += new_key.as_bytes().len() + value.len();
             batch.rows.push((new_key, value));
@@ -197,34 +186,7 @@ impl<'a> Batches<'a> {
         }
         if let Some(batch) = &batch {
             self.service.restore_rate.pay(batch.bytes as u64, || RATE.get()).await;
-            self.split_before(batch).await;
         }
         Ok(batch)
-    }
-
-    /// A range that is split while it is empty moves no data, and disturbs no commit.
-    async fn split_before(&mut self, batch: &Batch) {
-        let node = self.service.node();
-        if let Some((first, _)) =
-            batch.rows.first().filter(|_| self.bytes_in_range >= node.default_zone().range_max_bytes / 2)
-        {
-            self.bytes_in_range = 0;
-            let shard = Place::shard_around(first);
-            if let Some(shard) = &shard {
-                // Other tables use the shard too. A split that a user has made there must stay.
-                let ranges = node.ranges.statuses(shard).await.unwrap_or_default();
-                if ranges.first().is_none_or(|range| range.descriptor.span.start >= shard.start) {
-                    self.bytes_in_range = batch.bytes as u64;
-                    return;
-                }
-            }
-            let first = shard.map_or_else(|| first.clone(), |shard| shard.start);
-            let split = node.ranges.split_at(first.clone()).await;
-            // It may be merged like any other.
-            if let Err(error) = split.and(node.ranges.unsplit(&Span::point(first)).await) {
-                tracing::debug!(%error, "a restore leaves a split to the placement");
-            }
-        }
-        self.bytes_in_range += batch.bytes as u64;
     }
 }
