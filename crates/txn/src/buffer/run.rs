@@ -64,20 +64,25 @@ impl SpillDir {
         Ok(Arc::new(SpillDir { path: path.to_path_buf(), room, next: AtomicU64::new(0) }))
     }
 
-    fn create(&self) -> io::Result<TempFile> {
+    /// Whether the disk has space for more.
+    pub(crate) fn has_room(&self) -> bool {
+        self.room.is_there()
+    }
+
+    pub(crate) fn create(&self) -> io::Result<TempFile> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         self.room.create(&self.path.join(format!("{number}{SUFFIX}")))
     }
 }
 
-fn io_error(error: io::Error) -> Error {
+pub(crate) fn io_error(error: io::Error) -> Error {
     match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Error::DiskFull,
         _ => Error::Io(error.to_string()),
     }
 }
 
-fn damaged() -> Error {
+pub(crate) fn damaged() -> Error {
     Error::Io("a temporary file is damaged".into())
 }
 
