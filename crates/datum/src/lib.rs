@@ -56,6 +56,6 @@ pub use numeric::Numeric;
 pub use planner_settings::PlannerSettings;
 pub use row::{Buckets, RowLayout};
 pub use settings::FormatSettings;
-pub use shards::Shards;
+pub use shards::{Shards, stored_hash};
 pub use types::{ColumnType, Type};
 pub use value::Datum;

@@ -168,7 +168,7 @@ impl RowLayout {
     }
 
     /// Appends the key of a row.
-    pub(crate) fn encode_key_into(&self, row: &[Datum], out: &mut Vec<u8>) -> Result<()> {
+    pub fn encode_key_into(&self, row: &[Datum], out: &mut Vec<u8>) -> Result<()> {
         let start = out.len();
         out.extend_from_slice(&self.prefix);
         let columns = &self.key[..self.columns_in_key(row)];

@@ -74,7 +74,7 @@ fn put_hashed(value: &Datum, out: &mut Vec<u8>) -> Result<()> {
 }
 
 /// FNV-1a with the final mix of MurmurHash3: the hash of shards and buckets.
-pub(crate) fn stored_hash(bytes: &[u8]) -> u64 {
+pub fn stored_hash(bytes: &[u8]) -> u64 {
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     for byte in bytes {
         hash = (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);

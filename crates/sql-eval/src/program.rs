@@ -48,6 +48,9 @@ pub enum Output {
     Joined(Arc<Joins>),
     /// Several scans take the place of the program's own. Only in a batch, and since cluster version 7.
     Colocated(Arc<ColocatedJoin>),
+    /// The stored key and value, as two `bytea`, of about so many in 2<sup>32</sup> rows. A hash of the key chooses them,
+    /// so equal tables give equal samples. Since cluster version 7.
+    Sample(u32),
 }
 
 impl Output {
@@ -67,6 +70,7 @@ impl Output {
             Output::Rows(columns) => columns.len(),
             Output::Partial { group_by, aggregates } => group_by.len() + aggregates.len(),
             Output::Joined(joins) => joins.output.width(),
+            Output::Sample(_) => 2,
             Output::Colocated(join) => join.scans.last().map_or(0, |scan| scan.joins.output.width()),
         }
     }

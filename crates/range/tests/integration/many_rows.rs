@@ -156,7 +156,9 @@ fn expected(w: &World, program: &Program) -> Outcome {
         exprs.iter().map(|expr| expr.eval(row, &ctx).unwrap()).collect()
     };
     Ok(match &program.output {
-        Output::Joined(_) | Output::Colocated(_) => unreachable!("no random program has joins"),
+        Output::Joined(_) | Output::Colocated(_) | Output::Sample(_) => {
+            unreachable!("no random program has this output")
+        }
         Output::Rows(exprs) => rows.iter().map(|row| eval(exprs, row)).collect(),
         Output::Partial { group_by, aggregates } => {
             let mut groups = Grouping::new(group_by.len(), aggregates.clone());

@@ -42,6 +42,8 @@ enum Out {
     Columns(Batch),
     Rows(Batch),
     Groups(Grouping),
+    /// With the share of [`Output::Sample`].
+    Sample(Batch, u32),
 }
 
 impl ProgramRunner {
@@ -69,6 +71,7 @@ impl ProgramRunner {
             Output::Joined(_) | Output::Colocated(_) => {
                 return Err(Error::internal("a program has nested joins"));
             }
+            Output::Sample(share) => (Out::Sample(Batch::new(2), *share), decoder(&|_| false)),
             Output::Rows(exprs) if joins.is_some() => {
                 (Out::Rows(Batch::new(exprs.len())), others(&mut exprs.iter()))
             }
@@ -97,7 +100,9 @@ impl ProgramRunner {
     /// Whether [`ProgramRunner::push`] reads the key of a row.
     #[inline]
     pub(crate) fn needs_keys(&self) -> bool {
-        self.for_output.needs_key() || self.for_filter.as_ref().is_some_and(Decoder::needs_key)
+        self.for_output.needs_key()
+            || self.for_filter.as_ref().is_some_and(Decoder::needs_key)
+            || matches!(self.sink.out, Out::Sample(_, 1..))
     }
 
     /// Adds a row. Returns whether it passed the filter and the key filters. Without joins, it then is part of the
@@ -136,6 +141,15 @@ impl ProgramRunner {
     }
 
     fn evaluate_output(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        if let Out::Sample(batch, share) = &mut self.sink.out {
+            let columns = key.get(self.program.layout.prefix.len()..).unwrap_or_default();
+            // The low bits of this hash choose shards and buckets.
+            if (datum::stored_hash(columns) >> 32) < u64::from(*share) {
+                self.sink.bytes += key.len() + value.len() + 2 * size_of::<Datum>();
+                batch.push([Datum::bytea(key), Datum::bytea(value)]);
+            }
+            return Ok(());
+        }
         self.for_output.decode_over(key, value, &mut self.row)?;
         self.sink.add(&self.program.output, &self.row)
     }
@@ -178,7 +192,7 @@ impl ProgramRunner {
     /// The output.
     pub fn finish(self) -> Result<Batch> {
         let rows = match self.sink.out {
-            Out::Columns(batch) | Out::Rows(batch) => batch,
+            Out::Columns(batch) | Out::Rows(batch) | Out::Sample(batch, _) => batch,
             Out::Groups(groups) => groups.finish_partial()?,
         };
         Ok(match self.joins {

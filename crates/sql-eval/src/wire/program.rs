@@ -9,6 +9,8 @@ use crate::program::{ColocatedJoin, OnRow, Output, Program, RowCheck, RowUpdate}
 pub(super) const JOINED: u8 = 2;
 /// The same for [`Output::Colocated`].
 const COLOCATED: u8 = 3;
+/// The same for [`Output::Sample`].
+const SAMPLE: u8 = 4;
 
 impl Wire for Output {
     fn put(&self, out: &mut Vec<u8>) {
@@ -30,6 +32,10 @@ impl Wire for Output {
                 out.push(COLOCATED);
                 put_list(&join.scans, out);
             }
+            Output::Sample(share) => {
+                out.push(SAMPLE);
+                share.put(out);
+            }
         }
     }
 
@@ -39,6 +45,7 @@ impl Wire for Output {
             1 => Ok(Output::Partial { group_by: Wire::take(input)?, aggregates: Wire::take(input)? }),
             JOINED => Ok(Output::Joined(Wire::take(input)?)),
             COLOCATED => Ok(Output::Colocated(ColocatedJoin { scans: Wire::take(input)? }.into())),
+            SAMPLE => Ok(Output::Sample(Wire::take(input)?)),
             _ => Err(DecodeError("unknown kind of output")),
         }
     }

@@ -141,7 +141,9 @@ fn by_definition(program: &Program, rows: &[Row]) -> Result<Vec<Vec<Datum>>> {
     let (exprs, calls) = match &program.output {
         Output::Rows(exprs) => (exprs, None),
         Output::Partial { group_by, aggregates } => (group_by, Some(aggregates)),
-        Output::Joined(_) | Output::Colocated(_) => unreachable!("no random program has joins"),
+        Output::Joined(_) | Output::Colocated(_) | Output::Sample(_) => {
+            unreachable!("no random program has this output")
+        }
     };
     let states = || calls.into_iter().flatten().map(Accumulator::new).collect();
     if exprs.is_empty() && calls.is_some() {
