@@ -243,7 +243,7 @@ def test_what_is_refused(db):
         ("FOR t WITH envelope = enriched", "0A000", "enriched"),
         ("FOR t WITH unordered", "0A000", "unordered"),
         ("AS SELECT * FROM t", "0A000", "query"),
-        ("FOR t INTO 'gs://b'", "0A000", "scheme"),
+        ("FOR t INTO 'gcpubsub://b'", "0A000", "scheme"),
         ("FOR t INTO 'nodelocal://1/f' WITH envelope = key_only", "22023", "wrapped or bare"),
         ("FOR t INTO 'nodelocal://1/f' WITH kafka_sink_config = '{}'", "22023", "not for"),
         ("FOR t INTO 'external://nothing'", "42704", "nothing"),

@@ -6,7 +6,7 @@ use base::NodeId;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use datum::{Error, Result};
-use external_storage::{Location, redact};
+use external_storage::{CloudLocation, Location, redact};
 
 use crate::files::Partitioning;
 use crate::options::BATCH_BYTES_MAX;
@@ -59,14 +59,15 @@ impl Address {
     pub fn parse(url: &str, here: NodeId) -> Result<Address> {
         let (scheme, hosts, path, query) = split(url);
         let given = Parameters(query.split('&').filter(|parameter| !parameter.is_empty()).collect());
+        let is_store = matches!(scheme.as_str(), "nodelocal" | "s3") || CloudLocation::has_scheme(url);
         let parsed = match scheme.as_str() {
-            "nodelocal" | "s3" => return files(&format!("{scheme}://{hosts}/{path}"), given, here),
+            _ if is_store => return files(&format!("{scheme}://{hosts}/{path}"), given, here),
             "webhook-http" => webhook(hosts, path, given, false),
             "webhook-https" => webhook(hosts, path, given, true),
             "kafka" if path.is_empty() => kafka(hosts, given),
             "kafka" => Err(invalid("kafka:// takes no path")),
             "" => Err(invalid(
-                "it must begin with kafka://, webhook-https://, nodelocal://, s3:// or external://",
+                "it must begin with kafka://, webhook-https://, nodelocal://, s3://, gs://, azure-blob:// or external://",
             )),
             _ => Err(Error::unsupported("its scheme")),
         };
@@ -88,8 +89,10 @@ impl Address {
         match self {
             Address::Files { location: Location::NodeLocal { .. }, .. } => Ok(Vec::new()),
             Address::Files { location: Location::S3(bucket), .. } => {
-                let (scheme, server, ..) = split(bucket.endpoint.as_deref().unwrap_or(AMAZON_S3));
-                Ok(vec![host(server, if scheme == "http" { 80 } else { 443 })?])
+                Ok(vec![host_of_endpoint(bucket.endpoint.as_deref().unwrap_or(AMAZON_S3))?])
+            }
+            Address::Files { location: Location::Cloud(bucket), .. } => {
+                Ok(vec![host_of_endpoint(&bucket.server())?])
             }
             Address::Webhook(endpoint) | Address::Kafka { endpoint, .. } => Ok(endpoint.hosts.clone()),
         }
@@ -166,6 +169,11 @@ fn kafka(servers: &str, mut given: Parameters<'_>) -> Result<Address> {
         topic_prefix,
         topic_name,
     })
+}
+
+fn host_of_endpoint(url: &str) -> Result<Host> {
+    let (scheme, server, ..) = split(url);
+    host(server, if scheme == "http" { 80 } else { 443 })
 }
 
 /// `name`, `name:port` or `[address]:port`
@@ -267,6 +275,8 @@ mod tests {
             ("webhook-https://h/p?token=t", "h:443"),
             ("s3://b/p?AUTH=implicit&file_size=1MB", "s3.amazonaws.com:443"),
             ("s3://b/p?AUTH=implicit&AWS_ENDPOINT=http://h/x", "h:80"),
+            ("gs://b?BEARER_TOKEN=t", "storage.googleapis.com:443"),
+            ("azure://c?AZURE_ACCOUNT_NAME=a&AZURE_ACCOUNT_KEY=k", "a.blob.core.windows.net:443"),
             ("nodelocal://self?partition_format=flat", ""),
         ] {
             let found: Vec<String> =
@@ -290,7 +300,7 @@ mod tests {
             "kafka://b?sasl_pasword=Hush",
             "kafka://b?client_key=Hush!&client_cert=AAAA",
             "webhook-https://h/a b?token=Hush",
-            "gs://b?CREDENTIALS=Hush",
+            "gs://b?CREDENTIAL=Hush",
         ] {
             let error = parse(url).err().unwrap();
             assert!(!error.to_string().contains("Hush"), "{error}");

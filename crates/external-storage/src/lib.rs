@@ -5,7 +5,7 @@
 //!                                                             ├─ Folder        a directory of this machine
 //!                                                             ├─ MemoryStore   for tests and the simulator
 //!                                                             ├─ `server`      the directory of another node
-//!                                                             └─ `s3-client`   a bucket
+//!                                                             └─ `bucket-client` a bucket
 //! ```
 //!
 //! This crate does not know what the files contain.
@@ -26,6 +26,7 @@ use serde::{Deserialize, Serialize};
 
 pub use folder::Folder;
 pub use location::Location;
+pub use location::cloud::{Cloud, CloudCredentials, CloudLocation};
 pub use location::s3::{Credentials, S3Location, ServerEncryption};
 pub use memory::MemoryStore;
 pub use name::{check_folder, check_name, join};

@@ -1,5 +1,7 @@
 //! [`Location`]: a parsed URL of a store.
 
+pub(crate) mod cloud;
+mod query;
 pub(crate) mod s3;
 
 use std::fmt;
@@ -8,6 +10,7 @@ use base::NodeId;
 use base::percent::decode;
 use serde::{Deserialize, Serialize};
 
+use self::cloud::CloudLocation;
 use self::s3::S3Location;
 use crate::{Error, check_folder, redact};
 
@@ -25,6 +28,8 @@ pub enum Location {
     },
     /// A folder in a bucket.
     S3(S3Location),
+    /// A folder in Google's or Azure's store. It needs cluster version 7.
+    Cloud(CloudLocation),
 }
 
 impl Location {
@@ -41,6 +46,7 @@ impl Location {
         match self {
             Location::NodeLocal { .. } => "nodelocal",
             Location::S3(_) => "s3",
+            Location::Cloud(location) => location.cloud.scheme(),
         }
     }
 
@@ -49,6 +55,9 @@ impl Location {
         match (self, other) {
             (Location::S3(a), Location::S3(b)) => {
                 (&a.endpoint, &a.bucket, &a.path) == (&b.endpoint, &b.bucket, &b.path)
+            }
+            (Location::Cloud(a), Location::Cloud(b)) => {
+                (a.server(), &a.bucket, &a.path) == (b.server(), &b.bucket, &b.path)
             }
             _ => self == other,
         }
@@ -60,6 +69,7 @@ impl fmt::Display for Location {
         match self {
             Location::NodeLocal { node, path } => write!(f, "nodelocal://{}/{}", node.0, encode(path)),
             Location::S3(location) => fmt::Display::fmt(location, f),
+            Location::Cloud(location) => fmt::Display::fmt(location, f),
         }
     }
 }
@@ -87,14 +97,19 @@ fn parse(url: &str, here: NodeId) -> Result<Location, String> {
             s3::check_bucket(host)?;
             S3Location::parse(host, folder(path)?, query).map(Location::S3)
         }
-        _ => Err("it must begin with nodelocal:// or s3://".to_owned()),
+        scheme if cloud::SCHEMES.contains(&scheme) => {
+            CloudLocation::parse(scheme, host, path, query).map(Location::Cloud)
+        }
+        _ => Err("it must begin with nodelocal://, s3://, gs:// or azure-blob://".to_owned()),
     }
 }
 
 /// The folder that the path of a URL names.
 fn folder(path: &str) -> Result<String, String> {
     let path = decode(path).ok_or("the path has an invalid percent escape")?;
-    if path.contains('=') && path.to_ascii_uppercase().contains("AWS_") {
+    let upper = path.to_ascii_uppercase();
+    let marks = ["AWS_", "AZURE_ACCOUNT_KEY=", "CREDENTIALS=", "BEARER_TOKEN="];
+    if path.contains('=') && marks.iter().any(|mark| upper.contains(mark)) {
         return Err("a \"?\" must come between the path and the parameters".to_owned());
     }
     let path = path.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(&path);

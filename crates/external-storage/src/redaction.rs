@@ -1,6 +1,6 @@
 //! Hides the secrets in a URL. Mistyped URLs reach logs too, so only what is known to be harmless is shown.
 
-use crate::location::s3::PUBLIC_PARAMETERS;
+use crate::location::{cloud, s3};
 
 pub(crate) const HIDDEN: &str = "redacted";
 /// The parameters of the sinks of changefeeds whose values may be shown.
@@ -21,7 +21,9 @@ pub fn redact(url: &str) -> String {
     let Some((place, query)) = url.split_once('?') else { return redact_place(url) };
     let parameters = query.split('&').map(|parameter| match parameter.split_once('=') {
         Some((name, value))
-            if PUBLIC_PARAMETERS.contains(&name) || PUBLIC_SINK_PARAMETERS.contains(&name) =>
+            if s3::PUBLIC_PARAMETERS.contains(&name)
+                || cloud::PUBLIC_PARAMETERS.contains(&name)
+                || PUBLIC_SINK_PARAMETERS.contains(&name) =>
         {
             format!("{name}={}", redact_value(value))
         }
@@ -53,7 +55,8 @@ fn redact_value(value: &str) -> String {
 /// Hides a password before the host, and parameters whose `?` is missing.
 fn redact_place(place: &str) -> String {
     let lower = place.to_ascii_lowercase();
-    let word = ["secret", "token", "pass", "key"].iter().filter_map(|word| lower.find(word)).min();
+    let word =
+        ["secret", "token", "pass", "key", "credentials"].iter().filter_map(|word| lower.find(word)).min();
     let value = word.and_then(|word| {
         ["=", "%3d"].iter().filter_map(|mark| Some(word + lower[word..].find(mark)? + mark.len())).min()
     });
@@ -100,7 +103,10 @@ mod tests {
             "s3://id:Hush@b/p",
             "s3://id:Hush/Hush@b/p",
             "s3://id:Hush?Hush@b/p",
-            "gs://b?CREDENTIALS=Hush",
+            "gs://b?CREDENTIAL=Hush",
+            "gs://b/p&CREDENTIALS=Hush",
+            "azure://c?AZURE_ACCOUNT_KEY=Hush",
+            "azure://c?AZURE_ACCOUNT_NAME=a;AZURE_ACCOUNT_KEY=Hush",
             "é AWS_SECRET_ACCESS_KEY=Hush",
         ] {
             assert!(!redact(url).contains("Hush"), "{}", redact(url));

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, anyhow};
 use backup_files::{Collection, Error, Keyring, Limits, Moment, Report};
 use clap::{Args, Subcommand};
 
-use crate::external_io::open_store;
+use crate::external_io::{open_store, proxy};
 
 /// So many files that belong to no backup are named.
 const UNUSED_SHOWN: usize = 20;
@@ -30,7 +30,7 @@ pub enum BackupCommand {
 /// Options of `verify`.
 #[derive(Args)]
 pub struct VerifyOptions {
-    /// Where the backups are: s3://…, a directory, or nodelocal://… with --external-io-dir.
+    /// Where the backups are: s3://…, gs://…, azure-blob://…, a directory, or nodelocal://… with --external-io-dir.
     #[arg(env = "HOLDFAST_BACKUP_URL", hide_env_values = true)]
     url: String,
     /// The directory of nodelocal:// URLs.
@@ -42,6 +42,17 @@ pub struct VerifyOptions {
     /// Read only the chain of this full backup, as SHOW BACKUPS names it.
     #[arg(long, value_name = "PATH")]
     backup: Option<String>,
+    /// HTTP proxy for the bucket, such as http://proxy.example.com:3128 [default: none].
+    #[arg(long, env = "HOLDFAST_OUTBOUND_PROXY", value_name = "URL", hide_env_values = true)]
+    outbound_proxy: Option<String>,
+    /// Hosts that are reached without the proxy [default: none].
+    #[arg(
+        long,
+        env = "HOLDFAST_OUTBOUND_PROXY_BYPASS",
+        value_name = "HOST[:PORT],...",
+        value_delimiter = ','
+    )]
+    outbound_proxy_bypass: Option<Vec<String>>,
 }
 
 impl std::fmt::Debug for VerifyOptions {
@@ -52,12 +63,13 @@ impl std::fmt::Debug for VerifyOptions {
 
 /// Runs the command.
 pub fn run(BackupCommand::Verify(options): BackupCommand) -> Result<()> {
-    let VerifyOptions { url, external_io_dir, encryption_passphrase, backup } = options;
+    let proxy = proxy(options.outbound_proxy.as_deref(), options.outbound_proxy_bypass.as_deref())?;
+    let VerifyOptions { url, external_io_dir, encryption_passphrase, backup, .. } = options;
     let scratch = tempfile::tempdir().context("cannot create a temporary directory")?;
     let verified = crate::runtime::build(2)?.block_on(async {
         let env = base::env::os::env();
         let collection = Collection {
-            store: open_store(&env, &url, external_io_dir.as_deref())?,
+            store: open_store(&env, &url, external_io_dir.as_deref(), proxy)?,
             env,
             keys: Keyring::of_passphrase(encryption_passphrase.filter(|text| !text.is_empty())),
             limits: Limits::default(),

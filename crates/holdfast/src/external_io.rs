@@ -7,14 +7,19 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result};
 use base::NodeId;
 use base::env::Env;
+use bucket_client::BucketStores;
 use external_storage::{Folder, Location, Store, Stores as _};
 use outbound::{Destinations, Proxy};
-use s3_client::S3Stores;
 
 use crate::options::WrongOption;
 
-/// Opens `s3://`, `file://`, a plain path, or `nodelocal://` below `external_io_dir`, whatever its node.
-pub fn open_store(env: &Env, url: &str, external_io_dir: Option<&Path>) -> Result<Arc<dyn Store>> {
+/// Opens a bucket, `file://`, a plain path, or `nodelocal://` below `external_io_dir`, whatever its node.
+pub fn open_store(
+    env: &Env,
+    url: &str,
+    external_io_dir: Option<&Path>,
+    proxy: Option<Proxy>,
+) -> Result<Arc<dyn Store>> {
     let existing = |path: &Path| {
         // A mistyped URL ends here too, and may have a secret.
         let shown = external_storage::redact(&path.to_string_lossy());
@@ -29,7 +34,7 @@ pub fn open_store(env: &Env, url: &str, external_io_dir: Option<&Path>) -> Resul
             let missing = || WrongOption("nodelocal:// needs --external-io-dir DIR".to_owned());
             Ok(Arc::new(existing(external_io_dir.ok_or_else(missing)?)?.within(&path)?))
         }
-        location @ Location::S3(_) => Ok(S3Stores::new(env.clone(), None).open(&location)?),
+        location => Ok(BucketStores::new(env.clone(), proxy).open(&location)?),
     }
 }
 

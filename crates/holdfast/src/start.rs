@@ -9,9 +9,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use base::env::Env;
 use base::version::Version;
+use bucket_client::BucketStores;
 use futures::FutureExt as _;
 use outbound::{Destinations, Proxy};
-use s3_client::S3Stores;
 use security::Security;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
 use server::telemetry::Telemetry;
@@ -380,7 +380,7 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         external_io_dir: settings.external_io_dir.clone(),
         allowed_destinations: settings.allowed_destinations.clone(),
         outbound_proxy: settings.outbound_proxy.clone(),
-        object_stores: Some(Arc::new(S3Stores::new(env.clone(), settings.outbound_proxy.clone()))),
+        object_stores: Some(Arc::new(BucketStores::new(env.clone(), settings.outbound_proxy.clone()))),
         sinks: Some(Arc::new(sink_clients::SinkClients::new(env.clone()))),
         telemetry,
         join: settings.join.clone(),

@@ -100,7 +100,7 @@ fn is_well_formed(host: &Host) -> bool {
 }
 
 /// Whether a name means another machine at the proxy than here. Through the proxy, an allowed `localhost` would reach
-/// the proxy's own ports, and a request for the instance's S3 credentials would fetch those of the proxy.
+/// the proxy's own ports, and a request for the instance's credentials would fetch those of the proxy.
 fn is_local(name: &str) -> bool {
     match name.parse::<IpAddr>().map(|address| address.to_canonical()) {
         Ok(IpAddr::V4(address)) => {
@@ -116,6 +116,7 @@ fn is_local(name: &str) -> bool {
         Err(_) => {
             let last_label = name.trim_end_matches('.').rsplit('.').next();
             last_label.is_some_and(|label| label.eq_ignore_ascii_case("localhost"))
+                || name.eq_ignore_ascii_case("metadata.google.internal")
         }
     }
 }

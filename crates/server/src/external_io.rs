@@ -1,7 +1,7 @@
 //! [`NodeStores`]: opens the stores outside of the cluster, for the jobs and statements of this node.
 //!
 //! ```text
-//!   s3://…             ──► Config::object_stores
+//!   s3://…, gs://…, …  ──► Config::object_stores
 //!   nodelocal://me/…   ──► Folder below --external-io-dir
 //!   nodelocal://2/…    ──► RemoteFolder ══ FolderCall ══► Folder of node 2
 //! ```
@@ -68,9 +68,9 @@ impl Stores for NodeStores {
                 let (env, peers, permits) = (self.env.clone(), self.peers.clone(), permits.clone());
                 Ok(Arc::new(RemoteFolder { env, peers, node: *node, path: path.clone(), permits }))
             }
-            Location::S3(_) => match &self.objects {
+            Location::S3(_) | Location::Cloud(_) => match &self.objects {
                 Some(objects) => objects.open(location),
-                None => Err(Error::Invalid("this node has no client for s3://".to_owned())),
+                None => Err(Error::Invalid(format!("this node has no client for {}://", location.kind()))),
             },
         }
     }

@@ -92,7 +92,9 @@ impl Stores for Bucket {
             Location::S3(location) => {
                 Ok(Arc::new(Client { bucket: self.clone(), path: location.path.clone() }))
             }
-            Location::NodeLocal { .. } => Err(Error::Invalid("the bucket has only s3:// URLs".to_owned())),
+            Location::NodeLocal { .. } | Location::Cloud(_) => {
+                Err(Error::Invalid("the bucket has only s3:// URLs".to_owned()))
+            }
         }
     }
 }

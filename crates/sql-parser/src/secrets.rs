@@ -37,16 +37,26 @@ const ROLE_STATEMENTS: [&str; 6] =
 /// Each statement with a secret has one of these words. Other texts need not be cut into tokens.
 const STATEMENT_WORDS: [&str; 6] = ["backup", "changefeed", "restore", "schedule", "external", "password"];
 /// A secret follows these wherever they stand: also in a comment, in the body of a routine, or behind a misspelled word.
-const MARKERS: [&str; 6] = [
+const MARKERS: [&str; 7] = [
     "encryption_pass",
     "webhook_auth_header",
     "?aws_",
     "&aws_",
     "aws_secret_access_key=",
     "aws_session_token=",
+    "azure_account_key=",
 ];
 /// URLs that may have secrets wherever they stand.
-const SCHEMES: [&str; 4] = ["s3://", "kafka://", "webhook-http://", "webhook-https://"];
+const SCHEMES: [&str; 8] = [
+    "s3://",
+    "gs://",
+    "azure://",
+    "azure-blob://",
+    "azure-storage://",
+    "kafka://",
+    "webhook-http://",
+    "webhook-https://",
+];
 /// None of the beginnings above is longer.
 const HEAD_BYTES_MAX: usize = 32;
 

@@ -38,7 +38,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("external-storage", 2),
     ("sql-eval", 3),
     ("outbound", 4),
-    ("s3-client", 5),
+    ("bucket-client", 5),
     ("import", 4),
     ("catalog", 4),
     ("proto", 4),
@@ -137,7 +137,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("sqlparser", &["import"]),
     ("rustls", &["security"]),
     ("hyper", &["outbound"]),
-    ("object_store", &["s3-client"]),
+    ("object_store", &["bucket-client"]),
     ("icu_collator", &["collation"]),
 ];
 

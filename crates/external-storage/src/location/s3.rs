@@ -1,12 +1,12 @@
 //! [`S3Location`]: the parts of an `s3://` URL. The parameters have CockroachDB's names.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use super::encode;
-use crate::redaction::{HIDDEN, is_parameter};
+use super::query::{endpoint, is_word, parameters};
+use crate::redaction::HIDDEN;
 
 const AUTH: &str = "AUTH";
 const KEY_ID: &str = "AWS_ACCESS_KEY_ID";
@@ -71,7 +71,7 @@ pub enum ServerEncryption {
 
 impl S3Location {
     pub(super) fn parse(bucket: &str, path: String, query: &str) -> Result<S3Location, String> {
-        let mut given = parameters(query)?;
+        let mut given = parameters(query, &PUBLIC_PARAMETERS, &[SECRET, TOKEN])?;
         let mut take = |name: &str| given.remove(name);
         let credentials = match (take(AUTH).as_deref(), take(KEY_ID), take(SECRET), take(TOKEN)) {
             (None | Some("specified"), Some(key_id), Some(secret), token) => {
@@ -99,7 +99,7 @@ impl S3Location {
             bucket: bucket.to_owned(),
             path,
             credentials,
-            endpoint: take(ENDPOINT).map(|text| endpoint(&text)).transpose()?,
+            endpoint: take(ENDPOINT).map(|text| endpoint(ENDPOINT, &text)).transpose()?,
             region: word(REGION, take(REGION))?,
             is_path_style: is_path_style
                 .transpose()
@@ -148,60 +148,4 @@ pub(super) fn check_bucket(bucket: &str) -> Result<(), String> {
         return Err("s3:// must be followed by the name of a bucket".to_owned());
     }
     Ok(())
-}
-
-/// The parameters that have a value.
-fn parameters(query: &str) -> Result<BTreeMap<&str, String>, String> {
-    let mut given = BTreeMap::new();
-    for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
-        let (name, value) = parameter.split_once('=').unwrap_or_default();
-        let is_public = PUBLIC_PARAMETERS.contains(&name);
-        if !is_public && name != SECRET && name != TOKEN {
-            return Err(match is_parameter(name, value) {
-                true => format!("unknown parameter {name}"),
-                false => "each parameter must be NAME=VALUE; write an \"&\" in a value as %26".to_owned(),
-            });
-        }
-        let value =
-            base::percent::decode(value).ok_or_else(|| format!("{name} has an invalid percent escape"))?;
-        // A value that is shown must not swallow a secret whose `&` was mistyped.
-        if value.contains(char::is_control) || is_public && value.contains(['=', '@']) {
-            return Err(format!("the value of {name} is invalid"));
-        }
-        if !value.is_empty() && given.insert(name, value).is_some() {
-            return Err(format!("{name} is given twice"));
-        }
-    }
-    Ok(given)
-}
-
-/// The one way to write an endpoint, so that two can be compared.
-fn endpoint(text: &str) -> Result<String, String> {
-    let wrong = || format!("{ENDPOINT} must be https://HOST[:PORT] or http://HOST[:PORT]");
-    let (scheme, rest) = text.split_once("://").unwrap_or(("https", text));
-    let (scheme, usual_port) = match scheme.to_ascii_lowercase().as_str() {
-        "http" => ("http", 80),
-        "https" => ("https", 443),
-        _ => return Err(wrong()),
-    };
-    let (address, path) = rest.split_once('/').unwrap_or((rest, ""));
-    let (host, port) = match address.rsplit_once(':').filter(|_| !address.ends_with(']')) {
-        Some((host, port)) => (host, port.parse::<u16>().map_err(|_| wrong())?),
-        None => (address, usual_port),
-    };
-    let ip = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
-    let is_host = ip.map_or_else(|| is_word(host), |ip| ip.parse::<std::net::Ipv6Addr>().is_ok());
-    let path = path.trim_end_matches('/');
-    if !is_host || !(path.is_empty() || path.split('/').all(is_word)) {
-        return Err(wrong());
-    }
-    let port = if port == usual_port { String::new() } else { format!(":{port}") };
-    Ok(crate::join(&format!("{scheme}://{}{port}", host.to_ascii_lowercase()), path))
-}
-
-/// Whether it can be a part of a host name or of a path, without escapes.
-fn is_word(text: &str) -> bool {
-    text.len() <= 255
-        && text.starts_with(|c: char| c.is_ascii_alphanumeric())
-        && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
 }

@@ -75,7 +75,9 @@ fn wrong_parameters_are_named() {
 fn stored_locations_keep_their_bytes() {
     let all = "s3://b/p?AWS_ACCESS_KEY_ID=i&AWS_SECRET_ACCESS_KEY=s&AWS_SESSION_TOKEN=t&AWS_ENDPOINT=h&AWS_REGION=r\
                &AWS_USE_PATH_STYLE=false&S3_STORAGE_CLASS=C&AWS_SERVER_ENC_MODE=aws:kms&AWS_SERVER_KMS_ID=k";
-    let stored: [(&str, &[u8]); 3] = [
+    let stored: [(&str, &[u8]); 5] = [
+        ("gs://b/p?BEARER_TOKEN=t", b"\x02\0\x01b\x01p\x02\x01t\0"),
+        ("azure://c?AZURE_ACCOUNT_NAME=a&AZURE_ACCOUNT_KEY=k", b"\x02\x01\x01a\x01c\0\x01\x01k\0"),
         ("nodelocal://2/p", b"\0\x02\x01p"),
         ("s3://b?AUTH=implicit", b"\x01\x01b\0\x01\0\0\0\0\0"),
         (all, b"\x01\x01b\x01p\0\x01i\x01s\x01\x01t\x01\x09https://h\x01\x01r\x01\0\x01\x01C\x01\x01\x01k"),
@@ -83,4 +85,17 @@ fn stored_locations_keep_their_bytes() {
     for (url, bytes) in stored {
         assert_eq!(postcard::to_allocvec(&parse(url).unwrap()).unwrap(), bytes, "{url}");
     }
+}
+
+#[test]
+fn google_and_azure_need_keys_and_hide_them() {
+    for url in [
+        "gs://b/p?CREDENTIALS=a+b/c=&GOOGLE_ENDPOINT=http://h:1",
+        "azure-blob://c/p?AZURE_ACCOUNT_NAME=a&AZURE_ACCOUNT_KEY=a+b/c=",
+    ] {
+        assert_eq!(parse(url).unwrap().to_string(), url.replace("a+b/c=", "redacted"));
+    }
+    assert!(refusal("gs://b").ends_with("and AUTH=implicit"));
+    assert!(refusal("gs://b?CREDENTIALS=k&AZURE_ENDPOINT=h").ends_with("unknown parameter AZURE_ENDPOINT"));
+    assert!(refusal("azure://c?AZURE_ACCOUNT_NAME=a/b&AZURE_ACCOUNT_KEY=k").ends_with("AZURE_ACCOUNT_NAME"));
 }

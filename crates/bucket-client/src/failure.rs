@@ -2,7 +2,7 @@
 
 use std::error::Error as _;
 
-use external_storage::{Credentials, Error, S3Location, join};
+use external_storage::{CloudCredentials, Credentials, Error, Location, join};
 use http::StatusCode;
 use object_store::RetryError;
 use object_store::client::{HttpError, HttpErrorKind};
@@ -15,7 +15,7 @@ pub(crate) enum Failure {
     Answer { status: StatusCode, code: String, message: String },
     /// No answer has arrived.
     Transport(HttpErrorKind, String),
-    /// The answer is not what S3 sends.
+    /// The answer is not what such a store sends.
     Unreadable(String),
 }
 
@@ -40,7 +40,25 @@ impl Failure {
                 );
             }
         }
-        Failure::Unreadable(error.to_string())
+        match error {
+            // Azure answers a deletion inside of the body.
+            object_store::Error::NotFound { .. } => {
+                Failure::Answer { status: StatusCode::NOT_FOUND, code: String::new(), message: String::new() }
+            }
+            _ => Failure::Unreadable(error.to_string()),
+        }
+    }
+
+    /// Whether a write may have failed for having a checksum, or for lacking one. A server that refuses the headers
+    /// may close the connection before the body has been sent.
+    pub fn may_concern_checksum(&self) -> bool {
+        match self {
+            Failure::Answer { status, .. } => {
+                matches!(status.as_u16(), 400 | 501)
+                    && matches!(self.class()(String::new()), Error::Invalid(_))
+            }
+            _ => matches!(self, Failure::Transport(HttpErrorKind::Interrupted, _)),
+        }
     }
 
     /// Whether another attempt at once may succeed. One that has timed out has used up the caller's patience.
@@ -52,17 +70,19 @@ impl Failure {
     }
 
     pub fn is_missing_file(&self) -> bool {
-        matches!(self, Failure::Answer { status, code, .. } if *status == StatusCode::NOT_FOUND && code != "NoSuchBucket")
+        matches!(self, Failure::Answer { status, code, .. } if *status == StatusCode::NOT_FOUND && !is_missing_bucket(code))
     }
 
     pub fn is_beyond_end(&self) -> bool {
         matches!(self, Failure::Answer { status, .. } if *status == StatusCode::RANGE_NOT_SATISFIABLE)
     }
 
-    pub fn into_error(self, verb: &str, location: &S3Location, name: &str) -> Error {
+    pub fn into_error(self, verb: &str, location: &Location, name: &str) -> Error {
         let class = self.class();
         let mut why = match self {
-            Failure::Answer { code, .. } if code == "NoSuchBucket" => "the bucket does not exist".to_owned(),
+            Failure::Answer { code, .. } if is_missing_bucket(&code) => {
+                "the bucket does not exist".to_owned()
+            }
             Failure::Answer { status, code, message } => {
                 let hint = match code.as_str() {
                     "PermanentRedirect" | "AuthorizationHeaderMalformed" => {
@@ -75,17 +95,20 @@ impl Failure {
                 parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
             }
             Failure::Transport(_, why) => why,
-            Failure::Unreadable(why) => format!("the answer is not one of S3: {why}"),
-        };
-        if let Credentials::Specified { secret, token, .. } = &location.credentials {
-            // Shorter ones would match common words.
-            for secret in token.iter().chain([secret]).filter(|secret| secret.len() >= 8) {
-                why = why.replace(secret.as_str(), "redacted");
+            Failure::Unreadable(why) if matches!(location, Location::S3(_)) => {
+                format!("the answer is not one of S3: {why}")
             }
+            Failure::Unreadable(why) => why,
+        };
+        // Shorter ones would match common words.
+        for secret in secrets(location).into_iter().filter(|secret| secret.len() >= 8) {
+            why = why.replace(secret.as_str(), "redacted");
         }
         let why: String =
             why.chars().map(|c| if c.is_control() { ' ' } else { c }).take(TEXT_CHARS_MAX).collect();
-        class(format!("cannot {verb} s3://{}/{}: {why}", location.bucket, join(&location.path, name)))
+        let url = location.to_string();
+        let folder = url.split('?').next().unwrap_or_default().trim_end_matches('/');
+        class(format!("cannot {verb} {}: {why}", join(folder, name)))
     }
 
     fn class(&self) -> fn(String) -> Error {
@@ -104,6 +127,24 @@ impl Failure {
             (408 | 429 | 500 | 502.., _) => Error::Failed,
             _ => Error::Invalid,
         }
+    }
+}
+
+fn is_missing_bucket(code: &str) -> bool {
+    matches!(code, "NoSuchBucket" | "ContainerNotFound")
+}
+
+fn secrets(location: &Location) -> Vec<&String> {
+    match location {
+        Location::S3(s3) => match &s3.credentials {
+            Credentials::Specified { secret, token, .. } => token.iter().chain([secret]).collect(),
+            Credentials::Implicit => Vec::new(),
+        },
+        Location::Cloud(cloud) => match &cloud.credentials {
+            CloudCredentials::Key(secret) | CloudCredentials::Token(secret) => vec![secret],
+            CloudCredentials::Implicit => Vec::new(),
+        },
+        Location::NodeLocal { .. } => Vec::new(),
     }
 }
 

@@ -1,21 +1,23 @@
 //! [`Bucket`]: the store in a folder of a bucket.
 
 use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::backoff::Backoff;
 use base::env::Env;
 use bytes::Bytes;
-use external_storage::{Credentials, Entry, Error, S3Location, ServerEncryption, Store};
+use external_storage::{Entry, Error, Location, Store};
 use external_storage::{check_folder, check_name, join};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
-use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
+use object_store::list::PaginatedListOptions;
 use object_store::path::Path;
-use object_store::{Attribute, GetOptions, ObjectStore as _, ObjectStoreExt as _, PutOptions, RetryConfig};
+use object_store::{Attribute, GetOptions, ObjectStore, ObjectStoreExt as _, PutOptions};
 use tokio::time::Instant;
 
+use crate::clients::Clients;
 use crate::failure::Failure;
 use crate::transport::Transport;
 
@@ -27,25 +29,27 @@ const OFFSET_MAX: u64 = 1 << 62;
 
 pub(crate) struct Bucket {
     env: Env,
-    location: S3Location,
-    client: AmazonS3,
+    location: Location,
+    /// The folder in the bucket.
+    path: String,
+    clients: Clients,
+    /// A write has succeeded only with a checksum.
+    needs_checksums: AtomicBool,
 }
 
 impl Bucket {
-    pub fn new(env: Env, transport: Transport, location: S3Location) -> Result<Bucket, Error> {
-        // `Bucket::retrying` decides on repetitions. Not all servers can delete several files in one request.
-        let client = configure(&location)
-            .and_then(|builder| {
-                let once = RetryConfig { max_retries: 0, ..RetryConfig::default() };
-                builder.with_retry(once).with_disable_bulk_delete(true).with_http_connector(transport).build()
-            })
-            .map_err(|error| Error::Invalid(format!("cannot use bucket {}: {error}", location.bucket)))?;
-        Ok(Bucket { env, location, client })
+    pub fn new(env: Env, transport: Transport, location: Location) -> Result<Bucket, Error> {
+        let (path, clients) = match &location {
+            Location::S3(s3) => (s3.path.clone(), Clients::of_s3(s3, transport)?),
+            Location::Cloud(cloud) => (cloud.path.clone(), Clients::of_cloud(cloud, transport)?),
+            Location::NodeLocal { .. } => return Err(Error::Invalid(format!("{location} is not a bucket"))),
+        };
+        Ok(Bucket { env, location, path, clients, needs_checksums: AtomicBool::new(false) })
     }
 
     fn key(&self, name: &str) -> Result<Path, Error> {
         check_name(name)?;
-        Path::parse(join(&self.location.path, name)).map_err(|error| Error::Invalid(error.to_string()))
+        Path::parse(join(&self.path, name)).map_err(|error| Error::Invalid(error.to_string()))
     }
 
     async fn retrying<T, F: Future<Output = object_store::Result<T>>>(
@@ -67,10 +71,40 @@ impl Bucket {
         }
     }
 
-    async fn put_once(&self, key: &Path, bytes: Bytes) -> object_store::Result<()> {
-        let class = self.location.storage_class.clone().map(|class| (Attribute::StorageClass, class));
+    /// Finds out by trial whether the bucket needs checksums, because reading its settings takes another permission.
+    async fn write(&self, key: &Path, bytes: &Bytes) -> Result<(), Failure> {
+        let checking = self.clients.with_checksums.as_ref();
+        if let Some(client) = checking.filter(|_| self.needs_checksums.load(Ordering::Relaxed)) {
+            return self.write_with(client, key, bytes).await;
+        }
+        let Err(failure) = self.write_with(&self.clients.files, key, bytes).await else { return Ok(()) };
+        let Some(client) = checking.filter(|_| failure.may_concern_checksum()) else { return Err(failure) };
+        let second = self.write_with(client, key, bytes).await;
+        self.needs_checksums.fetch_or(second.is_ok(), Ordering::Relaxed);
+        second.map_err(|second| if second.may_concern_checksum() { failure } else { second })
+    }
+
+    async fn write_with(
+        &self,
+        client: &Arc<dyn ObjectStore>,
+        key: &Path,
+        bytes: &Bytes,
+    ) -> Result<(), Failure> {
+        self.retrying(|| self.put_once(client.clone(), key, bytes.clone())).await
+    }
+
+    async fn put_once(
+        &self,
+        client: Arc<dyn ObjectStore>,
+        key: &Path,
+        bytes: Bytes,
+    ) -> object_store::Result<()> {
+        let class = match &self.location {
+            Location::S3(s3) => s3.storage_class.clone().map(|class| (Attribute::StorageClass, class)),
+            _ => None,
+        };
         let options = PutOptions { attributes: class.into_iter().collect(), ..PutOptions::default() };
-        let (client, key) = (self.client.clone(), key.clone());
+        let key = key.clone();
         let mut putting =
             Box::pin(async move { client.put_opts(&key, bytes.into(), options).await.map(drop) });
         // The first poll hashes the whole file for the signature, which would hold up a thread of the runtime.
@@ -83,7 +117,7 @@ impl Bucket {
     async fn read(&self, key: &Path, range: Option<Range<u64>>) -> Result<Bytes, Failure> {
         self.retrying(|| {
             let options = GetOptions { range: range.clone().map(Into::into), ..GetOptions::default() };
-            async move { self.client.get_opts(key, options).await?.bytes().await }
+            async move { self.clients.files.get_opts(key, options).await?.bytes().await }
         })
         .await
     }
@@ -93,7 +127,7 @@ impl Store for Bucket {
     fn put<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             let key = self.key(name)?;
-            let put = self.retrying(|| self.put_once(&key, bytes.clone())).await;
+            let put = self.write(&key, &bytes).await;
             put.map_err(|failure| failure.into_error("write", &self.location, name))
         })
     }
@@ -124,13 +158,12 @@ impl Store for Bucket {
         Box::pin(async move {
             check_folder(folder)?;
             let with_slash = |path: &str| if path.is_empty() { String::new() } else { format!("{path}/") };
-            let (top, prefix) =
-                (with_slash(&self.location.path), with_slash(&join(&self.location.path, folder)));
+            let (top, prefix) = (with_slash(&self.path), with_slash(&join(&self.path, folder)));
             let (mut entries, mut token) = (Vec::new(), None);
             loop {
                 let page = self.retrying(|| {
                     let options = PaginatedListOptions { page_token: token.clone(), ..Default::default() };
-                    self.client.list_paginated(Some(prefix.as_str()), options)
+                    self.clients.listings.list_paginated(Some(prefix.as_str()), options)
                 });
                 let page =
                     page.await.map_err(|failure| failure.into_error("list", &self.location, folder))?;
@@ -150,7 +183,7 @@ impl Store for Bucket {
     fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             let key = self.key(name)?;
-            match self.retrying(|| self.client.delete(&key)).await {
+            match self.retrying(|| self.clients.files.delete(&key)).await {
                 Err(failure) if !failure.is_missing_file() => {
                     Err(failure.into_error("delete", &self.location, name))
                 }
@@ -158,40 +191,6 @@ impl Store for Bucket {
             }
         })
     }
-}
-
-fn configure(location: &S3Location) -> object_store::Result<AmazonS3Builder> {
-    let mut builder = match &location.credentials {
-        // With keys, the client asks no other service for any.
-        Credentials::Specified { key_id, secret, token } => {
-            let builder = AmazonS3Builder::new().with_access_key_id(key_id).with_secret_access_key(secret);
-            token.iter().fold(builder, |builder, token| builder.with_token(token))
-        }
-        Credentials::Implicit => AmazonS3Builder::from_env(),
-    };
-    if let Some(region) = &location.region {
-        builder = builder.with_region(region);
-    }
-    let endpoint = (location.endpoint.clone())
-        .or_else(|| builder.get_config_value(&AmazonS3ConfigKey::S3Endpoint))
-        .or_else(|| builder.get_config_value(&AmazonS3ConfigKey::Endpoint));
-    let bucket = &location.bucket;
-    // The certificate of AWS covers only one label before its own name.
-    let is_label = bucket.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-');
-    let is_path_style = location.is_path_style.unwrap_or(endpoint.is_some() || !is_label);
-    if let Some(endpoint) = endpoint {
-        let endpoint =
-            if is_path_style { endpoint } else { endpoint.replacen("://", &format!("://{bucket}."), 1) };
-        builder = builder.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
-    }
-    builder = match &location.encryption {
-        None => builder,
-        Some(ServerEncryption::Aes256) => {
-            builder.with_config("aws_server_side_encryption".parse()?, "AES256")
-        }
-        Some(ServerEncryption::Kms(key)) => builder.with_sse_kms_encryption(key),
-    };
-    Ok(builder.with_bucket_name(bucket).with_virtual_hosted_style_request(!is_path_style))
 }
 
 /// Sorts the entries, and drops the empty objects `a/` that consoles and copying tools make for folders. They arrive

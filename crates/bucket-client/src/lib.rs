@@ -1,14 +1,15 @@
-//! The stores of `s3://` URLs.
+//! The stores of `s3://`, `gs://` and `azure-blob://` URLs.
 //!
 //! ```text
-//!   S3Stores ──► Bucket ──► object_store ──► Transport ──► outbound::HttpClient ──► the server
-//!                retries,   signatures,      timeouts      pool, proxy, TLS
-//!                errors     credentials
+//!   BucketStores ──► Bucket ──► object_store ──► Transport ──► outbound::HttpClient ──► the server
+//!                    retries,   signatures,      timeouts      pool, proxy, TLS
+//!                    errors     credentials
 //! ```
 //!
 //! It reads the real clock and opens real sockets, so only the binary links it.
 
 mod bucket;
+mod clients;
 mod failure;
 mod transport;
 
@@ -16,7 +17,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use base::env::Env;
-use external_storage::{Error, Location, S3Location, Store, Stores};
+use external_storage::{Error, Location, Store, Stores};
 use outbound::{Dialer, Proxy};
 use parking_lot::Mutex;
 
@@ -26,27 +27,24 @@ use crate::transport::Transport;
 /// So many stores are kept, with the temporary keys that they have fetched.
 const KEPT_MAX: usize = 16;
 
-/// Opens `s3://` locations. Their stores share connections.
-pub struct S3Stores {
+/// Opens the locations in buckets. Their stores share connections.
+pub struct BucketStores {
     env: Env,
     transport: Transport,
-    kept: Mutex<VecDeque<(S3Location, Arc<Bucket>)>>,
+    kept: Mutex<VecDeque<(Location, Arc<Bucket>)>>,
 }
 
-impl S3Stores {
+impl BucketStores {
     /// Creates the stores. The first request opens a connection.
-    pub fn new(env: Env, proxy: Option<Proxy>) -> S3Stores {
+    pub fn new(env: Env, proxy: Option<Proxy>) -> BucketStores {
         // The allowed destinations do not apply to backups. A changefeed checks its endpoint before it opens a store.
         let dialer = Dialer { env: env.clone(), allowed: None, proxy };
-        S3Stores { transport: Transport::new(dialer), env, kept: Mutex::default() }
+        BucketStores { transport: Transport::new(dialer), env, kept: Mutex::default() }
     }
 }
 
-impl Stores for S3Stores {
+impl Stores for BucketStores {
     fn open(&self, location: &Location) -> Result<Arc<dyn Store>, Error> {
-        let Location::S3(location) = location else {
-            return Err(Error::Invalid(format!("{location} is not an s3:// URL")));
-        };
         let mut kept = self.kept.lock();
         if let Some((_, bucket)) = kept.iter().find(|(known, _)| known == location) {
             return Ok(bucket.clone());

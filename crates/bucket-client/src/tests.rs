@@ -96,7 +96,7 @@ fn url_of(listener: &TcpListener) -> String {
 }
 
 fn open(url: &str) -> Arc<dyn Store> {
-    S3Stores::new(base::env::os::env(), None).open(&Location::parse(url, NodeId(1)).unwrap()).unwrap()
+    BucketStores::new(base::env::os::env(), None).open(&Location::parse(url, NodeId(1)).unwrap()).unwrap()
 }
 
 async fn names(store: &dyn Store, folder: &str) -> Vec<String> {
