@@ -15,12 +15,12 @@ use jobs::{Error, Outcome, PieceRun, Progress, Result, Run, Worker, decode, enco
 use proto::BoxFuture;
 use tokio::time::Instant;
 
-use crate::address::Address;
+use crate::address::{Address, connection_of};
 use crate::envelope::resolved_text;
 use crate::options::Options;
 use crate::planted::{self, Bug};
 use crate::progress::{Position, Resolver};
-use crate::sink::{Batch, Message, Sink};
+use crate::sink::{Batch, Message, Refusal, Sink};
 use crate::source::{Item, Source};
 use crate::spec::{Details, SinkKind};
 use crate::{Service, now};
@@ -28,6 +28,8 @@ use crate::{Service, now};
 /// The least time between two checkpoints that resolved timestamps ask for. A backlog has many of these.
 const CHECKPOINT_GAP_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(8);
+/// A refusal stops the feed when it has lasted so long. A server that restarts may refuse a few requests by mistake.
+const REFUSED_FOR_MAX: Duration = Duration::from_secs(5);
 
 /// Runs the jobs of feeds.
 pub(crate) struct FeedWorker(pub Arc<Service>);
@@ -85,6 +87,7 @@ async fn run_feed(service: &Service, run: &Run, details: Details, mut options: O
         resolver: Resolver::new(options.resolved),
         options,
         sink: None,
+        sink_url: String::new(),
         pending: Vec::new(),
         pending_bytes: 0,
         flush_by: None,
@@ -122,6 +125,8 @@ struct Delivery<'a> {
     attempt: u64,
     resolver: Resolver,
     sink: Option<Box<dyn Sink>>,
+    /// The URL that the sink was opened with.
+    sink_url: String,
     pending: Vec<Message>,
     pending_bytes: usize,
     /// When the first pending message has waited long enough.
@@ -248,12 +253,17 @@ impl Delivery<'_> {
         Ok(())
     }
 
-    /// Repeats a call until the sink has acknowledged it.
+    /// Repeats a call until the sink has acknowledged it, or has refused it for good.
     async fn deliver(&mut self, call: Call<'_>) -> Result<()> {
         let (pace, mut failures) = (self.options.pace, 0u32);
+        let mut refused_since: Option<Instant> = None;
         loop {
-            let Err(error) = self.try_call(call).await else { return self.show(None).await };
+            let Err(error) = self.try_call(call, failures > 0).await else { return self.show(None).await };
             self.service.metrics.sink_errors.inc();
+            refused_since = self.is_permanent(&error).then(|| refused_since.unwrap_or_else(Instant::now));
+            if refused_since.is_some_and(|since| since.elapsed() >= REFUSED_FOR_MAX) {
+                return Err(Error::Failed(error));
+            }
             if failures >= pace.quiet_failures {
                 self.show(Some(error.fields().message.clone())).await?;
             }
@@ -263,18 +273,32 @@ impl Delivery<'_> {
         }
     }
 
-    /// After an error there is no sink. The next one has the present URL of an external connection.
-    async fn try_call(&mut self, call: Call<'_>) -> datum::Result<()> {
+    fn is_permanent(&self, error: &datum::Error) -> bool {
+        match Refusal::of(error) {
+            None => false,
+            // The keys of an external connection are replaced while its feeds run.
+            Some(Refusal::Access) if connection_of(&self.details.url).is_some() => false,
+            Some(_) => !self.options.pace.retries_forever,
+        }
+    }
+
+    /// A repeated call goes to the present URL of an external connection.
+    async fn try_call(&mut self, call: Call<'_>, is_repeat: bool) -> datum::Result<()> {
+        if is_repeat || self.sink.is_none() {
+            let (url, _) = self.service.expand(&self.details.url, self.details.created_at).await?;
+            self.sink = self.sink.take().filter(|sink| sink.can_resume() && url == self.sink_url);
+            self.sink_url = url;
+        }
         let mut sink = match self.sink.take() {
             Some(sink) => sink,
             None => self.service.open_sink(&self.details, &self.options, self.run.id()).await?,
         };
-        match call {
-            Call::Send(batch) => sink.send(batch).await?,
-            Call::Resolve(resolved, value) => sink.resolve(resolved, value).await?,
-        }
+        let outcome = match call {
+            Call::Send(batch) => sink.send(batch).await,
+            Call::Resolve(resolved, value) => sink.resolve(resolved, value).await,
+        };
         self.sink = Some(sink);
-        Ok(())
+        outcome
     }
 
     async fn show(&mut self, error: Option<String>) -> Result<()> {

@@ -19,7 +19,7 @@ use external_storage::Store;
 use jobs::JobId;
 use proto::BoxFuture;
 
-use crate::sink::{Batch, Sink};
+use crate::sink::{Batch, Refusal, Sink};
 
 /// `partition_format`: the folders of the files.
 #[derive(Clone, Copy)]
@@ -35,6 +35,18 @@ pub(crate) struct FileSink {
     pub partitioning: Partitioning,
     pub node: NodeId,
     pub job: JobId,
+    pub is_bucket: bool,
+}
+
+impl FileSink {
+    async fn put(&self, name: &str, content: Vec<u8>) -> Result<()> {
+        use external_storage::Error::{Denied, Invalid};
+        self.store.put(name, content.into()).await.map_err(|error| match error {
+            // A folder may only be waiting for its volume.
+            Denied(why) | Invalid(why) if self.is_bucket => Refusal::Access.error(why),
+            error => from_store(error),
+        })
+    }
 }
 
 impl Sink for FileSink {
@@ -53,7 +65,7 @@ impl Sink for FileSink {
             for ((topic, version), (offset, content)) in files {
                 let name =
                     format!("{start}-{attempt:016x}-{node}-{job}-{offset:08x}-{topic}-{version:x}.ndjson");
-                self.store.put(&name, content.into()).await.map_err(from_store)?;
+                self.put(&name, content).await?;
             }
             Ok(())
         })
@@ -62,7 +74,7 @@ impl Sink for FileSink {
     fn resolve<'a>(&'a mut self, resolved: Timestamp, value: &'a [u8]) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let name = format!("{}.RESOLVED", self.partitioning.start_of_name(resolved));
-            self.store.put(&name, value.to_vec().into()).await.map_err(from_store)
+            self.put(&name, value.to_vec()).await
         })
     }
 }

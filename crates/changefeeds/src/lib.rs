@@ -34,7 +34,8 @@ use external_storage::Stores;
 use jobs::Kinds;
 
 pub use crate::sink::{
-    Batch, ClientOptions, Endpoint, Host, Mechanism, Message, Protocol, Remote, Sasl, Sink, Sinks, Tls,
+    Batch, ClientOptions, Endpoint, Host, Mechanism, Message, Protocol, Refusal, Remote, Sasl, Sink, Sinks,
+    Tls,
 };
 use crate::watch::Metrics;
 pub use crate::watch::{Feed, list};

@@ -5,21 +5,62 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Timestamp;
-use datum::Result;
+use datum::error::sqlstate;
+use datum::{Error, Result};
 pub use outbound::{Host, Tls};
 use proto::BoxFuture;
 
 /// Takes the messages of one job, one call at a time.
 ///
 /// `Ok` is an acknowledgement: the receiver has everything of the call, for each key in order, and does not lose it.
-/// After an error any part may have arrived, or may still arrive. Then the job drops the sink, opens another, and repeats
-/// the call. No error may have a secret.
+/// After an error any part may have arrived, or may still arrive. Then the job repeats the call, or stops if the error is
+/// a [`Refusal`] that lasts. No error may have a secret.
 pub trait Sink: Send {
     /// Sends at least one message.
     fn send<'a>(&'a mut self, batch: Batch<'a>) -> BoxFuture<'a, Result<()>>;
 
     /// Tells all consumers that they have all changes up to `resolved`. `value` is the JSON that says so.
     fn resolve<'a>(&'a mut self, resolved: Timestamp, value: &'a [u8]) -> BoxFuture<'a, Result<()>>;
+
+    /// Whether the sink remembers how far its failed call has come. If so, its next call must be the same one. If not,
+    /// the job drops it and opens another.
+    fn can_resume(&self) -> bool {
+        false
+    }
+}
+
+/// An answer of a server that only a person can change. Any other error of a sink may pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// The request is too large.
+    TooLarge,
+    /// The server does not accept what the request contains.
+    Content,
+    /// The credentials are wrong, or the destination does not take this feed.
+    Access,
+}
+
+impl Refusal {
+    /// The error that reports this refusal.
+    #[track_caller]
+    pub fn error(self, message: String) -> Error {
+        Error::new(self.code(), message)
+    }
+
+    /// The refusal that an error of a sink reports.
+    pub fn of(error: &Error) -> Option<Refusal> {
+        [Refusal::TooLarge, Refusal::Content, Refusal::Access]
+            .into_iter()
+            .find(|it| it.code() == error.code())
+    }
+
+    fn code(self) -> &'static str {
+        match self {
+            Refusal::TooLarge => sqlstate::PROGRAM_LIMIT_EXCEEDED,
+            Refusal::Content => sqlstate::DATA_EXCEPTION,
+            Refusal::Access => sqlstate::INVALID_AUTHORIZATION,
+        }
+    }
 }
 
 /// Opens webhooks and Kafka. The binary brings real clients, and the simulator its own.
@@ -131,6 +172,11 @@ pub struct ClientOptions {
 }
 
 impl Message {
+    /// Names the message in an error. It leaves the key out, because more roles see the errors of jobs than the rows.
+    pub fn describe(&self) -> String {
+        format!("a message of \"{}\" with {} bytes", self.topic, self.bytes() - size_of::<Message>())
+    }
+
     /// About what it takes in memory, and at least what it takes in a sink.
     pub(crate) fn bytes(&self) -> usize {
         size_of::<Message>() + self.key.len() + self.value.as_ref().map_or(0, Vec::len)

@@ -173,14 +173,20 @@ impl Service {
         stored.into_iter().map(|bytes| bytes.map(|bytes| decode(&bytes)).transpose()).collect()
     }
 
-    /// What a URL means now. The parameters of `external://` are added to those of the connection.
+    /// What a URL means now.
     pub(crate) async fn address(&self, url: &str, here: NodeId) -> Result<Address> {
-        let Some((name, folder, query)) = connection_of(url) else { return Address::parse(url, here) };
+        let (url, here) = self.expand(url, here).await?;
+        Address::parse(&url, here)
+    }
+
+    /// Replaces `external://` by the present URL of its connection, and adds its parameters to that.
+    pub(crate) async fn expand(&self, url: &str, here: NodeId) -> Result<(String, NodeId)> {
+        let Some((name, folder, query)) = connection_of(url) else { return Ok((url.to_owned(), here)) };
         if name.contains(['@', '=']) {
             return Err(invalid("external:// must be followed by the name of a connection"));
         }
         let (url, here) = self.parts.connections.url(name, folder).await.map_err(jobs::Error::into_sql)?;
-        Address::parse(&format!("{url}{}{query}", if url.contains('?') { '&' } else { '?' }), here)
+        Ok((format!("{url}{}{query}", if url.contains('?') { '&' } else { '?' }), here))
     }
 
     pub(crate) async fn open_sink(
@@ -200,7 +206,14 @@ impl Service {
         let endpoint = match address {
             Address::Files { location, partitioning, .. } => {
                 let store = self.parts.stores.open(&location).map_err(from_store)?;
-                return Ok(Box::new(FileSink { store, partitioning, node: node.coordinator.node(), job }));
+                let is_bucket = !matches!(location, external_storage::Location::NodeLocal { .. });
+                return Ok(Box::new(FileSink {
+                    store,
+                    partitioning,
+                    node: node.coordinator.node(),
+                    job,
+                    is_bucket,
+                }));
             }
             Address::Webhook(endpoint) | Address::Kafka { endpoint, .. } => endpoint,
         };

@@ -4,9 +4,10 @@
 //!   SinkClients ─┬─► Webhook: HTTP/1.1 ───────────────────┬─► outbound: allowed destinations, proxy, TLS
 //!                └─► Producer: metadata, batches, SASL ───┘
 //! ```
-//! No client repeats a call: after an error the job opens another sink. They open real sockets, so only the binary links
-//! this crate.
+//! A client divides a batch that its server refuses. After any other error it returns, and goes on where it was when the
+//! job repeats the call. The clients open real sockets, so only the binary links this crate.
 
+mod batch_limit;
 mod dialer;
 mod kafka;
 mod webhook;

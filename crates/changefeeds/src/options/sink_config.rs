@@ -27,6 +27,8 @@ pub(crate) struct Pace {
     pub quiet_failures: u32,
     /// The pause after the first one.
     pub backoff: Duration,
+    /// Not even a refusal stops the feed.
+    pub retries_forever: bool,
 }
 
 impl Pace {
@@ -39,6 +41,7 @@ impl Pace {
             checkpoint_every: Duration::from_secs(1),
             quiet_failures: 1,
             backoff: Duration::from_millis(250),
+            retries_forever: false,
         };
         match kind {
             SinkKind::Files => {
@@ -80,8 +83,7 @@ pub(super) fn apply(option: &str, json: &str, pace: &mut Pace, client: &mut Clie
             ("flush.bytes", _) if count()? == 0 => {}
             ("flush.bytes", _) => pace.bytes_max = count()?.min(BATCH_BYTES_MAX),
             ("flush.frequency", _) => pace.linger = duration()?,
-            // A feed never gives up.
-            ("retry.max", false) if word == "inf" => {}
+            ("retry.max", false) if word == "inf" => pace.retries_forever = true,
             ("retry.max", false) => pace.quiet_failures = count()?.min(QUIET_FAILURES_MAX) as u32,
             ("retry.backoff", false) => pace.backoff = duration()?.max(Duration::from_millis(1)),
             ("requiredacks", true) => match word.as_str() {

@@ -10,7 +10,7 @@ use datum::{Error, Result};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::sasl;
-use super::wire::put_string;
+use super::wire::{Fields, put_string};
 use crate::dialer::{Dialer, failure, within};
 
 /// How long a request may take to be sent, and its answer to arrive.
@@ -25,16 +25,20 @@ pub(super) enum Api {
     Metadata,
     SaslHandshake,
     SaslAuthenticate,
+    Versions,
+    InitProducerId,
 }
 
 impl Api {
-    /// Kafka 1.0 has all of these, and Kafka 4.0 has dropped none. So the client does not ask for the broker's versions.
+    /// Kafka 1.0 has all of these, and Kafka 4.0 has dropped none.
     fn key_and_version(self) -> (i16, i16) {
         match self {
             Api::Produce => (0, 3),
             Api::Metadata => (3, 4),
             Api::SaslHandshake => (17, 1),
             Api::SaslAuthenticate => (36, 0),
+            Api::Versions => (18, 0),
+            Api::InitProducerId => (22, 0),
         }
     }
 }
@@ -58,6 +62,22 @@ impl Broker {
             sasl::log_in(&mut broker, login).await?;
         }
         Ok(broker)
+    }
+
+    /// Whether the broker knows a request. Other servers with Kafka's protocol lack some.
+    pub async fn supports(&mut self, api: Api) -> Result<bool> {
+        let (key, version) = api.key_and_version();
+        let answer = self.call(Api::Versions, &[]).await?;
+        let mut fields = Fields(&answer);
+        // After an error the list is empty.
+        fields.i16()?;
+        for _ in 0..fields.i32()? {
+            let (known, oldest, newest) = (fields.i16()?, fields.i16()?, fields.i16()?);
+            if known == key {
+                return Ok((oldest..=newest).contains(&version));
+            }
+        }
+        Ok(false)
     }
 
     pub async fn call(&mut self, api: Api, request: &[u8]) -> Result<Vec<u8>> {

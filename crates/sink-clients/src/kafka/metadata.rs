@@ -8,11 +8,10 @@ use changefeeds::Host;
 use datum::Result;
 
 use super::broker::{Api, Broker};
-use super::wire::{Fields, error_name, malformed, put_string};
+use super::codes::{self, LEADER_NOT_AVAILABLE, UNKNOWN_TOPIC_OR_PARTITION};
+use super::wire::{Fields, malformed, put_string};
 use crate::dialer::{Dialer, failure};
 
-const UNKNOWN_TOPIC: i16 = 3;
-const LEADER_NOT_AVAILABLE: i16 = 5;
 /// A topic that the request has made needs a moment to get leaders. The question is repeated so often, after such a pause.
 const ATTEMPTS: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(250);
@@ -21,21 +20,23 @@ const PAUSE: Duration = Duration::from_millis(250);
 pub(super) struct Metadata {
     /// By the id of the broker.
     pub hosts: BTreeMap<i32, Host>,
-    /// For each topic: the id of the leader of each partition. No list is empty.
+    /// For each topic: the id of the leader of each partition, or -1. No list is empty.
     pub leaders: BTreeMap<String, Vec<i32>>,
 }
 
 impl Metadata {
-    /// Asks the first host of the URL that answers.
-    pub async fn fetch(dialer: &Dialer) -> Result<Metadata> {
-        let mut found = Err(failure("the URL names no broker".to_owned()));
-        for host in &dialer.remote.endpoint.hosts {
-            found = Metadata::fetch_from(dialer, host).await;
-            if found.is_ok() {
-                break;
+    /// Asks the hosts of the URL, and then the brokers that are known, until one answers.
+    pub async fn fetch(dialer: &Dialer, known: Vec<Host>) -> Result<Metadata> {
+        let mut hosts = dialer.remote.endpoint.hosts.clone();
+        hosts.extend(known.into_iter().filter(|host| !dialer.remote.endpoint.hosts.contains(host)));
+        let mut first_error = None;
+        for host in &hosts {
+            match Metadata::fetch_from(dialer, host).await {
+                Ok(metadata) => return Ok(metadata),
+                Err(error) => first_error = first_error.or(Some(error)),
             }
         }
-        found
+        Err(first_error.unwrap_or_else(|| failure("the URL names no broker".to_owned())))
     }
 
     async fn fetch_from(dialer: &Dialer, host: &Host) -> Result<Metadata> {
@@ -52,12 +53,14 @@ impl Metadata {
             let answer = broker.call(Api::Metadata, &request).await?;
             match Metadata::read(&answer)? {
                 (metadata, None) => return Ok(metadata),
-                (_, Some((_, UNKNOWN_TOPIC | LEADER_NOT_AVAILABLE))) if attempt < ATTEMPTS => attempt += 1,
+                (_, Some((_, UNKNOWN_TOPIC_OR_PARTITION | LEADER_NOT_AVAILABLE))) if attempt < ATTEMPTS => {
+                    attempt += 1
+                }
                 (_, Some((topic, code))) => {
-                    return Err(failure(format!(
-                        "the topic \"{topic}\" of Kafka cannot be used: {}",
-                        error_name(code)
-                    )));
+                    return Err(codes::error(
+                        code,
+                        &format!("the topic \"{topic}\" of Kafka cannot be used"),
+                    ));
                 }
             }
             tokio::time::sleep(PAUSE).await;
@@ -88,11 +91,8 @@ impl Metadata {
                 fields.skip_ids()?;
                 partitions.insert(partition, leader);
             }
-            let is_led = partitions
-                .iter()
-                .zip(0i32..)
-                .all(|((partition, leader), at)| *partition == at && *leader >= 0);
-            if code != 0 || partitions.is_empty() || !is_led {
+            let is_complete = partitions.keys().zip(0i32..).all(|(partition, at)| *partition == at);
+            if code != 0 || partitions.is_empty() || !is_complete {
                 flaw = Some((topic.to_owned(), if code == 0 { LEADER_NOT_AVAILABLE } else { code }));
             } else {
                 leaders.insert(topic.to_owned(), partitions.into_values().collect::<Vec<i32>>());

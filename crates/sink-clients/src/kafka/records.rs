@@ -7,14 +7,23 @@ use datum::{Error, Result};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
+use super::sequences::Sequence;
+
 /// With its head, a batch must fit a length of 31 bits.
 const RECORDS_BYTES_MAX: usize = 1 << 30;
 
 /// A record without headers.
 #[derive(Clone, Copy)]
 pub(super) struct Record<'a> {
+    pub topic: &'a str,
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
+}
+
+impl Record<'_> {
+    pub fn bytes(&self) -> usize {
+        self.key.unwrap_or_default().len() + self.value.unwrap_or_default().len()
+    }
 }
 
 /// The partition that Java's producer chooses.
@@ -40,7 +49,12 @@ fn murmur2(key: &[u8]) -> u32 {
 }
 
 /// A batch of at least one record. All have the same time.
-pub(super) fn batch(records: &[Record<'_>], time_ms: i64, compresses: bool) -> Result<Vec<u8>> {
+pub(super) fn batch(
+    records: &[Record<'_>],
+    sequence: Sequence,
+    time_ms: i64,
+    compresses: bool,
+) -> Result<Vec<u8>> {
     let (mut all, mut one) = (Vec::<u8>::new(), Vec::<u8>::new());
     for (at, record) in records.iter().enumerate() {
         // Its attributes, and the difference of its time.
@@ -74,8 +88,9 @@ pub(super) fn batch(records: &[Record<'_>], time_ms: i64, compresses: bool) -> R
     checked.put_i32(records.len() as i32 - 1);
     checked.put_i64(time_ms);
     checked.put_i64(time_ms);
-    // The id, the epoch and the sequence of an idempotent producer: -1 each.
-    checked.put_slice(&[0xff; 14]);
+    checked.put_i64(sequence.producer_id);
+    checked.put_i16(sequence.epoch);
+    checked.put_i32(sequence.next);
     checked.put_i32(records.len() as i32);
     checked.put_slice(&all);
     let mut out: Vec<u8> = Vec::with_capacity(21 + checked.len());

@@ -4,14 +4,14 @@ use std::num::NonZeroU32;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use changefeeds::{Mechanism, Sasl};
-use datum::error::sqlstate;
+use changefeeds::{Mechanism, Refusal, Sasl};
 use datum::{Error, Result};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use ring::{digest, hmac, pbkdf2};
 
 use super::broker::{Api, Broker};
-use super::wire::{Fields, error_name, malformed, put_bytes, put_string};
+use super::codes::error_name;
+use super::wire::{Fields, malformed, put_bytes, put_string};
 use crate::dialer::failure;
 
 /// Kafka's own bounds. Fewer would make the password easy to guess for a false server, and more would occupy a thread.
@@ -60,7 +60,7 @@ fn check(code: i16, broker: &Broker) -> Result<()> {
         return Ok(());
     }
     let message = format!("the broker {} has refused the login: {}", broker.host, error_name(code));
-    Err(Error::new(sqlstate::INVALID_AUTHORIZATION, message))
+    Err(Refusal::Access.error(message))
 }
 
 fn attribute<'a>(message: &'a str, start: &str) -> Option<&'a str> {

@@ -27,6 +27,10 @@ impl<'a> Fields<'a> {
         self.take(4)?.try_into().map(i32::from_be_bytes).map_err(|_| malformed())
     }
 
+    pub fn i64(&mut self) -> Result<i64> {
+        self.take(8)?.try_into().map(i64::from_be_bytes).map_err(|_| malformed())
+    }
+
     /// Null is read as empty.
     pub fn string(&mut self) -> Result<&'a str> {
         let length = usize::try_from(self.i16()?).unwrap_or(0);
@@ -53,28 +57,4 @@ pub(super) fn put_string(out: &mut Vec<u8>, text: &str) {
 pub(super) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.put_i32(bytes.len() as i32);
     out.put_slice(bytes);
-}
-
-/// The name under which Kafka's documentation lists an error.
-pub(super) fn error_name(code: i16) -> String {
-    let name = match code {
-        2 => "CORRUPT_MESSAGE",
-        3 => "UNKNOWN_TOPIC_OR_PARTITION",
-        5 => "LEADER_NOT_AVAILABLE",
-        6 => "NOT_LEADER_OR_FOLLOWER",
-        7 => "REQUEST_TIMED_OUT",
-        10 => "MESSAGE_TOO_LARGE",
-        17 => "INVALID_TOPIC_EXCEPTION",
-        18 => "RECORD_LIST_TOO_LARGE",
-        19 => "NOT_ENOUGH_REPLICAS",
-        20 => "NOT_ENOUGH_REPLICAS_AFTER_APPEND",
-        29 => "TOPIC_AUTHORIZATION_FAILED",
-        33 => "UNSUPPORTED_SASL_MECHANISM",
-        34 => "ILLEGAL_SASL_STATE",
-        35 => "UNSUPPORTED_VERSION",
-        58 => "SASL_AUTHENTICATION_FAILED",
-        87 => "INVALID_RECORD",
-        _ => return format!("error {code}"),
-    };
-    name.to_owned()
 }
