@@ -1,4 +1,4 @@
-//! CREATE CHANGEFEED: the changes of tables as JSON messages. docs/internals/changefeeds.md has the invariants F1 to F6.
+//! CREATE CHANGEFEED: the changes of tables as JSON messages. docs/internals/changefeeds.md has the invariants F1 to F8.
 //!
 //! ```text
 //!   change_streams::Reader ─┐                                  ┌─► client: rows of a statement
@@ -8,6 +8,7 @@
 //! The sink for files is here. Those that open sockets come through [`Sinks`].
 
 mod address;
+mod alter;
 mod client;
 mod delivery;
 mod envelope;

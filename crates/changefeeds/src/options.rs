@@ -19,6 +19,8 @@ const EXPIRES_AFTER: Duration = Duration::from_secs(4 * 86_400);
 /// No protection outlasts so long a time without progress (J6), so no option can promise that.
 const EXPIRES_AFTER_MAX: Duration = Duration::from_secs(86_400);
 
+const UNKNOWN: &str = "not recognized";
+
 /// The other options of CockroachDB.
 const UNSUPPORTED: [&str; 19] = [
     "avro_schema_prefix",
@@ -137,6 +139,15 @@ impl Options {
         Ok(options)
     }
 
+    /// Checks that there is an option of this name.
+    pub fn check_name(name: &str) -> Result<()> {
+        let option = Written { name, value: None };
+        match Options::default().set(option) {
+            Err(error) if error.fields().message.ends_with(UNKNOWN) => Err(error),
+            _ => Ok(()),
+        }
+    }
+
     fn set(&mut self, option: Written<'_>) -> Result<()> {
         match (option.name, option.value) {
             ("diff", _) => self.diff = option.flag()?,
@@ -205,7 +216,7 @@ impl Options {
             (name, _) if UNSUPPORTED.contains(&name) => {
                 return Err(Error::unsupported(format!("option \"{name}\" of a changefeed")));
             }
-            _ => return Err(option.malformed("not recognized")),
+            _ => return Err(option.malformed(UNKNOWN)),
         }
         Ok(())
     }

@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::spec::Spec;
 
+/// The scans of tables that ALTER CHANGEFEED has added are numbered from here, to tell them from those of DDL.
+pub(crate) const ADDED_SCANS: u32 = 1 << 31;
+
 /// A place in the messages of a feed. It is the checkpoint of a job.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Position {
@@ -20,6 +23,11 @@ pub(crate) struct Position {
 impl Position {
     pub fn first(spec: &Spec) -> Position {
         Position { high_water: if spec.scans_first { spec.start.prev() } else { spec.start }, scan: None }
+    }
+
+    /// Whether tables that were added still have to be scanned.
+    pub fn scans_added_tables(&self) -> bool {
+        self.scan.as_ref().is_some_and(|(number, _)| *number >= ADDED_SCANS)
     }
 
     /// Where a reader begins that goes on from here.

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use crate::envelope::{Encoder, Origin};
 use crate::options::Options;
 use crate::planted::{self, Bug};
-use crate::progress::Position;
+use crate::progress::{ADDED_SCANS, Position};
 use crate::scan::{Backfill, Scan, stopped};
 use crate::sink::Message;
 use crate::spec::Spec;
@@ -133,6 +133,11 @@ impl Task {
             let scans = Scan::initial(&self.spec, &self.catalog)?;
             self.scan(scans, start).await?;
             self.advance(start);
+        } else if self.position.scans_added_tables() {
+            let scans = Scan::initial(&self.spec, &self.catalog)?;
+            self.scan(scans, first.next()).await?;
+            self.position.scan = None;
+            self.chunk.push(Item::Progress(self.position.clone()));
         }
         self.flush().await?;
         if self.position.high_water >= self.end() { Ok(()) } else { self.follow().await }
@@ -233,7 +238,12 @@ impl Task {
     async fn scan(&mut self, scans: Vec<Scan>, commit_ts: Timestamp) -> Result<()> {
         let (first, mut resume) =
             self.position.scan.clone().map_or((0, None), |(number, key)| (number, Some(key)));
-        for (number, scan) in (0..).zip(scans).skip(first as usize) {
+        // The reader follows an added table from the high water on, so its rows are those of that moment (F8).
+        let (base, read_ts) = match self.position.scans_added_tables() {
+            true => (ADDED_SCANS, self.position.high_water),
+            false => (0, commit_ts),
+        };
+        for (number, scan) in (base..).zip(scans).skip((first - base) as usize) {
             if resume.is_some() {
                 base::sometimes!("a changefeed went on inside of a scan");
                 if planted::on(Bug::ResumeSkipsScan) {
@@ -242,7 +252,7 @@ impl Task {
             }
             let mut spans = scan.spans(resume.take().unwrap_or_default());
             while let Some(end) = spans.back().map(|last| last.end.clone()) {
-                let changes = scan.next_page(&mut spans, commit_ts, &self.history).await?;
+                let changes = scan.next_page(&mut spans, read_ts, &self.history).await?;
                 for change in changes {
                     self.push_change(&scan.table, &change, Origin { commit_ts, txn: None }).await?;
                 }

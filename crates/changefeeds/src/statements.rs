@@ -7,7 +7,7 @@ use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::backups::{Caller, Secret};
-use exec_state::changefeeds::{Changefeeds, FeedRequest, FeedRows, FeedStatus};
+use exec_state::changefeeds::{Changefeeds, FeedAlteration, FeedRequest, FeedRows, FeedStatus};
 use external_connections::{ConnectionUser, Dependent};
 use jobs::{JobId, JobStatus, NewJob, decode, encode};
 use proto::BoxFuture;
@@ -24,7 +24,7 @@ use crate::watch::high_water;
 use crate::{KIND, Service, invalid, now, to_sql};
 
 /// Stands for a table in the topic of the markers of transactions.
-const MARKERS: &str = "holdfast_transactions";
+pub(crate) const MARKERS: &str = "holdfast_transactions";
 
 impl Changefeeds for Service {
     fn create(&self, caller: Caller, request: FeedRequest, sink: Secret) -> BoxFuture<'_, Result<JobId>> {
@@ -45,6 +45,10 @@ impl Changefeeds for Service {
             self.wait_for_clocks(&request, &details.spec).await;
             Ok(id)
         })
+    }
+
+    fn alter(&self, job: JobId, alteration: FeedAlteration) -> BoxFuture<'_, Result<String>> {
+        Box::pin(self.alter_feed(job, alteration))
     }
 
     fn open(&self, request: FeedRequest) -> BoxFuture<'_, Result<Box<dyn FeedRows>>> {
@@ -225,7 +229,7 @@ impl Service {
 }
 
 /// The name of a table that can have a feed, and the same with its database and schema.
-fn names(catalog: &Snapshot, id: DescriptorId) -> Result<(String, String)> {
+pub(crate) fn names(catalog: &Snapshot, id: DescriptorId) -> Result<(String, String)> {
     let dropped = || Error::new(sqlstate::UNDEFINED_TABLE, "a table of the changefeed was dropped");
     let table = catalog.table_by_id(id).ok_or_else(dropped)?;
     if !catalog.is_publishable(table) {

@@ -17,6 +17,9 @@ use crate::{KIND, Service, to_sql};
 /// How often a node compares the lags with their limits.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
+/// The greatest lag of each feed. It holds while the job has this description, which ALTER CHANGEFEED changes.
+type Limits = BTreeMap<JobId, (String, Duration)>;
+
 /// A feed that runs or is paused.
 #[derive(Clone, Debug)]
 pub struct Feed {
@@ -105,7 +108,7 @@ impl Service {
     pub fn expire(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let mut jobs = self.node().durable_jobs.watch_jobs();
-            let mut limits: BTreeMap<JobId, Duration> = BTreeMap::new();
+            let mut limits = Limits::new();
             loop {
                 let feeds = list(self.node());
                 limits.retain(|id, _| feeds.iter().any(|feed| feed.job.id == *id));
@@ -123,16 +126,16 @@ impl Service {
         })
     }
 
-    async fn expire_if_late(&self, feed: &Feed, limits: &mut BTreeMap<JobId, Duration>) -> Result<()> {
+    async fn expire_if_late(&self, feed: &Feed, limits: &mut Limits) -> Result<()> {
         let id = feed.job.id;
-        let limit = match limits.get(&id).copied() {
-            Some(limit) => limit,
-            None => {
+        let limit = match limits.get(&id).cloned() {
+            Some((description, limit)) if description == feed.job.description => limit,
+            _ => {
                 let Some(details) = self.details(&[id]).await?.pop().flatten() else { return Ok(()) };
                 Options::parse(&details.spec.options, details.spec.kind)?.expires_after
             }
         };
-        limits.insert(id, limit);
+        limits.insert(id, (feed.job.description.clone(), limit));
         let Some(protected) = feed.job.protected.filter(|_| feed.lag > limit) else { return Ok(()) };
         let message = format!("the changefeed has fallen more than {} s behind", limit.as_secs_f64());
         let error = Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message)

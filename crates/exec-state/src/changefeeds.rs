@@ -18,6 +18,9 @@ pub trait Changefeeds: Send + Sync {
     /// Starts the job of a feed with a sink.
     fn create(&self, caller: Caller, request: FeedRequest, sink: Secret) -> BoxFuture<'_, Result<JobId>>;
 
+    /// Changes a paused feed. Returns the new description of its job.
+    fn alter(&self, job: JobId, alteration: FeedAlteration) -> BoxFuture<'_, Result<String>>;
+
     /// Starts a feed to the client.
     fn open(&self, request: FeedRequest) -> BoxFuture<'_, Result<Box<dyn FeedRows>>>;
 
@@ -45,6 +48,20 @@ pub struct FeedRequest {
     pub end_time: Option<Timestamp>,
     /// The other options, each once, with their values.
     pub options: Vec<(String, Option<String>)>,
+}
+
+/// ALTER CHANGEFEED.
+pub struct FeedAlteration {
+    /// New tables, and whether each gets an initial scan.
+    pub added: Vec<(DescriptorId, bool)>,
+    /// Names as they were written, because their tables may no longer exist.
+    pub dropped: Vec<Vec<String>>,
+    /// Options with their new values.
+    pub set: Vec<(String, Option<String>)>,
+    /// Options that return to their defaults.
+    pub unset: Vec<String>,
+    /// The new URL.
+    pub sink: Option<Secret>,
 }
 
 /// A row of SHOW CHANGEFEED JOBS.

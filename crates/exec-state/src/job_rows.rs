@@ -97,6 +97,7 @@ const EVENT: Columns = &[
     ("moment", Numeric),
 ];
 const CONNECTION: Columns = &[("connection_name", Text), ("connection_uri", Text), ("connection_type", Text)];
+const ALTERED_FEED: Columns = &[("job_id", Int8), ("job_description", Text)];
 const CLUSTER_SETTING: Columns = &[
     ("variable", Text),
     ("value", Text),
@@ -115,6 +116,7 @@ pub fn fields(command: &JobCommand) -> Option<Vec<Field>> {
         C::Backup { .. } | C::Restore { .. } => FINISHED,
         C::Changefeed { has_sink: true, .. } => DETACHED,
         C::Changefeed { has_sink: false, .. } => FEED_MESSAGE,
+        C::AlterChangefeed(_) => ALTERED_FEED,
         C::ShowChangefeeds => FEED,
         C::CreateSchedule { .. } => NEW_SCHEDULE,
         C::ShowJobs | C::ShowJob { .. } => JOB,

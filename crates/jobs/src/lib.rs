@@ -12,6 +12,7 @@
 mod claims;
 mod continuous;
 mod control;
+mod definition;
 mod ending;
 mod error;
 mod in_transaction;
@@ -40,6 +41,7 @@ use txn::{Coordinator, FailureKind, RetryPolicy, Transaction, TxnOptions};
 
 pub use continuous::Progress;
 pub use control::Action;
+pub use definition::Definition;
 pub use error::{Error, Problem, Result};
 pub use owned::OwnedSchedule;
 pub use partner::Standing;

@@ -7,7 +7,7 @@ use super::jobs::syntax;
 use super::keywords::K;
 use super::lexer::Tok;
 use super::parser::Parser;
-use crate::clause::{Argument, JobCommand};
+use crate::clause::{Argument, FeedChanges, JobCommand};
 
 /// The options whose strings may be shown. Any other name may be that of a secret, misspelled.
 const PUBLIC_OPTIONS: [&str; 12] = [
@@ -38,9 +38,9 @@ impl Parser<'_> {
             operands.push(self.operand(Argument::Job)?);
             return Ok(Some(JobCommand::ShowChangefeeds));
         }
-        if self.is(K::ALTER) {
-            let hint = "Cancel the job, and create a feed whose cursor is its high-water timestamp.";
-            return Err(Error::unsupported("ALTER CHANGEFEED").hint(hint));
+        if self.eat_words(&["alter", "changefeed"]) {
+            operands.push(self.operand(Argument::Job)?);
+            return Ok(Some(JobCommand::AlterChangefeed(self.changefeed_changes(operands)?)));
         }
         let may_have_sink = self.is(K::CREATE);
         if !may_have_sink && !self.is_word(0, "experimental") {
@@ -58,6 +58,61 @@ impl Parser<'_> {
         }
         let options = if self.eat(K::WITH) { self.changefeed_options(operands)? } else { Vec::new() };
         Ok(Some(JobCommand::Changefeed { tables, has_sink, options }))
+    }
+
+    /// `{ADD tables [WITH scan] | DROP tables | SET options | UNSET names} …`
+    fn changefeed_changes(&mut self, operands: &mut Vec<Operand>) -> Result<FeedChanges> {
+        let mut changes = FeedChanges::default();
+        let start = self.i;
+        loop {
+            if self.eat_words(&["add"]) {
+                let tables = self.list(Self::changefeed_target)?;
+                let scans = self.eat(K::WITH) && self.scan_of_added_tables()?;
+                changes.added.extend(tables.into_iter().map(|table| (table, scans)));
+            } else if self.eat_words(&["drop"]) {
+                changes.dropped.extend(self.list(Self::changefeed_target)?);
+            } else if self.eat_words(&["set"]) {
+                self.list(|p: &mut Self| p.changefeed_setting(&mut changes.set, operands))?;
+            } else if self.eat_words(&["unset"]) {
+                changes.unset.extend(self.list(Self::col_label)?.iter().map(|name| name.text.to_string()));
+            } else {
+                return if self.i == start { Err(self.error()) } else { Ok(changes) };
+            }
+        }
+    }
+
+    /// `initial_scan [= yes | no]` or `no_initial_scan`
+    fn scan_of_added_tables(&mut self) -> Result<bool> {
+        if self.eat_words(&["no_initial_scan"]) {
+            return Ok(false);
+        }
+        if !self.eat_words(&["initial_scan"]) {
+            return Err(self.error());
+        }
+        if !self.eat_op("=") {
+            return Ok(true);
+        }
+        let operand = self.changefeed_value("initial_scan", 0)?;
+        match &operand.value.kind {
+            ExprKind::String(word) if word.eq_ignore_ascii_case("yes") => Ok(true),
+            ExprKind::String(word) if word.eq_ignore_ascii_case("no") => Ok(false),
+            _ => {
+                Err(syntax("initial_scan of an added table must be yes or no".to_owned())
+                    .at(operand.place.start))
+            }
+        }
+    }
+
+    /// An option, or `sink = url`.
+    fn changefeed_setting(&mut self, names: &mut Vec<String>, operands: &mut Vec<Operand>) -> Result<()> {
+        if !self.eat_words(&["sink"]) {
+            return self.changefeed_option(names, operands);
+        }
+        if operands.iter().any(|it| it.argument == Argument::Url) || !self.eat_op("=") {
+            return Err(self.error());
+        }
+        operands.push(self.operand(Argument::Url)?);
+        Ok(())
     }
 
     fn changefeed_target(&mut self) -> Result<Vec<String>> {
@@ -78,26 +133,28 @@ impl Parser<'_> {
             self.eat(K::OPTIONS);
         }
         let mut names: Vec<String> = Vec::new();
-        let option = |p: &mut Self| {
-            let written = p.col_label()?;
-            let name = written.text.to_string();
-            if names.contains(&name) {
-                return Err(
-                    syntax(format!("option \"{name}\" specified more than once")).at(written.pos as usize)
-                );
-            }
-            if p.eat_op("=") {
-                operands.push(p.changefeed_value(&name, names.len())?);
-            }
-            names.push(name);
-            Ok(())
-        };
+        let option = |p: &mut Self| p.changefeed_option(&mut names, operands);
         if self.is_punct(b'(') {
             self.paren_list(option)?;
         } else {
             self.list(option)?;
         }
         Ok(names)
+    }
+
+    fn changefeed_option(&mut self, names: &mut Vec<String>, operands: &mut Vec<Operand>) -> Result<()> {
+        let written = self.col_label()?;
+        let name = written.text.to_string();
+        if names.contains(&name) {
+            return Err(
+                syntax(format!("option \"{name}\" specified more than once")).at(written.pos as usize)
+            );
+        }
+        if self.eat_op("=") {
+            operands.push(self.changefeed_value(&name, names.len())?);
+        }
+        names.push(name);
+        Ok(())
     }
 
     fn changefeed_value(&mut self, name: &str, at: usize) -> Result<Operand> {

@@ -82,7 +82,7 @@ impl StatementKind {
                 | Fetch
                 | Move
                 | Utility(_)
-                | Job("CREATE CHANGEFEED" | "EXPERIMENTAL CHANGEFEED")
+                | Job("CREATE CHANGEFEED" | "ALTER CHANGEFEED" | "EXPERIMENTAL CHANGEFEED")
         )
     }
 

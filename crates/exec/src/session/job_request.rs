@@ -11,13 +11,13 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use exec_state::api::Severity;
 use exec_state::backups::{Backup, Caller, Collection, FullBackups, Restore, Schedule, Secret};
-use exec_state::changefeeds::{FeedRequest, FeedRows};
+use exec_state::changefeeds::{FeedAlteration, FeedRequest, FeedRows};
 use exec_state::error::from_txn;
 use exec_state::job_rows::{self, Row};
 use exec_state::state::StatementSession;
 use exec_state::time::from_postgres;
 use sql::deparse::quote_string;
-use sql::statement::{Argument, Control, IfExists, JobCommand, JobStatement, Operand, Targets};
+use sql::statement::{Argument, Control, FeedChanges, IfExists, JobCommand, JobStatement, Operand, Targets};
 use sql::{Parsed, TimeBound};
 use sql_eval::{EvalContext, Expr};
 
@@ -160,6 +160,7 @@ impl JobRequest {
                 true,
             ),
             C::Changefeed { options, .. } => Reply::Feed(node.changefeeds()?.open(self.feed(options)).await?),
+            C::AlterChangefeed(changes) => self.alter_feed(changes).await?,
             C::ShowChangefeeds => {
                 let all = match self.value(Argument::Job) {
                     Some(_) => vec![self.job().await?],
@@ -233,12 +234,33 @@ impl JobRequest {
         Ok(Backup { scope, into: self.collection()?, revision_history })
     }
 
-    fn feed(&self, options: &[String]) -> FeedRequest {
+    async fn alter_feed(&self, changes: &FeedChanges) -> Result<Reply> {
+        let id = self.job_id()?;
+        let alteration = FeedAlteration {
+            added: self
+                .tables
+                .iter()
+                .zip(&changes.added)
+                .map(|(table, (_, scans))| (*table, *scans))
+                .collect(),
+            dropped: changes.dropped.clone(),
+            set: self.feed_options(&changes.set),
+            unset: changes.unset.clone(),
+            sink: self.value(Argument::Url).map(|_| self.url()).transpose()?,
+        };
+        let description = self.session.node.changefeeds()?.alter(id, alteration).await?;
+        Ok(Reply::Rows(vec![vec![job_rows::int8(id.0), Datum::text(description.as_str())]]))
+    }
+
+    fn feed_options(&self, names: &[String]) -> Vec<(String, Option<String>)> {
         let value = |at| {
             [false, true].into_iter().find_map(|is_secret| self.text(Argument::FeedOption { at, is_secret }))
         };
-        let mut options: Vec<_> =
-            options.iter().enumerate().map(|(at, name)| (name.clone(), value(at))).collect();
+        names.iter().enumerate().map(|(at, name)| (name.clone(), value(at))).collect()
+    }
+
+    fn feed(&self, options: &[String]) -> FeedRequest {
+        let mut options = self.feed_options(options);
         options.retain(|(name, _)| match name.as_str() {
             "cursor" => self.as_of.is_none(),
             "end_time" => self.end_time.is_none(),

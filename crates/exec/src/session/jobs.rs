@@ -164,7 +164,7 @@ impl Session {
         if !is_public && !self.statement_session().rights.user.unrestricted {
             return Err(denied(format!("must be superuser to run {}", command.tag())));
         }
-        if let JobCommand::SetClusterSetting(_) = command {
+        if let JobCommand::SetClusterSetting(_) | JobCommand::AlterChangefeed(_) = command {
             self.node.require_version(Version::RELEASE_0_4, command.tag())?;
         } else if !shows_jobs {
             self.node.require_version(Version::RELEASE_0_3, command.tag())?;

@@ -31,6 +31,8 @@ pub enum JobCommand {
         has_sink: bool,
         options: Vec<String>,
     },
+    /// With [`Argument::Url`] it sets the sink.
+    AlterChangefeed(FeedChanges),
     ControlJob(Control),
     ControlSchedule {
         control: Control,
@@ -60,6 +62,19 @@ pub enum JobCommand {
     SetClusterSetting(String),
     ShowClusterSetting(String),
     ShowClusterSettings,
+}
+
+/// The clauses of ALTER CHANGEFEED.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FeedChanges {
+    /// The tables behind ADD, and whether each gets an initial scan.
+    pub added: Vec<(Vec<String>, bool)>,
+    /// The tables behind DROP.
+    pub dropped: Vec<Vec<String>>,
+    /// The names of the options behind SET.
+    pub set: Vec<String>,
+    /// The names of the options behind UNSET.
+    pub unset: Vec<String>,
 }
 
 /// The objects of a backup or a restore, as written.
@@ -157,6 +172,7 @@ impl JobCommand {
             JobCommand::CreateSchedule { .. } => "CREATE SCHEDULE",
             JobCommand::Changefeed { has_sink: true, .. } => "CREATE CHANGEFEED",
             JobCommand::Changefeed { has_sink: false, .. } => "EXPERIMENTAL CHANGEFEED",
+            JobCommand::AlterChangefeed(_) => "ALTER CHANGEFEED",
             JobCommand::ControlJob(Control::Pause) => "PAUSE JOB",
             JobCommand::ControlJob(Control::Resume) => "RESUME JOB",
             JobCommand::ControlJob(Control::Cancel) => "CANCEL JOB",

@@ -12,7 +12,7 @@ mod trigger;
 
 pub use alter::{AlterDatabase, NameChange, ZoneChange};
 pub use extension::ExtensionChange;
-pub use job::{Argument, Control, IfExists, JobCommand, TableTarget, Targets};
+pub use job::{Argument, Control, FeedChanges, IfExists, JobCommand, TableTarget, Targets};
 pub use locking::{LockWaitPolicy, RowLock};
 pub use publication::{IdentityChoice, PublicationAction, PublicationOptions};
 pub use role::{GrantChange, PolicyAction, RoleOptions};

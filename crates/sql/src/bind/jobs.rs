@@ -30,6 +30,9 @@ impl Binder<'_> {
             JobCommand::Changefeed { tables, .. } => {
                 tables.iter().map(|parts| self.feed_table(parts)).collect::<Result<_>>()?
             }
+            JobCommand::AlterChangefeed(changes) => {
+                changes.added.iter().map(|(parts, _)| self.feed_table(parts)).collect::<Result<_>>()?
+            }
             _ => Vec::new(),
         };
         Ok(Statement::Job(Box::new(JobStatement { command, operands, params, tables })))
