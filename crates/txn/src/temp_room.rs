@@ -87,6 +87,20 @@ impl TempFile {
         self.file.write_all_at(bytes, offset)
     }
 
+    /// Gives the space of bytes that are never read again back to the file system, if that can take it.
+    pub(crate) fn punch_hole(&self, bytes: std::ops::Range<u64>) {
+        #[cfg(target_os = "linux")]
+        if let (Ok(offset), Ok(len)) = (bytes.start.try_into(), (bytes.end - bytes.start).try_into()) {
+            let fd = std::os::fd::AsRawFd::as_raw_fd(&self.file);
+            // SAFETY: the descriptor is open, and the call takes no pointer.
+            unsafe {
+                libc::fallocate(fd, libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE, offset, len)
+            };
+        }
+        #[cfg(not(target_os = "linux"))]
+        let _ = bytes;
+    }
+
     /// Fills `bytes` with what was written at this offset.
     ///
     /// # Errors

@@ -11,7 +11,7 @@
 //! so it does not see its own writes. A savepoint is a number too. Rolling back to it makes all later numbers void.
 //! Versions that no statement, savepoint or open scan can still read are dropped.
 //!
-//! Beyond its limit the buffer is written to temporary files as sorted runs ([`run`]), which lookups and merges
+//! Beyond its limit the buffer is written to a temporary file as sorted runs ([`run`]), which lookups and merges
 //! include. Nothing here talks to a range. `commit` reads the buffer in key order.
 //!
 //! Invariants
@@ -19,8 +19,11 @@
 //!   - memory is reserved at the account before it is used;
 //!   - rolling back restores exact contents                      [property test].
 
+mod filter;
 pub mod run;
+mod segment;
 mod sorted;
+mod spilled;
 #[cfg(test)]
 mod tests;
 
@@ -33,8 +36,9 @@ use base::{Key, Span};
 use bytes::Bytes;
 
 use crate::error::Error;
-use run::{Run, RunCursor, RunWriter, SpillDir, Versions};
+use run::{Run, RunCursor, RunFile, RunWriter, SpillDir, Versions};
 use sorted::SortedMap;
+use spilled::Spilled;
 
 /// Memory is reserved in steps of this many bytes: the account is shared, and each step costs atomic additions.
 const RESERVE_STEP: u64 = 64 << 10;
@@ -93,8 +97,11 @@ struct Slot {
 /// The writes of a transaction that were not sent yet.
 pub struct WriteBuffer {
     map: SortedMap<Slot>,
-    /// Oldest first.
-    runs: Vec<Run>,
+    spilled: Option<Box<Spilled>>,
+    /// See [`WriteBuffer::omit`].
+    omitted: Vec<Span>,
+    /// See [`WriteBuffer::written_bytes`].
+    written_bytes: u64,
     current: Sequence,
     statement: Sequence,
     /// Numbers that may still be read at, each with the number of readers.
@@ -103,6 +110,7 @@ pub struct WriteBuffer {
     voids: Vec<(Sequence, Sequence)>,
     bytes: u64,
     bytes_max: u64,
+    account: Account,
     reservation: Reservation,
     runs_reservation: Reservation,
     spill_dir: Option<Arc<SpillDir>>,
@@ -115,13 +123,16 @@ impl WriteBuffer {
     pub fn new(account: &Account, bytes_max: u64, spill_dir: Option<Arc<SpillDir>>) -> WriteBuffer {
         WriteBuffer {
             map: SortedMap::new(),
-            runs: Vec::new(),
+            spilled: None,
+            omitted: Vec::new(),
+            written_bytes: 0,
             current: 1,
             statement: 0,
             pins: BTreeMap::from([(0, 1)]),
             voids: Vec::new(),
             bytes: 0,
             bytes_max,
+            account: account.clone(),
             reservation: account.reservation(),
             runs_reservation: account.reservation(),
             spill_dir,
@@ -132,12 +143,22 @@ impl WriteBuffer {
     /// Whether memory and files hold no writes. If all writes were rolled back it may still return `false`; the
     /// cursor is then empty.
     pub fn is_empty(&self) -> bool {
-        self.map.is_empty() && self.runs.is_empty()
+        self.map.is_empty() && self.runs().is_empty()
     }
 
     /// Approximate size in memory.
     pub fn memory_bytes(&self) -> u64 {
         self.bytes
+    }
+
+    /// The size of all keys and values that were ever put, also of those that were replaced or rolled back.
+    pub fn written_bytes(&self) -> u64 {
+        self.written_bytes
+    }
+
+    /// From now on cursors leave out these spans, which ascend and are disjoint. Lookups still find their keys.
+    pub(crate) fn omit(&mut self, spans: Vec<Span>) {
+        self.omitted = spans;
     }
 
     /// How often the buffer has spilled.
@@ -231,6 +252,10 @@ impl WriteBuffer {
         let value_bytes = value.as_ref().map_or(0, |v| v.len() as u64);
         let new = Version { seq: self.current, value };
         let key_bytes = key.as_bytes().len() as u64;
+        self.written_bytes += key_bytes + value_bytes;
+        if let Some(spilled) = &mut self.spilled {
+            spilled.merge_for((key_bytes + value_bytes) as usize)?;
+        }
         match self.map.try_insert(key, Slot { top: new, older: Vec::new() }) {
             None => self.bytes += key_bytes + KEY_BYTES + value_bytes + VERSION_BYTES,
             Some((slot, new)) => {
@@ -292,8 +317,9 @@ impl WriteBuffer {
                 return Ok(Some(version.value.clone()));
             }
         }
-        for run in self.runs.iter().rev() {
-            if let Some(versions) = run.get(key)?
+        let hash = self.spilled.as_ref().map_or(0, |_| filter::hash(key.as_bytes()));
+        for run in self.runs().iter().rev() {
+            if let Some(versions) = run.get(key, hash)?
                 && let Some(version) = self.newest(versions.iter(), upto)
             {
                 return Ok(Some(version.value.clone()));
@@ -312,8 +338,9 @@ impl WriteBuffer {
         {
             return Ok(version.seq > seq);
         }
-        for run in self.runs.iter().rev() {
-            if let Some(versions) = run.get(key)?
+        let hash = self.spilled.as_ref().map_or(0, |_| filter::hash(key.as_bytes()));
+        for run in self.runs().iter().rev() {
+            if let Some(versions) = run.get(key, hash)?
                 && let Some(version) = self.newest(versions.iter(), self.current)
             {
                 return Ok(version.seq > seq);
@@ -322,20 +349,26 @@ impl WriteBuffer {
         Ok(false)
     }
 
-    /// Whether there may be writes in this span. For runs only the first and last key are checked.
+    /// Whether there may be writes in this span. On disk only the first and last keys of segments are checked.
     pub fn touches(&self, span: &Span) -> bool {
         !span.is_empty()
-            && (self.map.range(span).next().is_some() || self.runs.iter().any(|run| run.overlaps(span)))
+            && (self.map.range(span).next().is_some() || self.runs().iter().any(|run| run.overlaps(span)))
     }
 
     /// The writes in a span that a reader at `upto` sees, in key order or in reverse.
     pub fn cursor(&self, span: &Span, reverse: bool, upto: Sequence) -> Cursor<'_> {
-        let mut runs = Vec::with_capacity(self.runs.len());
-        for run in self.runs.iter().rev().filter(|run| run.overlaps(span)) {
+        let mut runs = Vec::with_capacity(self.runs().len());
+        for run in self.runs().iter().rev().filter(|run| run.overlaps(span)) {
             runs.push(Source { cursor: run.cursor(span, reverse), head: None, done: false });
         }
         let map = self.map.range(span);
-        Cursor { buffer: self, map, map_head: None, runs, last_run: None, streak: None, reverse, upto }
+        let span = (!self.omitted.is_empty()).then(|| span.clone());
+        Cursor { buffer: self, span, map, map_head: None, runs, last_run: None, streak: None, reverse, upto }
+    }
+
+    /// Oldest first.
+    fn runs(&self) -> &[Run] {
+        self.spilled.as_ref().map(|spilled| spilled.runs.as_slice()).unwrap_or_default()
     }
 
     fn newest<'a>(&self, versions: impl Iterator<Item = &'a Version>, upto: Sequence) -> Option<&'a Version> {
@@ -364,7 +397,16 @@ impl WriteBuffer {
     /// Writes everything in memory to a sorted run.
     fn spill(&mut self) -> Result<(), Error> {
         let Some(dir) = self.spill_dir.clone() else { return Ok(()) };
-        let mut writer = RunWriter::create(&dir, self.map.len())?;
+        let spilled = match self.spilled.take() {
+            Some(spilled) => spilled,
+            None => {
+                let cache =
+                    self.account.child("write filters", self.bytes_max.min(self.account.bytes_max() / 8));
+                Box::new(Spilled::new(RunFile::create(&dir, cache)?))
+            }
+        };
+        let spilled = self.spilled.insert(spilled);
+        let mut writer = RunWriter::new(&spilled.file);
         let mut versions: Vec<&Version> = Vec::new();
         for (key, slot) in self.map.iter() {
             versions.clear();
@@ -375,19 +417,21 @@ impl WriteBuffer {
                 writer.push(key, &versions)?;
             }
         }
-        if let Some(run) = writer.finish()? {
-            self.map = SortedMap::new();
-            self.bytes = 0;
-            self.reservation.clear();
-            self.runs_reservation.grow(run.memory_bytes())?;
-            self.runs.push(run);
-        } else {
-            self.map = SortedMap::new();
-            self.bytes = 0;
-            self.reservation.clear();
-        }
+        spilled.runs.extend(writer.finish(0)?);
+        self.map = SortedMap::new();
+        self.bytes = 0;
         self.spills += 1;
-        Ok(())
+        self.reservation.clear();
+        self.runs_reservation.clear();
+        Ok(self.runs_reservation.grow(spilled.runs.iter().map(|run| run.memory_bytes).sum())?)
+    }
+}
+
+impl Drop for WriteBuffer {
+    fn drop(&mut self) {
+        if let Some(spilled) = self.spilled.take() {
+            spilled.close();
+        }
     }
 }
 
@@ -403,13 +447,13 @@ fn is_void(voids: &[(Sequence, Sequence)], seq: Sequence) -> bool {
     after > 0 && seq <= voids[after - 1].1
 }
 
-struct Source<'a> {
-    cursor: RunCursor<'a>,
+struct Source {
+    cursor: RunCursor,
     head: Option<(Key, Versions)>,
     done: bool,
 }
 
-impl Source<'_> {
+impl Source {
     fn fill(&mut self) -> Result<(), Error> {
         if self.head.is_none() && !self.done {
             self.head = self.cursor.next()?;
@@ -422,10 +466,12 @@ impl Source<'_> {
 /// Merges memory and runs. See [`WriteBuffer::cursor`].
 pub struct Cursor<'a> {
     buffer: &'a WriteBuffer,
+    /// Its span, if the buffer omits any keys.
+    span: Option<Span>,
     map: sorted::Range<'a, Slot>,
     map_head: Option<(&'a Key, &'a Slot)>,
     /// Newest first.
-    runs: Vec<Source<'a>>,
+    runs: Vec<Source>,
     /// The run that had the last key.
     last_run: Option<usize>,
     /// A run that had several keys in a row, and the next key of all other sources. The runs of a load in key order do
@@ -442,6 +488,21 @@ impl Cursor<'_> {
     /// If a temporary file cannot be read.
     #[allow(clippy::should_implement_trait)] // It can fail.
     pub fn next(&mut self) -> Result<Option<(Key, Option<Bytes>)>, Error> {
+        loop {
+            let write = self.next_write()?;
+            let (Some(span), Some((key, _))) = (&self.span, &write) else { return Ok(write) };
+            let buffer = self.buffer;
+            let omitted = buffer.omitted.get(buffer.omitted.partition_point(|omitted| omitted.end <= *key));
+            let rest = match omitted.filter(|omitted| omitted.start <= *key) {
+                None => return Ok(write),
+                Some(omitted) if self.reverse => Span::new(span.start.clone(), omitted.start.clone()),
+                Some(omitted) => Span::new(omitted.end.clone(), span.end.clone()),
+            };
+            *self = buffer.cursor(&rest, self.reverse, self.upto);
+        }
+    }
+
+    fn next_write(&mut self) -> Result<Option<(Key, Option<Bytes>)>, Error> {
         loop {
             if let Some((run, bound)) = &self.streak {
                 let (source, reverse) = (&mut self.runs[*run], self.reverse);

@@ -117,6 +117,49 @@ fn a_bulk_load_fits_in_little_memory() {
 }
 
 #[test]
+fn merges_keep_the_runs_few_and_all_versions_readable() {
+    let dir = tempfile::tempdir().unwrap();
+    let spill = SpillDir::open(dir.path(), TempRoom::new(1, || true)).unwrap();
+    // The filters do not fit into a cache of this size.
+    let mut buffer = WriteBuffer::new(&Account::root("test", 1 << 20), 8 << 10, Some(spill));
+    let mut now = Model::new();
+    let mut saved = None;
+    for n in 0..12_000_u32 {
+        if n == 9_000 {
+            saved = Some((buffer.savepoint(), now.clone()));
+        }
+        // Ascending keys, whose segments are shared, and then scattered ones that replace them.
+        let number = if n < 6_000 { n } else { n.wrapping_mul(2_654_435_761) % 7_000 };
+        let key = Key::from(number.to_be_bytes().to_vec());
+        let value = (n % 7 > 0).then(|| Bytes::from(n.to_be_bytes().repeat(30)));
+        buffer.put(key.clone(), value.clone()).unwrap();
+        now.insert(key, value);
+        if n % 40 == 39 {
+            buffer.spill().unwrap();
+        }
+    }
+    assert!(buffer.spills() >= 300 && buffer.runs().len() < 40, "{}", buffer.runs().len());
+    let (savepoint, earlier) = saved.unwrap();
+    for model in [now, earlier] {
+        for (key, value) in model.iter().step_by(13) {
+            assert_eq!(buffer.get(key, buffer.read_sequence(OwnWrites::All)).unwrap().as_ref(), Some(value));
+        }
+        assert!(contents(&buffer, false, OwnWrites::All).into_iter().eq(model.clone()));
+        assert!(contents(&buffer, true, OwnWrites::All).into_iter().rev().eq(model));
+        buffer.rollback_to(savepoint);
+    }
+}
+
+#[test]
+fn cursors_leave_out_omitted_spans() {
+    let mut buffer = WriteBuffer::new(&Account::root("test", 1 << 20), 1 << 20, None);
+    (0..8).for_each(|n| buffer.put(key(n), None).unwrap());
+    buffer.omit([(0, 2), (3, 5), (6, 9)].map(|(start, end)| Span::new(key(start), key(end))).to_vec());
+    assert_eq!(contents(&buffer, false, OwnWrites::All), [(key(2), None), (key(5), None)]);
+    assert_eq!(contents(&buffer, true, OwnWrites::All), [(key(5), None), (key(2), None)]);
+}
+
+#[test]
 fn files_of_an_earlier_process_are_removed() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("7.spill"), "old").unwrap();
