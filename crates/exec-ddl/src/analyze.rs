@@ -8,7 +8,6 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::api::Severity;
 use exec_state::counters::Analysis;
-use exec_state::error::out_of_memory;
 use exec_state::sample::Sample;
 use sql::statement::Maintained;
 use system_views::CounterReport;
@@ -76,15 +75,12 @@ impl Ddl<'_> {
         counted: &CounterReport,
     ) -> Result<()> {
         for table in tables {
-            let mut sample = Sample::new(table.columns.len());
             let mut cx = self.cx();
-            let mut memory = cx.state.memory.reservation();
-            // Statistics are estimates: they need not describe the rows at the commit.
-            let mut scan = super::rewrite::TableScan::untracked(&table, &mut cx)?;
-            while let Some(batch) = scan.next(&mut cx).await? {
-                let grown = batch.rows().filter(|row| sample.add(row)).map(Sample::bytes_of).sum();
-                memory.grow(grown).map_err(out_of_memory)?;
-            }
+            let layout = cx.layout(&table)?;
+            let session = cx.session().clone();
+            let sample =
+                Sample::draw(cx.node, &mut cx.txn, &layout.primary, &cx.state.memory, Some(&*session))
+                    .await?;
             let mut statistics = sample.statistics(&table, self.node.env.clock().wall());
             if !self.node.version.is_active(Version::PLACEMENT) {
                 (statistics.taken, statistics.distributions) = Default::default();

@@ -14,11 +14,11 @@ use base::version::Version;
 use catalog::{DescriptorId, RelationKind, SessionCatalog, Snapshot, TableLayout, encoding, keys};
 use datum::Result;
 use parking_lot::RwLock;
-use proto::{BoxFuture, ScanRows};
-use txn::{ScanOptions, TxnOptions};
+use proto::BoxFuture;
+use txn::TxnOptions;
 
 use crate::counters::Analysis;
-use crate::error::{corrupt, from_txn, out_of_memory};
+use crate::error::{corrupt, from_txn};
 use crate::node::Node;
 use crate::sample::Sample;
 
@@ -34,9 +34,6 @@ const CHANGED_MIN: (f64, f64) = (500.0, 0.1);
 /// A smaller table gets no first statistics. They would lead to scans of the whole table, and these conflict with all
 /// writes to it.
 const ROWS_MIN: f64 = 1000.0;
-/// After each page, a scan pauses this many times as long as the page took.
-const PAUSE_FACTOR: u32 = 9;
-const PAGE_BYTES: u64 = 256 << 10;
 
 /// The rows that the sessions of this node have written since each table was analyzed, including rolled back ones.
 #[derive(Default)]
@@ -122,26 +119,7 @@ impl Node {
         let is_first = snapshot.statistics(id).is_none();
         let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
         let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
-        let (decoder, mut sample) = (layout.primary.decoder(None), Sample::new(table.columns.len()));
-        let mut memory = self.memory.reservation();
-        let options = ScanOptions { byte_limit: PAGE_BYTES, untracked: true, ..ScanOptions::default() };
-        for span in table.row_spans().to_vec() {
-            let mut scan = txn.scan(span, options.clone());
-            let mut begun = tokio::time::Instant::now();
-            while let Some(page) = txn.next_page(&mut scan).await? {
-                let ScanRows::Raw(page) = page else {
-                    return Err(corrupt("a scan returned rows of a program"));
-                };
-                for (key, value) in page {
-                    let mut row = Vec::with_capacity(decoder.width());
-                    if decoder.decode(key.as_bytes(), &value, &mut row).is_ok() && sample.add(&row) {
-                        memory.grow(Sample::bytes_of(&row)).map_err(out_of_memory)?;
-                    }
-                }
-                tokio::time::sleep((begun.elapsed() * PAUSE_FACTOR).min(Duration::from_secs(1))).await;
-                begun = tokio::time::Instant::now();
-            }
-        }
+        let sample = Sample::draw(self, &mut txn, &layout.primary, &self.memory, None).await?;
         let statistics = sample.statistics(&table, taken);
         if is_first && statistics.rows < ROWS_MIN {
             return Ok(());

@@ -1,38 +1,142 @@
-//! [`Sample`]: the statistics of a table, from all counts and a random sample of its rows.
+//! [`Sample`]: the statistics of a table, from the number of its rows and a random sample of them.
 
 use std::hash::BuildHasher;
+use std::sync::Arc;
+use std::time::Duration;
 
 use base::map::HashMap;
+use base::memory::{Account, Reservation};
+use base::version::Version;
 use catalog::{Distribution, TableDescriptor, TableStatistics};
-use datum::Datum;
+use datum::row::Decoder;
+use datum::{Datum, Result, RowLayout};
+use proto::BoxFuture;
+use tokio::time::{Instant, sleep};
+use txn::{OwnWrites, ScanOptions};
 
+use crate::error::out_of_memory;
+use crate::kv::{SpanScan, Txn};
+use crate::node::Node;
+use crate::sample_source::{SampleSource, stored_rows};
+use crate::state::StatementSession;
+
+/// In the background, a scan pauses after each page for this many times as long as the page took.
+const PAUSE_FACTOR: u32 = 9;
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+const PAGE_BYTES: u64 = 256 << 10;
 /// The sample has at most this many rows, and this many values.
 const ROWS_MAX: usize = 30_000;
 const VALUES_MAX: usize = 300_000;
 /// Larger values are not kept. They count as different from all others.
 const VALUE_BYTES_MAX: usize = 128;
 
+base::threshold! {
+    /// ANALYZE fetches a table with fewer rows as a whole. The leaseholders of a larger one count and sample it.
+    FETCHED_ROWS: u64 = 2_000, Count "sql.analyze_fetched_rows", drawn 1..=16;
+}
+
 pub struct Sample {
     /// `None` stands for a value that is too large.
     rows: Vec<Vec<Option<Datum>>>,
     rows_max: usize,
+    /// The rows that were fetched, and the NULLs of each column in them.
     seen: u64,
     nulls: Vec<u64>,
+    /// The rows of the table, if not all were fetched.
+    table_rows: Option<f64>,
+    decoder: Decoder,
+    memory: Reservation,
 }
 
 impl Sample {
-    pub fn new(width: usize) -> Sample {
-        let rows_max = ROWS_MAX.min(VALUES_MAX / width.max(1));
-        Sample { rows: Vec::new(), rows_max, seen: 0, nulls: vec![0; width] }
+    /// Samples the table whose primary index has this layout. Work without a session pauses between its pages.
+    ///
+    /// Statistics are estimates, so a commit does not validate these reads.
+    pub fn draw<'a>(
+        node: &'a Node,
+        txn: &'a mut Txn,
+        layout: &'a Arc<RowLayout>,
+        memory: &'a Account,
+        session: Option<&'a StatementSession>,
+    ) -> BoxFuture<'a, Result<Sample>> {
+        Box::pin(async move {
+            let row_limit = if node.version.is_active(Version::RELEASE_0_4) { FETCHED_ROWS.get() } else { 0 };
+            let options = ScanOptions {
+                row_limit,
+                byte_limit: PAGE_BYTES,
+                own_writes: OwnWrites::All,
+                untracked: true,
+                ..ScanOptions::default()
+            };
+            let mut sample = Sample::new(layout, memory);
+            let fetched =
+                sample.read(txn.scan_spans(layout.spans(), options), row_limit, txn, session).await?;
+            if row_limit == 0 || fetched < row_limit {
+                return Ok(sample);
+            }
+            sample = Sample::new(layout, memory);
+            let source = SampleSource::choose(node, layout.clone()).await?;
+            let rows = sample.read(source.scan(txn, 0.0), 0, txn, session).await?;
+            let share = sample.rows_max as f64 / rows.max(1) as f64;
+            sample.read(source.scan(txn, share), 0, txn, session).await?;
+            sample.table_rows = Some((rows as f64 * source.scale).round());
+            Ok(sample)
+        })
+    }
+
+    fn new(layout: &RowLayout, memory: &Account) -> Sample {
+        let width = layout.width as usize;
+        Sample {
+            rows: Vec::new(),
+            rows_max: ROWS_MAX.min(VALUES_MAX / width.max(1)),
+            seen: 0,
+            nulls: vec![0; width],
+            table_rows: None,
+            decoder: layout.decoder(None),
+            memory: memory.reservation(),
+        }
+    }
+
+    /// Adds the rows that a scan returns, until it has examined `row_limit` rows (0: all). Returns how many it has examined.
+    async fn read(
+        &mut self,
+        mut scan: SpanScan,
+        row_limit: u64,
+        txn: &mut Txn,
+        session: Option<&StatementSession>,
+    ) -> Result<u64> {
+        let before = txn.rows_read();
+        let mut row = vec![Datum::Null; self.decoder.width()];
+        while row_limit == 0 || txn.rows_read() - before < row_limit {
+            let begun = Instant::now();
+            let Some(page) = scan.next_page(txn).await? else { break };
+            for (key, value) in stored_rows(page)? {
+                match self.decoder.decode_over(key.as_bytes(), &value, &mut row) {
+                    Ok(()) if self.add(&row) => {
+                        self.memory.grow(Sample::bytes_of(&row)).map_err(out_of_memory)?
+                    }
+                    Err(error) if session.is_some() => return Err(error),
+                    _ => {}
+                }
+            }
+            match session {
+                Some(session) => {
+                    session.cancel.check()?;
+                    tokio::task::yield_now().await;
+                }
+                None => sleep((begun.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await,
+            }
+        }
+        Ok(txn.rows_read() - before)
     }
 
     /// The size of a row in the sample, in bytes.
-    pub fn bytes_of(row: &[Datum]) -> u64 {
+    fn bytes_of(row: &[Datum]) -> u64 {
         row.iter().map(|value| value.memory_size().min(VALUE_BYTES_MAX) as u64).sum()
     }
 
     /// Reservoir sampling (Vitter, 1985). Returns whether the sample has grown.
-    pub fn add(&mut self, row: &[Datum]) -> bool {
+    fn add(&mut self, row: &[Datum]) -> bool {
         self.nulls.iter_mut().zip(row).for_each(|(nulls, value)| *nulls += u64::from(value.is_null()));
         self.seen += 1;
         let kept = |value: &Datum| (value.memory_size() <= VALUE_BYTES_MAX).then(|| value.clone());
@@ -50,12 +154,14 @@ impl Sample {
 
     /// `taken` is the time at which the scan began.
     pub fn statistics(&self, table: &TableDescriptor, taken: u64) -> TableStatistics {
-        let mut statistics = TableStatistics { rows: self.seen as f64, taken, ..TableStatistics::default() };
+        let rows = self.table_rows.unwrap_or(self.seen as f64);
+        let scale = rows / self.seen.max(1) as f64;
+        let mut statistics = TableStatistics { rows, taken, ..TableStatistics::default() };
         for (at, (column, nulls)) in table.columns.iter().zip(&self.nulls).enumerate() {
             let all = self.rows.iter().filter_map(|row| row.get(at));
             let large = all.clone().filter(|value| value.is_none()).count();
             let values: Vec<&Datum> = all.flatten().filter(|value| !value.is_null()).collect();
-            let distinct = distinct(&values, large, (self.seen - nulls) as f64);
+            let distinct = distinct(&values, large, (self.seen - nulls) as f64 * scale);
             statistics.columns.push((column.id, distinct, *nulls as f64 / self.seen.max(1) as f64));
             if Distribution::exists_for(column.ty.ty) && !values.is_empty() {
                 let distribution =
