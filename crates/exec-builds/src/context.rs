@@ -38,7 +38,7 @@ pub struct BuildContext {
     shared: Arc<SessionShared>,
     /// The statement may have run in a function of another role, whose caller is the session user.
     _role: FixedRole,
-    memory: Account,
+    pub(super) memory: Account,
     runner: &'static dyn RoutineRunner,
 }
 

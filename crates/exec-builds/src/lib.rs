@@ -9,14 +9,17 @@
 //! | file | |
 //! |---|---|
 //! | `context.rs`, `portable.rs` | a statement's catalog, settings and expressions, at any node |
-//! | `task.rs`, `row_mapper.rs` | what a step does with rows |
+//! | `task.rs`, `row_mapper.rs`, `converter.rs`, `checks.rs` | what a step does with rows |
 //! | `stages.rs`, `pieces.rs` | the copy: the job's runner, and its pieces |
+//! | `spread.rs`, `target_writer.rs` | ranges for the new keys, and their way there |
 //! | `rounds.rs` | applies the changes of writers |
 //! | `partner.rs` | the session starts a job, waits for it, and publishes it |
 //! | `suspension.rs` | it lets the writers in while the job runs |
 //! | `pause.rs`, `drain.rs` | it takes its locks again, and applies the last round |
 
+pub mod checks;
 mod context;
+mod converter;
 mod drain;
 mod partner;
 mod pause;
@@ -24,8 +27,10 @@ pub mod pieces;
 pub mod portable;
 mod rounds;
 mod row_mapper;
+mod spread;
 pub mod stages;
 mod suspension;
+mod target_writer;
 mod task;
 
 use std::sync::atomic::Ordering;

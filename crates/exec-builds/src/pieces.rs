@@ -3,30 +3,27 @@
 //! A copy writes without reading, so it can be repeated. Two rows with the same unique key leave one entry, which the
 //! comparison finds.
 
+use std::sync::Arc;
+
 use base::map::HashSet;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use exec_state::error::corrupt;
 use exec_state::key_sums::{Sums, hash};
 use exec_state::state::builds::records::Checkpoint;
-use futures::{StreamExt as _, TryStreamExt as _};
 use jobs::{PieceRun, Result, decode, encode};
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
+use txn::Entries;
 
 use super::context::BuildContext;
-use super::task::{Moment, Task};
-
-/// The memory of an entry beside its bytes.
-const ENTRY_BYTES: usize = 128;
+use super::converter::Converter;
+use super::target_writer::TargetWriter;
+use super::task::{Moment, Task, size_of_rows};
 
 base::threshold! {
-    /// An online build sorts this much at once, so that most batches lie in one range. Then it saves its progress.
-    SORT_BYTES: usize = 24 << 20, Bytes "ddl.sort_bytes", drawn (1 << 10)..=(64 << 10);
-    /// The size of one commit of an online build.
-    BATCH_BYTES: usize = 1 << 20, Bytes "ddl.batch_bytes", drawn 256..=(16 << 10);
-    /// The batches that a piece of an online build commits at the same time.
-    BATCHES_AT_ONCE: usize = 3, Count "ddl.batches_at_once", drawn 1..=2;
+    /// A piece of an online build sorts and writes this much in one run. Then it saves its progress.
+    SORT_BYTES: usize = 512 << 20, Bytes "ddl.sort_bytes", drawn (1 << 10)..=(64 << 10);
 }
 
 /// Keys of one step, in the input of a piece.
@@ -66,11 +63,21 @@ pub fn run<'a>(context: &'a BuildContext, run: &'a PieceRun) -> BoxFuture<'a, Re
         let progress = run.checkpoint().map(|bytes| decode(bytes)).transpose()?.unwrap_or_default();
         let moment = Moment { published: context.details.start, derived: copying.derived_at };
         let total = parts.iter().map(|part| part.bytes).sum();
-        let mut piece = Piece { context, run, moment, total, progress };
+        let writer = TargetWriter::new(context, run);
+        let mut piece =
+            Piece { context, run, moment, total, progress, writer, unsaved: 0, unsaved_from: None };
         while let Some(part) = parts.get(piece.progress.done) {
-            piece.run_part(part).await?;
+            let task = Task::new(context, part.step)?;
+            piece.run_part(&task, part).await?;
             piece.progress.done += 1;
             piece.progress.resume = Key::MIN;
+            let next = parts.get(piece.progress.done);
+            if next.is_none_or(|next| next.step != part.step) || piece.unsaved >= SORT_BYTES.get() {
+                piece.end_run(&task, part.span.end.clone()).await?;
+            }
+            if next.is_some() && piece.unsaved >= SORT_BYTES.get() {
+                piece.save().await?;
+            }
         }
         Ok(encode(&piece.progress.sums))
     })
@@ -82,93 +89,133 @@ struct Piece<'a> {
     moment: Moment,
     /// The bytes of its parts.
     total: u64,
+    /// It is ahead of what is written, except at the end of a run (IB1).
     progress: Progress,
+    writer: TargetWriter<'a>,
+    /// The bytes that it has written or checked since its checkpoint.
+    unsaved: usize,
+    /// The first row of the current run. A run has the entries of one step, perhaps from several parts.
+    unsaved_from: Option<Key>,
 }
 
 impl Piece<'_> {
-    async fn run_part(&mut self, part: &Part) -> Result<()> {
-        let (task, compares) = (Task::new(self.context, part.step)?, is_comparison(self.run.stage()));
-        let at = match compares {
-            true => super::rounds::now(&self.context.node).await?,
-            false => self.moment.of(task.step.derived.source),
-        };
-        let mut left =
+    async fn run_part(&mut self, task: &Task<'_>, part: &Part) -> Result<()> {
+        let left =
             Span::new(self.progress.resume.clone().max(part.span.start.clone()), part.span.end.clone());
         self.progress.sums.resize(self.progress.done + 1, (part.step, Sums::default()));
-        let mut pages = task.pages(left.clone(), at).await?;
-        let (mut entries, mut unsaved) = (Vec::new(), 0);
-        while let Some(rows) = pages.next().await? {
-            let bytes: usize = rows.iter().map(|(key, value)| key.as_bytes().len() + value.len()).sum();
-            if compares {
-                self.count(&rows).await;
-                unsaved += bytes / 8;
-            } else if task.step.targets.is_empty() {
-                task.check(&rows, self.moment).await?;
-                unsaved += bytes;
-            } else {
-                for entry in task.entries(&rows, &mut pages.view).await? {
-                    unsaved += entry.key.as_bytes().len() + entry.value.len() + ENTRY_BYTES;
-                    entries.push((entry.key, entry.value));
-                }
-            }
-            self.progress.bytes += bytes as u64;
-            self.run.report(self.progress.bytes as f64 / (self.total + 1) as f64);
-            if let Some((last, _)) = rows.last().filter(|_| unsaved >= SORT_BYTES.get()) {
-                self.write(&task, std::mem::take(&mut entries), &left, at).await?;
-                left.start = last.next();
-                (self.progress.resume, unsaved) = (left.start.clone(), 0);
-                self.run.save(encode(&self.progress)).await?;
-            }
+        if is_comparison(self.run.stage()) {
+            return self.read_back(task, left).await;
         }
-        self.write(&task, entries, &left, at).await
-    }
-
-    async fn count(&mut self, entries: &[(Key, Bytes)]) {
-        let Some((_, sums)) = self.progress.sums.last_mut() else { return };
-        for chunk in entries.chunks(1024) {
-            chunk.iter().for_each(|(key, value)| sums.add(key, value));
-            admission::yield_point().await;
+        if !task.step.targets.is_empty() {
+            return self.copy(task, left).await;
         }
-    }
-
-    /// Writes the entries of the first rows of a span.
-    async fn write(
-        &mut self,
-        task: &Task<'_>,
-        mut entries: Vec<(Key, Bytes)>,
-        span: &Span,
-        at: Timestamp,
-    ) -> Result<()> {
-        if entries.is_empty() {
-            return Ok(());
-        }
-        let node = &self.context.node;
-        let sorting = node.env.run_blocking(move || {
-            entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));
-            let twice = entries.windows(2).find(|pair| pair[0].0 == pair[1].0).map(|pair| pair[0].0.clone());
-            (entries, twice)
-        });
-        let (entries, twice) = sorting.await;
-        if let Some(twice) = twice {
-            return Err(find_duplicate(task, span.clone(), at, &|key| *key == twice).await?.into());
-        }
-        let keys_max = self.context.batch_rows.min(node.coordinator.settings().admission.step_keys_max());
-        let (mut batches, mut rest) = (Vec::new(), &entries[..]);
-        while !rest.is_empty() {
-            let mut bytes = 0;
-            let fits = |(key, value): &&(Key, Bytes)| {
-                let before = bytes;
-                bytes += key.as_bytes().len() + value.len();
-                before < BATCH_BYTES.get()
-            };
-            let (batch, later) = rest.split_at(rest.iter().take(keys_max).take_while(fits).count());
-            batches.push(exec_operators::dml::erased(self.run.write(batch)));
-            rest = later;
-        }
-        futures::stream::iter(batches).buffer_unordered(BATCHES_AT_ONCE.get()).try_collect::<()>().await?;
-        self.count(&entries).await;
+        task.check_span(&left, self.moment).await?;
+        self.unsaved += part.bytes as usize;
+        self.report(part.bytes as usize);
         Ok(())
     }
+
+    async fn copy(&mut self, task: &Task<'_>, span: Span) -> Result<()> {
+        let context = self.context;
+        let read_ts = self.moment.of(task.step.derived.source);
+        super::rounds::expect_round(&context.node, span.clone(), read_ts).await?;
+        let mut pages = task.pages(span, read_ts).await?;
+        let converter = Arc::new(task.converter(&pages.view.cx())?);
+        let mut page = pages.next().await?;
+        while let Some(rows) = page {
+            let bounds = rows.first().zip(rows.last());
+            let Some(read) =
+                bounds.map(|(first, last)| Span::new(Key::from(first.0.as_bytes()), last.0.next()))
+            else {
+                page = pages.next().await?;
+                continue;
+            };
+            self.report(size_of_rows(&rows));
+            // Another thread converts this page while the next one is read.
+            let converter = converter.clone();
+            let converting = context.node.env.run_blocking(move || convert((*converter).as_ref(), rows));
+            let (converted, next) = futures::future::join(converting, pages.next()).await;
+            let (entries, sums) = match converted {
+                Ok(converted) => converted,
+                Err(rows) => {
+                    let mut entries = Entries::default();
+                    for entry in task.entries(&rows, &mut pages.view).await? {
+                        entries.push(entry.key.as_bytes(), &entry.value);
+                    }
+                    context.node.env.run_blocking(move || with_sums(entries)).await
+                }
+            };
+            self.count(&sums, entries.bytes());
+            self.unsaved_from.get_or_insert(read.start);
+            self.writer.add(entries).await?;
+            if self.unsaved >= SORT_BYTES.get() {
+                self.end_run(task, read.end.clone()).await?;
+                self.progress.resume = read.end;
+                self.save().await?;
+            }
+            page = next?;
+        }
+        Ok(())
+    }
+
+    async fn read_back(&mut self, task: &Task<'_>, span: Span) -> Result<()> {
+        let context = self.context;
+        let mut pages = task.pages(span, super::rounds::now(&context.node).await?).await?;
+        let mut page = pages.next().await?;
+        while let Some(entries) = page {
+            let bytes = size_of_rows(&entries);
+            let summing = context.node.env.run_blocking(move || {
+                let mut sums = Sums::default();
+                entries.iter().for_each(|(key, value)| sums.add(key.as_bytes(), value));
+                sums
+            });
+            let (sums, next) = futures::future::join(summing, pages.next()).await;
+            self.count(&sums, bytes);
+            self.report(bytes);
+            page = next?;
+        }
+        Ok(())
+    }
+
+    /// Writes the entries of the rows before `end`.
+    async fn end_run(&mut self, task: &Task<'_>, end: Key) -> Result<()> {
+        let Some(start) = self.unsaved_from.take() else { return Ok(()) };
+        let Some(twice) = self.writer.end_run().await? else { return Ok(()) };
+        let read_ts = self.moment.of(task.step.derived.source);
+        Err(find_duplicate(task, Span::new(start, end), read_ts, &|key| *key == twice).await?.into())
+    }
+
+    async fn save(&mut self) -> Result<()> {
+        base::invariant!(self.unsaved_from.is_none(), "IB1: a checkpoint follows the end of a run");
+        self.unsaved = 0;
+        self.run.save(encode(&self.progress)).await
+    }
+
+    fn count(&mut self, sums: &Sums, bytes: usize) {
+        self.unsaved += bytes;
+        if let Some((_, of_part)) = self.progress.sums.last_mut() {
+            of_part.join(sums);
+        }
+    }
+
+    fn report(&mut self, bytes_read: usize) {
+        self.progress.bytes += bytes_read as u64;
+        self.run.report(self.progress.bytes as f64 / (self.total + 1) as f64);
+    }
+}
+
+/// The entries of rows. It gives the rows back if they need a session.
+fn convert(
+    converter: Option<&Converter>,
+    rows: Vec<(Key, Bytes)>,
+) -> std::result::Result<(Entries, Sums), Vec<(Key, Bytes)>> {
+    converter.and_then(|converter| converter.convert(&rows)).map(with_sums).ok_or(rows)
+}
+
+fn with_sums(entries: Entries) -> (Entries, Sums) {
+    let mut sums = Sums::default();
+    entries.iter().for_each(|(key, value)| sums.add(key, value));
+    (entries, sums)
 }
 
 /// The error for the first key that two rows of a span give, among the keys that are suspects.
@@ -188,4 +235,21 @@ pub(super) async fn find_duplicate(
         }
     }
     Ok(task.differs())
+}
+
+#[cfg(test)]
+mod tests {
+    use base::encoding::Hex;
+
+    use super::*;
+
+    /// A job that release 0.3.0 has begun goes on after an upgrade.
+    #[test]
+    fn inputs_and_checkpoints_keep_their_bytes() {
+        let parts = vec![Part { step: 2, span: Span::new(Key::new("a"), Key::new("b")), bytes: 3 }];
+        assert_eq!(Hex(&encode(&parts)).to_string(), "0101020161016203");
+        let progress =
+            Progress { sums: vec![(2, Sums::default())], done: 4, resume: Key::new("r"), bytes: 5 };
+        assert_eq!(Hex(&encode(&progress)).to_string(), "010102000004017205");
+    }
 }

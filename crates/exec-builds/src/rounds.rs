@@ -115,6 +115,14 @@ pub(super) fn checkpoint_of(JobId(id): JobId, standing: Standing) -> Result<Byte
     })
 }
 
+/// Makes the ranges of a span list their changed keys for a while. A target may share its range with the rows, and
+/// without such a list, its writes would make the first round scan them all.
+pub(super) async fn expect_round(node: &Node, span: Span, after: Timestamp) -> Result<()> {
+    let mut stream = node.coordinator.export(ExportOptions { span, after, upto: after, all_versions: false });
+    while stream.next_page().await?.is_some() {}
+    Ok(())
+}
+
 /// The newest version of each key that has changed in an interval. `None` is a tombstone.
 struct Changes {
     stream: ExportStream,
@@ -293,7 +301,7 @@ impl JobRound<'_> {
                 let removed = task.removed_keys(DescriptorId(*table), &pairs, &mut view)?;
                 searches += removed.len();
                 if searches > SEARCHES_MAX && !task.finds_references() {
-                    return Ok(task.check_all(moment).await?);
+                    return Ok(task.check_span(&task.step.source, moment).await?);
                 }
                 task.check_removed(DescriptorId(*table), &removed, moment).await?;
             }

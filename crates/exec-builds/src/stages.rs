@@ -6,11 +6,11 @@ use std::ops::Range;
 use base::{NodeId, Span};
 use bytes::Bytes;
 use catalog::TableSpans;
-use exec_state::error::from_kv;
 use exec_state::key_sums::{Sums, bucket};
+use exec_state::range_parts::{RangeMap, hull};
 use exec_state::state::builds::records::{Checkpoint, Copying, Following, Position};
 use jobs::{NewPiece, Result, Run, Stage, decode, encode};
-use proto::{BoxFuture, RangeStatus};
+use proto::BoxFuture;
 
 use super::context::BuildContext;
 use super::pieces::{self, Part};
@@ -25,7 +25,11 @@ pub(super) const COMPARING: &str = "comparing with the table";
 pub const LEVELS_MAX: u8 = 127;
 
 base::threshold! {
-    /// The most pieces of an online build. Each node reads the records of all pieces once a second.
+    /// An online build divides the ranges of one node into so many pieces. The fewer there are, the less their runs overlap.
+    PIECES_OF_NODE: usize = 4, Count "ddl.pieces_per_node", drawn 1..=8;
+    /// The ranges in one piece of an online build, unless that would make too many pieces.
+    PIECE_RANGES_MAX: usize = 32, Count "ddl.piece_ranges", drawn 1..=4;
+    /// About the most pieces of an online build. Each node reads the records of all pieces once a second.
     PIECES_MAX: usize = 256, Count "ddl.pieces", drawn 1..=4;
 }
 
@@ -58,6 +62,11 @@ pub fn copy<'a>(context: &'a BuildContext, job: &'a Run) -> BoxFuture<'a, Result
             };
             let has_targets = of_level().any(|(_, step)| !step.targets.is_empty());
             if job.stage() < copying {
+                for (at, step) in steps.iter().enumerate() {
+                    if step.level == level && !step.targets.is_empty() && node.coordinator.can_load() {
+                        super::spread::targets(context, at, moment).await;
+                    }
+                }
                 let activity = if has_targets { "copying rows" } else { "checking rows" }.to_owned();
                 let spans = of_level().map(|(at, step)| (at, step.source.clone())).collect();
                 let stage = Stage { number: copying, activity, percent: percent(0..4) };
@@ -86,7 +95,7 @@ pub fn copy<'a>(context: &'a BuildContext, job: &'a Run) -> BoxFuture<'a, Result
                     let short =
                         written.counts.iter().zip(&found.counts).position(|(written, found)| found < written);
                     let Some(short) = short else { return Err(task.differs().into()) };
-                    let is_suspect = |key: &base::Key| bucket(key) == short;
+                    let is_suspect = |key: &base::Key| bucket(key.as_bytes()) == short;
                     return Err(pieces::find_duplicate(&task, step.source.clone(), source, &is_suspect)
                         .await?
                         .into());
@@ -125,52 +134,27 @@ fn joined(outputs: Vec<Bytes>) -> Result<BTreeMap<usize, Sums>> {
 
 /// Pieces that cover these spans of steps, each near the leaseholder of its keys.
 async fn divide(context: &BuildContext, spans: Vec<(usize, Span)>) -> Result<Vec<NewPiece>> {
-    let (starts, ends) = (spans.iter().map(|(_, span)| &span.start), spans.iter().map(|(_, span)| &span.end));
-    let Some(hull) = starts.min().cloned().zip(ends.max().cloned()) else { return Ok(Vec::new()) };
-    let hull = Span::new(hull.0, hull.1);
-    let ranges = context.node.ranges.statuses(&hull).await.map_err(|error| from_kv(&error))?;
-    Ok(pieces_of(ranges, spans))
-}
-
-fn pieces_of(mut ranges: Vec<RangeStatus>, spans: Vec<(usize, Span)>) -> Vec<NewPiece> {
-    // The list is put together from several nodes. It may have gaps, and ranges from before and after a split.
-    ranges.sort_by(|a, b| a.descriptor.span.start.cmp(&b.descriptor.span.start));
-    ranges.dedup_by(|a, b| a.descriptor.span.start == b.descriptor.span.start);
-    let mut by_range: BTreeMap<usize, Vec<Part>> = BTreeMap::new();
-    let in_shards =
-        |(step, hull): (usize, Span)| TableSpans::within(&hull).into_iter().map(move |span| (step, span));
-    for (step, Span { mut start, end }) in spans.into_iter().flat_map(in_shards) {
-        // The number of ranges that begin at or before the part.
-        let mut at = ranges.partition_point(|range| range.descriptor.span.start <= start);
-        while start < end {
-            let next = ranges.get(at).map_or(&end, |range| &range.descriptor.span.start).min(&end).clone();
-            let span = Span::new(std::mem::replace(&mut start, next.clone()), next);
-            let (parts, index) = (by_range.entry(at).or_default(), TableSpans::around(&span.start));
-            match parts.last_mut() {
-                // One part has all shards of an index in this range.
-                Some(last)
-                    if last.step == step
-                        && index.is_some()
-                        && TableSpans::around(&last.span.start) == index =>
-                {
-                    last.span.end = span.end;
-                }
-                _ => parts.push(Part { step, span, bytes: 0 }),
-            }
-            at += 1;
+    let hulls: Vec<Span> = spans.iter().map(|(_, span)| span.clone()).collect();
+    let ranges = RangeMap::around(&context.node, &hulls).await?;
+    let mut by_node: BTreeMap<Option<NodeId>, Vec<Part>> = BTreeMap::new();
+    for (step, span) in spans {
+        for part in ranges.divide(TableSpans::within(&span)) {
+            // One part has all shards of an index in its range.
+            let whole = hull(&part.spans).map(|span| Part { step, span, bytes: part.range_bytes });
+            by_node.entry(part.leaseholder).or_default().extend(whole);
         }
     }
-    let mut groups: Vec<(Option<NodeId>, Vec<Part>)> = Vec::new();
-    for (at, mut parts) in by_range {
-        let range = at.checked_sub(1).and_then(|at| ranges.get(at));
-        let share = range.map_or(0, |range| range.bytes) / parts.len() as u64;
-        parts.iter_mut().for_each(|part| part.bytes = share);
-        groups.push((range.and_then(|range| range.leaseholder), parts));
+    let parts_min = by_node.values().map(Vec::len).sum::<usize>().div_ceil(PIECES_MAX.get()).max(1);
+    let mut pieces = Vec::new();
+    for (near, parts) in by_node {
+        let count = parts.len().div_ceil(PIECES_OF_NODE.get()).min(PIECE_RANGES_MAX.get()).max(parts_min);
+        for parts in parts.chunks(count) {
+            pieces.push(NewPiece {
+                input: encode(&parts),
+                weight: parts.iter().map(|part| part.bytes).sum(),
+                near,
+            });
+        }
     }
-    let piece = |groups: &[(Option<NodeId>, Vec<Part>)]| {
-        let parts: Vec<Part> = groups.iter().flat_map(|(_, parts)| parts.iter().cloned()).collect();
-        let (weight, near) = (parts.iter().map(|part| part.bytes).sum(), groups.first().and_then(|it| it.0));
-        NewPiece { input: encode(&parts), weight, near }
-    };
-    groups.chunks(groups.len().div_ceil(PIECES_MAX.get()).max(1)).map(piece).collect()
+    Ok(pieces)
 }

@@ -15,9 +15,12 @@ use exec_state::error::corrupt;
 use exec_state::kv::SpanScan;
 use exec_state::state::builds::records::{Step, Work};
 use proto::ScanRows;
+use sql_eval::Expr;
 use txn::ScanOptions;
 
+use super::checks::{self, ForeignKeyCheck};
 use super::context::{BuildContext, View};
+use super::converter::Converter;
 use super::{RowMapper, portable};
 
 base::threshold! {
@@ -52,7 +55,7 @@ pub(super) struct Entry {
 pub(super) struct Task<'c> {
     context: &'c BuildContext,
     pub step: &'c Step,
-    table: Arc<TableDescriptor>,
+    pub table: Arc<TableDescriptor>,
     /// The table whose keys it writes.
     written: Arc<TableDescriptor>,
     catalog: Arc<Snapshot>,
@@ -106,6 +109,49 @@ impl<'c> Task<'c> {
         Ok(Pages { view, scan })
     }
 
+    /// A faster way to the same entries, if the step has one.
+    pub fn converter(&self, cx: &Cx<'_>) -> Result<Option<Converter>> {
+        let source = cx.layout(&self.table)?;
+        Ok(match &self.step.work {
+            Work::Indexes(ids) => Converter::for_indexes(&source, ids),
+            Work::Rewrite { values, .. } => {
+                let written = cx.layout(&self.written)?;
+                Converter::for_rewrite(
+                    &source,
+                    &written,
+                    expressions(values)?,
+                    self.context.details.origin.xmin,
+                )
+            }
+            _ => None,
+        })
+    }
+
+    /// About the keys that these rows give, each with the size of its entry. It draws nothing from a sequence (IB2).
+    pub async fn sample_keys(&self, rows: &[(Key, Bytes)], view: &mut View<'_>) -> Result<Vec<(Key, u64)>> {
+        let weighed = |key: Key, value: &Bytes| {
+            let bytes = key.as_bytes().len() + value.len();
+            (key, bytes as u64)
+        };
+        let Work::Rewrite { values, .. } = &self.step.work else {
+            let entries = self.entries(rows, view).await?;
+            return Ok(entries.into_iter().map(|entry| weighed(entry.key, &entry.value)).collect());
+        };
+        let cx = view.cx();
+        let layout = cx.layout(&self.written)?;
+        let values = expressions(values)?;
+        let mut new = vec![Datum::Null; values.len()];
+        let mut keys = Vec::with_capacity(rows.len());
+        for (old, (_, stored)) in decode(&self.table, rows, &cx)?.iter().zip(rows) {
+            // The values of a new key are not volatile: an earlier step has stored such values.
+            for &at in &layout.key_ordinals {
+                new[at] = values[at].as_ref().map_or(Ok(Datum::Null), |value| value.eval(old, &cx.eval()))?;
+            }
+            keys.push(weighed(layout.row_key(&new)?, stored));
+        }
+        Ok(keys)
+    }
+
     /// The keys that these rows of the source give. Those of one row are neighbours.
     pub async fn entries(&self, rows: &[(Key, Bytes)], view: &mut View<'_>) -> Result<Vec<Entry>> {
         let mut entries = Vec::with_capacity(rows.len());
@@ -156,8 +202,7 @@ impl<'c> Task<'c> {
     async fn written_rows(&self, stored: &[(Key, Bytes)], cx: &mut Cx<'_>) -> Result<Vec<Vec<Datum>>> {
         let old = decode(&self.table, stored, cx)?;
         let Work::Rewrite { values, .. } = &self.step.work else { return Ok(old) };
-        let values = values.iter().map(|bytes| bytes.as_deref().map(portable::expr).transpose());
-        let mapper = RowMapper::new(&self.written, values.collect::<Result<_>>()?, cx)?;
+        let mapper = RowMapper::new(&self.written, expressions(values)?, cx)?;
         let (inputs, mut rows) = (old.iter().map(Vec::as_slice).collect::<Vec<_>>(), Vec::new());
         match (mapper.map(&inputs, &mut rows, cx).await, old.get(rows.len())) {
             (Err(error), Some(row)) => Err(self.in_row(error, row, cx)),
@@ -244,13 +289,56 @@ impl<'c> Task<'c> {
         Ok(())
     }
 
-    /// Checks all rows of the source.
-    pub async fn check_all(&self, moment: Moment) -> Result<()> {
-        let mut pages = self.pages(self.step.source.clone(), moment.of(self.step.derived.source)).await?;
+    /// Checks all rows in a span of the source.
+    pub async fn check_span(&self, span: &Span, moment: Moment) -> Result<()> {
+        let mut pages = self.pages(span.clone(), moment.of(self.step.derived.source)).await?;
+        if matches!(self.step.work, Work::ForeignKey { .. }) {
+            let mut lookups = self.view(moment.of(self.step.derived.lookups)).await?;
+            let checked = self.check_foreign_key(span, &mut pages.view.cx(), &mut lookups.cx()).await;
+            return lookups.checked(checked);
+        }
+        // After a violation or an error, the rows are read one by one to name the cause.
+        if matches!(self.holds_at_data(span, &mut pages.view.cx()).await, Ok(true)) {
+            return Ok(());
+        }
         while let Some(rows) = pages.next().await? {
             self.check(&rows, moment).await?;
         }
         Ok(())
+    }
+
+    async fn check_foreign_key(&self, span: &Span, source: &mut Cx<'_>, lookups: &mut Cx<'_>) -> Result<()> {
+        let mut check = ForeignKeyCheck::new(&self.table, source);
+        let options = ScanOptions { untracked: true, ..check.distinct_values(source)? };
+        let mut scan = source.txn.scan_spans(TableSpans::within(span), options);
+        while let Some(page) = scan.next_page(&mut source.txn).await? {
+            let ScanRows::Program(values) = page else {
+                return Err(corrupt("a program returned stored rows"));
+            };
+            check.check(&values, lookups).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether the leaseholders can evaluate the step's condition, and find no row that violates it.
+    async fn holds_at_data(&self, span: &Span, cx: &mut Cx<'_>) -> Result<bool> {
+        let condition = match &self.step.work {
+            Work::NotNull(column) => {
+                self.table.column_named(column).map(|at| checks::has_value(&self.table, at))
+            }
+            Work::Check { condition, .. } => Some(portable::expr(condition)?),
+            _ => None,
+        };
+        let Some(condition) = condition else { return Ok(false) };
+        let Some(options) = checks::first_violation(&self.table, &condition, cx)? else { return Ok(false) };
+        let mut scan =
+            cx.txn.scan_spans(TableSpans::within(span), ScanOptions { untracked: true, ..options });
+        while let Some(page) = scan.next_page(&mut cx.txn).await? {
+            if !matches!(page, ScanRows::Program(rows) if rows.is_empty()) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// The keys that a foreign key could reference in these old rows of one of its tables, and cannot in the new ones.
@@ -316,6 +404,15 @@ impl<'c> Task<'c> {
             }
         }
     }
+}
+
+/// The bytes of the keys and values.
+pub(super) fn size_of_rows(rows: &[(Key, Bytes)]) -> usize {
+    rows.iter().map(|(key, value)| key.as_bytes().len() + value.len()).sum()
+}
+
+fn expressions(values: &[Option<Bytes>]) -> Result<Vec<Option<Expr>>> {
+    values.iter().map(|bytes| bytes.as_deref().map(portable::expr).transpose()).collect()
 }
 
 fn decode(table: &Arc<TableDescriptor>, stored: &[(Key, Bytes)], cx: &Cx<'_>) -> Result<Vec<Vec<Datum>>> {

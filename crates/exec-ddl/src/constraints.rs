@@ -119,7 +119,7 @@ impl Ddl<'_> {
             return Ok(());
         }
         let mut cx = self.cx();
-        let mut scan = TableScan::new(table, &mut cx)?;
+        let mut scan = TableScan::violating(table, expr, &mut cx)?;
         while let Some(batch) = scan.next(&mut cx).await? {
             for row in batch.rows() {
                 if cx.waiting(|cx| expr.eval(row, &cx.eval())).await?.as_bool() == Some(false) {
@@ -147,13 +147,20 @@ impl Ddl<'_> {
         let targets: Vec<_> =
             self.catalog().with_descendants(key.target).iter().map(|it| (it.id, false)).collect();
         let mut cx = self.cx();
-        let mut scan = TableScan::new(table, &mut cx)?;
+        let mut check = exec_builds::checks::ForeignKeyCheck::new(&only, &cx);
+        let is_at_data = TableScan::can_send_program(table, &cx)?;
+        let options = if is_at_data { check.distinct_values(&cx)? } else { txn::ScanOptions::default() };
+        let mut scan = TableScan::with_options(table, options, &mut cx)?;
         while let Some(batch) = scan.next(&mut cx).await? {
-            let rows: Vec<&[Datum]> = batch.rows().collect();
-            if !rows.is_empty() {
+            if !batch.is_empty() {
                 super::locks::use_rows(&targets, &mut cx).await?;
             }
-            foreign_keys::validate(&only, &rows, &mut cx).await?;
+            if is_at_data {
+                check.check(&batch, &mut cx).await?;
+            } else {
+                let rows: Vec<&[Datum]> = batch.rows().collect();
+                foreign_keys::validate(&only, &rows, &mut cx).await?;
+            }
         }
         foreign_keys::finish(&mut cx).await
     }

@@ -39,6 +39,10 @@ impl EarlierTypes {
         Ok(EarlierTypes(types))
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Decodes a row that cannot be decoded with the current types: reads some columns with their previous types, and
     /// casts them. `None` if no combination of previous types fits.
     pub fn read(

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use base::version::Version;
 use catalog::streams::notes::TableEvent;
 use catalog::*;
 use datum::{Batch, ColumnType, Datum, Result};
-use exec_builds::RowMapper;
+use exec_builds::{RowMapper, checks};
 use exec_operators::dml::RowWriter;
 use exec_operators::dml::existing_rows::{as_existing_duplicate, contains_nulls};
 use exec_operators::{AsOwner, Cx};
 use exec_state::counters::ScanTarget;
-use exec_state::error::corrupt;
 use exec_state::kv::SpanScan;
 use exec_state::state::builds::records::Work;
 use proto::ScanRows;
@@ -25,8 +25,6 @@ pub(super) struct TableScan {
     layout: Arc<TableLayout>,
     stream: SpanScan,
     earlier: EarlierTypes,
-    /// As in PostgreSQL, the scan of ANALYZE is not counted.
-    counted: Option<ScanTarget>,
     /// Writers of the table have to be kept out before the first page is read.
     must_lock: bool,
     /// After so many more rows the client is told that writers wait.
@@ -35,25 +33,35 @@ pub(super) struct TableScan {
 
 impl TableScan {
     pub fn new(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>) -> Result<TableScan> {
-        TableScan::begin(table, cx, false)
+        TableScan::with_options(table, ScanOptions::default(), cx)
     }
 
-    /// A scan that is not validated at the commit, so other transactions may change the rows meanwhile.
-    pub fn untracked(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>) -> Result<TableScan> {
-        TableScan::begin(table, cx, true)
+    /// A scan that has the first row for which a condition is false. It may leave out all other rows.
+    pub fn violating(table: &Arc<TableDescriptor>, condition: &Expr, cx: &mut Cx<'_>) -> Result<TableScan> {
+        let can_send = TableScan::can_send_program(table, cx)?;
+        let options = checks::first_violation(table, condition, cx)?.filter(|_| can_send);
+        TableScan::with_options(table, options.unwrap_or_default(), cx)
     }
 
-    fn begin(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>, untracked: bool) -> Result<TableScan> {
+    /// Only this node knows the earlier types of mistyped columns.
+    pub fn can_send_program(table: &TableDescriptor, cx: &Cx<'_>) -> Result<bool> {
+        Ok(cx.node.version.is_active(Version::RELEASE_0_3) && EarlierTypes::new(table, cx)?.is_empty())
+    }
+
+    /// If the options have a program, the batches are its output.
+    pub fn with_options(
+        table: &Arc<TableDescriptor>,
+        options: ScanOptions,
+        cx: &mut Cx<'_>,
+    ) -> Result<TableScan> {
         let layout = cx.layout(table)?;
-        let options = ScanOptions { own_writes: OwnWrites::All, untracked, ..ScanOptions::default() };
+        let options = ScanOptions { own_writes: OwnWrites::All, ..options };
         let earlier = EarlierTypes::new(table, cx)?;
-        let counted = (!untracked).then_some(ScanTarget::Table(table.id));
-        counted.into_iter().for_each(|table| cx.counters().scanned(table, 1, 0));
-        let must_lock = !untracked;
-        let blocks = must_lock && exec_builds::is_available(cx.node) && !cx.txn.tx().is_as_of;
+        cx.counters().scanned(ScanTarget::Table(table.id), 1, 0);
+        let blocks = exec_builds::is_available(cx.node) && !cx.txn.tx().is_as_of;
         let until_large = blocks.then(|| exec_builds::large_rows(&cx.session().shared)).flatten();
         let stream = cx.txn.scan_spans(table.row_spans().to_vec(), options);
-        Ok(TableScan { stream, layout, earlier, counted, must_lock, until_large })
+        Ok(TableScan { stream, layout, earlier, must_lock: true, until_large })
     }
 
     pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
@@ -65,17 +73,20 @@ impl TableScan {
         if std::mem::take(&mut self.must_lock) {
             super::locks::lock_for_scan(self.layout.table.id, cx).await?;
         }
+        let before = cx.txn.rows_read();
         let Some(page) = self.stream.next_page(&mut cx.txn).await? else { return Ok(None) };
-        let ScanRows::Raw(rows) = page else {
-            return Err(corrupt("a scan without a program returned rows of a program"));
-        };
-        self.counted.into_iter().for_each(|table| cx.counters().scanned(table, 0, rows.len() as u64));
-        self.until_large = self.until_large.map(|left| left.saturating_sub(rows.len() as u64));
+        let examined = cx.txn.rows_read() - before;
         let table = self.layout.table.id;
+        cx.counters().scanned(ScanTarget::Table(table), 0, examined);
+        self.until_large = self.until_large.map(|left| left.saturating_sub(examined));
         if self.until_large.take_if(|left| *left == 0).is_some() && exec_builds::is_shared(cx.node, table) {
             let (shared, why) = (cx.session().shared.clone(), super::locks::why_blocking(cx.txn.tx()));
             exec_builds::tell_blocking(cx.txn.tx(), &shared, table, &why);
         }
+        let rows = match page {
+            ScanRows::Raw(rows) => rows,
+            ScanRows::Program(batch) => return Ok(Some(batch)),
+        };
         let decoder = self.layout.primary.decoder(None);
         let width = self.layout.table.columns.len();
         let mut batch = Batch::with_capacity(width, rows.len());
@@ -145,7 +156,7 @@ impl Ddl<'_> {
             return Ok(());
         }
         let (at, mut cx) = (super::alter::ordinal(table, column)?, self.cx());
-        let mut scan = TableScan::new(table, &mut cx)?;
+        let mut scan = TableScan::violating(table, &checks::has_value(table, at), &mut cx)?;
         while let Some(batch) = scan.next(&mut cx).await? {
             if batch.rows().any(|row| row[at].is_null()) {
                 return Err(contains_nulls(table, column, &cx));

@@ -35,6 +35,8 @@ base::planted_bugs! {
     SkipLastRound,
     /// Against S6: an index has the keys of one whose build has failed.
     ReuseIndexId,
+    /// Against IB1: a piece saves its progress while its last block is not written.
+    SaveBeforeFlush,
     /// Against S9: a statement returns while its locks are suspended.
     ReturnWithoutLocks,
     /// Against S10: a build suspends the locks of changes that do not commute with writes.

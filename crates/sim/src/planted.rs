@@ -261,6 +261,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("suspend-any-lock", "--faults clock-jump --workloads online-ddl", || {
         exec(exec::planted::Bug::SuspendAnyLock)
     }),
+    ("save-before-flush", "--faults clock-jump --workloads online-ddl", || {
+        exec(exec::planted::Bug::SaveBeforeFlush)
+    }),
     ("reuse-index-id", "--faults clock-jump --workloads online-ddl", || {
         exec(exec::planted::Bug::ReuseIndexId)
     }),

@@ -105,6 +105,38 @@ pub async fn require_targets(
     Ok(())
 }
 
+/// The same for values of the only foreign key of a table.
+pub async fn require_values(table: &Arc<TableDescriptor>, all: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
+    let key =
+        table.foreign_keys.first().ok_or_else(|| corrupt("the foreign key to be checked does not exist"))?;
+    let mut checks = Vec::with_capacity(all.len());
+    for values in all {
+        if needs_target(table, key, values, cx)? {
+            checks.push(Check {
+                table: table.clone(),
+                constraint: key.oid,
+                row: Key::MIN,
+                values: values.to_vec(),
+            });
+        }
+    }
+    check_present(&checks, cx).await
+}
+
+/// Whether no value of a key is NULL. Returns 23503 if MATCH FULL forbids its NULLs.
+fn needs_target(
+    table: &Arc<TableDescriptor>,
+    key: &ForeignKeyDescriptor,
+    values: &[Datum],
+    cx: &Cx<'_>,
+) -> Result<bool> {
+    let nulls = values.iter().filter(|v| v.is_null()).count();
+    if key.match_full && nulls > 0 && nulls < values.len() {
+        return Err(violation::foreign_key_mixed(table, &key.name, cx));
+    }
+    Ok(nulls == 0)
+}
+
 /// The table that the only foreign key of `table` references, or one of its partitions, with the referenced columns.
 pub fn referenced_in(
     table: &TableDescriptor,
@@ -145,11 +177,7 @@ fn checks_of(
     let mut seen: HashSet<Vec<Datum>> = HashSet::default();
     for row in rows {
         let values = values_of(table, &key.columns, row);
-        let nulls = values.iter().filter(|v| v.is_null()).count();
-        if nulls > 0 {
-            if key.match_full && nulls < values.len() {
-                return Err(violation::foreign_key_mixed(table, &key.name, cx));
-            }
+        if !needs_target(table, key, &values, cx)? {
             continue;
         }
         if may_wait || seen.insert(values.clone()) {

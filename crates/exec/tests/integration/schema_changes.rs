@@ -320,6 +320,7 @@ fn the_exploration_finds_the_planted_bugs() {
         (Bug::CommitAfterLift, PLAIN, differs),
         (Bug::SkipLastRound, Scope { scenario: &REWRITE, reach: Reach::Gated, ..PLAIN }, "write is lost"),
         (Bug::ReuseIndexId, second_try, "XX001"),
+        (Bug::SaveBeforeFlush, Scope { timing: Timing::Early, ..PLAIN }, "XX001"),
     ] {
         let _planted = plant(bug);
         let (_, failure) = explore(scope);

@@ -61,7 +61,9 @@ impl Switch {
     fn hold(&self, request: &Request) -> Option<oneshot::Receiver<bool>> {
         let points = self.points.lock().clone()?;
         match request {
-            Request::Export(_) => self.is_following.store(true, Ordering::Relaxed),
+            Request::Export(export) if export.after < export.upto => {
+                self.is_following.store(true, Ordering::Relaxed)
+            }
             Request::Commit(commit) if !commit.writes.iter().all(|write| is_sign_of_life(&write.key)) => {}
             _ => return None,
         }

@@ -1,0 +1,136 @@
+//! [`TargetWriter`]: brings the entries of a piece into their order, and writes them.
+//!
+//! ```text
+//!   a page whose entries go on ascending ───────────────┬─► sorted blocks; below cluster version 7, transactions
+//!   any other page ──► sorter ── at the end of the run ─┘
+//! ```
+
+use base::Key;
+use exec_state::error::{corrupt, from_txn};
+use exec_state::planted::{self, Bug};
+use futures::{StreamExt as _, TryStreamExt as _};
+use jobs::{PieceRun, Result};
+use txn::{Entries, ExistingKeys, LoadError, LoadOptions, Loader, Sorter};
+
+use super::context::BuildContext;
+
+base::threshold! {
+    /// An online build takes this much from its sorter at once. Below cluster version 7 it is the size of a commit.
+    BATCH_BYTES: usize = 1 << 20, Bytes "ddl.batch_bytes", drawn 256..=(16 << 10);
+    /// The batches that a piece of an online build commits at the same time, below cluster version 7.
+    BATCHES_AT_ONCE: usize = 3, Count "ddl.batches_at_once", drawn 1..=2;
+}
+
+/// Writes the entries of one step.
+pub(super) struct TargetWriter<'a> {
+    context: &'a BuildContext,
+    run: &'a PieceRun,
+    sorter: Sorter,
+    loader: Option<Loader>,
+    /// The key that was written last in this run.
+    last_key: Vec<u8>,
+}
+
+impl<'a> TargetWriter<'a> {
+    pub fn new(context: &'a BuildContext, run: &'a PieceRun) -> TargetWriter<'a> {
+        let coordinator = &context.node.coordinator;
+        // An earlier attempt may have written the same keys, with other results of a volatile default.
+        let options = LoadOptions {
+            existing: ExistingKeys::Replace,
+            guard: Some(run.load_guard()),
+            ..LoadOptions::default()
+        };
+        let loader = coordinator.can_load().then(|| coordinator.loader(options));
+        TargetWriter {
+            context,
+            run,
+            sorter: coordinator.sorter(&context.memory),
+            loader,
+            last_key: Vec::new(),
+        }
+    }
+
+    /// Adds the entries of a page of rows.
+    pub async fn add(&mut self, entries: Entries) -> Result<()> {
+        let is_in_order =
+            self.sorter.count() == 0 && !entries.is_empty() && entries.get(0).0 > self.last_key.as_slice();
+        if is_in_order && entries.is_ascending() {
+            return self.write(entries).await;
+        }
+        entries.iter().for_each(|(key, value)| self.sorter.push(key, value));
+        checked(self.run, self.sorter.make_room().await).await
+    }
+
+    /// Makes all entries so far durable (IB1). It stops early if it notices a key twice, and returns that key.
+    pub async fn end_run(&mut self) -> Result<Option<Key>> {
+        let empty = self.context.node.coordinator.sorter(&self.context.memory);
+        let sorted = checked(self.run, std::mem::replace(&mut self.sorter, empty).finish().await).await?;
+        let mut reader = sorted.reader();
+        while let Some(entries) = checked(self.run, reader.next(BATCH_BYTES.get()).await).await? {
+            if let Some((key, _)) = reader.duplicate() {
+                return Ok(Some(key.clone()));
+            }
+            self.write(entries).await?;
+        }
+        if let Some(loader) = &mut self.loader
+            && !planted::on(Bug::SaveBeforeFlush)
+            && let Err(error) = loader.flush().await
+        {
+            return Err(load_failed(self.run, error).await);
+        }
+        self.last_key.clear();
+        Ok(None)
+    }
+
+    /// Writes at least one entry.
+    async fn write(&mut self, entries: Entries) -> Result<()> {
+        let previous = std::mem::replace(&mut self.last_key, entries.get(entries.len() - 1).0.to_vec());
+        let Some(loader) = &mut self.loader else { return commit(self.context, self.run, entries).await };
+        match load(loader, &entries, &previous).await {
+            Ok(()) => Ok(()),
+            Err(error) => Err(load_failed(self.run, error).await),
+        }
+    }
+}
+
+async fn load(loader: &mut Loader, entries: &Entries, previous: &[u8]) -> std::result::Result<(), LoadError> {
+    let mut region = previous.first().copied();
+    for position in 0..entries.len() {
+        let (key, value) = entries.get(position);
+        // Other tables lie between the indexes outside of shards and those in shards. A block would latch them too.
+        if key.first().copied() != region {
+            region = key.first().copied();
+            loader.end_block().await?;
+        }
+        loader.add(key, value).await?;
+    }
+    Ok(())
+}
+
+/// Writes entries in ordinary transactions, which nodes of release 0.3.0 understand.
+async fn commit(context: &BuildContext, run: &PieceRun, entries: Entries) -> Result<()> {
+    let keys_max = context.batch_rows.min(context.node.coordinator.settings().admission.step_keys_max());
+    let pairs = entries.into_pairs();
+    let mut batches = Vec::new();
+    for batch in pairs.chunks(keys_max) {
+        batches.push(exec_operators::dml::erased(run.write(batch)));
+    }
+    futures::stream::iter(batches).buffer_unordered(BATCHES_AT_ONCE.get()).try_collect::<()>().await?;
+    Ok(())
+}
+
+async fn load_failed(run: &PieceRun, error: LoadError) -> jobs::Error {
+    match error {
+        LoadError::Failed(error) => run.write_failed(error).await,
+        LoadError::Duplicate(_) => corrupt("a block that may replace keys was refused for one").into(),
+    }
+}
+
+/// A result of the sorter. A full disk pauses the job, and other faults of this node do not repeat without end.
+async fn checked<T>(run: &PieceRun, result: txn::Result<T>) -> Result<T> {
+    match result {
+        Ok(value) => Ok(value),
+        Err(txn::Error::DiskFull) => Err(run.write_failed(txn::Error::DiskFull).await),
+        Err(error) => Err(jobs::Error::External(from_txn(&error))),
+    }
+}
