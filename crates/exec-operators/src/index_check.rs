@@ -7,19 +7,26 @@
 //!
 //! So an intact table costs one scan of each index, and one page of memory. Only the lookups report problems: an entry
 //! that an older version wrote may have other bytes and still be right.
+//!
+//! The sums of parts add up. So several nodes can compute them ([`parts_of_check`], [`sum_part`]).
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
-use base::{Key, Span};
+use base::{Key, NodeId, Span, Timestamp};
 use bytes::Bytes;
-use catalog::{DescriptorId, IndexId, IndexLayout, IndexState, SessionCatalog, TableDescriptor, TableLayout};
+use catalog::{
+    DescriptorId, IndexId, IndexLayout, IndexState, SessionCatalog, Snapshot, TableDescriptor, TableLayout,
+};
 use datum::row::Decoder;
 use datum::{Datum, Result};
 use exec_state::error::from_txn;
 use exec_state::key_sums::hash;
+pub use exec_state::key_sums::{CheckPart, PartSums};
 use exec_state::kv::Txn;
 use exec_state::node::Node;
+use exec_state::range_parts::RangeMap;
 use exec_state::table_key::TableKey;
 use proto::BoxFuture;
 use sql_eval::EvalContext;
@@ -145,34 +152,87 @@ pub fn legacy_objects(node: &Node) -> BoxFuture<'_, Result<Vec<(String, system_v
 pub fn check_indexes(node: &Node, table: u32, bytes_per_second: u64) -> BoxFuture<'_, Result<IndexCheck>> {
     Box::pin(async move {
         let (txn, snapshot) = node.read_now().await?;
-        let Some(table) =
-            snapshot.table_by_id(DescriptorId(table)).filter(|t| !t.indexes.is_empty()).cloned()
-        else {
-            return Ok(IndexCheck::default());
-        };
-        let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
-        let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
-        let rows = layout.primary.decoder(None);
-        let found = IndexCheck::default();
-        let mut check =
-            Checker { txn, catalog, table: &table, layout: &layout, rows, bytes_per_second, found };
-        let indexes: Vec<_> = layout
-            .secondary
-            .iter()
-            .filter(|index| index.state == IndexState::Public)
-            .map(StoredIndex::Ordered)
-            .chain(layout.inverted.iter().map(StoredIndex::Inverted))
-            .filter(|index| !index.calls_routine())
-            .collect();
-        let expected = check.expected_sums(&indexes).await?;
+        let Some((catalog, layout)) = bind(snapshot, table)? else { return Ok(IndexCheck::default()) };
+        let mut check = Checker::new(txn, catalog, &layout, bytes_per_second);
+        let indexes = checked_indexes(&layout);
+        let expected = check.expected_sums(&indexes, layout.primary.spans().into()).await?;
         for (index, expected) in indexes.into_iter().zip(expected) {
-            if check.stored_sum(index).await? != expected {
+            if check.stored_sum(index.layout().spans().into()).await? != expected {
                 check.find_missing(index).await?;
                 check.find_dangling(index).await?;
             }
         }
         Ok(check.found)
     })
+}
+
+/// A timestamp, and the parts of a table's comparison at that time, each with its leaseholder.
+///
+/// # Errors
+/// If the catalog or the list of ranges cannot be read.
+pub fn parts_of_check(
+    node: &Node,
+    table: u32,
+    bytes_per_second: u64,
+) -> BoxFuture<'_, Result<(Timestamp, Vec<(Option<NodeId>, CheckPart)>)>> {
+    Box::pin(async move {
+        let (txn, snapshot) = node.read_now().await?;
+        let read_ts = txn.read_ts();
+        let Some((_, layout)) = bind(snapshot, table)? else { return Ok((read_ts, Vec::new())) };
+        let mut ids = vec![layout.table.indexes[0].id];
+        ids.extend(checked_indexes(&layout).into_iter().map(StoredIndex::id));
+        let mut parts = Vec::new();
+        for index in ids {
+            let spans = layout.table.index_spans(index).to_vec();
+            let ranges = RangeMap::around(node, &spans).await?;
+            for part in ranges.divide(spans) {
+                parts.push((
+                    part.leaseholder,
+                    CheckPart { table, index, spans: part.spans, read_ts, bytes_per_second },
+                ));
+            }
+        }
+        Ok((read_ts, parts))
+    })
+}
+
+/// Reads one part. Any node can do that, but only at its leaseholder do no rows travel.
+///
+/// # Errors
+/// As [`check_indexes`].
+pub fn sum_part<'a>(node: &'a Node, part: &'a CheckPart) -> BoxFuture<'a, Result<PartSums>> {
+    Box::pin(async move {
+        let (txn, snapshot) = node.read_at(part.read_ts).await?;
+        let Some((catalog, layout)) = bind(snapshot, part.table)? else { return Ok(PartSums::default()) };
+        let mut check = Checker::new(txn, catalog, &layout, part.bytes_per_second);
+        let spans = VecDeque::from(part.spans.clone());
+        // A key names its index, so one sum serves all indexes.
+        let balance = if part.index == layout.table.indexes[0].id {
+            check
+                .expected_sums(&checked_indexes(&layout), spans)
+                .await?
+                .into_iter()
+                .fold(0, u128::wrapping_add)
+        } else {
+            check.stored_sum(spans).await?.wrapping_neg()
+        };
+        Ok(PartSums { rows: check.found.rows, damaged_rows: check.found.count, balance })
+    })
+}
+
+/// `None` if the table is gone, or stores nothing.
+fn bind(snapshot: Arc<Snapshot>, table: u32) -> Result<Option<(SessionCatalog, TableLayout)>> {
+    let table = snapshot.table_by_id(DescriptorId(table)).filter(|table| !table.indexes.is_empty()).cloned();
+    let Some(table) = table else { return Ok(None) };
+    let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
+    let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
+    Ok(Some((catalog, layout)))
+}
+
+fn checked_indexes(layout: &TableLayout) -> Vec<StoredIndex<'_>> {
+    let ordered = layout.secondary.iter().filter(|index| index.state == IndexState::Public);
+    let all = ordered.map(StoredIndex::Ordered).chain(layout.inverted.iter().map(StoredIndex::Inverted));
+    all.filter(|index| !index.calls_routine()).collect()
 }
 
 /// The check of one table.
@@ -186,11 +246,27 @@ struct Checker<'a> {
     found: IndexCheck,
 }
 
-impl Checker<'_> {
+impl<'a> Checker<'a> {
+    fn new(txn: Txn, catalog: SessionCatalog, layout: &'a TableLayout, bytes_per_second: u64) -> Checker<'a> {
+        let rows = layout.primary.decoder(None);
+        Checker {
+            txn,
+            catalog,
+            table: &layout.table,
+            layout,
+            rows,
+            bytes_per_second,
+            found: IndexCheck::default(),
+        }
+    }
+
     /// For each index, the sum of the hashes of the entries that the rows should have.
-    async fn expected_sums(&mut self, indexes: &[StoredIndex<'_>]) -> Result<Vec<u128>> {
+    async fn expected_sums(
+        &mut self,
+        indexes: &[StoredIndex<'_>],
+        mut scan: VecDeque<Span>,
+    ) -> Result<Vec<u128>> {
         let mut sums = vec![0_u128; indexes.len()];
-        let mut scan = self.scan(self.table.indexes[0].id);
         while let Some(page) = self.next_page(&mut scan).await? {
             for (key, value) in page {
                 self.found.rows += 1;
@@ -214,8 +290,8 @@ impl Checker<'_> {
         Ok(sums)
     }
 
-    async fn stored_sum(&mut self, index: StoredIndex<'_>) -> Result<u128> {
-        let (mut sum, mut scan) = (0_u128, self.scan(index.id()));
+    async fn stored_sum(&mut self, mut scan: VecDeque<Span>) -> Result<u128> {
+        let mut sum = 0_u128;
         while let Some(page) = self.next_page(&mut scan).await? {
             sum = page.iter().fold(sum, |sum, (key, value)| sum.wrapping_add(hash(key, value)));
         }

@@ -26,7 +26,14 @@ impl Node {
     pub fn read_now(&self) -> BoxFuture<'_, Result<(Txn, Arc<Snapshot>)>> {
         Box::pin(async move {
             let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
-            let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
+            self.read_at(now).await
+        })
+    }
+
+    /// The same at a timestamp that this node's clock has passed.
+    pub fn read_at(&self, read_ts: base::Timestamp) -> BoxFuture<'_, Result<(Txn, Arc<Snapshot>)>> {
+        Box::pin(async move {
+            let options = TxnOptions { read_at: Some(read_ts), read_only: true, ..TxnOptions::default() };
             transaction::begin_exactly(&self.catalog, options).await
         })
     }

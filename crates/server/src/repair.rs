@@ -1,13 +1,14 @@
 //! Finds damaged data, and repairs it (docs/operate/repair.md).
 //!
 //! - The replicas of a range are compared by checksums: `replicas`, with the result in `report`.
-//! - Indexes are compared with their tables: `indexes`.
+//! - Indexes are compared with their tables: `indexes`, and `index_sums` at the leaseholders.
 //! - Both run in the background: `schedule`.
 //! - A node with a damaged file rebuilds all its replicas: [`damage`].
 //! - Ranges whose quorum is lost for good continue on a survivor: [`lost_quorum`].
 
 mod calls;
 pub mod damage;
+mod index_sums;
 mod indexes;
 pub mod lost_quorum;
 mod replicas;

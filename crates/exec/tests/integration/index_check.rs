@@ -2,7 +2,7 @@
 
 use base::{Key, Span};
 use bytes::Bytes;
-use exec::index_check::{check_indexes, indexed_tables};
+use exec::index_check::{PartSums, check_indexes, indexed_tables, parts_of_check, sum_part};
 use txn::{ScanOptions, TxnOptions};
 
 use crate::support::World;
@@ -57,6 +57,11 @@ async fn problems(world: &World) -> Vec<String> {
     let [table] = &indexed_tables(&world.node).await.unwrap()[..] else { panic!("one table has indexes") };
     assert_eq!(table.name, "holdfast.public.t");
     let check = check_indexes(&world.node, table.id, 0).await.unwrap();
+    let mut sums = PartSums::default();
+    for (_, part) in parts_of_check(&world.node, table.id, 0).await.unwrap().1 {
+        sums.join(&sum_part(&world.node, &part).await.unwrap());
+    }
+    assert_eq!((sums.rows, sums.is_balanced()), (check.rows, check.count == 0));
     check.problems.iter().map(|p| format!("{}: {} {}", p.index, p.kind.name(), p.values)).collect()
 }
 

@@ -205,6 +205,7 @@ impl Call {
             | Call::Notify(_)
             | Call::GiveBack(..)
             | Call::Without(..) => Version::INITIAL,
+            Call::Repair(RepairCall::IndexSums(_)) => Version::RELEASE_0_4,
             Call::WithoutVoteOf(..)
             | Call::Placement(_)
             | Call::Move(_)

@@ -33,6 +33,8 @@ pub enum RepairCall {
     },
     /// `Condition`: whether the node has damaged files, or replicas in quarantine.
     Condition,
+    /// `Option<PartSums>`: reads a part of a table or of one of its indexes. Since cluster version 7.
+    IndexSums(exec::index_check::CheckPart),
 }
 
 /// An admin call.
@@ -93,6 +95,7 @@ impl Repair {
                 encode(&store.quarantine_differing(range, successor).await)
             }
             RepairCall::Condition => encode(&self.condition()),
+            RepairCall::IndexSums(part) => encode(&self.index_sums(&part).await),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Runs and reports the comparison of a table with its indexes ([`exec::index_check`]). Nothing is repaired: only a
 //! person can tell whether the rows or the entries are right.
 
-use exec::index_check::{check_indexes, indexed_tables, legacy_objects};
+use exec::index_check::{indexed_tables, legacy_objects};
 use exec::jobs::Job;
 use serde::{Deserialize, Serialize};
 
@@ -71,7 +71,7 @@ impl Repair {
         let failed = |why: String| TableReport { error: Some(why), ..TableReport::default() };
         let Some(sql) = self.sql.get() else { return failed(NO_SQL.to_owned()) };
         let job = sql.begin_job(Job::new("check", format!("compare table {name} with its indexes")));
-        let report = match check_indexes(&sql, id, pace.bytes_per_second()).await {
+        let report = match self.compare_indexes(&sql, id, pace).await {
             Ok(check) => {
                 if check.count > 0 {
                     let first = check.problems.iter().take(LOGGED_MAX);
