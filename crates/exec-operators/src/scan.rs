@@ -42,6 +42,9 @@ base::threshold! {
     PAGE_BYTES: u64 = 64 << 10, Bytes "sql.scan_page_bytes", drawn 64..=(8 << 10);
     /// The fewest rows of the first page under SKIP LOCKED. Other workers of a job queue hold the first ones.
     SKIP_LOCKED_ROWS: u64 = 32, Count "sql.skip_locked_first_rows", drawn 1..=8;
+    /// A serializable UPDATE or DELETE whose scan of a range of keys has locked this many rows locks the table instead,
+    /// because row locks take memory.
+    RANGE_LOCKS_MAX: usize = 1_000_000, Count "contention.range_scan_row_locks", drawn 16..=512;
 }
 
 /// The lock options of the KV layer for an SQL lock clause.
@@ -69,16 +72,18 @@ pub(crate) struct Scan<'p> {
     open: Option<Open>,
     /// It has returned the rows of a [recheck](super::recheck).
     is_substituted: bool,
+    /// The number of rows that it has returned.
+    rows: usize,
 }
 
 impl<'p> Scan<'p> {
     pub fn new(plan: &'p plan::Scan) -> Scan<'p> {
-        Scan { plan, lock: None, only_holds: false, open: None, is_substituted: false }
+        Scan { plan, lock: None, only_holds: false, open: None, is_substituted: false, rows: 0 }
     }
 
     /// A scan that locks the rows it finds, and returns their newest versions.
     pub fn locking(plan: &'p plan::Scan, lock: RowLock, wait: LockWaitPolicy) -> Scan<'p> {
-        Scan { plan, lock: Some((lock, wait)), only_holds: false, open: None, is_substituted: false }
+        Scan { plan, lock: Some((lock, wait)), only_holds: false, open: None, is_substituted: false, rows: 0 }
     }
 
     /// The same for SELECT: an INSERT of a duplicate does not wait for these locks.
@@ -110,12 +115,19 @@ impl Operator for Scan<'_> {
                     open.set_lock(open.lock.map(|lock| lock.with_purpose(proto::LockPurpose::Hold)));
                 }
             }
-            match &mut self.open {
-                Some(open) => {
-                    open.next(cx).await.map_err(|error| not_obtained_in(error, &self.plan.table.name))
-                }
-                None => Ok(None),
+            if self.rows >= RANGE_LOCKS_MAX.get()
+                && self.lock.is_some()
+                && !self.only_holds
+                && !cx.txn.is_relaxed()
+            {
+                // If the table cannot be locked, validation is left to protect the other rows.
+                crate::dml::erased(cx.lock_instead_of_rows(self.plan.table.id)).await?;
+                self.stop_locking();
             }
+            let Some(open) = &mut self.open else { return Ok(None) };
+            let batch = open.next(cx).await.map_err(|error| not_obtained_in(error, &self.plan.table.name))?;
+            self.rows += batch.as_ref().map_or(0, Batch::len);
+            Ok(batch)
         })
     }
 }
@@ -358,7 +370,10 @@ impl Open {
                 (fetched, None, Some(kept), projection)
             }
         };
-        let program = Program { layout: index.clone(), filter: split.pushed, output: columns(&fetched) };
+        let mut program = Program { layout: index.clone(), filter: split.pushed, output: columns(&fetched) };
+        if plan.keys_only && primary && residual.is_none() {
+            crate::dml::key_columns::omit_others(&mut program, &layout);
+        }
         Ok(Open {
             source: Source::Spans { left: Vec::new().into_iter(), stream: None },
             is_spread: false,

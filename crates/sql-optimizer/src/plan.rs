@@ -234,6 +234,8 @@ pub struct Scan {
     /// A node above locks the rows, and skips those that are locked or have changed. Rows that it skips do not count
     /// as read.
     pub skips_locked: bool,
+    /// Its rows are only deleted. So it may return NULL for the columns that no key of an index depends on.
+    pub keys_only: bool,
     /// What is tried before the index and the bounds are read.
     pub search: Option<Box<KeySearch>>,
     /// Set if its reader probably stops before its end.

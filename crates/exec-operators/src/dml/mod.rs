@@ -23,6 +23,7 @@ pub mod first_error;
 pub mod foreign_keys;
 pub mod insert;
 pub mod inverted;
+pub(crate) mod key_columns;
 pub(crate) mod merge;
 mod newest_rows;
 mod postponed;

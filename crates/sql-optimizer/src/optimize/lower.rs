@@ -492,6 +492,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             ordered: path.sorted > 0,
             skips_locked: *skips_locked,
             search,
+            keys_only: false,
             early_end: path.early_end,
             pace: Pace::Pure,
         };

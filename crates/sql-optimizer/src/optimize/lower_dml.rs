@@ -1,5 +1,6 @@
 //! INSERT, UPDATE, MERGE, DELETE: the shapes of rows that `exec` expects.
 
+use catalog::TriggerEvent;
 use datum::{Error, Result};
 
 use super::lower::{ColumnSet, Lowering, Subplan, positions};
@@ -118,7 +119,14 @@ impl Lowering<'_, '_> {
             return Err(Error::internal("not a delete"));
         };
         let shape = target_first(input, old, returning.iter().flat_map(|r| expr_cols(&r.1)));
-        let input = self.exactly(input, &shape)?;
+        let mut input = self.exactly(input, &shape)?;
+        if let PlanKind::Scan(scan) = &mut input.kind
+            && scan.table.id == table.id
+            && !table.is_tree()
+        {
+            let fires = table.triggers.list.iter().any(|it| it.events.contains(&TriggerEvent::Delete));
+            scan.keys_only = returning.is_empty() && !fires;
+        }
         let map = positions(&shape);
         let cost = input.cost + rows * 8.0;
         let kind = PlanKind::Delete {

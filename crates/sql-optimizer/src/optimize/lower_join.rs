@@ -266,6 +266,7 @@ impl Lowering<'_, '_> {
             ordered: false,
             skips_locked: *skips_locked,
             search: None,
+            keys_only: false,
             early_end: None,
             pace: Pace::Pure,
         };
