@@ -23,14 +23,18 @@ use crate::worker::{Planner, Worker};
 use crate::{Jobs, State, keys};
 
 base::threshold! {
-    /// How many pieces of one backup, restore or schema change a node runs at once.
+    /// How many pieces of one backup, restore or schema change a node runs at once. Unless it is set, a node with more
+    /// than four cores runs one for every two cores, up to 8.
     PIECES_AT_ONCE: usize = 2, Count "jobs.max_pieces_per_job", settable 1..=8;
     /// How many pieces of all jobs a node runs at once. It still takes one piece of each job, so that none starves.
+    /// Unless it is set, it grows with the cores in the same way, up to 16.
     ALL_PIECES_AT_ONCE: usize = 4, Count "jobs.max_pieces_per_node", settable 1..=16;
     /// Whether schedules start their backups and row TTL jobs when they are due.
     FIRES_SCHEDULES: bool = true, Switch "jobs.scheduler.enabled", settable false..=true;
 }
 
+/// Each piece has buffers of its own, so more cores do not give more pieces than this.
+const CORE_PIECES_MAX: usize = 8;
 /// The time between two heartbeats, and between two looks while there are jobs.
 const TICK: Duration = Duration::from_secs(1);
 /// The time between two looks while there are none. A node that creates one sends a message, but may die before that.
@@ -81,14 +85,22 @@ struct Runner {
     tasks: Arc<Mutex<BTreeMap<TaskId, Task>>>,
     /// Since when this node has seen each sign unchanged. Its own clock measures that.
     signs: BTreeMap<TaskId, (LifeSign, Instant)>,
+    /// How many pieces of a job the cores of this node can keep busy.
+    core_pieces: usize,
 }
 
 impl Jobs {
     /// Takes part in the work of all jobs of these kinds, in an endless loop. Dropping the future stops that work.
     pub fn work(self: Arc<Self>, kinds: Kinds) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let mut runner =
-                Runner { jobs: self.clone(), kinds, tasks: Arc::default(), signs: BTreeMap::new() };
+            let core_pieces = (self.env.cpu().reading().cores as usize / 2).min(CORE_PIECES_MAX);
+            let mut runner = Runner {
+                jobs: self.clone(),
+                kinds,
+                tasks: Arc::default(),
+                signs: BTreeMap::new(),
+                core_pieces,
+            };
             // So that all series exist from the start.
             runner.publish(&LiveRecords::default(), Timestamp::ZERO);
             for (kind, _) in &runner.kinds.workers {
@@ -147,6 +159,10 @@ impl Jobs {
 }
 
 impl Runner {
+    fn pieces_at_once(&self) -> usize {
+        PIECES_AT_ONCE.setting_or(PIECES_AT_ONCE.get().max(self.core_pieces))
+    }
+
     /// Reads the records, and starts what this node should do. Returns the time until the next look.
     async fn look(&mut self) -> txn::Result<Option<Duration>> {
         let began = Instant::now();
@@ -240,7 +256,7 @@ impl Runner {
         let is_busy = |node| {
             let held =
                 pieces.iter().filter(|piece| piece.claim.holder.is_some_and(|holder| holder.node == node));
-            held.count() >= PIECES_AT_ONCE.get()
+            held.count() >= self.pieces_at_once()
                 || !self.jobs.peers.get().is_some_and(|peers| peers.is_live(node))
         };
         let mut open: Vec<_> = pieces.iter().filter(|piece| piece.state == PieceState::Open).collect();
@@ -270,7 +286,10 @@ impl Runner {
         let tasks = self.tasks.lock();
         let pieces = tasks.keys().filter(|id| id.piece.is_some());
         let of_job = pieces.clone().filter(|id| id.job == job.id).count();
-        of_job == 0 || of_job < PIECES_AT_ONCE.get() && pieces.count() < ALL_PIECES_AT_ONCE.get()
+        of_job == 0
+            || of_job < self.pieces_at_once()
+                && pieces.count()
+                    < ALL_PIECES_AT_ONCE.setting_or(ALL_PIECES_AT_ONCE.get().max(2 * self.core_pieces))
     }
 
     fn new_holder(&self) -> Holder {
