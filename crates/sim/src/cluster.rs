@@ -299,9 +299,12 @@ impl Cluster {
                     };
                     let exporting =
                         async { workload::follow_exports(&running.sql().coordinator, Rng::new(!seed)).await };
+                    let loading =
+                        Box::pin(workload::load_blocks(running.sql(), Rng::new(seed.rotate_left(1))));
                     let ended = tokio::select! {
                         biased;
                         what = exporting, if follows_exports.get() => Some(End::Inconsistent(what)),
+                        what = loading => Some(End::Inconsistent(what)),
                         what = running.repair().first_finding() => Some(End::Inconsistent(what)),
                         why = running.failed() => Some(End::Failed(why)),
                         () = running.left() => Some(End::Left),

@@ -222,6 +222,7 @@ impl Engine for Slow {
     fn ingest_ahead(&self, sorted: &storage::sorted::Sorted) -> storage::Result<()> {
         self.before_write()?;
         self.pace.spend(&self.pace.sync_ms);
+        crate::invariants::note_block(sorted);
         self.inner.ingest_ahead(sorted)
     }
 

@@ -17,7 +17,7 @@ use storage::MemEngine;
 pub use leftovers::Leftovers;
 pub use purged::purged;
 pub use replicated::{replicated, stored_thrice};
-pub use same_data::same_data;
+pub use same_data::{note_block, same_data, same_data_with_blocks};
 pub use tiling::tiling;
 pub use upgraded::upgraded;
 

@@ -34,6 +34,24 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("changed-keys-survive-merge", "--faults slow-apply --workloads export --many-splits", || {
         range(range::planted::Bug::ChangedKeysSurviveMerge)
     }),
+    ("load-below-reads", "--faults slow-apply --workloads blocks", || {
+        range(range::planted::Bug::LoadBelowReads)
+    }),
+    ("load-forgets-earlier-send", "--faults lost-answers --fault-gap 400 --workloads blocks", || {
+        range(range::planted::Bug::LoadForgetsEarlierSend)
+    }),
+    ("load-overwrites-successor", "--faults hand-over --workloads blocks", || {
+        range(range::planted::Bug::LoadOverwritesSuccessor)
+    }),
+    ("load-hidden-from-exports", "--faults hand-over --workloads blocks", || {
+        range(range::planted::Bug::LoadHiddenFromExports)
+    }),
+    ("load-overtakes-batch", "--faults power --workloads blocks", || {
+        replica::plant(replica::Bug::LoadOvertakesBatch)
+    }),
+    ("applied-before-ingestion", "--faults power --workloads blocks", || {
+        replica::plant(replica::Bug::AppliedBeforeIngestion)
+    }),
     ("job-ignores-claim", "--faults hand-over --workloads backup", || {
         jobs(jobs::planted::Bug::JobIgnoresClaim)
     }),

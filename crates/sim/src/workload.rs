@@ -7,6 +7,7 @@ mod backfill;
 mod backup;
 mod bank;
 mod batches;
+mod blocks;
 mod bulk;
 mod causality;
 mod claims;
@@ -43,6 +44,7 @@ use base::env::Rng;
 use futures::future::LocalBoxFuture;
 
 pub use self::backup::Backup;
+pub use self::blocks::load_blocks;
 pub use self::export::follow_exports;
 use self::streams::{Kind, Streams};
 use crate::Options;
@@ -123,6 +125,7 @@ const BACKUP: &str = "backup";
 const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("backdating", |seed| seed % 47 == 21, || Box::new(backdating::Backdating::default())),
     ("batches", |seed| seed % 29 % 7 == 3, || Box::new(batches::Batches)),
+    ("blocks", |seed| seed % 61 % 9 == 7, || Box::new(blocks::Blocks::begin())),
     ("causality", |seed| seed % 19 % 5 == 2, || Box::new(causality::Causality::default())),
     ("commutative", |seed| seed % 23 % 6 == 4, || Box::new(commutative::Commutative::default())),
     ("notify", |seed| seed % 43 % 11 == 9, || Box::new(notify::Notify::default())),

@@ -165,6 +165,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     while let Err(why) = invariants::replicated(&cluster.disks())
         .and_then(|()| invariants::upgraded(&cluster, nodes))
         .and_then(|()| cluster.leftovers.check())
+        .and_then(|()| invariants::same_data_with_blocks(&cluster.disks()))
     {
         if time::now() > until {
             return Err(why);

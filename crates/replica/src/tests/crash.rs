@@ -4,6 +4,8 @@
 //! Before and after each call that changes an engine, the test copies what a crash would leave, with the number of
 //! acknowledged commits. Then it opens a store from every copy.
 
+mod loads;
+
 use std::path::Path;
 use std::sync::Arc;
 
@@ -71,6 +73,9 @@ impl Engine for Recording {
     }
     fn write(&self, batch: &WriteBatch) -> storage::Result<()> {
         self.around("write", || self.inner.write(batch))
+    }
+    fn ingest_ahead(&self, sorted: &storage::sorted::Sorted) -> storage::Result<()> {
+        self.around("ingest", || self.inner.ingest_ahead(sorted))
     }
     fn sync(&self) -> storage::Result<()> {
         self.around("sync", || self.inner.sync())

@@ -1,20 +1,51 @@
 //! Replicas of a range that have applied the same log entries contain the same bytes.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 
-use base::RangeId;
+use base::{RangeId, TxnId};
 use bytes::Bytes;
 use proto::RangeDescriptor;
 use storage::keys::{self, RangeState};
-use storage::{CursorOptions, Engine, Snapshot, Space};
+use storage::mvcc::decode_version;
+use storage::sorted::Sorted;
+use storage::{CursorOptions, Engine, Op, Snapshot, Space};
 
 use super::Disks;
 
-/// Compares the replicas of each range.
+thread_local! {
+    /// The writers of all blocks that any disk has ingested.
+    static BLOCKS: RefCell<BTreeSet<TxnId>> = const { RefCell::new(BTreeSet::new()) };
+}
+
+/// Compares the replicas of each range, without the blocks of loads. A disk has these before its applied index says
+/// so, and after a crash until the log is replayed (IN4).
 ///
 /// # Errors
 /// The first difference.
 pub fn same_data(disks: &Disks<'_>) -> Result<(), String> {
+    BLOCKS.with_borrow(|blocks| compare(disks, blocks))
+}
+
+/// Compares all data. That must succeed once all nodes run and the loads have ended.
+///
+/// # Errors
+/// The first difference.
+pub fn same_data_with_blocks(disks: &Disks<'_>) -> Result<(), String> {
+    compare(disks, &BTreeSet::new())
+}
+
+/// A disk ingests the block of a load.
+pub fn note_block(sorted: &Sorted) {
+    if let Sorted::Batch(batch) = sorted
+        && let Some(Op::Put { value, .. }) = batch.iter().next()
+        && let Ok((writer, _)) = decode_version(value)
+    {
+        BLOCKS.with_borrow_mut(|blocks| blocks.insert(writer));
+    }
+}
+
+fn compare(disks: &Disks<'_>, ignored: &BTreeSet<TxnId>) -> Result<(), String> {
     let mut seen: BTreeMap<(RangeId, Bytes), (&str, Vec<(Bytes, Bytes)>)> = BTreeMap::new();
     for (node, data) in disks {
         let failed = |error: &dyn std::fmt::Display| format!("{node}: {error}");
@@ -25,7 +56,12 @@ pub fn same_data(disks: &Disks<'_>) -> Result<(), String> {
             let Some(applied) = snapshot.get(Space::Local, &applied).map_err(|e| failed(&e))? else {
                 continue;
             };
-            let here = contents(&*snapshot, &range).map_err(|e| failed(&e))?;
+            let mut here = contents(&*snapshot, &range).map_err(|e| failed(&e))?;
+            if !ignored.is_empty() {
+                here.retain(|(_, value)| {
+                    !decode_version(value).is_ok_and(|(writer, _)| ignored.contains(&writer))
+                });
+            }
             let Some((other, there)) = seen.get(&(range.id, applied.clone())) else {
                 seen.insert((range.id, applied), (node, here));
                 continue;

@@ -109,7 +109,7 @@ async fn find_table(coordinator: &Arc<Coordinator>) -> Option<Span> {
 
 type Table = BTreeMap<Key, Bytes>;
 
-async fn scan(coordinator: &Arc<Coordinator>, span: Span, at: Timestamp) -> Result<Table, Error> {
+pub(super) async fn scan(coordinator: &Arc<Coordinator>, span: Span, at: Timestamp) -> Result<Table, Error> {
     let mut txn = coordinator.begin(TxnOptions { read_at: Some(at), ..TxnOptions::default() })?;
     txn.begin_statement()?;
     Ok(txn.scan_all(span, ScanOptions::default()).await?.into_iter().collect())

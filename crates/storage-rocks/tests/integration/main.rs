@@ -4,6 +4,7 @@ mod conformance;
 mod directory;
 mod encryption;
 mod ingest;
+mod loads;
 mod reclaim;
 mod shared_snapshots;
 mod sizes;

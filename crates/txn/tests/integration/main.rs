@@ -15,6 +15,7 @@ mod forwarded;
 mod leases;
 mod listed_keys;
 mod load;
+mod loader;
 mod long_validation;
 mod lost_answers;
 mod open_commits;
