@@ -54,6 +54,8 @@ pub(crate) struct Shared {
     damage: OnceLock<String>,
     writes: AtomicU64,
     syncs: AtomicU64,
+    /// The ingestions in progress. Each one stops all writers while it syncs the manifest.
+    ingesting: AtomicU64,
     /// Released after `db` is closed.
     _lock: Arc<File>,
 }
@@ -121,6 +123,7 @@ impl RocksEngine {
                 damage: OnceLock::new(),
                 writes: AtomicU64::new(0),
                 syncs: AtomicU64::new(0),
+                ingesting: AtomicU64::new(0),
                 _lock: lock,
             }),
             newest: Arc::default(),
@@ -313,6 +316,9 @@ impl Engine for RocksEngine {
 
     fn write_unless_stalled(&self, batch: &WriteBatch) -> Result<bool> {
         self.shared.check()?;
+        if self.shared.ingesting.load(Ordering::Relaxed) > 0 {
+            return Ok(false);
+        }
         self.write_unchecked(batch, false)
     }
 
@@ -339,7 +345,10 @@ impl Engine for RocksEngine {
         let mut options = IngestExternalFileOptions::default();
         options.set_move_files(true);
         let family = shared.column_family(Space::Mvcc)?;
-        shared.db.ingest_external_file_cf_opts(family, &options, files).map_err(|e| shared.failed(&e))?;
+        shared.ingesting.fetch_add(1, Ordering::Relaxed);
+        let ingested = shared.db.ingest_external_file_cf_opts(family, &options, files);
+        shared.ingesting.fetch_sub(1, Ordering::Relaxed);
+        ingested.map_err(|e| shared.failed(&e))?;
         self.newest.release();
         shared.writes.fetch_add(1, Ordering::Relaxed);
         Ok(())

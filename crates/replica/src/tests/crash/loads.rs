@@ -52,7 +52,7 @@ async fn first_wrong(bugs: Bugs) -> Option<String> {
     let points = std::mem::take(&mut *recorder.points.lock());
     assert!(points.iter().any(|point| point.what.starts_with("after ingest")));
     for point in &points {
-        let store = setup.clone().open(&point.disks).await;
+        let store = setup.open(&point.disks).await;
         store.send(R1, commit(&["f"])).await.unwrap();
         let replayed = store.checksum(CheckId::MAX, Position::default(), false).await;
         let mut is_wrong = replayed.is_ok_and(|replayed| replayed != checksum);
