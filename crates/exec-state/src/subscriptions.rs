@@ -36,6 +36,13 @@ pub trait Subscriptions: Send + Sync {
     /// The names of the subscriptions that are in this database, or belong to this role.
     fn dependents<'a>(&'a self, caller: Caller<'a>, of: DescriptorId) -> BoxFuture<'a, Result<Vec<String>>>;
 
+    /// The names of the subscriptions in a database, for work without a session.
+    fn names_in<'a>(
+        &'a self,
+        txn: &'a mut Transaction,
+        database: DescriptorId,
+    ) -> BoxFuture<'a, Result<Vec<String>>>;
+
     /// REASSIGN OWNED.
     fn reassign<'a>(
         &'a self,

@@ -85,6 +85,18 @@ impl Subscriptions for Service {
         })
     }
 
+    fn names_in<'a>(
+        &'a self,
+        txn: &'a mut txn::Transaction,
+        database: DescriptorId,
+    ) -> BoxFuture<'a, Result<Vec<String>>> {
+        Box::pin(async move {
+            let all =
+                records::subscriptions(txn).await.map_err(|error| jobs::Error::from(error).into_sql())?;
+            Ok(all.into_iter().filter(|it| it.database == database.0).map(|it| it.name).collect())
+        })
+    }
+
     fn reassign<'a>(
         &'a self,
         caller: Caller<'a>,

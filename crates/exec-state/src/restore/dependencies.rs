@@ -11,6 +11,7 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::{ColumnType, Error};
 
+use super::callees::computes_the_same;
 use super::id_map::IdMap;
 use super::{Failure, Restore, describe, warning};
 
@@ -178,10 +179,7 @@ impl Graph<'_> {
                 unless(old.definition == own.definition, "It has another locale or other options.")
             }
             (Descriptor::Routine(old), Descriptor::Routine(own)) => {
-                let body = if old.has_standard_body { ids.text(&old.body) } else { old.body.clone() };
-                let is_same =
-                    (old.language, old.strict, &old.settings) == (own.language, own.strict, &own.settings);
-                unless(is_same && body == own.body, "It has another body or other options.")
+                unless(computes_the_same(old, own, ids), "It has another body or other options.")
             }
             (Descriptor::Table(old), Descriptor::Table(own)) => {
                 let fields = |table: &TableDescriptor, ty: &dyn Fn(ColumnType) -> ColumnType| -> Vec<_> {
@@ -305,4 +303,4 @@ impl Graph<'_> {
     }
 }
 
-const ELSEWHERE_HINT: &str = "Restore into an empty database: WITH into_db = '…'.";
+pub(super) const ELSEWHERE_HINT: &str = "Restore into an empty database: WITH into_db = '…'.";

@@ -17,8 +17,8 @@ use super::names::Names;
 use super::occupied::Occupied;
 use super::roles::{self, RoleMap};
 use super::{
-    Failure, Plan, Request, Restore, Restored, describe, foreign_keys, left_out, shards, soundness, texts,
-    warning,
+    Failure, Plan, Request, Restore, Restored, callees, describe, foreign_keys, left_out, shards, soundness,
+    streams, texts, warning,
 };
 
 pub(super) struct Draft {
@@ -118,6 +118,9 @@ impl Draft {
         soundness::check(&catalog, &new)?;
         if is_tables {
             texts::check(restore, &catalog, &mut restored, &mut warnings)?;
+            callees::check(restore, &catalog, &ids, &mut warnings)?;
+            warnings.extend(streams::publications(restore, &catalog, &ids, &names.copies));
+            warnings.extend(streams::renamed_originals(restore, &names.copies));
             warnings.extend(left_out::views(restore, &names.copies));
             warnings.extend(left_out::dependents(restore, &names.copies, &restored));
             warnings.extend(left_out::large_objects(restore));

@@ -7,6 +7,7 @@
 //! ```
 //! docs/internals/restore.md has the invariants V1 to V6, and docs/sql/restored-objects.md what users see.
 
+mod callees;
 mod contents;
 mod dependencies;
 mod descriptors;
@@ -23,6 +24,7 @@ mod selection;
 mod shards;
 mod soundness;
 mod steps;
+mod streams;
 mod texts;
 
 use std::collections::BTreeMap;

@@ -209,6 +209,7 @@ async fn publish(
     warnings.extend(contents::settle_large_objects(&mut tx, &restore, plan, &draft).await?);
     super::idempotency_keys::settle(node, &mut tx, plan, &draft).await?;
     warnings.extend(contents::lagging_sequences(&mut tx, &restore, &draft).await?);
+    warnings.extend(super::streams::subscriptions(node, &mut tx, &restore).await?);
     contents::write(node, &mut tx, &restore, plan, draft)?;
     commit(node, tx, within, &warnings).await?;
     Ok(warnings)
