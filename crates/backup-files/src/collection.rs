@@ -3,27 +3,29 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use base::Timestamp;
 use base::encoding::Hex;
 use base::env::Env;
+use base::{Span, Timestamp};
 use external_storage::Store;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use security::sealing::sha256;
 
 use crate::Limits;
+use crate::block::Entry;
 use crate::encryption::{ChainKey, Keyring};
 use crate::error::{Error, Result, damaged};
 use crate::manifest::Manifest;
 use crate::merge::Contents;
 use crate::names::{LATEST, LayerName, MANIFESTS, Moment};
 use crate::path::Listing;
-use crate::reader::Run;
+use crate::reader::{Run, RunReader};
 use crate::writer::RunWriter;
 
 /// Small requests that are sent to a store at once.
 pub(crate) const REQUESTS_AT_ONCE: usize = 16;
 /// No manifest is larger. It would describe a backup of some terabytes.
 const MANIFEST_BYTES_MAX: u64 = 256 << 20;
+const CATALOG_READ_BYTES: u64 = 1 << 20;
 
 /// The backups at one URL.
 pub struct Collection {
@@ -65,6 +67,20 @@ impl Collection {
         let stored = self.store.get(&name.manifest(), Some(0..MANIFEST_BYTES_MAX)).await?;
         let (manifest, key) = Manifest::decode(&self.env, name, &stored, &self.keys).await?;
         Ok(Layer { manifest, key })
+    }
+
+    /// All versions of descriptors that a layer has: by key, and the newest of each key first.
+    ///
+    /// # Errors
+    /// If a file is missing or damaged, or the store fails.
+    pub async fn catalog_versions(&self, layer: &Layer) -> Result<Vec<Entry>> {
+        let mut reader =
+            RunReader::new(self.run_of(layer, Contents::Catalog), Span::all(), CATALOG_READ_BYTES);
+        let mut entries = Vec::new();
+        while let Some(block) = reader.next_block().await? {
+            entries.extend(block);
+        }
+        Ok(entries)
     }
 
     /// Checks that a manifest is there, without reading it.

@@ -11,6 +11,7 @@
 mod backing_up;
 mod destination;
 mod error;
+mod lineage;
 mod metrics;
 pub mod planted;
 mod reading;

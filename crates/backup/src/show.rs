@@ -13,12 +13,12 @@ use sql_eval::deparse::quote_name;
 
 use crate::backing_up::name_of;
 use crate::error::{OrJobError as _, failed};
+use crate::lineage::{Lineage, MANIFESTS_AT_ONCE};
 use crate::schedule::State;
 use crate::{BACKUP, Service};
 
 /// SHOW BACKUP HISTORY reads back until it has about so many events.
 const EVENTS_MAX: usize = 10_000;
-const MANIFESTS_AT_ONCE: usize = 64;
 
 impl Service {
     pub(crate) async fn list_full_backups(&self, url: Secret) -> Result<Vec<FullBackup>> {
@@ -107,7 +107,7 @@ impl Service {
     }
 }
 
-/// Adds the events of the objects whose names end like `wanted`.
+/// Adds the events of the objects whose names end like `wanted`, and of their [`Lineage`].
 async fn add_events(
     collection: &Collection,
     owner: Option<u64>,
@@ -115,9 +115,11 @@ async fn add_events(
     events: &mut Vec<HistoryEvent>,
 ) -> Result<()> {
     let listing = collection.list().await.or_job_error()?;
-    let is_wanted =
-        |layer: &&LayerName| !layer.is_full() && owner.is_none_or(|owner| layer.is_owned_by(owner));
-    let names: Vec<LayerName> = listing.layers().iter().rev().filter(is_wanted).cloned().collect();
+    let mut names: Vec<LayerName> = listing.layers().to_vec();
+    names.retain(|layer| owner.is_none_or(|owner| layer.is_owned_by(owner)));
+    let lineage = Lineage::read(collection, names.clone(), wanted).await.or_job_error()?;
+    names.retain(|layer| !layer.is_full());
+    names.reverse();
     let mut layers = stream::iter(names)
         .map(|name| async move { collection.layer(&name).await })
         .buffered(MANIFESTS_AT_ONCE);
@@ -135,20 +137,23 @@ async fn add_events(
             layer => layer.or_job_error()?.manifest,
         };
         has_opened = true;
-        // `d.t` may also mean a table of the database `d`.
-        let is_named = |name: &[String]| {
-            name.ends_with(wanted)
-                || matches!((name, wanted), ([d, _, t], [first, last]) if (d, t) == (first, last))
-        };
-        events.extend(found.into_iter().filter(|event| is_named(&event.object)).map(|event| HistoryEvent {
-            at: event.at,
-            event: event.what,
-            object:
-                event.object.iter().map(|part| quote_name(part).to_string()).collect::<Vec<_>>().join("."),
-            rows_written: event.rows.map(|(written, _)| written),
-            rows_deleted: event.rows.map(|(_, deleted)| deleted),
-            moment_before: name.start.filter(|_| !has_history).unwrap_or(event.at.prev()),
-        }));
+        events.extend(
+            found.into_iter().filter(|event| lineage.includes(&event.object, &name)).map(|event| {
+                HistoryEvent {
+                    at: event.at,
+                    event: event.what,
+                    object: event
+                        .object
+                        .iter()
+                        .map(|part| quote_name(part).to_string())
+                        .collect::<Vec<_>>()
+                        .join("."),
+                    rows_written: event.rows.map(|(written, _)| written),
+                    rows_deleted: event.rows.map(|(_, deleted)| deleted),
+                    moment_before: name.start.filter(|_| !has_history).unwrap_or(event.at.prev()),
+                }
+            }),
+        );
     }
     locked.filter(|_| !has_opened).map_or(Ok(()), Err).or_job_error()
 }
