@@ -32,6 +32,7 @@ mod spool;
 mod sqlite;
 mod start;
 pub mod testing;
+mod unwritable;
 mod url;
 
 pub use options::{Format, Options};

@@ -1,7 +1,7 @@
 //! [`Source`] for scripts of pg_dump and psql. Their statements run as they are; the rows of `COPY … FROM stdin` are loaded
 //! in batches.
 
-mod definition;
+pub(crate) mod definition;
 mod large_object;
 pub(crate) mod reduction;
 mod script;

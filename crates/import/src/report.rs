@@ -16,6 +16,8 @@ pub struct Plan {
     pub existing: Vec<String>,
     /// What has no equivalent.
     pub notes: BTreeSet<Note>,
+    /// The columns whose defaults have no equivalent: the table as it is written in SQL, and the name of the column.
+    pub lost_defaults: Vec<(String, String)>,
     /// How the file is understood. Printed by `--dry-run` only.
     pub remarks: Vec<String>,
 }

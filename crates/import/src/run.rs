@@ -14,7 +14,7 @@ use crate::rejected::{self, Rejected};
 use crate::report::Plan;
 use crate::source::Source;
 use crate::start::Start;
-use crate::{csv, detect, existing, mssql, mysql, postgres, sqlite};
+use crate::{csv, detect, existing, mssql, mysql, postgres, sqlite, unwritable};
 
 const IMPORTED: &str = "this file has already been imported. To import it once more, add --again";
 
@@ -125,6 +125,9 @@ async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Resul
     if loaded.is_ok() || journal.position.items > 0 {
         print_notes(&plan, &journal);
     }
+    if loaded.is_ok() && format != Format::Csv {
+        print_unwritable(&options.url, &plan, &journal).await;
+    }
     loaded.map(|()| true)
 }
 
@@ -182,6 +185,18 @@ fn print_notes(plan: &Plan, journal: &Journal) {
     if !notes.is_empty() {
         say(format_args!("not imported, or changed:"));
         notes.iter().for_each(|note| say(format_args!("  {note}")));
+    }
+}
+
+/// The rows are loaded, so an error here does not fail the import.
+async fn print_unwritable(url: &str, plan: &Plan, journal: &Journal) {
+    match unwritable::find(url, plan, &journal.notes).await {
+        Ok(lines) if lines.is_empty() => {}
+        Ok(lines) => {
+            say(format_args!("tables that cannot take rows as before:"));
+            lines.iter().for_each(|line| say(format_args!("  {line}")));
+        }
+        Err(error) => eprintln!("cannot check whether the tables take new rows: {error:#}"),
     }
 }
 

@@ -160,16 +160,20 @@ fn columns(
 /// Adds defaults, generated columns and checks.
 fn expressions(table: &Table, target: &mut schema::Table, translator: &Translator<'_>, plan: &mut Plan) {
     let old = &table.name.name;
+    let name = target.name.to_string();
     for (column, target) in table.columns.iter().zip(&mut target.columns) {
         if let Some(expression) = &column.default
             && !target.identity
         {
             match default(column, expression, &target.ty, translator) {
                 Ok(default) => target.default = Some(default),
-                Err(why) => plan.note(
-                    column.line,
-                    format!("default of column {old}.{}: {why} has no equivalent", column.name),
-                ),
+                Err(why) => {
+                    plan.lost_defaults.push((name.clone(), target.name.clone()));
+                    plan.note(
+                        column.line,
+                        format!("default of column {old}.{}: {why} has no equivalent", column.name),
+                    );
+                }
             }
         }
         if let Some(expression) = &column.generated {

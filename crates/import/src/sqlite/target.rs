@@ -269,6 +269,7 @@ impl Parts<'_> {
             match self.default(default, &table.columns[at].ty) {
                 Ok(sql) => table.columns[at].default = sql,
                 Err(why) => {
+                    self.plan.lost_defaults.push((table.name.to_string(), table.columns[at].name.clone()));
                     self.plan.note(line, format!("{title}: its default {default}: {why} has no equivalent"))
                 }
             }
