@@ -74,6 +74,13 @@ pub fn check_dir(dir: &Path, data_dir: &Path) -> Result<PathBuf> {
     Ok(dir)
 }
 
+/// Creates `--external-io-dir`. The node serves without it, so that a lost backup volume is no outage.
+pub fn create_dir(dir: &Path) {
+    if let Err(error) = std::fs::create_dir_all(dir) {
+        tracing::warn!(%error, "cannot create --external-io-dir {}; backups to it will fail", dir.display());
+    }
+}
+
 /// The entry of the data directory that leads to a directory from [`check_dir`], if there is one.
 pub fn entry_of_data_dir(dir: &Path, data_dir: &Path) -> Option<PathBuf> {
     Some(dir.strip_prefix(real_path(data_dir).ok()?).ok()?.iter().next()?.into())
@@ -90,8 +97,9 @@ fn real_path(path: &Path) -> io::Result<PathBuf> {
         real.push(part);
         match real.canonicalize() {
             Ok(target) => real = target,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(error),
+            Err(error) if error.kind() == io::ErrorKind::NotADirectory => return Err(error),
+            // It does not exist yet, or its volume has failed.
+            Err(_) => {}
         }
     }
     Ok(real)

@@ -24,6 +24,7 @@ mod repair;
 mod runtime;
 mod sql;
 mod start;
+mod systemd;
 mod telemetry;
 mod thresholds;
 

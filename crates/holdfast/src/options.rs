@@ -182,7 +182,7 @@ pub struct StartOptions {
         value_delimiter = ','
     )]
     pub allowed_destinations: Option<Vec<String>>,
-    /// HTTP proxy for S3, changefeeds and subscriptions, such as http://proxy.example.com:3128 [default: none].
+    /// HTTP proxy for buckets, changefeeds and subscriptions, such as http://proxy.example.com:3128 [default: none].
     #[arg(long, env = "HOLDFAST_OUTBOUND_PROXY", value_name = "URL", hide_env_values = true)]
     pub outbound_proxy: Option<String>,
     /// Hosts that are reached without the proxy, written as for --allowed-destinations [default: none].
@@ -222,7 +222,7 @@ pub struct StartOptions {
     #[arg(long, env = "HOLDFAST_DRAIN_TIMEOUT", value_name = "DURATION")]
     pub drain_timeout: Option<String>,
     /// How long the node goes on serving after SIGTERM while one of its ranges would lose its quorum without it [default: 0s;
-    /// with --kubernetes-pod 5min].
+    /// with --kubernetes-pod or under systemd 5min].
     #[arg(long, env = "HOLDFAST_DRAIN_QUORUM_TIMEOUT", value_name = "DURATION")]
     pub drain_quorum_timeout: Option<String>,
     /// How long a node may be silent before its replicas are rebuilt on other nodes [default: 5min].

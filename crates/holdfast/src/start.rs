@@ -26,6 +26,7 @@ use crate::kubernetes::{self, Api, Pod};
 use crate::memory::Shares;
 use crate::options::{StartOptions, WrongOption, duration};
 use crate::repair::{self, Restart, Supervision};
+use crate::systemd;
 
 const SQL_ADDR: &str = "127.0.0.1:5433";
 const RPC_ADDR: &str = "127.0.0.1:7433";
@@ -153,7 +154,8 @@ impl NodeSettings {
         let size_check_interval =
             options.size_check_interval.as_deref().map(|t| duration("size-check-interval", t)).transpose()?;
         let check_interval = duration("check-interval", options.check_interval.as_deref().unwrap_or("24h"))?;
-        let quorum_default = if options.kubernetes_pod.is_some() { "5min" } else { "0s" };
+        let is_supervised = options.kubernetes_pod.is_some() || systemd::is_listening();
+        let quorum_default = if is_supervised { "5min" } else { "0s" };
         let quorum_timeout = options.drain_quorum_timeout.as_deref().unwrap_or(quorum_default);
         let addr =
             |given: &Option<String>, default: &str| given.clone().unwrap_or_else(|| default.to_owned());
@@ -211,10 +213,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let entry = external.and_then(|dir| external_io::entry_of_data_dir(dir, &settings.data_dir));
     let guests: Vec<PathBuf> = settings.audit_file.clone().into_iter().chain(entry).collect();
     let mut dir = DataDir::open_beside(&settings.data_dir, &guests)?;
-    if let Some(external) = external {
-        std::fs::create_dir_all(external)
-            .with_context(|| format!("cannot create --external-io-dir {}", external.display()))?;
-    }
+    external.into_iter().for_each(external_io::create_dir);
     // Before anything is written to the directory.
     settings.encryption.check(&dir)?;
     let options = storage_rocks::Options {
@@ -247,6 +246,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     // Older versions stored the identity only in IDENTITY, and had clusters of one node only.
     let known =
         dir.identity().map(|Identity { cluster, node }| server::Identity { cluster, node, founders: 1 });
+    report_start(&settings, known.is_none());
     listening.set_identity(known);
     listening.set_admin_api(admin_api::serve);
     dir.empty_temporary()?;
@@ -323,6 +323,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     if node.left().now_or_never().is_some() {
         release_volume();
     }
+    systemd::notify("STATUS=draining");
     match is_damaged {
         true => tracing::info!("draining, to replace the damaged data engine"),
         false => tracing::info!(signal = if terminated { "SIGTERM" } else { "SIGINT" }, "draining"),
@@ -459,7 +460,16 @@ fn is_unspecified(addr: &str) -> bool {
     addr.parse::<SocketAddr>().is_ok_and(|addr| addr.ip().is_unspecified())
 }
 
+/// A founder of a cluster waits for the others, which a script may start only after this one counts as started.
+fn report_start(settings: &NodeSettings, is_new: bool) {
+    match is_new && settings.bootstrap_expect > Some(1) {
+        true => systemd::notify("READY=1\nSTATUS=waiting for the other nodes of a new cluster"),
+        false => systemd::notify("STATUS=joining the cluster"),
+    }
+}
+
 fn announce(node: &Node) -> Result<()> {
+    systemd::notify("READY=1\nSTATUS=serving clients");
     let mut out = std::io::stdout().lock();
     writeln!(out, "sql_addr={}", node.sql_addr)?;
     writeln!(out, "rpc_addr={}", node.rpc_addr)?;
