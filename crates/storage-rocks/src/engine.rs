@@ -1,7 +1,7 @@
 //! [`RocksEngine`]: an [`Engine`] on one RocksDB instance.
 
 use std::fs::File;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -416,6 +416,10 @@ impl Engine for RocksEngine {
 
     fn damage(&self) -> Option<String> {
         self.shared.damage.get().cloned()
+    }
+
+    fn sorted_directory(&self) -> Option<PathBuf> {
+        Some(self.path().join(crate::sorted_files::DIRECTORY))
     }
 
     fn stats(&self) -> EngineStats {

@@ -1,6 +1,7 @@
 //! [`FileWriter`]: writes sorted entries to SST files that RocksDB can adopt.
 //!
-//! The files are in a directory of the instance that RocksDB does not read. It is deleted when the instance is opened.
+//! The files are in a directory of the instance that RocksDB does not read. They are deleted when the instance is
+//! opened, unless they are [retained](storage::retained).
 
 use std::io;
 use std::path::Path;
@@ -20,8 +21,8 @@ use crate::options::Options;
 pub(crate) const DIRECTORY: &str = "incoming";
 
 base::threshold! {
-    /// A smaller snapshot is written through memory and not as files, because small files make reads slower.
-    BATCH_BYTES_MAX: usize = 4 << 20, Bytes "node.ingest_memory_bytes", drawn 256..=(16 << 10);
+    /// A smaller snapshot or block is written through memory and not as files, because small files make reads slower.
+    BATCH_BYTES_MAX: usize = 1 << 20, Bytes "node.ingest_memory_bytes", drawn 256..=(16 << 10);
     /// The size of the files of a received snapshot. The default is about that of the files that compactions write.
     FILE_BYTES: u64 = 32 << 20, Bytes "node.ingest_file_bytes", drawn (16 << 10)..=(256 << 10);
 }
@@ -39,10 +40,17 @@ pub(crate) fn format(
 
 /// Deletes the files that the last process has left in an instance.
 pub(crate) fn clear(instance: &Path) -> io::Result<()> {
-    match std::fs::remove_dir_all(instance.join(DIRECTORY)) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
-        _ => Ok(()),
+    let entries = match std::fs::read_dir(instance.join(DIRECTORY)) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
+        entries => entries?,
+    };
+    for entry in entries {
+        let path = entry?.path();
+        if !storage::retained::is_retained(&path) {
+            std::fs::remove_file(path)?;
+        }
     }
+    Ok(())
 }
 
 /// Writes sorted entries to SST files that RocksDB can ingest.

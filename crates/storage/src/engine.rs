@@ -11,7 +11,7 @@
 //!
 //! All calls may block on a disk. None is async.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -144,6 +144,16 @@ pub trait Engine: Send + Sync + 'static {
 
     /// The first error that has shown that a file of the engine is damaged, since the engine was opened.
     fn damage(&self) -> Option<String> {
+        None
+    }
+
+    /// How far compactions are behind the writes: 0 while they keep up, and 100 where the engine begins to stall.
+    fn backlog_percent(&self) -> u8 {
+        0
+    }
+
+    /// Where [`Engine::sorted_writer`] puts its files, if it writes any.
+    fn sorted_directory(&self) -> Option<PathBuf> {
         None
     }
 

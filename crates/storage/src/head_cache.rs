@@ -15,7 +15,7 @@
 //! *Not guaranteed*: anything, if the inner engine is written to directly.
 
 use std::hash::BuildHasher as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
@@ -305,6 +305,14 @@ impl Engine for HeadCache {
 
     fn damage(&self) -> Option<String> {
         self.inner.damage()
+    }
+
+    fn backlog_percent(&self) -> u8 {
+        self.inner.backlog_percent()
+    }
+
+    fn sorted_directory(&self) -> Option<PathBuf> {
+        self.inner.sorted_directory()
     }
 
     fn stats(&self) -> EngineStats {

@@ -27,6 +27,7 @@ pub mod keys;
 pub mod mem;
 pub mod mvcc;
 pub mod overlay;
+pub mod retained;
 pub mod size;
 pub mod sorted;
 pub mod split_key;

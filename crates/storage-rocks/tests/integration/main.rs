@@ -6,5 +6,6 @@ mod encryption;
 mod ingest;
 mod loads;
 mod reclaim;
+mod retained;
 mod shared_snapshots;
 mod sizes;
