@@ -1,16 +1,18 @@
-//! Compiles the encrypting file system, which extends classes of RocksDB.
+//! Compiles the two file systems, which extend classes of RocksDB.
 //!
 //! `librocksdb-sys` has the headers, also when it links the library of `cargo xtask setup`. All builds of the library
-//! have C++20, RTTI and no assertions, and so has this file.
+//! have C++20, RTTI and no assertions, and so have these files.
 
 use std::env;
 use std::path::PathBuf;
 
-const SOURCE: &str = "src/encryption/file_system.cc";
+const SOURCES: [&str; 2] = ["src/encryption/file_system.cc", "src/disk_reads.cc"];
 
 fn main() {
     refuse_unoptimised_release();
-    println!("cargo::rerun-if-changed={SOURCE}");
+    for source in SOURCES {
+        println!("cargo::rerun-if-changed={source}");
+    }
     let package = env::var_os("DEP_ROCKSDB_CARGO_MANIFEST_DIR").expect("librocksdb-sys says where it is");
     // `librocksdb-sys` reads the same variable, for a library of the system.
     println!("cargo::rerun-if-env-changed=ROCKSDB_INCLUDE_DIR");
@@ -24,7 +26,7 @@ fn main() {
         // The linker may prefer this file's copy of an inline function to that of the library.
         .opt_level(3)
         .debug(false)
-        .file(SOURCE)
+        .files(SOURCES)
         .compile("holdfast_file_system");
 }
 

@@ -1,7 +1,7 @@
 //! Snapshots and cursors that keep their instance open.
 //!
 //! RocksDB's own types borrow the instance. Here they must live as long as a request, longer than any borrow. So each
-//! of them holds the instance by `Arc`, next to the value that borrows it. This is the only unsafe code of the crate.
+//! of them holds the instance by `Arc`, next to the value that borrows it.
 
 use std::mem::ManuallyDrop;
 use std::sync::Arc;

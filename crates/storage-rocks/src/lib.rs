@@ -18,6 +18,7 @@
 //! space, for the bloom filters.
 
 mod cursor;
+mod disk_reads;
 mod disk_space;
 mod encryption;
 mod engine;
@@ -30,6 +31,7 @@ mod reclaim;
 pub mod replacement;
 mod sorted_files;
 
+pub use disk_reads::limit_disk_reads;
 pub use encryption::{Progress, Rotation, StoreKeys};
 pub use engine::{Durability, RocksEngine};
 pub use error::{KeyError, OpenError};

@@ -86,6 +86,8 @@ impl Options {
             let renewal = "max_manifest_file_size=1;max_manifest_space_amp_pct=50";
             options = options.get_options_from_string(renewal)?;
             encrypt(&mut options, keyring);
+        } else {
+            options.set_env(&crate::disk_reads::env());
         }
         options.create_if_missing(create);
         options.create_missing_column_families(create);

@@ -60,7 +60,7 @@ bool IsPlain(std::string_view path) {
 
 class Files final : public FileSystemWrapper {
  public:
-  explicit Files(const Callbacks& rust) : FileSystemWrapper(FileSystem::Default()), rust_(rust) {}
+  Files(const Callbacks& rust, const std::shared_ptr<FileSystem>& plain) : FileSystemWrapper(plain), rust_(rust) {}
   ~Files() override { rust_.drop_keyring(rust_.keyring); }
 
   const char* Name() const override { return "HoldfastEncryptedFiles"; }
@@ -149,10 +149,11 @@ class Files final : public FileSystemWrapper {
 
 }  // namespace
 
-// Takes over the keyring. The library allocates the result, because it frees it too.
-extern "C" rocksdb_env_t* holdfast_encrypted_env(const Callbacks* rust) noexcept {
+// Takes over the keyring and `plain`. The library allocates the result, because it frees it too.
+extern "C" rocksdb_env_t* holdfast_encrypted_env(const Callbacks* rust, rocksdb_env_t* plain) noexcept {
   rocksdb_env_t* env = rocksdb_create_default_env();
-  env->rep = NewCompositeEnv(std::make_shared<Files>(*rust)).release();
+  env->rep = NewCompositeEnv(std::make_shared<Files>(*rust, plain->rep->GetFileSystem())).release();
+  rocksdb_env_destroy(plain);
   env->is_default = false;
   return env;
 }

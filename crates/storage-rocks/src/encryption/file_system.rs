@@ -24,7 +24,10 @@ struct Callbacks {
 
 unsafe extern "C" {
     #[allow(improper_ctypes)] // C++ only passes the keyring and the ciphers back.
-    fn holdfast_encrypted_env(callbacks: *const Callbacks) -> *mut librocksdb_sys::rocksdb_env_t;
+    fn holdfast_encrypted_env(
+        callbacks: *const Callbacks,
+        plain: *mut librocksdb_sys::rocksdb_env_t,
+    ) -> *mut librocksdb_sys::rocksdb_env_t;
 }
 
 /// Makes RocksDB encrypt each file that it writes with these options.
@@ -39,7 +42,8 @@ pub(crate) fn encrypt(options: &mut rocksdb::Options, keyring: &Arc<Keyring>) {
         drop_keyring,
     };
     // SAFETY: the function copies the callbacks, and returns a new environment that nothing else owns.
-    options.set_env(&unsafe { Env::from_raw(holdfast_encrypted_env(&callbacks)) });
+    options
+        .set_env(&unsafe { Env::from_raw(holdfast_encrypted_env(&callbacks, crate::disk_reads::raw_env())) });
     // In place of the file LOG, which RocksDB writes past the file system, and whose messages may quote keys.
     options.set_info_logger(InfoLogger::new_callback_logger(LogLevel::Warn, |level, text| match level {
         LogLevel::Error | LogLevel::Fatal => tracing::warn!("RocksDB: {text}"),
