@@ -209,9 +209,20 @@ pub struct StartOptions {
     /// container's limit; without a limit 2147483648].
     #[arg(long, env = "HOLDFAST_MEMORY_BYTES", value_name = "BYTES")]
     pub memory_bytes: Option<u64>,
-    /// Memory for the block cache, in bytes [default: an eighth of the container's limit; without a limit 536870912].
+    /// Memory for the block cache, in bytes [default: a quarter of the container's limit, or an eighth below 4 GiB;
+    /// without a limit an eighth of the machine's memory].
     #[arg(long, env = "HOLDFAST_CACHE_BYTES", value_name = "BYTES")]
     pub cache_bytes: Option<u64>,
+    /// Size at which recent writes are flushed from memory to a file, in bytes [default: 16 MiB for each core; at most a
+    /// 64th of the memory, and 256 MiB].
+    #[arg(long, env = "HOLDFAST_MEMTABLE_BYTES", value_name = "BYTES")]
+    pub memtable_bytes: Option<u64>,
+    /// How many compactions of data files run at once [default: half of the cores; at least 2].
+    #[arg(long, env = "HOLDFAST_COMPACTION_THREADS", value_name = "N")]
+    pub compaction_threads: Option<u16>,
+    /// Greatest number of open data files; the limit of the process may allow fewer [default: 8192 for each GiB of memory].
+    #[arg(long, env = "HOLDFAST_MAX_OPEN_FILES", value_name = "N")]
+    pub max_open_files: Option<u32>,
     /// How long old versions of rows are kept [default: 4h].
     #[arg(long, env = "HOLDFAST_GC_TTL", value_name = "DURATION")]
     pub gc_ttl: Option<String>,
@@ -326,6 +337,9 @@ impl StartOptions {
             process_bytes: self.process_bytes.or(file.process_bytes),
             memory_bytes: self.memory_bytes.or(file.memory_bytes),
             cache_bytes: self.cache_bytes.or(file.cache_bytes),
+            memtable_bytes: self.memtable_bytes.or(file.memtable_bytes),
+            compaction_threads: self.compaction_threads.or(file.compaction_threads),
+            max_open_files: self.max_open_files.or(file.max_open_files),
             gc_ttl: self.gc_ttl.or(file.gc_ttl),
             drain_wait: self.drain_wait.or(file.drain_wait),
             drain_timeout: self.drain_timeout.or(file.drain_timeout),

@@ -54,8 +54,7 @@ pub fn run(options: StartOptions) -> Result<()> {
         );
     }
     report_file_size_limit();
-    // The standard library counts the CPU limit of the cgroup.
-    let threads = settings.memory.threads(std::thread::available_parallelism().map_or(1, usize::from));
+    let threads = settings.memory.threads();
     settings.memory.apply(threads);
     let runtime = crate::runtime::build(threads)?;
     let done = runtime.block_on(serve(settings, telemetry));
@@ -84,6 +83,7 @@ struct NodeSettings {
     connections_reserved: Option<usize>,
     descriptors: descriptors::Shares,
     memory: Shares,
+    engine: storage_rocks::Options,
     gc_ttl: Duration,
     drain_wait: Duration,
     drain_timeout: Duration,
@@ -159,6 +159,8 @@ impl NodeSettings {
         let quorum_timeout = options.drain_quorum_timeout.as_deref().unwrap_or(quorum_default);
         let addr =
             |given: &Option<String>, default: &str| given.clone().unwrap_or_else(|| default.to_owned());
+        let descriptors = descriptors::Shares::of(descriptors_max);
+        let memory = Shares::of(options, crate::machine::Machine::detect());
         Ok(NodeSettings {
             data_dir,
             sql_addr: addr(&options.sql_addr, SQL_ADDR),
@@ -176,8 +178,9 @@ impl NodeSettings {
             max_offset: max_offset.unwrap_or(Duration::from_millis(250)),
             connections_max,
             connections_reserved: options.superuser_reserved_connections,
-            descriptors: descriptors::Shares::of(descriptors_max),
-            memory: Shares::of(options, crate::cgroup::memory_limit()),
+            engine: crate::engine_sizes::options(options, &memory, descriptors.data_files)?,
+            descriptors,
+            memory,
             gc_ttl: gc_ttl.unwrap_or(Duration::from_secs(4 * 3600)),
             drain_wait: duration("drain-wait", options.drain_wait.as_deref().unwrap_or("0s"))?,
             // Kubernetes kills a process 30 s after SIGTERM, and the rest of the stop takes some seconds.
@@ -219,8 +222,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let options = storage_rocks::Options {
         keys: settings.encryption.keys.clone(),
         create: !dir.was_used(),
-        max_open_files: i32::try_from(settings.descriptors.data_files)?,
-        ..settings.memory.engine_options()
+        ..settings.engine.clone()
     };
     if dir.is_empty() {
         check_first_use(&settings)?;
@@ -276,6 +278,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
         release_volume();
     }
     let node = node.map_err(|e| supervision.failed(anyhow!("{e}")))?;
+    crate::engine_sizes::log(&options);
     let mut versions = node.versions();
     let minimum = versions.borrow_and_update().minimum;
     note_version(&env, &dir, minimum).await;

@@ -64,7 +64,7 @@ base::threshold! {
     /// How long a command that nobody waits for tries to share a log entry with another.
     COMPANY_WAIT_MAX: Duration = Duration::from_millis(10), Time "raft.deferred_command_wait",
         drawn Duration::from_millis(1)..=Duration::from_millis(5);
-    /// The keys whose newest version a node caches.
+    /// The keys whose newest version a node caches, unless that follows from a limit of memory.
     HEADS: usize = 1 << 16, Count "cache.newest_versions", drawn 4..=256;
 }
 
@@ -93,6 +93,13 @@ impl Default for Config {
 }
 
 impl Config {
+    /// The defaults for a process with this limit of memory.
+    pub fn for_memory(process_bytes: Option<u64>) -> Config {
+        // A cached version has at most 1 KiB, so they take at most a 16th of the limit.
+        let fitting = process_bytes.map(|bytes| 1_usize << (bytes >> 14).clamp(1 << 14, 1 << 20).ilog2());
+        Config { heads: HEADS.changed().or(fitting).unwrap_or(HEADS.get()), ..Config::default() }
+    }
+
     /// Rejects settings that contradict each other.
     pub(crate) fn check(&self) -> Result<(), String> {
         if self.heartbeat_interval * 3 > self.lease {

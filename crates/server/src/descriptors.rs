@@ -43,7 +43,8 @@ impl Shares {
     /// The shares of a process that may have so many descriptors.
     pub fn of(limit: usize) -> Shares {
         let limit = limit.min(1 << 24);
-        let data_files = (limit / 8).clamp(32, 1000);
+        // The first 16,384 leave room for the default number of sessions.
+        let data_files = (limit / 8).clamp(32, 1000) + (limit.saturating_sub(16_384) / 4).min(99_000);
         let temporary_files = (limit / 16).max(16);
         let (pending, peers) = ((limit / 32).clamp(8, PENDING_MAX), (limit / 32).clamp(16, 1024));
         let reserve = FIXED + data_files + temporary_files + 3 * pending + 2 * peers;
@@ -141,6 +142,6 @@ mod tests {
         assert_eq!(Shares::of(1024).sessions, 576);
         assert_eq!(Shares::of(0).sessions, 8);
         assert!(Shares::of(16_384).sessions > 10_000);
-        assert_eq!(Shares::of(usize::MAX).data_files, 1000);
+        assert_eq!(Shares::of(usize::MAX).data_files, 100_000);
     }
 }

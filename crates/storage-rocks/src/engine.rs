@@ -17,6 +17,7 @@ use crate::disk_space::{DiskSpace, Level};
 use crate::error::engine_error;
 use crate::newest::Newest;
 use crate::reclaim::Garbage;
+use crate::small_files::SmallFiles;
 use crate::sorted_files::FileWriter;
 
 /// Above all keys of the spaces Local and Log.
@@ -49,6 +50,7 @@ pub(crate) struct Shared {
     /// The options of a [`FileWriter`].
     pub sorted_format: rocksdb::Options,
     garbage: Garbage,
+    small_files: SmallFiles,
     poisoned: OnceLock<String>,
     /// See [`Engine::damage`].
     damage: OnceLock<String>,
@@ -65,6 +67,12 @@ impl Shared {
         self.db
             .cf_handle(space.name())
             .ok_or_else(|| Error::Corrupt(format!("this engine has no space {}", space.name())))
+    }
+
+    /// A number that RocksDB reports for a space; 0 if the instance lacks it.
+    pub fn property(&self, space: Space, name: &str) -> u64 {
+        let family = self.db.cf_handle(space.name());
+        family.and_then(|family| self.db.property_int_value_cf(family, name).ok().flatten()).unwrap_or(0)
     }
 
     pub fn check(&self) -> Result<()> {
@@ -109,6 +117,7 @@ impl RocksEngine {
         spaces: Vec<Space>,
         disk_space: DiskSpace,
         sorted_format: rocksdb::Options,
+        small_files: SmallFiles,
         lock: Arc<File>,
     ) -> RocksEngine {
         let engine = RocksEngine {
@@ -119,6 +128,7 @@ impl RocksEngine {
                 disk_space,
                 sorted_format,
                 garbage: Garbage::default(),
+                small_files,
                 poisoned: OnceLock::new(),
                 damage: OnceLock::new(),
                 writes: AtomicU64::new(0),
@@ -242,12 +252,19 @@ impl RocksEngine {
         shared.db.flush_cfs_opt(&families, &options).map_err(|e| shared.failed(&e))
     }
 
+    /// Returns whether there were files to join.
+    fn join_small_files(&self) -> Result<bool> {
+        // It frees no space, so it must not use the reserve.
+        if self.shared.disk_space.is_full() {
+            return Ok(false);
+        }
+        let Some((first, last)) = self.shared.small_files.next(&self.shared)? else { return Ok(false) };
+        self.compact_span(Space::Mvcc, Some(first), Some(last))?;
+        Ok(true)
+    }
+
     fn int_property(&self, name: &str) -> u64 {
-        let sum = |space: &Space| {
-            let cf = self.shared.column_family(*space).ok()?;
-            self.shared.db.property_int_value_cf(cf, name).ok()?
-        };
-        self.shared.spaces.iter().filter_map(sum).sum()
+        self.shared.spaces.iter().map(|space| self.shared.property(*space, name)).sum()
     }
 }
 
@@ -388,7 +405,9 @@ impl Engine for RocksEngine {
         if !self.may_compact() {
             return Ok(false);
         }
-        let Some(slice) = shared.garbage.next(shared, || self.flush())? else { return Ok(false) };
+        let Some(slice) = shared.garbage.next(shared, || self.flush())? else {
+            return self.join_small_files();
+        };
         let (first, last) = slice.bounds();
         self.compact_span(slice.space, first, last)?;
         Ok(true)
@@ -416,6 +435,13 @@ impl Engine for RocksEngine {
 
     fn damage(&self) -> Option<String> {
         self.shared.damage.get().cloned()
+    }
+
+    fn backlog_percent(&self) -> u8 {
+        let spaces = self.shared.spaces.iter();
+        // A damaged instance is not compacted, so slower writes would not help.
+        let backlog = spaces.map(|space| crate::backlog::percent(&self.shared, *space)).max();
+        backlog.filter(|_| self.damage().is_none()).unwrap_or(0)
     }
 
     fn sorted_directory(&self) -> Option<PathBuf> {
@@ -447,6 +473,23 @@ impl Engine for RocksEngine {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_backlog_rises_evenly_before_a_stall() {
+        let directory = tempfile::TempDir::new().unwrap();
+        let engine = crate::open(directory.path(), &crate::Options::default()).unwrap().data;
+        let family = engine.shared.column_family(Space::Local).unwrap();
+        engine.shared.db.set_options_cf(family, &[("disable_auto_compactions", "true")]).unwrap();
+        let mut batch = WriteBatch::new();
+        batch.put(Space::Local, b"k", b"v");
+        let backlog = [16, 6, 6].map(|files| {
+            (0..files).for_each(|_| engine.write_synced(&batch).unwrap());
+            engine.backlog_percent()
+        });
+        assert_eq!(backlog, [0, 25, 50]);
+        engine.compact(Space::Local).unwrap();
+        assert_eq!(engine.backlog_percent(), 0);
+    }
 
     #[test]
     fn a_write_that_must_not_wait_is_refused_during_a_stall() {

@@ -17,6 +17,7 @@
 //! This crate stores bytes and does not know versions. It only knows where the user key ends in a key of the Mvcc
 //! space, for the bloom filters.
 
+mod backlog;
 mod cursor;
 mod disk_reads;
 mod disk_space;
@@ -29,6 +30,7 @@ mod open;
 mod options;
 mod reclaim;
 pub mod replacement;
+mod small_files;
 mod sorted_files;
 
 pub use disk_reads::limit_disk_reads;

@@ -16,6 +16,7 @@ use crate::engine::{Durability, RocksEngine};
 use crate::error::{KeyError, OpenError, io_error, open_error};
 use crate::log_tail;
 use crate::options::Options;
+use crate::small_files::SmallFiles;
 
 const FORMAT_FILE: &str = "FORMAT";
 const LOCK_FILE: &str = "LOCK";
@@ -131,6 +132,7 @@ pub(crate) fn open_with(
         // RocksDB would open the instance without the records.
         return Err(lost(path, "the write-ahead log in log/ is missing"));
     }
+    options.start_threads();
     let cache = options.cache();
     let instance = |name: &str, durability, spaces: Vec<Space>| -> Result<RocksEngine, OpenError> {
         let at = path.join(name);
@@ -143,10 +145,12 @@ pub(crate) fn open_with(
         // RocksDB requires this column family. It stays empty.
         families.push(rocksdb::ColumnFamilyDescriptor::new("default", rocksdb::Options::default()));
         let db = DB::open_cf_descriptors(&settings, &at, families).map_err(|e| open_error(path, &e))?;
-        let disk_space = DiskSpace::new(&at, options.free_bytes.clone(), options.free_bytes_min);
+        let reserve_bytes = options.reserve_bytes(fs2::total_space(&at).unwrap_or(0));
+        let disk_space = DiskSpace::new(&at, options.free_bytes.clone(), reserve_bytes);
         let sorted_format =
             crate::sorted_files::format(keyring.as_ref()).map_err(|e| open_error(path, &e))?;
-        Ok(RocksEngine::new(db, durability, spaces, disk_space, sorted_format, lock.clone()))
+        let small_files = SmallFiles::new(options.file_bytes() as usize);
+        Ok(RocksEngine::new(db, durability, spaces, disk_space, sorted_format, small_files, lock.clone()))
     };
     let log = instance("log", Durability::Log, vec![Space::Log])?;
     let data = instance(new_data.unwrap_or("data"), Durability::Flush, vec![Space::Mvcc, Space::Local])?;

@@ -3,17 +3,23 @@
 use std::sync::Arc;
 
 use rocksdb::{
-    BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBRecoveryMode, LogLevel,
-    SliceTransform,
+    BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBRecoveryMode,
+    LogLevel, SliceTransform,
 };
 use storage::Space;
 use storage::keys::{self, SUFFIX_LEN};
 
+use crate::backlog;
 use crate::disk_space::{FreeBytes, free_bytes};
 use crate::encryption::StoreKeys;
 use crate::encryption::file_system::encrypt;
 use crate::encryption::keyring::Keyring;
 use crate::engine::Durability;
+
+/// No table file is larger. A deleted range or an old key rewrites whole files.
+const FILE_BYTES_MAX: u64 = 128 << 20;
+/// The filter of a memtable is allocated at once, also on an idle node.
+const MEMTABLE_FILTER_BYTES_MAX: f64 = 4e6;
 
 /// Options of the storage engines. The defaults are for a node with a few gigabytes of memory.
 #[derive(Clone)]
@@ -30,13 +36,13 @@ pub struct Options {
     pub log_memtable_bytes: usize,
     /// The maximum number of open files of the data instance.
     pub max_open_files: i32,
-    /// The number of threads that flush and compact.
-    pub background_jobs: i32,
+    /// How many compactions of the data instance run at once. The log instance has one more thread.
+    pub compaction_threads: u16,
     /// Compress the last level with zstd. The files are about a third smaller than with lz4, and several times slower
     /// to read.
     pub bottommost_zstd: bool,
-    /// With less free space than this on the device, writes are refused, and reads continue. It must be enough to
-    /// flush the memtables of both instances and to run one compaction.
+    /// With less free space than this on the device, writes are refused, and reads continue. More is kept free
+    /// if the compactions are larger or more than by default.
     pub free_bytes_min: u64,
     /// The function that returns the free space.
     pub free_bytes: FreeBytes,
@@ -55,7 +61,7 @@ impl Default for Options {
             data_memtable_bytes: 32 << 20,
             log_memtable_bytes: 16 << 20,
             max_open_files: 1000,
-            background_jobs: 2,
+            compaction_threads: 2,
             bottommost_zstd: false,
             free_bytes_min: 256 << 20,
             free_bytes: free_bytes(),
@@ -70,6 +76,38 @@ impl Options {
         Cache::new_lru_cache(self.cache_bytes)
     }
 
+    /// The free space below which writes are refused, on a device of this size. It is room for all compactions at
+    /// once. But a small device has too little data for so many, and keeps at most 2 % for them.
+    pub(crate) fn reserve_bytes(&self, volume_bytes: u64) -> u64 {
+        let compactions = u64::from(self.compaction_threads) * self.compaction_bytes();
+        self.free_bytes_min.max(compactions.min(volume_bytes / 50))
+    }
+
+    /// The size of the files that compactions write.
+    pub(crate) fn file_bytes(&self) -> u64 {
+        FILE_BYTES_MAX.min(self.data_memtable_bytes as u64)
+    }
+
+    fn compaction_bytes(&self) -> u64 {
+        4 * self.file_bytes()
+    }
+
+    /// How many flushes and compactions of an instance run at once.
+    fn jobs(&self, durability: Durability) -> (u16, u16) {
+        match durability {
+            Durability::Flush => (if self.compaction_threads >= 4 { 2 } else { 1 }, self.compaction_threads),
+            Durability::Log => (1, 1),
+        }
+    }
+
+    /// Sizes the pools of the process for the jobs of both instances, so that the log never waits for a thread.
+    pub(crate) fn start_threads(&self) {
+        let [data, log] = [Durability::Flush, Durability::Log].map(|durability| self.jobs(durability));
+        let mut env = crate::disk_reads::env();
+        env.set_high_priority_background_threads(i32::from(data.0 + log.0));
+        env.set_background_threads(i32::from(data.1 + log.1));
+    }
+
     /// The options of a whole instance.
     pub(crate) fn instance(
         &self,
@@ -81,6 +119,9 @@ impl Options {
         // and any other stop counts as a crash.
         let mut base = rocksdb::Options::default();
         let mut options = base.get_options_from_string("avoid_flush_during_shutdown=true")?;
+        let (flushes, compactions) = self.jobs(durability);
+        let jobs = format!("max_background_flushes={flushes};max_background_compactions={compactions}");
+        options = options.get_options_from_string(jobs)?;
         if let Some(keyring) = keyring {
             // Nothing else makes RocksDB replace the manifest of an open instance, which a rotation of keys needs.
             let renewal = "max_manifest_file_size=1;max_manifest_space_amp_pct=50";
@@ -92,7 +133,8 @@ impl Options {
         options.create_if_missing(create);
         options.create_missing_column_families(create);
         options.set_paranoid_checks(true);
-        options.set_max_background_jobs(self.background_jobs);
+        // Only one compaction at a time can take the files of level 0, so threads share it.
+        options.set_max_subcompactions(u32::from(compactions / 2).clamp(1, 4));
         options.set_max_open_files(match durability {
             Durability::Flush => self.max_open_files,
             Durability::Log => 64,
@@ -149,19 +191,28 @@ impl Options {
         options.set_level_compaction_dynamic_level_bytes(true);
         options.set_max_write_buffer_number(3);
         options.set_disable_auto_compactions(self.damage.is_some() && space != Space::Log);
+        options.set_level_zero_slowdown_writes_trigger(backlog::STALL_FILES as i32);
+        options.set_level_zero_stop_writes_trigger(backlog::STALL_FILES as i32 + 16);
+        options.set_soft_pending_compaction_bytes_limit(backlog::STALL_DEBT_BYTES as usize);
         match space {
             Space::Mvcc => {
+                // A miss then reads 4 KiB of a filter or an index, and not those of a whole file.
+                table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+                table.set_partition_filters(true);
+                table.set_pin_top_level_index_and_filter(true);
                 table.set_bloom_filter(10.0, false);
                 // Point reads seek to a user key without knowing the version.
                 table.set_whole_key_filtering(false);
                 options.set_prefix_extractor(prefix_extractor());
-                options.set_memtable_prefix_bloom_ratio(0.05);
+                options.set_memtable_prefix_bloom_ratio(
+                    (MEMTABLE_FILTER_BYTES_MAX / self.data_memtable_bytes as f64).min(0.05),
+                );
                 options.set_write_buffer_size(self.data_memtable_bytes);
                 options.set_max_bytes_for_level_base(4 * self.data_memtable_bytes as u64);
-                options.set_target_file_size_base(self.data_memtable_bytes as u64);
+                options.set_target_file_size_base(self.file_bytes());
                 // A small file with scattered updates overlaps all of the next level. With the default of 25 files, the
                 // deletion of one replica in such a file rewrites the data of many others.
-                options.set_max_compaction_bytes(4 * self.data_memtable_bytes as u64);
+                options.set_max_compaction_bytes(self.compaction_bytes());
                 if self.bottommost_zstd {
                     options.set_bottommost_compression_type(DBCompressionType::Zstd);
                 }
@@ -178,8 +229,6 @@ impl Options {
                 // Each new file has entries of many ranges, so its compaction rewrites the logs that all others keep.
                 // That happens less often than by default, and most new entries are purged by then.
                 options.set_level_zero_file_num_compaction_trigger(12);
-                options.set_level_zero_slowdown_writes_trigger(28);
-                options.set_level_zero_stop_writes_trigger(44);
             }
         }
         options.set_block_based_table_factory(&table);

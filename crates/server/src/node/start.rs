@@ -434,7 +434,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 hibernate_after: self.config.hibernate_after,
                 snapshot_bytes_per_second: self.config.rebalance_rate,
                 size_check_interval: self.config.range_limits.size_check_interval,
-                ..replica::Config::default()
+                ..replica::Config::for_memory(self.config.process_bytes)
             },
             metrics: self.metrics.clone(),
             bugs: replica::Bugs::default(),
