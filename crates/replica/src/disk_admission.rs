@@ -26,6 +26,8 @@ use proto::{Decision, KvError, MergeRequest, Request, ResolveRequest, TxnRecord}
 use storage::{Engines, Error, Health};
 use tokio::sync::watch;
 
+use crate::write_throttle::WriteThrottle;
+
 /// How long an answer may wait for a disk without free space.
 const STALL_MAX: Duration = Duration::from_secs(1);
 /// How long a write waits after a "disk full" error before it is tried again.
@@ -39,6 +41,7 @@ pub(crate) struct DiskAdmission {
     clock: Arc<dyn PhysicalClock>,
     engines: Engines,
     writers: Writers,
+    throttle: WriteThrottle,
     /// The least [`Need`] that is refused. Updated every [`ASK_EVERY_MS`].
     refused: AtomicU8,
     /// When free space was last asked for, in milliseconds of the monotonic clock, plus one; 0 = never.
@@ -65,6 +68,8 @@ enum Need {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Admitted {
     writes: bool,
+    /// How long it must wait before it is evaluated.
+    pub(crate) delay: Duration,
 }
 
 impl Need {
@@ -117,6 +122,7 @@ impl Need {
 impl DiskAdmission {
     pub(crate) fn new(clock: Arc<dyn PhysicalClock>, engines: Engines, writers: Writers) -> DiskAdmission {
         DiskAdmission {
+            throttle: WriteThrottle::new(clock.clone(), engines.clone()),
             clock,
             engines,
             writers,
@@ -132,7 +138,10 @@ impl DiskAdmission {
             base::sometimes!("a write was refused because the disk was full");
             return Err(KvError::DiskFull);
         }
-        Ok(Admitted { writes: need > Need::Nothing })
+        // Other transactions may wait for a resolution.
+        let is_new = need == Need::Much && !matches!(request, Request::Resolve(_) | Request::ResolveAll(_));
+        let delay = if is_new { self.throttle.delay() } else { Duration::ZERO };
+        Ok(Admitted { writes: need > Need::Nothing, delay })
     }
 
     /// Completes once accepted writes have waited too long for free space. Returns the error for this request.

@@ -41,6 +41,7 @@ mod raft_faults;
 mod range_locks;
 mod replica;
 mod store;
+mod write_throttle;
 
 #[cfg(test)]
 mod testing;
@@ -67,3 +68,4 @@ pub use store::{
     Followers, LogSizes, OpenError, Parts, RangeSelection, Store, bootstrap, damaged_engine, descriptors,
     join, lost_quorum,
 };
+pub use write_throttle::HIGH_BACKLOG;

@@ -580,6 +580,10 @@ impl Store {
             return Box::pin(replica.export(gateway, request, upto)).await;
         }
         let admitted = self.0.disk_admission.admit(&request)?;
+        if !admitted.delay.is_zero() {
+            base::sometimes!("a write was delayed for compactions");
+            Box::pin(tokio::time::sleep(admitted.delay)).await;
+        }
         tokio::select! {
             biased;
             answer = replica.send(gateway, request) => answer,

@@ -36,6 +36,11 @@ impl Sampler {
         let data = self.engines.data.stats();
         self.engine("data", &data);
         self.engine("log", &self.engines.log.stats());
+        for (name, engine) in [("data", &self.engines.data), ("log", &self.engines.log)] {
+            let help = "How far compactions are behind: writes are delayed above 0.5, and stall at 1.";
+            let backlog = f64::from(engine.backlog_percent()) / 100.0;
+            self.metrics.float_gauge("storage_backlog_ratio", &[("engine", name)], help).set(backlog);
+        }
         let help = "Size of the file system of the data directory.";
         self.gauge("storage_volume_size_bytes", &[], help, data.volume_bytes);
         let help = "Free space on the file system of the data directory.";

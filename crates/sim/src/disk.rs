@@ -254,6 +254,10 @@ impl Engine for Slow {
         self.inner.health()
     }
 
+    fn backlog_percent(&self) -> u8 {
+        if self.pace.apply_ms.load(Ordering::Relaxed) > 0 { 60 } else { 0 }
+    }
+
     fn stats(&self) -> EngineStats {
         // Admission control takes a slow data engine for one that falls behind.
         EngineStats { is_stalled: self.pace.apply_ms.load(Ordering::Relaxed) > 0, ..self.inner.stats() }

@@ -21,25 +21,31 @@ const LIST_EVERY: Duration = Duration::from_secs(5);
 /// How far the engines of a node are behind its writes.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct WritePressure {
-    /// Whether an engine delays writes.
+    /// Whether all writes are delayed.
     is_stalled: bool,
     /// Bytes that wait for compaction.
     debt_bytes: u64,
+    /// See [`storage::Engine::backlog_percent`]. It is known only for this node.
+    #[serde(skip)]
+    backlog: u8,
 }
 
 impl WritePressure {
     /// That of these engines now.
     pub fn of(engines: &Engines) -> WritePressure {
         let (data, log) = (engines.data.stats(), engines.log.stats());
+        let backlog = engines.data.backlog_percent().max(engines.log.backlog_percent());
         WritePressure {
-            is_stalled: data.is_stalled || log.is_stalled,
+            is_stalled: data.is_stalled || log.is_stalled || backlog > replica::HIGH_BACKLOG,
+            backlog,
             debt_bytes: data.pending_compaction_bytes,
         }
     }
 
     fn is_high(&self, before: Option<&WritePressure>) -> bool {
         let grows = before.is_some_and(|before| self.debt_bytes > before.debt_bytes);
-        self.is_stalled || (grows && self.debt_bytes > DEBT_BYTES_HARMLESS)
+        let falls_behind = before.is_some_and(|before| self.backlog > before.backlog);
+        self.is_stalled || falls_behind || (grows && self.debt_bytes > DEBT_BYTES_HARMLESS)
     }
 }
 
@@ -87,8 +93,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_stall_or_a_large_growing_debt_counts() {
-        let debt = |gibibytes: u64| WritePressure { is_stalled: false, debt_bytes: gibibytes << 30 };
+    fn only_a_stall_or_a_growing_backlog_or_debt_counts() {
+        let debt =
+            |gibibytes: u64| WritePressure { is_stalled: false, debt_bytes: gibibytes << 30, backlog: 0 };
+        let behind = WritePressure { backlog: 10, ..debt(0) };
+        assert!(behind.is_high(Some(&debt(0))) && !behind.is_high(Some(&behind)));
         assert!(WritePressure { is_stalled: true, ..debt(0) }.is_high(None));
         assert!(debt(4).is_high(Some(&debt(3))));
         assert!(!debt(4).is_high(Some(&debt(5))) && !debt(1).is_high(Some(&debt(0))));
