@@ -1,15 +1,17 @@
 //! [`Link`]: the connection on which this node sends calls to another one. It reconnects after each failure.
 
+pub(crate) mod bulk;
+
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::NodeId;
 use base::env::Stream;
 use base::map::HashMap;
 use base::metrics::Counter;
 use base::version::Version;
+use base::{NodeId, ProcessId};
 use bytes::Bytes;
 use hybrid_clock::Timestamp;
 use parking_lot::{Mutex, RwLock};
@@ -18,6 +20,7 @@ use tokio::io::{AsyncWriteExt as _, BufReader, ReadHalf, WriteHalf};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
+use self::bulk::Bulk;
 use crate::greeting::Greeting;
 use crate::network::{PREFACE, Shared};
 use crate::node_directory::NodeEntry;
@@ -56,6 +59,11 @@ pub(crate) struct Conn {
     pub callers: Mutex<Vec<NodeId>>,
     /// Those of its pings.
     pub round_trips: Mutex<RoundTrips>,
+    /// The second connection of a main one.
+    pub bulk: Bulk,
+    is_bulk: bool,
+    /// The run of the other node.
+    process: ProcessId,
     outbox: Outbox,
     next: AtomicU64,
     waiting: Mutex<Waiting>,
@@ -92,10 +100,21 @@ impl Drop for Call<'_> {
 }
 
 impl Conn {
-    fn new(version: Version, there: Versions) -> Conn {
-        let (callers, round_trips, next, waiting) = Default::default();
+    fn new(version: Version, there: Versions, process: ProcessId) -> Conn {
+        let (callers, round_trips, next, waiting, bulk) = Default::default();
         let outbox = Outbox::new(version);
-        Conn { version, there: Mutex::new(there), callers, round_trips, outbox, next, waiting }
+        Conn {
+            version,
+            there: Mutex::new(there),
+            callers,
+            round_trips,
+            bulk,
+            is_bulk: false,
+            process,
+            outbox,
+            next,
+            waiting,
+        }
     }
 
     /// Sends a message and waits for the answer; `None` if the connection breaks first. `here` is the greatest time
@@ -150,6 +169,7 @@ impl Conn {
             std::mem::take(&mut waiting.calls)
         };
         drop(calls);
+        self.bulk.close();
     }
 }
 
@@ -269,7 +289,7 @@ impl Link {
             }
             Ok((
                 stream,
-                Conn::new(version, there),
+                Conn::new(version, there, process),
                 shared.last_clocks.connected(node, process).0,
                 remembered.wall,
             ))
@@ -278,12 +298,22 @@ impl Link {
     }
 
     /// Sends calls and receives answers until the connection breaks. Returns the reason.
-    async fn serve(&self, shared: &Arc<Shared>, stream: Stream, conn: Conn, latest: &AtomicU64) -> io::Error {
+    async fn serve(
+        self: &Arc<Self>,
+        shared: &Arc<Shared>,
+        stream: Stream,
+        conn: Conn,
+        latest: &AtomicU64,
+    ) -> io::Error {
         let conn = Arc::new(conn);
         *self.conn.write() = Some(conn.clone());
         shared.links.send_replace(());
         let (from, to) = tokio::io::split(stream);
         let last_received = Mutex::new(Instant::now());
+        // On a task of its own, so that compression does not hold up this connection. It is aborted with the set.
+        let mut bulk = tokio::task::JoinSet::new();
+        let (link, network, main) = (self.clone(), shared.clone(), conn.clone());
+        bulk.spawn(async move { link.run_bulk(&network, &main).await });
         let serving = async {
             tokio::select! {
                 broken = self.receive(shared, &conn, from, &last_received, latest) => broken,
@@ -295,6 +325,8 @@ impl Link {
         *self.down_since.lock() = Instant::now();
         *self.conn.write() = None;
         shared.links.send_replace(());
+        // First, so that it opens no connection afterwards.
+        bulk.shutdown().await;
         conn.close();
         broken.err().unwrap_or_else(|| io::ErrorKind::ConnectionAborted.into())
     }
@@ -308,7 +340,7 @@ impl Link {
         latest: &AtomicU64,
     ) -> io::Result<()> {
         let mut from = BufReader::new(from);
-        let mut is_first = true;
+        let mut is_first = !conn.is_bulk;
         loop {
             let (clock, frames) = shared.receive(&mut from, latest).await?;
             if std::mem::take(&mut is_first) {
@@ -337,6 +369,7 @@ impl Link {
                         conn.answer(frame.id, frame.body, clock);
                     }
                     Kind::FragmentAck => conn.outbox.acknowledged(),
+                    Kind::Pong if conn.is_bulk => {}
                     // The id is the time of this clock when the ping was sent.
                     Kind::Pong => {
                         let round_trip =
@@ -418,6 +451,10 @@ pub(crate) fn physical(body: &[u8]) -> io::Result<u64> {
 pub(crate) async fn send(shared: &Shared, outbox: &Outbox, mut to: WriteHalf<Stream>) -> io::Result<()> {
     loop {
         let mut packet = outbox.take().await;
+        if outbox.is_compressed() {
+            shared.traffic.bulk_bytes.add(packet.len() as u64);
+            packet = packet::compress(packet);
+        }
         // A node whose disk hangs cannot issue a new timestamp, but must still be able to send.
         packet::seal(&mut packet, shared.clock.now().unwrap_or_else(|_| shared.clock.last()));
         shared.traffic.sent_bytes.add(packet.len() as u64);

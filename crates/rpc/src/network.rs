@@ -6,7 +6,8 @@
 //!                     └── NodeDirectory: address of n2 ◄───────┘ new addresses
 //! ```
 //!
-//! One connection carries all requests from this node to another, for all ranges. A packet contains all frames that are
+//! One connection carries all requests from this node to another, for all ranges; only
+//! [bulk data](crate::link::bulk) has another. A packet contains all frames that are
 //! waiting when it is sent. A call on a link that is down fails immediately with "not sent", so the caller can try
 //! another node. So does a call to a node that cannot call back ([`crate::reachability`]).
 
@@ -33,6 +34,7 @@ use tokio::task::JoinHandle;
 use crate::clock_offset::ClockOffset;
 use crate::greeting::{Greeting, Hello};
 use crate::last_clocks::{LastClock, LastClocks};
+use crate::link::bulk::BULK_CALL_BYTES;
 use crate::link::{Conn, Link};
 use crate::node_directory::{EarlierRuns, NodeDirectory, NodeEntry};
 use crate::packet::{self, Frame, Kind};
@@ -326,7 +328,7 @@ impl Shared {
         self.traffic.received_bytes.add(packet::size(&frames) as u64);
         self.clock.wait_update(clock).await.map_err(io::Error::other)?;
         latest.fetch_max(clock.wall, Ordering::Relaxed);
-        Ok((clock, frames))
+        Ok((clock, packet::expand(frames)?))
     }
 
     /// The number of nodes whose clocks count for the comparison. Two entries with one address are one node: the later
@@ -435,10 +437,29 @@ impl Network {
     /// # Errors
     /// See [`CallError`].
     pub async fn call(&self, to: NodeId, since: Version, message: &[u8]) -> Result<Bytes, CallError> {
+        self.call_on(to, since, message, message.len() >= BULK_CALL_BYTES.get()).await
+    }
+
+    /// [`Network::call`] for bulk data, in the message or in its answer. A large message counts as that by itself.
+    ///
+    /// # Errors
+    /// See [`CallError`].
+    pub async fn call_bulk(&self, to: NodeId, since: Version, message: &[u8]) -> Result<Bytes, CallError> {
+        self.call_on(to, since, message, true).await
+    }
+
+    async fn call_on(
+        &self,
+        to: NodeId,
+        since: Version,
+        message: &[u8],
+        is_bulk: bool,
+    ) -> Result<Bytes, CallError> {
         let conn = self.usable_conn(to).ok_or(CallError::NotSent(to))?;
         if conn.version < since {
             return Err(CallError::TooOld(to));
         }
+        let conn = if is_bulk { conn.bulk.get().unwrap_or(conn) } else { conn };
         conn.call(message, self.0.shared.clock.last(), None).await.ok_or(CallError::Lost(to))
     }
 
@@ -455,7 +476,8 @@ impl Network {
         message: &[u8],
         frames: &Counter,
     ) -> Result<Bytes, CallError> {
-        let Some(conn) = self.batching_conn(to, since) else {
+        let Some(conn) = self.batching_conn(to, since).filter(|_| message.len() < BULK_CALL_BYTES.get())
+        else {
             frames.inc();
             return self.call(to, since, message).await;
         };

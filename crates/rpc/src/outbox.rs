@@ -12,6 +12,7 @@
 //! and gets each large message in one packet.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::version::Version;
 use bytes::Bytes;
@@ -35,6 +36,7 @@ base::threshold! {
 pub(crate) struct Outbox {
     queues: Mutex<Queues>,
     changed: Notify,
+    is_compressed: AtomicBool,
 }
 
 struct Queues {
@@ -53,7 +55,17 @@ impl Outbox {
     pub fn new(version: Version) -> Outbox {
         let window = (version >= Version::RELEASE_0_4).then(|| SendWindow::new(Instant::now()));
         let queues = Queues { packet: Vec::new(), batch: Vec::new(), large: VecDeque::new(), window };
-        Outbox { queues: Mutex::new(queues), changed: Notify::new() }
+        Outbox { queues: Mutex::new(queues), changed: Notify::new(), is_compressed: AtomicBool::new(false) }
+    }
+
+    /// From now on, the sender compresses the packets.
+    pub fn compress(&self) {
+        self.is_compressed.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`Outbox::compress`] was called.
+    pub fn is_compressed(&self) -> bool {
+        self.is_compressed.load(Ordering::Relaxed)
     }
 
     /// Adds a frame to the next packet.

@@ -25,6 +25,12 @@ const FRAME_HEAD: usize = 13;
 
 /// The body of a ping that asks for frames of the kind [`Kind::Callers`]. Older nodes ignore it.
 pub(crate) const ASK_FOR_CALLERS: &[u8] = &[1];
+/// The body of a ping that asks for frames of the kind [`Kind::Compressed`].
+pub(crate) const ASK_FOR_COMPRESSION: &[u8] = &[2];
+/// Smaller packets would gain little, and larger ones would keep a worker for too long.
+const COMPRESSED_BYTES: std::ops::RangeInclusive<usize> = 1 << 10..=1 << 20;
+/// The fastest of zstd's regular levels.
+const COMPRESSION_LEVEL: i32 = 1;
 
 /// The kind of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +67,9 @@ pub(crate) enum Kind {
     Batch = 14,
     /// A message without an answer. Only in a batch.
     Post = 15,
+    /// The only frame of its packet. Its body is a sequence of frames, compressed by zstd, and its id is their length.
+    /// Since version 7.
+    Compressed = 16,
 }
 
 impl Kind {
@@ -82,6 +91,7 @@ impl Kind {
             FragmentAck,
             Batch,
             Post,
+            Compressed,
         ];
         all.into_iter().find(|kind| *kind as u8 == number).ok_or_else(|| malformed("a frame of unknown kind"))
     }
@@ -124,6 +134,30 @@ pub(crate) fn reassemble(mut earlier: Vec<u8>, last: Bytes) -> Bytes {
     }
     earlier.extend_from_slice(&last);
     Bytes::from(earlier)
+}
+
+/// A packet that is not sealed yet, with its frames compressed if that makes it shorter.
+pub(crate) fn compress(packet: Vec<u8>) -> Vec<u8> {
+    let frames = &packet[HEAD + CLOCK..];
+    if !COMPRESSED_BYTES.contains(&frames.len()) {
+        return packet;
+    }
+    match zstd::bulk::compress(frames, COMPRESSION_LEVEL) {
+        Ok(body) if FRAME_HEAD + body.len() < frames.len() => {
+            let mut shorter = Vec::new();
+            add_frame(&mut shorter, Kind::Compressed, frames.len() as u64, &body);
+            shorter
+        }
+        _ => packet,
+    }
+}
+
+/// The frames that a packet had before [`compress`].
+pub(crate) fn expand(frames: Vec<Frame>) -> io::Result<Vec<Frame>> {
+    let [Frame { kind: Kind::Compressed, id, body }] = &frames[..] else { return Ok(frames) };
+    let length = usize::try_from(*id).ok().filter(|length| COMPRESSED_BYTES.contains(length));
+    let length = length.ok_or_else(|| malformed("the length of compressed frames is invalid"))?;
+    split_frames(zstd::bulk::decompress(body, length)?.into())
 }
 
 /// Writes the header of a packet.
@@ -209,6 +243,20 @@ mod tests {
         let call = Frame { kind: Kind::Call, id: 7, body: Bytes::from_static(b"question") };
         let cancel = Frame { kind: Kind::Cancel, id: u64::MAX, body: Bytes::new() };
         assert_eq!(frames, [call, cancel]);
+    }
+
+    #[test]
+    fn compressed_frames_must_have_their_length() {
+        let mut plain = Vec::new();
+        add_frame(&mut plain, Kind::Call, 7, &[1; 5_000]);
+        let frames =
+            |packet: Vec<u8>| split_frames(Bytes::from(packet).slice(HEAD + CLOCK..)).expect("frames");
+        let compressed = frames(compress(plain.clone()));
+        assert_eq!((compressed[0].kind as u8, compressed[0].id), (16, 5_013));
+        for id in [0, 2_000, u64::MAX] {
+            assert!(expand(vec![Frame { id, ..compressed[0].clone() }]).is_err());
+        }
+        assert_eq!(expand(compressed).expect("frames"), frames(plain));
     }
 
     #[test]

@@ -21,7 +21,7 @@ use crate::link::send;
 use crate::network::Shared;
 use crate::node_directory::NodeEntry;
 use crate::outbox::Outbox;
-use crate::packet::{ASK_FOR_CALLERS, Kind, malformed, reassemble, split_frames};
+use crate::packet::{ASK_FOR_CALLERS, ASK_FOR_COMPRESSION, Kind, malformed, reassemble, split_frames};
 use crate::versions::Versions;
 
 /// The calls in progress.
@@ -181,6 +181,8 @@ async fn receive(
                 Kind::Ping => {
                     if frame.body == ASK_FOR_CALLERS {
                         asked_for_callers.notify_one();
+                    } else if frame.body == ASK_FOR_COMPRESSION {
+                        outbox.compress();
                     }
                     outbox.push(Kind::Pong, frame.id, &shared.clock.physical().to_be_bytes());
                 }

@@ -497,3 +497,30 @@ async fn calls_share_a_frame_and_end_one_by_one() {
         tokio::time::timeout(WITHIN, one.echo.dropped.notified()).await.expect("the slow call is cancelled");
     }
 }
+
+#[tokio::test]
+async fn bulk_calls_are_compressed_and_their_connection_breaks_alone() {
+    let versions = Versions::at(Version::NEWEST);
+    let first = Node::with_versions(1, versions, Vec::new()).await;
+    let second = Node::with_versions(2, versions, vec![first.network.me().clone()]).await;
+    let large = vec![b'x'; 1 << 20];
+    let traffic = second.network.traffic();
+    let opening = async {
+        while traffic.bulk_bytes.get() < 1 << 20 {
+            second.call(1, &large).await;
+        }
+    };
+    tokio::time::timeout(WITHIN, opening).await.expect("a bulk connection");
+    let carried = || traffic.sent_bytes.get() + traffic.received_bytes.get();
+    let before = carried();
+    assert!(second.call(1, &large).await.as_bytes().ends_with(&large));
+    assert!(carried() - before < 50_000);
+
+    let connections = second.network.connections();
+    let broken = second.network.call_bulk(NodeId(1), Version::INITIAL, b"panic").await;
+    assert_eq!(broken, Err(CallError::Lost(NodeId(1))));
+    assert!(second.network.call_bulk(NodeId(1), Version::INITIAL, b"again").await.is_ok());
+    assert_eq!(second.network.connections(), connections);
+    second.stop().await;
+    first.stop().await;
+}

@@ -7,6 +7,8 @@ use base::metrics::Counter;
 pub struct Traffic {
     /// To other nodes.
     pub sent_bytes: Counter,
+    /// To other nodes on connections for bulk data, before compression.
+    pub bulk_bytes: Counter,
     /// From other nodes.
     pub received_bytes: Counter,
     /// The calls that this node has passed on between two others.

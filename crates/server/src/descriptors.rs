@@ -35,7 +35,7 @@ pub struct Shares {
     /// For each port: connections that are neither sessions nor from nodes. At the SQL port they may also use what the
     /// sessions leave.
     pub(crate) pending: usize,
-    /// Connections from other nodes. As many are kept for those to other nodes.
+    /// Connections from other nodes, up to two from each. As many are kept for those to other nodes.
     pub(crate) peers: usize,
 }
 

@@ -51,6 +51,8 @@ impl Sampler {
         self.counter("invariant_violations_total", &[], help, base::invariant::violations());
         let traffic = self.ranges.peers.network().traffic();
         self.counter("rpc_sent_bytes_total", &[], "Bytes sent to other nodes.", traffic.sent_bytes.get());
+        let help = "Bytes sent on the connections for bulk data, before compression.";
+        self.counter("rpc_bulk_bytes_total", &[], help, traffic.bulk_bytes.get());
         let help = "Bytes received from other nodes.";
         self.counter("rpc_received_bytes_total", &[], help, traffic.received_bytes.get());
         let help = "Calls that this node has passed on between two nodes without a connection.";

@@ -10,8 +10,8 @@ use base::version::Version;
 use base::{NodeId, ProcessId};
 use bytes::Bytes;
 use exec::Gathered;
-use proto::ClusterView;
 use proto::wire::message::{decode, encode};
+use proto::{ClusterView, Request};
 use replica::MessageKind;
 use rpc::{CallError, Network, NodeEntry};
 use serde::de::DeserializeOwned;
@@ -82,6 +82,10 @@ impl Peers {
         call: &Call,
     ) -> Result<Option<Bytes>, CallError> {
         let calls = self.counts.of_raft(kind);
+        if kind == MessageKind::Snapshot {
+            calls.inc();
+            return decode_reply(to, &self.network.call_bulk(to, since, &encode(call)).await?);
+        }
         if kind != MessageKind::Append {
             calls.inc();
             return self.call_since(to, since, call).await;
@@ -103,6 +107,9 @@ impl Peers {
         call: &Call,
     ) -> Result<T, CallError> {
         let _trip = RoundTrip::begin();
+        if has_bulk_answer(call) {
+            return decode_reply(to, &self.network.call_bulk(to, since, &encode(call)).await?);
+        }
         decode_reply(to, &self.network.call(to, since, &encode(call)).await?)
     }
 
@@ -162,6 +169,14 @@ impl ClusterView for Peers {
     fn is_live(&self, node: NodeId) -> bool {
         self.network.is_live(node)
     }
+}
+
+/// Whether a small call may be answered with megabytes that no statement waits for.
+fn has_bulk_answer(call: &Call) -> bool {
+    matches!(
+        call,
+        Call::Range { request: Request::Export(_) | Request::ExportShards(..), .. } | Call::Folder(..)
+    )
 }
 
 /// Decodes the answer to a call.
