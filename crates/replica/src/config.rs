@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use admission::Admission;
+use base::version::{ClusterVersion, Version};
 
 /// The settings of replication.
 #[derive(Clone, Debug)]
@@ -38,6 +39,8 @@ pub struct Config {
     pub log_bytes_kept: u64,
     /// How many bytes of snapshots this node sends per second; 0 = no limit.
     pub snapshot_bytes_per_second: u64,
+    /// Says which formats may be stored.
+    pub version: ClusterVersion,
     /// Snapshots are bulk work.
     pub admission: Admission,
     /// How many keys have their newest version cached ([`storage::HeadCache`]).
@@ -84,6 +87,7 @@ impl Default for Config {
             log_bytes_flush: 128 << 20,
             log_bytes_kept: 1 << 30,
             snapshot_bytes_per_second: 0,
+            version: ClusterVersion::new(Version::NEWEST),
             admission: Admission::default(),
             heads: HEADS.get(),
             leaseholder_wait_max: Duration::from_secs(2),

@@ -46,6 +46,10 @@ pub enum Bug {
     CloseWithoutLease,
     /// Send a snapshot without the transaction records, intent marks and thresholds.
     SnapshotWithoutRecords,
+    /// Ingest a snapshot without deleting the versions and intents that the replica had (CU1).
+    SnapshotKeepsOldRows,
+    /// Finish an interrupted snapshot without its retained rows (CU2).
+    ResumeWithoutIngesting,
     /// Let the acknowledgements of learners renew the lease (T7a).
     LearnersRenewLease,
     /// Give a promise to any leader that asks, also to one that was replaced (LP1).

@@ -169,7 +169,7 @@ impl Replica {
             neighbours: shared.neighbours.clone(),
             check_snapshots: shared.check_snapshots.clone(),
         };
-        let staging = Staging::new(range, data.clone());
+        let staging = Staging::new(range, data.clone(), shared.config.version.clone());
         let (machine, changes) = StateMachine::open(
             range,
             env.clone(),

@@ -10,7 +10,8 @@ use base::env::{Lag, Rng};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use storage::fault::{Call, FaultEngine};
-use storage::{Engine, EngineStats, Engines, Error, Health, MemEngine, Snapshot, Space, WriteBatch};
+use storage::keys::{self, RangeState};
+use storage::{Engine, EngineStats, Engines, Error, Health, MemEngine, Op, Snapshot, Space, WriteBatch};
 
 use crate::time;
 
@@ -25,6 +26,8 @@ pub struct Disk {
     /// The duration of writes and syncs.
     pub pace: Arc<Pace>,
     syncing: Arc<Mutex<Syncing>>,
+    /// See [`Disk::tear_snapshot`].
+    tear: Arc<Mutex<Option<u64>>>,
 }
 
 /// A copy of a disk.
@@ -59,14 +62,15 @@ impl Disk {
         let faults = |engine: &MemEngine| FaultEngine::new(Arc::new(engine.clone()));
         let (data_faults, log_faults) = (faults(&data), faults(&log));
         let pace = Arc::new(Pace::new(rng));
-        Disk { data, log, data_faults, log_faults, pace, syncing: Arc::default() }
+        Disk { data, log, data_faults, log_faults, pace, syncing: Arc::default(), tear: Arc::default() }
     }
 
     /// The engines for a node.
     pub fn engines(&self) -> Engines {
         let engine = |inner: &FaultEngine, is_data: bool| {
             let log = (!is_data).then(|| (self.log.clone(), self.syncing.clone()));
-            Arc::new(Slow { inner: inner.clone(), pace: self.pace.clone(), log }) as Arc<dyn Engine>
+            Arc::new(Slow { inner: inner.clone(), pace: self.pace.clone(), log, tear: self.tear.clone() })
+                as Arc<dyn Engine>
         };
         Engines { data: engine(&self.data_faults, true), log: engine(&self.log_faults, false) }
     }
@@ -112,6 +116,11 @@ impl Disk {
     pub fn break_soon(&self, log: bool, call: Call, calls: u64) {
         let engine = if log { &self.log_faults } else { &self.data_faults };
         engine.fail_nth(call, calls, Error::Io("the disk is broken".to_owned()));
+    }
+
+    /// Lets this many writes succeed after the next mark of a snapshot's installation, and fails the one after them.
+    pub fn tear_snapshot(&self, writes: Option<u64>) {
+        *self.tear.lock() = writes;
     }
 
     /// Cancels failures that have not happened yet.
@@ -178,6 +187,13 @@ struct Slow {
     pace: Arc<Pace>,
     /// For the log engine only.
     log: Option<(MemEngine, Arc<Mutex<Syncing>>)>,
+    tear: Arc<Mutex<Option<u64>>>,
+}
+
+fn begins_installation(op: Op<'_>) -> bool {
+    let Op::Put { space: Space::Local, key, .. } = op else { return false };
+    keys::decode_range_state_key(key)
+        .is_ok_and(|(range, _)| key == keys::range_state_key(range, RangeState::Replication))
 }
 
 /// On average, one of this many writes to the data engine flushes its memtable.
@@ -216,6 +232,9 @@ impl Engine for Slow {
     fn write_reserved(&self, batch: &WriteBatch, sync: bool) -> storage::Result<()> {
         self.before_write()?;
         self.inner.write_reserved(batch, false)?;
+        if let Some(writes) = self.tear.lock().take_if(|_| batch.iter().any(begins_installation)) {
+            self.inner.fail_nth(Call::Write, writes, Error::Io("the disk is broken".to_owned()));
+        }
         if sync { self.sync() } else { Ok(()) }
     }
 

@@ -34,6 +34,7 @@ mod slow_apply;
 mod slow_disk;
 mod system_split;
 mod torn_log;
+mod torn_snapshot;
 mod transfer;
 mod turncoat;
 mod understudy;
@@ -135,6 +136,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Draw)] = &[
     ("clock-step", |seed| seed % 47 % 6 == 3, clock_step::draw_brief),
     ("frozen-machine", |seed| seed % 53 % 15 == 12, frozen_machine::draw),
     ("lost-answers", |seed| seed % 59 % 12 == 10, lost_answers::draw),
+    ("torn-snapshot", |seed| seed % 79 % 16 == 14, torn_snapshot::draw),
     ("turncoat", |seed| seed % 61 % 15 == 11, turncoat::draw),
     ("system-split", |seed| seed % 71 % 4 == 3, system_split::draw),
     ("lone-learner", |seed| seed % 67 % 16 == 13, lone_learner::draw),

@@ -173,6 +173,16 @@ const BUGS: &[(&str, &str, fn())] = &[
         "--faults power --fault-length 300 --fault-gap 4000 --workloads set --many-splits",
         || replica::plant(replica::Bug::SplitResetsLog),
     ),
+    (
+        "snapshot-keeps-old-rows",
+        "--faults torn-snapshot --workloads append,bank --raft-log-bytes 1000",
+        || replica::plant(replica::Bug::SnapshotKeepsOldRows),
+    ),
+    (
+        "resume-without-ingesting",
+        "--faults torn-snapshot --workloads append,bank --raft-log-bytes 1000",
+        || replica::plant(replica::Bug::ResumeWithoutIngesting),
+    ),
     ("snapshot-without-records", "--faults departure --nodes 4 --workloads append", || {
         replica::plant(replica::Bug::SnapshotWithoutRecords)
     }),

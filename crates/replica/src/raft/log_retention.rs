@@ -8,7 +8,7 @@
 //! ```
 //!
 //! A large snapshot takes long. If the log after it were purged meanwhile, the follower would need another snapshot,
-//! and under load it would never catch up. The log is not kept for followers that are silent.
+//! and under load it would never catch up. For followers that are silent, the store decides (CU4).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -33,8 +33,8 @@ struct Follower {
     moved: Instant,
     /// The most pieces of one snapshot that it has received.
     pieces_max: u64,
-    /// It has received a whole snapshot and is installing it.
-    installs: bool,
+    /// Its snapshot waits for its turn, or is being installed. Neither shows progress.
+    waits: bool,
     /// Snapshots that are being sent to it.
     snapshots: u32,
     /// The last entry that it has acknowledged to this leader: term and index.
@@ -136,10 +136,7 @@ impl LogRetention {
 
     /// When a follower last made progress. A repeated start of the same snapshot is no progress.
     pub(super) fn last_progress(&self, node: NodeId) -> Option<Instant> {
-        self.0
-            .lock()
-            .get(&node)
-            .map(|follower| if follower.installs { Instant::now() } else { follower.moved })
+        self.0.lock().get(&node).map(|follower| if follower.waits { Instant::now() } else { follower.moved })
     }
 
     /// Up to which index the log may be purged.
@@ -165,7 +162,7 @@ impl Follower {
             heard: now,
             moved: now,
             pieces_max: 0,
-            installs: false,
+            waits: false,
             snapshots: 0,
             acknowledged: (0, 0),
             has_lost_log: false,
@@ -184,10 +181,13 @@ impl Sending {
         }
     }
 
-    /// The follower has received all pieces.
-    pub(super) fn installs(&self) {
+    /// Whether the snapshot waits for its turn or for its installation. That time counts as progress.
+    pub(super) fn waits(&self, waits: bool) {
         if let Some(follower) = self.0.0.lock().get_mut(&self.1) {
-            follower.installs = true;
+            follower.waits = waits;
+            if !waits {
+                follower.moved = Instant::now();
+            }
         }
     }
 }
@@ -196,7 +196,7 @@ impl Drop for Sending {
     fn drop(&mut self) {
         if let Some(follower) = self.0.0.lock().get_mut(&self.1) {
             follower.snapshots -= 1;
-            follower.installs = false;
+            follower.waits = false;
             follower.heard = Instant::now();
         }
     }

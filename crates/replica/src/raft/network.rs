@@ -597,12 +597,14 @@ impl Peer {
             return Err(Unreachable::from_string("a snapshot without data"));
         };
         let unreadable = |e: storage::Error| Unreachable::new(&e);
-        let mut pieces = Pieces::new(self.range, contents).map_err(unreadable)?;
+        let mut pieces = Pieces::new(self.range, contents.clone()).map_err(unreadable)?;
         let (id, mut number) = (self.rng.next_u64(), 0);
         let progress =
             SnapshotProgress { range: self.range, to: self.node, began: self.env.clock().wall(), bytes: 0 };
         let listed = self.snapshot_rate.sending.begin(id, progress);
         let sending = self.log_retention.sends(self.node, pieces.applied.last.map_or(0, |last| last.index));
+        let turns = self.snapshot_rate.turns(self.node);
+        let mut turn = turns.try_acquire().ok();
         loop {
             let cut = move || {
                 let piece = pieces.next();
@@ -611,6 +613,15 @@ impl Peer {
             let (back, piece) = self.env.run_blocking(cut).await;
             pieces = back;
             let Some(piece) = piece.map_err(unreadable)? else { break };
+            if number == 0 && turn.is_none() && pieces.has_more() {
+                // It waits without the memory of a piece and a cursor.
+                drop(piece);
+                pieces = Pieces::new(self.range, contents.clone()).map_err(unreadable)?;
+                sending.waits(true);
+                turn = Some(turns.acquire().await.map_err(|e| Unreachable::new(&e))?);
+                sending.waits(false);
+                continue;
+            }
             let writes = Bytes::from(piece.into_bytes());
             self.snapshot_rate.pay(writes.len()).await;
             listed.sent(writes.len());
@@ -624,7 +635,8 @@ impl Peer {
             sending.arrived(number);
         }
         let Pieces { applied, descriptor, .. } = pieces;
-        sending.installs();
+        drop(turn);
+        sending.waits(true);
         let upto = applied.last.map_or(0, |last| last.index);
         let head = Head { id, pieces: number, applied, descriptor, claim: None };
         match self.call(Request::Snapshot(vote, head), INSTALL_WAIT_MAX).await? {

@@ -7,15 +7,18 @@
 //!                                                  └── after a crash in between, the next start finishes this
 //! ```
 //!
-//! An empty replica, which is the usual receiver, stages the versions and intents apart, as [`Sorted`] entries. It has no
-//! old data to keep, so the engine ingests them before the mark, and they are written only once. After a crash in
-//! between they belong to no replica, and the next start deletes them.
+//! The receiver stages the versions and intents apart, as [`Sorted`] entries, which the engine ingests.
+//!   - An empty replica has no old data to keep, so it ingests them before the mark. After a crash in between they
+//!     belong to no replica, and the next start deletes them.
+//!   - Any other replica ingests them after the mark, and [retains](storage::retained) them while the mark exists
+//!     (CU1 to CU3). Before cluster version 7 it leaves them in the pieces.
 //!
 //! Neither side has more than a few pieces in memory. Staged pieces that were never installed are deleted with the next
 //! snapshot of the range, or at the next start.
 
 use std::sync::{Arc, Weak};
 
+use base::version::{ClusterVersion, Version};
 use base::{RangeId, Span};
 use parking_lot::Mutex;
 use proto::RangeDescriptor;
@@ -23,7 +26,7 @@ use proto::wire::Durable;
 use proto::wire::replication::Applied;
 use storage::keys::{self, RangeState};
 use storage::sorted::{Sorted, SortedWriter};
-use storage::{Cursor, CursorOptions, Engine, Error, Op, Result, Snapshot, Space, WriteBatch};
+use storage::{Cursor, CursorOptions, Engine, Error, Op, Result, Snapshot, Space, WriteBatch, retained};
 
 use crate::incoming_snapshots::Claim;
 use crate::missing_spans;
@@ -31,6 +34,8 @@ use crate::planted::{Bug, Bugs};
 
 /// The format of the mark that exists during an installation.
 const MARK_FORMAT: u8 = 2;
+/// The same if the versions and intents are retained. Their receipt is staged after the last piece.
+const RETAINING_MARK_FORMAT: u8 = 3;
 /// The number of the next piece when no further one is accepted.
 const CLOSED: u64 = u64::MAX;
 /// In place of the staged piece with this number is the range's descriptor, from an ingestion to the mark.
@@ -61,7 +66,7 @@ pub(crate) struct Staged {
     pub applied: Applied,
     /// The range's descriptor at the sender.
     pub descriptor: RangeDescriptor,
-    /// The versions and intents, if they are not in the pieces. Taken when they are ingested.
+    /// The versions and intents, if they are not in the pieces. An empty replica takes them when it ingests them.
     sorted: Option<Arc<Mutex<Option<Sorted>>>>,
     /// While this exists, no other snapshot replaces these pieces.
     _in_use: Arc<()>,
@@ -113,6 +118,11 @@ impl Pieces {
         Ok(Pieces { range, left, at: None, applied, descriptor, contents })
     }
 
+    /// Whether there are pieces after the one that was taken last.
+    pub fn has_more(&self) -> bool {
+        self.at.is_some()
+    }
+
     /// The next piece, as a write batch; `None` after the last.
     pub fn next(&mut self) -> Result<Option<WriteBatch>> {
         let mut piece = WriteBatch::with_capacity(PIECE_BYTES.get() + (64 << 10));
@@ -153,6 +163,7 @@ fn is_private(range: RangeId, space: Space, key: &[u8]) -> bool {
 pub(crate) struct Staging {
     range: RangeId,
     data: Arc<dyn Engine>,
+    version: ClusterVersion,
     progress: Mutex<Progress>,
 }
 
@@ -161,14 +172,14 @@ struct Progress {
     id: u64,
     /// The number of the next piece.
     next: u64,
-    /// Takes the versions and intents, if the replica is empty.
+    /// Takes the versions and intents, unless they stay in the pieces.
     writer: Option<Box<dyn SortedWriter>>,
     in_use: Weak<()>,
 }
 
 impl Staging {
-    pub fn new(range: RangeId, data: Arc<dyn Engine>) -> Staging {
-        Staging { range, data, progress: Mutex::default() }
+    pub fn new(range: RangeId, data: Arc<dyn Engine>, version: ClusterVersion) -> Staging {
+        Staging { range, data, version, progress: Mutex::default() }
     }
 
     /// Stages a piece. `false` if it does not follow the last one: the sender has to start again.
@@ -183,7 +194,8 @@ impl Staging {
             batch.delete_range(Space::Local, &start, &end);
             let descriptor =
                 self.data.get(Space::Local, &keys::range_state_key(self.range, RangeState::Descriptor))?;
-            progress.writer = descriptor.is_none().then(|| self.data.sorted_writer());
+            let ingests = descriptor.is_none() || self.version.is_active(Version::RELEASE_0_4);
+            progress.writer = ingests.then(|| self.data.sorted_writer());
         } else if (progress.id, progress.next) != (id, number) || number == CLOSED {
             // `true` if this is the last piece again, because the answer was lost.
             return Ok(progress.id == id && progress.next.checked_sub(1) == Some(number));
@@ -264,26 +276,46 @@ pub(crate) fn install(
 ) -> Result<bool> {
     let new = &staged.descriptor;
     let mut batch = WriteBatch::new();
-    if let Some(sorted) = &staged.sorted {
-        if old.is_some() {
-            return Err(Error::Corrupt(format!("the snapshot of {range} was staged for an empty replica")));
+    let mut receipt = None;
+    match (&staged.sorted, old) {
+        (Some(sorted), None) => {
+            ingest(data, new, &mut sorted.lock())?;
+            batch.delete(Space::Local, &keys::staged_key(range, INGESTING));
         }
-        ingest(data, new, &mut sorted.lock())?;
-        batch.delete(Space::Local, &keys::staged_key(range, INGESTING));
+        (Some(sorted), Some(_)) => {
+            let sorted = sorted.lock();
+            let used = || Error::Corrupt(format!("the snapshot of {range} was ingested by an empty replica"));
+            // CU1
+            let retained = retained::retain(data, sorted.as_ref().ok_or_else(used)?)?;
+            batch.put(Space::Local, &keys::staged_key(range, staged.pieces), &retained);
+            receipt = Some(retained);
+        }
+        (None, _) => {}
     }
+    let keeps_rows =
+        staged.sorted.is_some() && (old.is_none() || Bugs::default().has(Bug::SnapshotKeepsOldRows));
     for span in old.map(|old| &old.span).into_iter().chain([&new.span]) {
         for (space, start, end) in range_spans(range, span) {
-            if space != Space::Mvcc || staged.sorted.is_none() {
+            if space != Space::Mvcc || !keeps_rows {
                 batch.delete_range(space, &start, &end);
             }
         }
     }
     let overtaken = missing_spans::note(data, old, Some(new), &mut batch)?;
-    let mark = [&[MARK_FORMAT][..], &staged.pieces.to_be_bytes()].concat();
+    let format = if receipt.is_some() { RETAINING_MARK_FORMAT } else { MARK_FORMAT };
+    let mark = [&[format][..], &staged.pieces.to_be_bytes()].concat();
     batch.put(Space::Local, &keys::range_state_key(range, RangeState::Replication), &mark);
     // This sync makes the staged pieces durable too.
     data.write_reserved(&batch, true)?;
+    if let Some(receipt) = &receipt {
+        base::sometimes!("a returning replica ingested its snapshot");
+        data.ingest(&retained::recall(data, receipt)?)?;
+    }
     write_pieces(data, range, staged.pieces, |piece| data.write(piece))?;
+    // CU3
+    if let Some(Err(error)) = receipt.map(|receipt| retained::release(data, &receipt)) {
+        tracing::warn!(%range, %error, "cannot delete the files of a snapshot; the next start does it");
+    }
     Ok(overtaken)
 }
 
@@ -300,6 +332,7 @@ pub(crate) fn recover_snapshots(data: &dyn Engine) -> Result<()> {
         }
         more = cursor.next()?;
     }
+    retained::release_all(data)?;
     delete_staged(data)
 }
 
@@ -307,9 +340,19 @@ pub(crate) fn recover_snapshots(data: &dyn Engine) -> Result<()> {
 fn resume(data: &dyn Engine, range: RangeId, mark: &[u8]) -> Result<()> {
     let unknown =
         || Error::Corrupt(format!("the mark of the unfinished snapshot of {range} has an unknown format"));
-    let [MARK_FORMAT, pieces @ ..] = mark else { return Err(unknown()) };
+    let [format @ (MARK_FORMAT | RETAINING_MARK_FORMAT), pieces @ ..] = mark else { return Err(unknown()) };
     let pieces = u64::from_be_bytes(pieces.try_into().map_err(|_| unknown())?);
+    if *format == RETAINING_MARK_FORMAT && !Bugs::default().has(Bug::ResumeWithoutIngesting) {
+        base::sometimes!("a start ingested the rows of an interrupted snapshot");
+        // CU2: nothing else has written to these keys since the mark, so a second ingestion changes nothing.
+        data.ingest(&retained::recall(data, &staged_piece(data, range, pieces)?)?)?;
+    }
     write_pieces(data, range, pieces, |piece| data.write_reserved(piece, false))
+}
+
+fn staged_piece(data: &dyn Engine, range: RangeId, number: u64) -> Result<bytes::Bytes> {
+    let piece = data.get(Space::Local, &keys::staged_key(range, number))?;
+    piece.ok_or_else(|| Error::Corrupt(format!("a piece of the snapshot of {range} is missing")))
 }
 
 fn write_pieces(
@@ -319,10 +362,7 @@ fn write_pieces(
     write: impl Fn(&WriteBatch) -> Result<()>,
 ) -> Result<()> {
     for number in 0..pieces {
-        let piece = data.get(Space::Local, &keys::staged_key(range, number))?;
-        let piece =
-            piece.ok_or_else(|| Error::Corrupt(format!("a piece of the snapshot of {range} is missing")))?;
-        write(&WriteBatch::from_bytes(&piece)?)?;
+        write(&WriteBatch::from_bytes(&staged_piece(data, range, number)?)?)?;
     }
     let mut last = WriteBatch::new();
     last.delete(Space::Local, &keys::range_state_key(range, RangeState::Replication));
@@ -358,7 +398,8 @@ fn delete_staged(data: &dyn Engine) -> Result<()> {
 /// Transfers a snapshot without a network.
 #[cfg(test)]
 pub(crate) fn transfer(range: RangeId, from: Arc<dyn Snapshot>, to: Arc<dyn Engine>) -> Staged {
-    let (mut pieces, staging) = (Pieces::new(range, from).unwrap(), Staging::new(range, to));
+    let (mut pieces, staging) =
+        (Pieces::new(range, from).unwrap(), Staging::new(range, to, ClusterVersion::new(Version::NEWEST)));
     let mut number = 0;
     while let Some(piece) = pieces.next().unwrap() {
         assert!(staging.take(1, number, piece.as_bytes()).unwrap());
@@ -403,6 +444,10 @@ mod tests {
         all.into_iter().flatten().map(|(k, v)| (k.to_vec(), v.to_vec())).collect()
     }
 
+    fn staging(disk: &MemEngine, version: Version) -> Staging {
+        Staging::new(RANGE, Arc::new(disk.clone()), ClusterVersion::new(version))
+    }
+
     fn send(from: &MemEngine, to: &Staging, id: u64) -> Staged {
         let mut pieces = Pieces::new(RANGE, from.snapshot().unwrap()).unwrap();
         let mut number = 0;
@@ -433,7 +478,7 @@ mod tests {
             left_over.put(Space::Mvcc, &keys::intent_key(b"c"), b"of an earlier replica");
             disk.write(&left_over).unwrap();
             let before = data(&disk);
-            let staged = send(&from, &Staging::new(RANGE, Arc::new(disk.clone())), 5);
+            let staged = send(&from, &staging(&disk, Version::NEWEST), 5);
             assert_eq!(disk.dump(Space::Mvcc).len(), 1, "staged versions are not visible");
             let to = FaultEngine::new(Arc::new(disk.clone()));
             to.fail_nth(Call::Write, failing, Error::DiskFull);
@@ -455,7 +500,7 @@ mod tests {
     #[test]
     fn a_start_with_a_full_disk_deletes_staged_pieces() {
         let (from, disk) = (engine("m", (0..2000).map(|i| format!("b{i}"))), MemEngine::new());
-        send(&from, &Staging::new(RANGE, Arc::new(disk.clone())), 5);
+        send(&from, &staging(&disk, Version::NEWEST), 5);
         assert!(!contents(&disk).is_empty());
         disk.set_capacity(Some(0));
         assert_eq!(recover_snapshots(&disk), Ok(()));
@@ -466,7 +511,7 @@ mod tests {
     fn a_start_with_a_full_disk_finishes_an_installation() {
         let from = engine("m", (0..2000).map(|i| format!("b{i}")));
         let disk = engine("m", ["c".to_owned()].into_iter());
-        let staged = send(&from, &Staging::new(RANGE, Arc::new(disk.clone())), 5);
+        let staged = send(&from, &staging(&disk, Version::NEWEST), 5);
         disk.set_capacity(Some(0));
         assert_eq!(install(&disk, RANGE, Some(&descriptor("m")), &staged), Err(Error::DiskFull));
         // If the reserve is too small, nothing is lost: a later start finishes it.
@@ -477,14 +522,19 @@ mod tests {
         assert!(contents(&disk) == contents(&from));
     }
 
-    /// The receiver ends with the sender's data, whichever write a crash interrupts.
+    /// The receiver ends with the sender's data, whichever write a crash interrupts (CU1, CU2).
     #[test]
     fn a_snapshot_is_complete_after_a_crash_at_any_write() {
+        crash_at_each_write(Version::RELEASE_0_3, 2);
+        crash_at_each_write(Version::RELEASE_0_4, 3);
+    }
+
+    fn crash_at_each_write(version: Version, mark_format: u8) {
         let from = engine("m", (0..2000).map(|i| format!("b{i}")));
         let expected = contents(&from);
         for crash_after in 0.. {
             let disk = engine("z", (0..50).map(|i| format!("c{i}")).chain(["x".to_owned()]));
-            let staging = Staging::new(RANGE, Arc::new(disk.clone()));
+            let staging = staging(&disk, version);
             let staged = send(&from, &staging, 5);
             assert!(!staging.take(6, 0, &[1]).unwrap(), "the pieces are in use");
             let to = FaultEngine::new(Arc::new(disk.clone()));
@@ -492,6 +542,7 @@ mod tests {
             let installed = install(&to, RANGE, Some(&descriptor("z")), &staged);
             let to = disk.fork_crashed();
             let begun = to.get(Space::Local, &keys::range_state_key(RANGE, RangeState::Replication)).unwrap();
+            assert!(begun.as_ref().is_none_or(|mark| mark[0] == mark_format && mark.len() == 9));
             recover_snapshots(&to).unwrap();
             let mut there = contents(&to);
             if installed.is_err() && begun.is_none() && there.len() < expected.len() {

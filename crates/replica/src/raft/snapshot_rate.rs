@@ -1,7 +1,13 @@
 //! [`SnapshotRate`]: how fast this node sends snapshots, so that they leave room for requests.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use admission::{Admission, RateLimit};
+use base::NodeId;
 use base::metrics::Counter;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
 use super::snapshot_progress::SnapshotsSent;
 
@@ -9,6 +15,8 @@ base::threshold! {
     /// The bytes per second that each node sends to new replicas, for rebalancing and for repairs.
     /// Replaces `--rebalance-rate`.
     pub SNAPSHOT_RATE: u64 = 32 << 20, Bytes "kv.snapshot_rebalance.max_rate", settable 1 << 20..=1 << 40;
+    /// How many snapshots of several pieces a node sends to one other node at once.
+    CONCURRENT_MAX: usize = 4, Count "raft.concurrent_snapshots", drawn 1..=2;
 }
 
 /// A limit for all snapshots of a node together.
@@ -17,6 +25,7 @@ pub(crate) struct SnapshotRate {
     limit: RateLimit,
     sent_bytes: Counter,
     admission: Admission,
+    turns: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
     /// The snapshots that share the limit now.
     pub(crate) sending: SnapshotsSent,
 }
@@ -30,6 +39,7 @@ impl SnapshotRate {
             limit: RateLimit::default(),
             sent_bytes,
             admission: Admission::default(),
+            turns: Mutex::default(),
             sending,
         }
     }
@@ -37,6 +47,12 @@ impl SnapshotRate {
     /// Snapshots also take turns with the other bulk work of the node, and share its rate of writes.
     pub(crate) fn with_admission(self, admission: Admission) -> SnapshotRate {
         SnapshotRate { admission, ..self }
+    }
+
+    /// The permits for large snapshots to a node. One that returns may need thousands. If they all shared the rate, it
+    /// would hold a part of each in memory and on its disk, and none would end before the others.
+    pub(super) fn turns(&self, to: NodeId) -> Arc<Semaphore> {
+        self.turns.lock().entry(to).or_insert_with(|| Arc::new(Semaphore::new(CONCURRENT_MAX.get()))).clone()
     }
 
     /// Waits until this many more bytes may be sent.

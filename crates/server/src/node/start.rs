@@ -433,6 +433,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 log_bytes_kept: log_bytes_max.saturating_mul(64),
                 hibernate_after: self.config.hibernate_after,
                 snapshot_bytes_per_second: self.config.rebalance_rate,
+                version: peers.network().version().clone(),
                 size_check_interval: self.config.range_limits.size_check_interval,
                 ..replica::Config::for_memory(self.config.process_bytes)
             },

@@ -25,6 +25,11 @@ pub fn purged(cluster: &Cluster) -> Result<(), String> {
 fn check(disk: &Disk) -> Result<(), Box<dyn Error>> {
     for range in replica::descriptors(&disk.data)? {
         let id = range.id;
+        // During a snapshot's installation, the applied state is durable in its staged pieces.
+        if disk.data.get_durable(Space::Local, &keys::range_state_key(id, RangeState::Replication))?.is_some()
+        {
+            continue;
+        }
         let Some(purged) = disk.log.get(Space::Log, &keys::raft_state_key(id, RaftState::Purged))? else {
             continue;
         };

@@ -56,6 +56,11 @@ fn compare(disks: &Disks<'_>, ignored: &BTreeSet<TxnId>) -> Result<(), String> {
             let Some(applied) = snapshot.get(Space::Local, &applied).map_err(|e| failed(&e))? else {
                 continue;
             };
+            // An interrupted snapshot is checked after the next start has finished it.
+            let mark = keys::range_state_key(range.id, RangeState::Replication);
+            if snapshot.get(Space::Local, &mark).map_err(|e| failed(&e))?.is_some() {
+                continue;
+            }
             let mut here = contents(&*snapshot, &range).map_err(|e| failed(&e))?;
             if !ignored.is_empty() {
                 here.retain(|(_, value)| {
