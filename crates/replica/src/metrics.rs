@@ -18,6 +18,7 @@ pub(crate) struct Metrics {
     pub(crate) replicas: Gauge,
     pub(crate) leaders: Gauge,
     pub(crate) hibernating: Gauge,
+    pub(crate) log_retained_bytes: Gauge,
     pub(crate) truncations: Counter,
     pub(crate) forced_flushes: Counter,
     pub(crate) closed_reads: Counter,
@@ -84,6 +85,11 @@ impl Metrics {
                 "range_replicas_hibernating",
                 &[],
                 "Idle replicas on this node that have released the memory of their Raft instance.",
+            ),
+            log_retained_bytes: registry.gauge(
+                "raft_log_retained_bytes",
+                &[],
+                "Applied log entries that this node keeps.",
             ),
             truncations: counter("raft_log_truncation_total", "Truncations of a range's log."),
             forced_flushes: counter(

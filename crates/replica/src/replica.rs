@@ -797,6 +797,21 @@ impl Replica {
         self.group.log_bytes()
     }
 
+    /// See [`LogStore::purgeable_bytes`].
+    pub(crate) fn purgeable_log_bytes(&self) -> u64 {
+        self.group.purgeable_log_bytes()
+    }
+
+    /// See [`Group::is_needed`].
+    pub(crate) fn is_log_needed(&self) -> bool {
+        self.group.is_needed()
+    }
+
+    /// Every member of the range, learners included.
+    pub(crate) fn members(&self) -> BTreeSet<NodeId> {
+        self.group.members()
+    }
+
     /// Whether the log should be truncated. `again`: also if it has not grown since the last attempt, because the
     /// reason that prevented it may be gone.
     pub(crate) fn has_long_log(&self, again: bool) -> bool {
@@ -805,14 +820,15 @@ impl Replica {
     }
 
     /// Truncates the log up to the last entry that is durably applied. If the log is very long, the data engine is
-    /// flushed first.
-    pub(crate) async fn truncate(&self) {
+    /// flushed first. Returns whether entries were purged.
+    pub(crate) async fn truncate(&self, ignore_followers: bool) -> bool {
         let config = &self.shared.config;
         let before = self.group.purged();
         // Keep the log for a follower that is receiving a large snapshot, but do not fill the disk for one that never
         // catches up.
         let has_space = self.shared.engines.log.health() == Health::Ok;
-        let ignore_followers = self.group.log_bytes() > config.log_bytes_kept || !has_space;
+        let ignore_followers =
+            ignore_followers || self.group.log_bytes() > config.log_bytes_kept || !has_space;
         let mut purged = self.group.truncate(ignore_followers).await;
         let flush =
             self.group.log_bytes() > config.log_bytes_flush && (ignore_followers || !self.group.is_needed());
@@ -835,6 +851,7 @@ impl Replica {
         // Try again when the log has grown by a quarter of its limit, not at every entry.
         let next = self.group.log_bytes() + config.log_bytes_max / 4;
         *self.truncate_at.lock() = next.max(config.log_bytes_max);
+        self.group.purged() > before
     }
 
     /// Waits until no more entries are applied here. When openraft's core ends, entries that it has handed to the

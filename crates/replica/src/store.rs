@@ -57,6 +57,7 @@ mod followers;
 mod heartbeats;
 mod idle_logs;
 mod load;
+mod log_budget;
 pub mod lost_quorum;
 mod measure;
 mod merge;
@@ -197,6 +198,7 @@ struct Inner {
     /// Set before the replicas are closed for good.
     stopping: AtomicBool,
     incoming_snapshots: IncomingSnapshots,
+    absent_nodes: log_budget::AbsentNodes,
 }
 
 /// What [`Inner::beat`] remembers.
@@ -357,6 +359,7 @@ impl Store {
             locks,
             stopping,
             incoming_snapshots,
+            absent_nodes: log_budget::AbsentNodes::default(),
         };
         let store = Store(Arc::new(inner));
         store.0.shared.neighbours.connect(&store);
@@ -380,10 +383,7 @@ impl Store {
                     next = Instant::now() + TRUNCATE_AGAIN;
                 }
                 let Some(inner) = inner.upgrade() else { return };
-                for replica in inner.all_that(|replica| replica.has_long_log(again)) {
-                    replica.truncate().await;
-                }
-                drop(inner);
+                Store(inner).truncate_logs(again).await;
                 tokio::time::sleep(TRUNCATE_PAUSE).await;
             }
         });

@@ -1,6 +1,7 @@
 //! Tests of whole stores, on engines that can crash.
 
 mod appends;
+mod catch_up;
 mod consistency;
 mod crash;
 mod expired_lease;

@@ -13,6 +13,7 @@
 //! - Maintenance (three replicas of every range, deadlocks over several nodes): `replication`, `replica_gc`,
 //!   `wait_peers`, `deadlocks`.
 
+pub(crate) mod absent_nodes;
 pub mod admin;
 pub mod admin_calls;
 mod advisory_peers;

@@ -6,7 +6,6 @@ use std::time::Duration;
 use base::env::Env;
 use base::metrics::{Counter, Registry};
 use replica::{LogSizes, Store};
-use rpc::Network;
 use storage::{Engine, Engines};
 use tokio::time::{Instant, sleep};
 
@@ -16,16 +15,14 @@ const LOOK_EVERY: Duration = Duration::from_secs(10);
 const REST: u32 = 3;
 
 /// Runs until it is dropped.
-pub async fn run(env: Env, engines: Engines, store: Store, network: Network, metrics: Registry) {
+pub async fn run(env: Env, engines: Engines, store: Store, metrics: Registry) {
     let help = "Compactions that were started to give the disk space of deleted data back.";
     let compactions = metrics.counter("reclaim_compactions_total", &[], help);
     let mut log_sizes = LogSizes::default();
     loop {
         sleep(LOOK_EVERY).await;
         let look = async {
-            if network.nodes().iter().all(|entry| network.is_live(entry.node)) {
-                store.truncate_idle_logs(&mut log_sizes).await?;
-            }
+            store.truncate_idle_logs(&mut log_sizes).await?;
             compact(&env, &engines.log, &compactions).await?;
             compact(&env, &engines.data, &compactions).await
         };

@@ -780,6 +780,11 @@ impl Group {
         self.log.bytes()
     }
 
+    /// See [`LogStore::purgeable_bytes`].
+    pub(crate) fn purgeable_log_bytes(&self) -> u64 {
+        self.log.purgeable_bytes()
+    }
+
     /// The last purged entry.
     pub(crate) fn purged(&self) -> Option<LogId> {
         self.log.purged()

@@ -40,6 +40,15 @@ use super::state_machine::StateMachine;
 use super::types::{RaftLogId, RaftVote, Types};
 use crate::planted::Bug;
 
+base::threshold! {
+    /// A follower that catches up delays its answer while it has more than this to apply.
+    UNAPPLIED_BYTES_MAX: u64 = 4 << 20, Bytes "raft.unapplied_bytes", drawn (16 << 10)..=(256 << 10);
+}
+
+/// The longest such delay, and how often it is checked.
+const APPLY_WAIT_MAX: Duration = Duration::from_secs(2);
+const APPLY_POLL: Duration = Duration::from_millis(5);
+
 /// A running instance. It does not hibernate while anybody has this.
 pub(super) type Running = Arc<openraft::Raft<Types, LentMachine>>;
 /// The vote, the role and the members.
@@ -261,13 +270,29 @@ impl Instance {
         }
         let raft = self.running().await?;
         let segment = Segment::of(&message);
+        let last = message.entries.last().map(|entry| entry.log_id);
+        let committed = last.filter(|last| Some(*last) <= message.leader_commit);
         let appending =
             async { Some(Appended::of(&self.0.parts.scoped(raft.append_entries(message)).await.ok()?)) };
         let answer = self.0.order.hand_over(segment, Box::pin(appending)).await?;
         if !matches!(answer, Appended::HigherVote(_)) {
             self.0.slot.lock().heard = Some(Instant::now());
         }
+        if let (Appended::Success, Some(last)) = (answer, committed) {
+            self.wait_for_apply(last.index).await;
+        }
         Some(answer)
+    }
+
+    /// Entries stay in memory until they are applied, and a long log arrives faster than that. These are committed
+    /// already, so no client waits for the answer.
+    async fn wait_for_apply(&self, upto: u64) {
+        let began = Instant::now();
+        while self.0.parts.log.unapplied_bytes(upto) > UNAPPLIED_BYTES_MAX.get()
+            && began.elapsed() < APPLY_WAIT_MAX
+        {
+            Box::pin(tokio::time::sleep(APPLY_POLL)).await;
+        }
     }
 
     /// H2: whether a promise not to vote is in force that an instance may not know.

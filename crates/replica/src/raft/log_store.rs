@@ -154,6 +154,12 @@ impl Size {
         self.appended = self.marks.back().map_or(self.purged, |(_, sum)| *sum);
     }
 
+    /// The bytes of the entries below this index.
+    fn below(&self, index: u64) -> u64 {
+        let marks = self.marks.partition_point(|(last, _)| *last < index);
+        marks.checked_sub(1).map_or(0, |at| self.marks[at].1.saturating_sub(self.purged))
+    }
+
     fn bytes(&self) -> u64 {
         self.appended - self.purged
     }
@@ -310,6 +316,19 @@ impl LogStore {
     /// About how many bytes the log takes.
     pub(crate) fn bytes(&self) -> u64 {
         self.0.state.lock().size.bytes()
+    }
+
+    /// About how many bytes a flush and a purge could free: the applied entries, unless there is only the one that a
+    /// leader keeps.
+    pub(crate) fn purgeable_bytes(&self) -> u64 {
+        let state = self.0.state.lock();
+        if state.tail.applied > state.first + 1 { state.size.below(state.tail.applied) } else { 0 }
+    }
+
+    /// About how many bytes the entries up to this index have that are not applied yet.
+    pub(super) fn unapplied_bytes(&self, upto: u64) -> u64 {
+        let state = self.0.state.lock();
+        state.size.below(upto + 1).saturating_sub(state.size.below(state.tail.applied))
     }
 
     /// Whether there is no entry, and never was one that is purged.

@@ -27,8 +27,7 @@ pub struct LogSizes {
 }
 
 impl Store {
-    /// Truncates the long logs that have hardly grown since the last call. Call it only while all nodes are live: a
-    /// follower that is away would need a snapshot afterwards.
+    /// Truncates the long logs that have hardly grown since the last call.
     ///
     /// # Errors
     /// If the data engine cannot be flushed.
@@ -43,6 +42,7 @@ impl Store {
             let growth = before.get(&replica.range()).map(|bytes| replica.log_bytes().abs_diff(*bytes));
             growth.is_some_and(|growth| growth < bytes_max / GROWTH_ONE_OF)
                 && !sizes.left.contains_key(&replica.range())
+                && !self.is_log_kept(replica)
         });
         if idle.is_empty() || sizes.truncated.is_some_and(|at| at.elapsed() < PAUSE) {
             return Ok(());
@@ -52,7 +52,7 @@ impl Store {
         let data = shared.engines.data.clone();
         shared.env.run_blocking(move || data.sync()).await?;
         for replica in idle {
-            replica.truncate().await;
+            replica.truncate(false).await;
             sizes.left.insert(replica.range(), replica.log_bytes());
         }
         Ok(())

@@ -757,9 +757,11 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let collecting = gc::run(store.clone(), clock.clone(), zones, pace, metrics.clone(), stop.clone());
         self.spawn("garbage-collector", collecting);
         let (env, engines, stopping) = (self.env.clone(), self.engines.clone(), stop.clone());
-        let reclaiming = crate::reclaim::run(env, engines, store.clone(), network.clone(), metrics);
+        let reclaiming = crate::reclaim::run(env, engines, store.clone(), metrics);
+        let keeping_logs =
+            crate::cluster::absent_nodes::run(store.clone(), network.clone(), self.config.dead_after);
         self.spawn("reclaim", async move {
-            stopping.run_until_cancelled(reclaiming).await;
+            stopping.run_until_cancelled(futures::future::join(reclaiming, keeping_logs)).await;
         });
         let recovery = Recovery::new(recovery::Parts {
             coordinator: coordinator.clone(),
