@@ -8,6 +8,7 @@
 //!   02 a h                         the secret that seals the handles of unknown commits
 //!   02 a i                         the next free id
 //!   02 a j …                       jobs and schedules (`jobs::keys`)
+//!   02 a k <id>                    the private storage of a load that is not published yet
 //!   02 a l <database> <lock>       an advisory lock: the processes that hold it
 //!   02 a m                         the last node id that was assigned
 //!   02 a p n …                     notes of transactions for change streams (`streams::notes`)
@@ -177,6 +178,18 @@ pub fn next_id() -> Key {
 /// The prefix of the keys of jobs and schedules.
 pub fn jobs() -> Key {
     Key::from(apart(b'j'))
+}
+
+/// The record of a private load.
+pub fn private_load(id: DescriptorId) -> Key {
+    let mut key = apart(b'k');
+    put_u32(&mut key, id.0);
+    Key::from(key)
+}
+
+/// The records of all private loads.
+pub fn all_private_loads() -> Span {
+    Span::prefix(Key::from(apart(b'k')))
 }
 
 /// The prefix of the notes for change streams.

@@ -1,4 +1,4 @@
-//! Removes what sessions and DDL have left behind: temporary schemas, and the rows of dropped tables.
+//! Removes what sessions and DDL have left behind: temporary schemas, abandoned loads, and the rows of dropped tables.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use proto::BoxFuture;
 
 use crate::node::Node;
-use crate::{dropped_data, temporary};
+use crate::{dropped_data, private_load, temporary};
 
 /// The pause after a failure, and while garbage collection is switched off.
 const TRY_AGAIN: Duration = Duration::from_secs(60);
@@ -19,12 +19,13 @@ impl Node {
             loop {
                 // Temporary schemas first, because removing them drops tables.
                 let schemas = temporary::collect(&self).await;
+                let loads = private_load::collect(&self).await;
                 let mut wait: Option<Duration> = None;
                 let rows = match catalog::zone::COLLECTS_GARBAGE.get() {
                     true => dropped_data::collect(&self).await,
                     false => Ok(Some(TRY_AGAIN)),
                 };
-                for result in [schemas, rows] {
+                for result in [schemas, loads, rows] {
                     let next = match result {
                         Ok(next) => next,
                         Err(error) => {

@@ -47,6 +47,7 @@ pub mod notify;
 mod observer;
 mod open_writers;
 pub mod planted;
+pub mod private_load;
 pub mod publisher;
 pub mod pushdown;
 pub mod range_parts;

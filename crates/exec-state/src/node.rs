@@ -181,6 +181,7 @@ pub struct DigestKey(pub u128);
 /// Metrics of sessions.
 pub struct Counters {
     pub replays: ReplayCounters,
+    pub(crate) loads: crate::private_load::LoadCounters,
     pub statement_metrics: StatementMetrics,
     pub(crate) sessions: Gauge,
     pub(crate) logins_accepted: Counter,
@@ -236,6 +237,7 @@ impl Node {
             ),
             seconds: registry.histogram("sql_statement_seconds", &[], "Duration of statements."),
             replays: ReplayCounters::new(registry),
+            loads: crate::private_load::LoadCounters::new(registry),
             statement_metrics: StatementMetrics::new(registry),
         };
         let digest_key = DigestKey(parts.env.secret_rng().next_u128());

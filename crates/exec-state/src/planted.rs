@@ -21,6 +21,12 @@ base::planted_bugs! {
     ScanSkipsShard,
     /// Against J4: dropped rows are cleared although a job needs them.
     ClearIgnoresProtection,
+    /// Against PV2: a private load leaves out the last index of its table.
+    LoadSkipsIndex,
+    /// Against PV4: a private load is published although its table has got rows meanwhile.
+    LoadHidesRows,
+    /// Against PV5: the commit of a private load leaves its record, so the collector clears the storage.
+    LoadKeepsRecord,
     /// Against C4: DDL overlooks the versions that have changed only temporary tables.
     VersionUsedTwice,
     /// Against C6: any DDL of a session with a temporary schema leaves the read leases alone.

@@ -21,6 +21,8 @@ pub fn collect_garbage(node: &Arc<Node>) -> BoxFuture<'_, Result<()>> {
 /// What no job may leave behind: reservations, and keys that belong neither to a table nor to dropped data (J2).
 pub fn leftovers(node: &Node) -> BoxFuture<'_, Result<Vec<String>>> {
     Box::pin(async move {
+        // Otherwise the load of a node that is gone for good would be found only after minutes.
+        node.garbage.notify_one();
         let (mut txn, snapshot) = node.read_now().await?;
         let notes = txn.scan_now(keys::all_garbage()).await?;
         let rows = txn.scan_now(keys::all_rows()).await?;

@@ -12,6 +12,10 @@ use crate::error::Error;
 use crate::read_set::{ReadSet, is_successor};
 use crate::transaction::Transaction;
 
+/// The prefix of the catalog's keys (`catalog::keys`). Their guards are never joined: the catalog's version is read just
+/// before the commit, and has often changed since the oldest guard.
+const CATALOG_PREFIX: &[u8] = b"\x02c";
+
 base::threshold! {
     /// The guards that a transaction keeps exactly. Further ones are joined, which can cause conflicts but cannot
     /// hide one.
@@ -74,6 +78,16 @@ impl Guards {
         }
     }
 
+    /// Whether the guards beyond [`EXACT_MAX`] cover a key of the span.
+    pub fn are_joined_across(&self, span: &Span) -> bool {
+        self.coarse.as_ref().is_some_and(|(_, spans)| spans.overlaps(span))
+    }
+
+    /// Adds a guard that is never joined or rolled back.
+    pub fn add_lasting(&mut self, span: Span, since: Timestamp) {
+        self.lasting.push(unchanged(span, since));
+    }
+
     fn all(&self) -> Vec<Guard> {
         let mut all: Vec<Guard> =
             self.exact.iter().chain(&self.late).map(|(_, guard)| guard.clone()).collect();
@@ -124,7 +138,10 @@ impl Transaction {
         if guard.span.is_empty() || is_present && guards.has_present(&guard.span) {
             return;
         }
-        if !guards.has_room() && !matches!(guard.kind, GuardKind::Locked) {
+        if !guards.has_room()
+            && !matches!(guard.kind, GuardKind::Locked)
+            && !guard.span.start.as_bytes().starts_with(CATALOG_PREFIX)
+        {
             let spans_max = self.coordinator.settings.read_set_spans_max;
             let (since, spans) = guards.coarse.get_or_insert_with(|| (guard.since, ReadSet::new(spans_max)));
             *since = guard.since.min(*since);

@@ -204,14 +204,8 @@ impl Coordinator {
 
     /// Never [`Liveness::Silent`].
     async fn liveness(&self, intent: &Intent) -> Liveness {
-        let owner = &intent.txn;
-        if owner.coordinator == self.node {
-            let this_run = owner.process == self.process;
-            return if this_run { self.live.liveness(owner.id) } else { Liveness::Gone };
-        }
-        let Some(peers) = &self.peers else { return Liveness::Gone };
         let outlives = if intent.is_open() { OPEN_OUTLIVES } else { Duration::ZERO };
-        match peers.liveness(owner.clone()).await {
+        match self.liveness_of(&intent.txn).await {
             // A8: a node with a connection is slow, and not dead.
             Liveness::Silent(away) if away <= outlives => Liveness::Live,
             Liveness::Silent(_) => Liveness::Gone,

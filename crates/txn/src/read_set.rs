@@ -86,6 +86,11 @@ impl ReadSet {
         self.spans.range(..=key.clone()).next_back().is_some_and(|(_, end)| key < end)
     }
 
+    /// Whether a key of the span was read.
+    pub fn overlaps(&self, span: &Span) -> bool {
+        self.spans.range(..span.end.clone()).next_back().is_some_and(|(_, end)| span.start < *end)
+    }
+
     /// Whether all keys of the span were read.
     pub fn covers(&self, span: &Span) -> bool {
         self.spans.range(..=span.start.clone()).next_back().is_some_and(|(_, end)| span.end <= *end)

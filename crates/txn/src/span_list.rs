@@ -56,6 +56,21 @@ impl Transaction {
         })
     }
 
+    /// Whether none of these spans has a key.
+    ///
+    /// # Errors
+    /// As [`Transaction::next_rows`].
+    pub async fn are_empty(&mut self, spans: Vec<Span>) -> Result<bool, Error> {
+        let first = ScanOptions { row_limit: 1, ..ScanOptions::default() };
+        let mut spans = VecDeque::from(spans);
+        while !spans.is_empty() {
+            if !self.next_rows(&mut spans, &first).await?.is_empty() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// Call it before a scan of the first of these spans, when so many before it were `finished` with one page each.
     pub async fn read_spans_ahead(&mut self, spans: &[Span], finished: usize, options: &ScanOptions) {
         if finished > 0 && spans.len() > 1 && self.want_scan(&spans[0], options) {

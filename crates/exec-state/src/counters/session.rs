@@ -135,6 +135,16 @@ impl SessionCounters {
         self.0.lock().open.entry(DescriptorId(storage)).or_default()[Counter::RowsKnownAt] = now;
     }
 
+    /// The rows that the transaction has given an empty table go to a new storage.
+    pub(crate) fn move_rows(&self, old: &TableDescriptor, new: &TableDescriptor, now: i64) {
+        let mut state = self.0.lock();
+        let rows =
+            std::mem::take(&mut state.open.entry(DescriptorId(old.storage_id)).or_default()[Counter::Rows]);
+        let moved = state.open.entry(DescriptorId(new.storage_id)).or_default();
+        moved[Counter::Rows] = rows;
+        moved[Counter::RowsKnownAt] = now;
+    }
+
     /// Adds to a counter of the session's database.
     pub fn add(&self, counter: Counter, amount: u64) {
         self.0.lock().database[counter] += amount as i64;

@@ -64,6 +64,8 @@ pub struct Tx {
     pub deferred: Arc<Mutex<Deferred>>,
     /// Spans whose rows are dropped: they are deleted once no reader needs them any more.
     pub discarded: Vec<Span>,
+    /// The storage that its commit publishes.
+    pub(crate) private_storage: Option<Box<crate::private_load::PrivateStorage>>,
     pub online: Online,
     pub savepoints: Vec<SavepointFrame>,
     pub notifications: Vec<Notification>,
@@ -213,6 +215,7 @@ impl Tx {
             is_last_statement: false,
             deferred: Arc::default(),
             discarded: Vec::new(),
+            private_storage: None,
             online: Online::default(),
             savepoints: Vec::new(),
             notifications: Vec::new(),
@@ -372,7 +375,7 @@ impl Tx {
         }
         let temporary = published.as_ref().filter(|it| it.shared_version < it.version).map(|it| it.version);
         let temporary = self.own.session.take().zip(temporary);
-        let Tx { txn, notifications, dropped_databases, wakes_jobs, .. } = self;
+        let Tx { txn, notifications, dropped_databases, wakes_jobs, private_storage, .. } = self;
         let outgoing = node.channels.admit(notifications).map_err(|error| (error, None))?;
         if let Some((session, version)) = &temporary {
             session.temporary_commits.begin_commit(*version);
@@ -386,6 +389,9 @@ impl Tx {
             node.durable_jobs.announce().await;
         }
         let committed = committed?;
+        if private_storage.is_some() {
+            node.counters.loads.published.inc();
+        }
         if let Some(catalog) = published {
             node.catalog.keep(&catalog);
             node.garbage.notify_one();

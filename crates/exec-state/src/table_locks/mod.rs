@@ -48,7 +48,7 @@ pub fn with_descendants(catalog: &Snapshot, table: DescriptorId) -> Vec<Descript
 }
 
 /// Whether other sessions can use a relation, and it can change.
-fn is_shared(catalog: &Snapshot, id: DescriptorId) -> bool {
+pub(crate) fn is_shared(catalog: &Snapshot, id: DescriptorId) -> bool {
     id.0 >= catalog::FIRST_USER_ID
         && catalog.table_by_id(id).is_none_or(|table| {
             catalog.schema_by_id(table.schema).is_none_or(|schema| schema.temporary.is_none())

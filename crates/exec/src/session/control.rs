@@ -10,6 +10,7 @@ use exec_operators::dml::foreign_keys;
 use exec_state::api::{Completion, Severity};
 use exec_state::error::is_retryable;
 use exec_state::hot_rows::ReadKeys;
+use exec_state::private_load::PrivateLoad;
 use exec_state::state::tokens::wait_for_token;
 use exec_state::state::{Tx, read_only};
 use sql::statement::TransactionModes;
@@ -263,6 +264,7 @@ impl Session {
             || self.has_cursors_to_hold()
             || self.shared.table_locks.may_have_barriers()
             || self.tx.as_ref().is_some_and(Tx::has_ddl)
+            || self.tx.as_mut().is_some_and(PrivateLoad::is_worthwhile)
             || self.shared.on_commit.load(Ordering::Relaxed))
             && let Err(error) = Box::pin(self.before_commit()).await
         {
@@ -286,7 +288,7 @@ impl Session {
         self.tx.as_ref().is_some_and(|tx| !tx.deferred.lock().is_empty())
     }
 
-    /// Deferred checks, cursors WITH HOLD, ON COMMIT of temporary tables, and the checks of barriers and DDL.
+    /// Deferred checks, cursors WITH HOLD, ON COMMIT of temporary tables, private loads, and the checks of barriers and DDL.
     async fn before_commit(&mut self) -> Result<()> {
         if let Some(tx) = &mut self.tx {
             tx.txn.forget_pause();
@@ -307,6 +309,7 @@ impl Session {
             let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
             guard(&cancel, deadline, exec_operators::dml::erased(self.publish_builds())).await?;
         }
+        let load = self.fill_private_load().await?;
         if present && !self.shared.table_locks.barriers().is_empty() {
             self.check_barriers().await?;
         }
@@ -314,7 +317,19 @@ impl Session {
             tx.note_changes_beside_rewrites(&self.shared)?;
             self.lock_catalog().await?;
         }
+        if let (Some(load), Some(tx)) = (load, &mut self.tx) {
+            guard(&self.shared.cancel, None, load.publish(&self.node, &self.shared, tx)).await?;
+        }
         Ok(())
+    }
+
+    /// A load can be cancelled. Like the commit that it stands for, it is not subject to `statement_timeout`.
+    async fn fill_private_load(&mut self) -> Result<Option<PrivateLoad>> {
+        let Some(tx) = &mut self.tx else { return Ok(None) };
+        if !PrivateLoad::is_worthwhile(tx) {
+            return Ok(None);
+        }
+        guard(&self.shared.cancel, None, PrivateLoad::fill(&self.node, &self.shared, tx)).await
     }
 
     fn learn_from_commit(&self, seen: &ReadKeys, wrote: bool) {

@@ -4,15 +4,13 @@
 //! with the one before, and its rest. The keys lack the prefix of their storage, so they stay valid when the table is
 //! rewritten or distributed, unless that changes the form.
 
-use std::collections::VecDeque;
-
 use base::Key;
 use bytes::Bytes;
 use catalog::{DescriptorId, KeyOwner, Snapshot, TableDescriptor, layout};
 use datum::error::sqlstate;
 use datum::{Error, RowLayout};
 use exec::RowKey;
-use txn::{ScanOptions, Transaction};
+use txn::Transaction;
 
 /// For each column of a primary key: its id, the OID of its type, and whether it descends.
 type KeyForm = Vec<(u32, u32, bool)>;
@@ -85,13 +83,7 @@ pub(crate) async fn decode(
 
 /// Keys of another form would miss the rows of the copy, and might name others.
 async fn require_empty(txn: &mut Transaction, table: &TableDescriptor) -> txn::Result<()> {
-    let first = ScanOptions { row_limit: 1, ..ScanOptions::default() };
-    let mut spans = VecDeque::from(table.row_spans().to_vec());
-    let mut is_empty = true;
-    while is_empty && !spans.is_empty() {
-        is_empty = txn.next_rows(&mut spans, &first).await?.is_empty();
-    }
-    if is_empty {
+    if txn.are_empty(table.row_spans().to_vec()).await? {
         return Ok(());
     }
     let message = format!("the primary key of table \"{}\" has changed during its copy", table.name);
