@@ -4,7 +4,7 @@ use advisory_locks::Announcer;
 use base::NodeId;
 use datum::Error;
 use proto::{BoxFuture, SessionSignal, SessionStatus};
-use system_views::IndexBuild;
+use system_views::{CopyStatus, IndexBuild};
 
 use crate::blocking::BusySession;
 use crate::counters::{CounterFilter, NodeCounters};
@@ -62,6 +62,9 @@ pub trait Gateways: Announcer {
 
     /// The index builds of all other nodes.
     fn index_builds(&self) -> BoxFuture<'_, Gathered<Vec<IndexBuild>>>;
+
+    /// The COPY statements of all other nodes.
+    fn copies(&self) -> BoxFuture<'_, Gathered<Vec<CopyStatus>>>;
 }
 
 /// What several nodes have answered.

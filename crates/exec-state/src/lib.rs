@@ -23,6 +23,7 @@ mod cluster_settings;
 pub mod commit_handle;
 pub mod conflict;
 pub mod connections;
+pub mod copy_progress;
 pub mod counters;
 mod destinations;
 mod domains;

@@ -154,6 +154,7 @@ pub struct Node {
     /// The counters of tables, indexes and databases.
     pub(crate) totals: crate::counters::NodeTotals,
     pub(crate) jobs: Arc<Mutex<Jobs>>,
+    pub(crate) copies: crate::copy_progress::Copies,
     pub contention: Contention,
     pub digest_key: DigestKey,
     /// Seals the handles of unknown commits.
@@ -290,6 +291,7 @@ impl Node {
             statement_stats: StatementStats::new(started),
             totals: Default::default(),
             jobs: Arc::default(),
+            copies: Mutex::default(),
             contention: Contention::default(),
             digest_key,
             cluster_settings: Default::default(),

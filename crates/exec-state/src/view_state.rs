@@ -80,6 +80,11 @@ pub fn gather<'a>(
                 session.measure(Measurement::Locks).await?;
                 report.locks = session.measurements(|known| known.locks.clone());
             }
+            Topic::Copies => {
+                let answers = node.all_copies().await;
+                report.copies = answers.found;
+                session.warn_of(&answers.missing, "its rows are missing");
+            }
             Topic::IndexBuilds => {
                 let answers = node.index_builds().await;
                 report.index_builds = answers.found;

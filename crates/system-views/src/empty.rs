@@ -72,7 +72,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_STAT_PROGRESS_ANALYZE, none),
     virtual_table(&PG_STAT_PROGRESS_BASEBACKUP, none),
     virtual_table(&PG_STAT_PROGRESS_CLUSTER, none),
-    virtual_table(&PG_STAT_PROGRESS_COPY, none),
     virtual_table(&PG_STAT_PROGRESS_VACUUM, none),
     virtual_table(&PG_STAT_RECOVERY_PREFETCH, none),
     virtual_table(&PG_STAT_SLRU, none),

@@ -11,6 +11,7 @@ mod acl;
 mod activity;
 mod cluster;
 mod collations;
+mod copies;
 mod counters;
 mod cursors;
 mod default_acls;
@@ -63,6 +64,7 @@ use datum::{Batch, Result};
 pub use acl::shown as shown_acl;
 pub use activity::WALSENDER_WAIT;
 pub use cluster::TABLESPACES;
+pub use copies::{CopyCounts, CopyKind, CopyStatus};
 pub use counters::{Counter, CounterReport, Counts};
 pub use cursors::PG_CURSORS_ID;
 pub use definitions::expression_text;
@@ -121,6 +123,7 @@ impl VirtualTable {
             "pg_stat_replication_slots" => &[Topic::Slots(SlotView::Totals)],
             "pg_stat_activity" if uses("wait_event_type") || uses("wait_event") => &[Topic::WaitingSessions],
             "pg_stat_activity" | "pg_stat_gssapi" => &[Topic::Sessions],
+            "pg_stat_progress_copy" => &[Topic::Copies],
             "pg_stat_progress_create_index" => &[Topic::IndexBuilds],
             "pg_stat_database" => &[Topic::Sessions, Topic::DatabaseCounters],
             "pg_stat_all_tables" | "pg_stat_user_tables" | "pg_stat_all_indexes" | "pg_stat_user_indexes" => {
@@ -162,6 +165,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     extensions::TABLES,
     grants::TABLES,
     index_builds::TABLES,
+    copies::TABLES,
     information_schema::TABLES,
     inheritance::TABLES,
     locks::TABLES,

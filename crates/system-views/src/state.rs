@@ -9,7 +9,7 @@ use base::map::HashMap;
 use catalog::DescriptorId;
 use proto::SessionStatus;
 
-use crate::{CounterReport, IndexBuild};
+use crate::{CopyStatus, CounterReport, IndexBuild};
 
 /// The session that reads a table, and its node. Only the tables that show a list ask for it.
 pub trait SessionState: sql_eval::expr::Session {
@@ -136,6 +136,8 @@ pub enum Topic {
     Locks,
     /// The progress of index builds.
     IndexBuilds,
+    /// The progress of COPY statements.
+    Copies,
     /// The sizes of the relations of the session's database.
     Sizes,
     /// The last values of the sequences of that database.
@@ -176,6 +178,8 @@ pub struct ClusterReport {
     pub locks: Arc<Vec<Lock>>,
     /// The index builds.
     pub index_builds: Vec<IndexBuild>,
+    /// The COPY statements.
+    pub copies: Vec<CopyStatus>,
     /// The bytes of relations.
     pub sizes: Arc<HashMap<DescriptorId, u64>>,
     /// The last value of each sequence that has given one, if the current user may read it.

@@ -26,6 +26,7 @@ use txn::LoadError;
 
 use self::locks::LoadLocks;
 pub(crate) use self::storage::{PrivateStorage, collect};
+use crate::copy_progress::CopyProgress;
 use crate::error::{corrupt, from_txn};
 use crate::node::Node;
 use crate::planted::{self, Bug};
@@ -87,6 +88,7 @@ impl PrivateLoad {
             if !node.coordinator.can_load() || tx.txn.deferred_updates > 0 || shared.builds.is_used() {
                 return Ok(None);
             }
+            let _progress = tx.last_copy.take().map(|status| CopyProgress::show(node, *status));
             match PrivateLoad::try_fill(node, shared, tx).await {
                 Err(error) if error.code() != sqlstate::DISK_FULL => {
                     tracing::info!(%error, "a load has failed; its transaction writes ordinary rows instead");

@@ -66,6 +66,8 @@ pub struct Tx {
     pub discarded: Vec<Span>,
     /// The storage that its commit publishes.
     pub(crate) private_storage: Option<Box<crate::private_load::PrivateStorage>>,
+    /// Its last COPY FROM, which pg_stat_progress_copy shows again during a private load.
+    pub last_copy: Option<Box<system_views::CopyStatus>>,
     pub online: Online,
     pub savepoints: Vec<SavepointFrame>,
     pub notifications: Vec<Notification>,
@@ -216,6 +218,7 @@ impl Tx {
             deferred: Arc::default(),
             discarded: Vec::new(),
             private_storage: None,
+            last_copy: None,
             online: Online::default(),
             savepoints: Vec::new(),
             notifications: Vec::new(),

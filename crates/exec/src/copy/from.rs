@@ -14,6 +14,7 @@ use exec_operators::dml::{RowWriter, erased, foreign_keys};
 use exec_operators::triggers::Operation;
 use exec_operators::{Cx, StatementState, eval_rows};
 use exec_state::api::Sink as _;
+use exec_state::copy_progress::{CopyCounts, CopyKind, CopyProgress};
 use exec_state::error::client_gone;
 use sql::statement::{Copy, CopyFormat, CopyWhat};
 
@@ -27,6 +28,8 @@ const SHOWN_MAX: usize = 100;
 base::threshold! {
     /// The rows that COPY FROM inserts at once.
     ROWS: usize = 1024, Count "sql.copy_batch_rows", drawn 1..=16;
+    /// COPY FROM inserts fewer rows at once if their lines have this size.
+    BYTES: usize = 1 << 20, Bytes "sql.copy_batch_bytes", drawn 64..=(4 << 10);
 }
 
 /// A COPY FROM STDIN under way.
@@ -41,6 +44,7 @@ pub(crate) struct CopyIn {
     row: Vec<Datum>,
     state: StatementState,
     rows: u64,
+    progress: CopyProgress,
     /// The number of the last line that produced a row.
     lines: u64,
     names: Vec<String>,
@@ -68,7 +72,8 @@ impl Session {
         let state = self.statement_state(Arc::from([]))?;
         let id = (table.id, table.version);
         let encoding = encoding_of(&copy.options, self.shared());
-        let (tx, _) = self.parts()?;
+        let (tx, node) = self.parts()?;
+        let progress = CopyProgress::begin(node, &state.session.shared, copy.table, CopyKind::FromClient);
         tx.add_written_table_reads(&[id]);
         let binary = copy.options.format == CopyFormat::Binary;
         let count = columns.len();
@@ -81,6 +86,7 @@ impl Session {
             row: Vec::with_capacity(count),
             state,
             rows: 0,
+            progress,
             lines: 0,
             names,
             types,
@@ -100,6 +106,7 @@ impl Session {
         let work = async {
             let (tx, node) = self.parts()?;
             if let Some(data) = &data {
+                copy.progress.add(CopyCounts { bytes: data.len() as u64, ..CopyCounts::default() });
                 match copy.encoding.filter(|_| copy.copy.options.format != CopyFormat::Binary) {
                     None => copy.reader.push(data)?,
                     Some(encoding) => copy.reader.push(encoding.decode(data)?.as_bytes())?,
@@ -123,18 +130,23 @@ impl Session {
                 copy.lines = copy.reader.line;
                 copy.batch.push(copy.row.drain(..));
                 copy.texts.push(copy.reader.line_bytes());
-                if copy.batch.len() >= ROWS.get() {
+                copy.texts.whole_bytes += copy.reader.fields().flatten().map(<[u8]>::len).sum::<usize>();
+                if copy.batch.len() >= ROWS.get() || copy.texts.whole_bytes >= BYTES.get() {
                     let empty = Batch::with_capacity(copy.names.len(), ROWS.get());
                     let batch = std::mem::replace(&mut copy.batch, empty);
                     let texts = std::mem::take(&mut copy.texts);
-                    copy.rows += write(&copy.copy, batch, &texts, copy.reader.line, &mut cx).await?;
+                    let rows = write(&copy.copy, batch, &texts, copy.reader.line, &mut cx).await?;
+                    copy.progress.add(texts.counts(rows));
+                    copy.rows += rows;
                 }
             }
             if last {
                 let batch = std::mem::replace(&mut copy.batch, Batch::new(copy.names.len()));
                 let texts = std::mem::take(&mut copy.texts);
                 let lines = copy.lines;
-                copy.rows += write(&copy.copy, batch, &texts, lines, &mut cx).await?;
+                let rows = write(&copy.copy, batch, &texts, lines, &mut cx).await?;
+                copy.progress.add(texts.counts(rows));
+                copy.rows += rows;
                 if let Some(operation) = triggered(&copy.copy, &cx) {
                     erased(operation.after_statement(&mut cx)).await?;
                 }
@@ -144,7 +156,9 @@ impl Session {
         };
         guard(&cancel, deadline, work).await?;
         let rows = copy.rows;
-        if !last {
+        if last {
+            self.parts()?.0.last_copy = Some(Box::new(copy.progress.status()));
+        } else {
             self.set_copy(copy);
         }
         Ok(rows)
@@ -156,6 +170,8 @@ impl Session {
 struct Texts {
     bytes: Vec<u8>,
     ends: Vec<usize>,
+    /// The size of all values in these lines.
+    whole_bytes: usize,
 }
 
 impl Texts {
@@ -163,6 +179,11 @@ impl Texts {
         // A character has at most four bytes. One more character shows that the line continues.
         self.bytes.extend_from_slice(&line[..line.len().min(4 * (SHOWN_MAX + 1))]);
         self.ends.push(self.bytes.len());
+    }
+
+    /// The progress if these lines have given so many rows.
+    fn counts(&self, rows: u64) -> CopyCounts {
+        CopyCounts { bytes: 0, rows, excluded_rows: (self.ends.len() as u64).saturating_sub(rows) }
     }
 
     fn get(&self, i: usize) -> String {

@@ -6,9 +6,10 @@ use datum::charset::Encoding;
 use datum::{Datum, FormatSettings, Result, Type};
 use exec_operators::{Cx, Running};
 use exec_state::api::{Sink as _, flush_if_full};
+use exec_state::copy_progress::{CopyCounts, CopyKind, CopyProgress};
 use exec_state::error::client_gone;
 use sql::plan::Query;
-use sql::statement::{CopyFormat, CopyOptions};
+use sql::statement::{Copy, CopyFormat, CopyOptions};
 
 use super::encoding_of;
 use crate::session::{Output, Session};
@@ -26,16 +27,18 @@ impl Session {
     pub(crate) async fn copy_to(
         &mut self,
         query: &Query,
-        options: &CopyOptions,
+        copy: &Copy,
         params: Arc<[Datum]>,
         output: &mut Output<'_, '_>,
     ) -> Result<u64> {
+        let options = &copy.options;
         let types: Vec<Type> = query.root.columns.iter().map(|column| column.ty.ty).collect();
         let binary = options.format == CopyFormat::Binary;
         output.sink.copy_out(binary, types.len()).map_err(client_gone)?;
         let query = Arc::new(query.clone());
         let mut state = self.statement_state(params)?;
         let (tx, node) = self.parts()?;
+        let progress = CopyProgress::begin(node, &state.session.shared, copy.table, CopyKind::ToClient);
         tx.add_table_reads(&query.depends_on);
         let mut running = Running::new(query.clone());
         let encoding = encoding_of(options, &state.session.shared);
@@ -55,6 +58,7 @@ impl Session {
         }
         let settings = state.session.format.clone();
         let mut count = 0;
+        let mut unsent_rows = 0;
         loop {
             let mut cx = Cx::new(&mut *tx, &mut state, node);
             let Some(batch) = running.next(&mut cx).await? else { break };
@@ -68,7 +72,10 @@ impl Session {
                     encode_from(start, encoding, &mut out)?;
                 }
                 ends.push(out.len());
+                unsent_rows += 1;
                 if out.len() >= PIECE_BYTES.get() {
+                    let rows = std::mem::take(&mut unsent_rows);
+                    progress.add(CopyCounts { bytes: out.len() as u64, rows, excluded_rows: 0 });
                     output.sink.copy_rows(&out, &ends).map_err(client_gone)?;
                     flush_if_full(output.sink).await?;
                     out.clear();

@@ -228,7 +228,7 @@ impl Session {
                 }
                 Statement::Copy(copy) => match &copy.what {
                     CopyWhat::To(query) => {
-                        let count = self.copy_to(query, &copy.options, portal.params.clone(), output).await?;
+                        let count = self.copy_to(query, copy, portal.params.clone(), output).await?;
                         done(format!("COPY {count}"))
                     }
                     CopyWhat::From { .. } => {

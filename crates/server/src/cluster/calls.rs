@@ -191,7 +191,9 @@ impl Call {
     pub fn since(&self) -> Version {
         match self {
             Call::Inspect(Inspection::StatementsWithRanges) => Version::RELEASE_0_4,
-            Call::Lookup(_) | Call::Measure(Measurement::SomeCounters(_)) => Version::RELEASE_0_4,
+            Call::Lookup(_) | Call::Measure(Measurement::SomeCounters(_) | Measurement::Copies) => {
+                Version::RELEASE_0_4
+            }
             Call::Range { .. }
             | Call::Raft { .. }
             | Call::Relay { .. }

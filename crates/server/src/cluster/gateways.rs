@@ -12,7 +12,7 @@ use exec::jobs::Job;
 use exec::locks::NodeLocks;
 use exec::notify::Outgoing;
 use exec::statement_stats::{MultiRangeCalls, StatementKey, StatementReport};
-use exec::{Gathered, IndexBuild};
+use exec::{CopyStatus, Gathered, IndexBuild};
 use futures::future::join_all;
 use proto::{BoxFuture, SessionSignal, SessionStatus};
 use tokio::time::Instant;
@@ -153,6 +153,13 @@ impl exec::Gateways for OtherGateways {
         Box::pin(async move {
             let all = self.0.peers.ask_all::<Vec<IndexBuild>>(&Call::Measure(Measurement::IndexBuilds)).await;
             all.map(|all| all.into_iter().flat_map(|(_, builds)| builds).collect())
+        })
+    }
+
+    fn copies(&self) -> BoxFuture<'_, Gathered<Vec<CopyStatus>>> {
+        Box::pin(async move {
+            let all = self.0.peers.ask_all::<Vec<CopyStatus>>(&Call::Measure(Measurement::Copies)).await;
+            all.map(|all| all.into_iter().flat_map(|(_, copies)| copies).collect())
         })
     }
 

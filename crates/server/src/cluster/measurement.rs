@@ -29,6 +29,8 @@ pub enum Measurement {
     IndexBuilds,
     /// `NodeCounters`: the node's counters of some objects. Since version 7.
     SomeCounters(CounterFilter),
+    /// `Vec<CopyStatus>`: the progress of its COPY statements. Since version 7.
+    Copies,
 }
 
 impl Measurement {
@@ -52,6 +54,7 @@ impl Measurement {
             }
             (Measurement::Writers(tables), Some(sql)) => encode(&sql.writers_here(&tables)),
             (Measurement::IndexBuilds, Some(sql)) => encode(&sql.index_builds_here()),
+            (Measurement::Copies, Some(sql)) => encode(&sql.copies_here()),
         }
     }
 }

@@ -43,7 +43,7 @@ impl Binder<'_> {
                 rel.cols().iter().map(|id| self.cols[*id as usize].name.clone()).collect();
             let (_, forced) = copy_options(copy, &names)?;
             let options = CopyOptions { force_quote: forced.force_quote, ..options };
-            return Ok(copy_to(self.finish(rel)?, options));
+            return Ok(copy_to(self.finish(rel)?, None, options));
         };
         let table = self.table(name)?;
         if table.materialized.is_some() || (table.is_partitioned() && !copy.from) {
@@ -111,7 +111,7 @@ impl Binder<'_> {
             self.seen.extend(columns.iter().map(|i| (ids[*i], ast::NO_POS)));
             let exprs = columns.iter().map(|i| (ids[*i], self.column(ids[*i]))).collect();
             let query = self.finish(Rel::Project { input: Box::new(scan), exprs })?;
-            return Ok(copy_to(query, options));
+            return Ok(copy_to(query, Some(table.id), options));
         }
         self.note_use(table.id, Privileges::INSERT)
             .need(Privileges::INSERT, columns.iter().map(|i| table.columns[*i].id));
@@ -160,13 +160,16 @@ impl Binder<'_> {
             }
             None => None,
         };
+        let id = table.id;
         let what = CopyWhat::From { table, columns, row, checks, filter };
-        Ok(Bound::Complete(Statement::Copy(Box::new(Copy { what, options }))))
+        Ok(Bound::Complete(Statement::Copy(Box::new(Copy { what, table: Some(id), options }))))
     }
 }
 
-fn copy_to(query: BoundQuery, options: CopyOptions) -> Bound {
-    Bound::query(query, |plan| Statement::Copy(Box::new(Copy { what: CopyWhat::To(plan), options })))
+fn copy_to(query: BoundQuery, table: Option<catalog::DescriptorId>, options: CopyOptions) -> Bound {
+    Bound::query(query, move |plan| {
+        Statement::Copy(Box::new(Copy { what: CopyWhat::To(plan), table, options }))
+    })
 }
 
 /// COPY's options, with FORCE_… as positions in the copied columns.

@@ -108,7 +108,7 @@ fn pg_ls_waldir(_: &[Datum], context: &EvalContext<'_>) -> Result<Vec<Vec<Datum>
     Ok(vec![vec![Datum::text("000000010000000000000000"), Datum::Int8(0), now]])
 }
 
-/// Agrees with the views `pg_stat_progress_…`, which are empty but for that of indexes.
+/// Only the views `pg_stat_progress_…` show the progress of indexes and of COPY.
 fn pg_stat_get_progress_info(args: &[Datum], _: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
     let command = args.first().and_then(Datum::as_str).unwrap_or_default();
     match command.to_ascii_uppercase().as_str() {

@@ -12,6 +12,8 @@ use crate::plan::Query;
 pub struct Copy {
     /// The kind of copy.
     pub what: CopyWhat,
+    /// The table that it names; `None` for a query.
+    pub table: Option<catalog::DescriptorId>,
     /// Options.
     pub options: CopyOptions,
 }
