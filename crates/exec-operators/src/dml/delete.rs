@@ -10,7 +10,7 @@ use sql::plan::{Plan, RowLock};
 use sql_eval::Expr;
 
 use super::changed::ReadAt;
-use super::{RowWriter, TargetRows, build_target};
+use super::{RowWriter, TargetRows, build_target, many_references};
 use crate::{Cx, Next, OneByOne, Operator};
 
 pub(crate) struct Delete<'p> {
@@ -53,6 +53,9 @@ impl Operator for Delete<'_> {
                 ReadAt::statement(cx).require_unchanged(writer, rows.iter().copied(), "deleted", cx)?;
                 writer.delete_all(&rows, cx).await?;
                 super::foreign_keys::deleted(self.table, &rows, cx).await?;
+                if cx.state.triggers.gone.len() > many_references::WAITING_MAX.get() {
+                    super::erased(many_references::spill_deleted(cx)).await?;
+                }
                 cx.state.affected += rows.len() as u64;
                 super::insert::returning(batch.rows(), self.returning, &mut out, cx).await?;
                 if !out.is_empty() {

@@ -20,7 +20,7 @@ use sql::plan::{LockWaitPolicy, RowLock};
 
 use super::references::{self, Reference};
 use super::referencing::{assigned, convert, referencing};
-use super::{RowWriter, erased, postponed, routing, target, unique, violation};
+use super::{RowWriter, erased, many_references, postponed, routing, target, unique, violation};
 use crate::scan::lock_options;
 use crate::triggers;
 use crate::{AsOwner, Cx, eval_rows};
@@ -196,11 +196,15 @@ async fn refers(
     cx: &mut Cx<'_>,
 ) -> Result<()> {
     let follows_action = may_cascade_to_target(key, cx);
-    let checks = checks_of(table, key, rows, follows_action || may_wait(table, key, cx), cx)?;
+    let mut checks = checks_of(table, key, rows, follows_action || may_wait(table, key, cx), cx)?;
     if checks.is_empty() {
         return Ok(());
     }
     let deferred = cx.session().deferred.clone();
+    let waiting = deferred.lock().checks.len() + cx.state.triggers.checks.len();
+    if waiting > many_references::WAITING_MAX.get() && !follows_action && may_wait(table, key, cx) {
+        checks = erased(many_references::without_satisfied(checks, cx)).await?;
+    }
     if deferred.lock().is_deferred(key) {
         triggers::check_may_defer(cx)?;
         deferred.lock().checks.extend(checks);
@@ -306,7 +310,12 @@ pub async fn finish(cx: &mut Cx<'_>) -> Result<()> {
 pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
     let mut unreferenced = Vec::new();
     loop {
-        let gone = std::mem::take(&mut cx.state.triggers.gone);
+        let is_large = cx.state.triggers.spilled.is_some();
+        let gone = match is_large {
+            true => erased(many_references::next_removed(cx)).await?,
+            false => std::mem::take(&mut cx.state.triggers.gone),
+        };
+        let earlier = unreferenced.len();
         cx.state.triggers.is_acting = !gone.is_empty();
         if gone.is_empty() {
             break;
@@ -316,6 +325,9 @@ pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
             for gone in chunk {
                 erased(act(gone, are_locked, &mut unreferenced, cx)).await?;
             }
+        }
+        if is_large {
+            erased(many_references::settle_unreferenced(&mut unreferenced, earlier, cx)).await?;
         }
     }
     unique::finish(cx).await?;
@@ -483,7 +495,7 @@ base::threshold! {
 /// Whether the rows or index entries of these keys exist. If there are few of them, they are locked. Then a transaction
 /// that wants to delete one waits, and gets a foreign key error, instead of causing a conflict with this one.
 /// Those whose check is [postponed] count as found.
-async fn find_targets(checks: &[Check], keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<bool>> {
+pub(super) async fn find_targets(checks: &[Check], keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<bool>> {
     let mut distinct: Vec<&Key> = keys.iter().collect();
     distinct.sort_unstable();
     distinct.dedup();
@@ -508,7 +520,7 @@ pub(super) fn target_of(
 }
 
 /// Checks that no row references keys that were deleted, unless another row has the key again.
-async fn check_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result<()> {
+pub(super) async fn check_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result<()> {
     for chunk in keys.chunks(references::AHEAD_MAX.get()) {
         let is_many = chunk.len() > 1 && cx.txn.may_batch_far_reads();
         if !(is_many && erased(references::are_unreferenced(chunk, cx)).await?) {

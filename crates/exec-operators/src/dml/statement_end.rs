@@ -13,6 +13,8 @@ pub struct Triggers {
     pub checks: Vec<Check>,
     /// Rows that were deleted or changed, and may be referenced.
     pub(crate) gone: Vec<RemovedKey>,
+    /// The earlier ones, if there are many.
+    pub(crate) spilled: Option<Box<super::many_references::SpilledRows>>,
     /// The actions for `gone` are running.
     pub(crate) is_acting: bool,
     /// Keys of deferrable unique constraints.
