@@ -6,6 +6,9 @@
 //!
 //! If the server refuses a row, the rows before it are loaded first, and then the row is skipped or the import stops.
 //! After a lost connection, the journal says whether the last batch was committed.
+//! The batches of a large, empty table share one transaction ([`whole_table`]).
+
+mod whole_table;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +18,7 @@ use base::backoff::Backoff;
 use bytes::Bytes;
 use futures::SinkExt as _;
 use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, SimpleQueryMessage};
 
@@ -60,6 +64,8 @@ struct Batch {
     rows: Vec<BatchRow>,
     /// The rows as they are in the file, if bad rows are skipped.
     raw: Bytes,
+    /// It has ended because of its size, so more rows of the table may follow.
+    is_full: bool,
 }
 
 struct BatchRow {
@@ -115,6 +121,20 @@ impl Collector {
         Ok(self.position <= self.done.items)
     }
 
+    fn finish(&mut self) -> Result<()> {
+        self.flush()?;
+        ensure!(
+            self.position >= self.done.items,
+            "the file is shorter than when its import was interrupted. Drop the tables that were imported, and start \
+             with --again"
+        );
+        Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        self.data.len() + self.raw.len() >= BATCH_BYTES || self.rows.len() >= BATCH_ROWS
+    }
+
     fn flush(&mut self) -> Result<()> {
         if !self.statements.is_empty() {
             let statements = std::mem::take(&mut self.statements);
@@ -122,10 +142,11 @@ impl Collector {
             self.send(Item::Statements(statements))?;
         }
         let Some(target) = self.target.clone().filter(|_| !self.rows.is_empty()) else { return Ok(()) };
+        let is_full = self.is_full();
         let capacity = self.data.capacity();
         let data = std::mem::replace(&mut self.data, Vec::with_capacity(capacity)).into();
         let (raw, rows) = (std::mem::take(&mut self.raw).into(), std::mem::take(&mut self.rows));
-        self.send(Item::Batch(Batch { target, data, rows, raw }))
+        self.send(Item::Batch(Batch { target, data, rows, raw, is_full }))
     }
 
     fn push(&mut self, line: u64, raw: &[u8], bad: Option<String>) -> Result<()> {
@@ -134,7 +155,7 @@ impl Collector {
         }
         let (end, raw_end) = (self.data.len(), self.raw.len());
         self.rows.push(BatchRow { line, end, raw_end, hash: self.hash, bad });
-        if self.data.len() + self.raw.len() >= BATCH_BYTES || self.rows.len() >= BATCH_ROWS {
+        if self.is_full() {
             self.flush()?;
         }
         Ok(())
@@ -220,7 +241,30 @@ pub async fn load(
     journal: &mut Journal,
     settings: Settings,
 ) -> Result<()> {
-    let (items, mut received) = mpsc::channel(2);
+    let mut loader = Loader { client, journal, settings, progress: progress.clone(), session: Vec::new() };
+    for joins_batches in [true, false] {
+        let (received, emitting) = emit(source, &loader);
+        let is_complete = loader.items(received, joins_batches).await?;
+        let (returned, emitted) = emitting.await?;
+        if is_complete {
+            emitted?;
+            break;
+        }
+        source = returned;
+        // The next pass runs the statements for the session again, as a new run would.
+        loader.session.clear();
+        loader.client = connect(&loader.settings.url).await?;
+    }
+    loader.journal.finish(&loader.client).await
+}
+
+/// Reads the source in a thread, which sends the items after the journal's position, and then gives the source back.
+fn emit(
+    mut source: Box<dyn Source>,
+    loader: &Loader<'_>,
+) -> (mpsc::Receiver<Item>, JoinHandle<(Box<dyn Source>, Result<()>)>) {
+    let Loader { journal, settings, progress, .. } = loader;
+    let (items, received) = mpsc::channel(2);
     let mut collector = Collector {
         items,
         done: journal.position.clone(),
@@ -237,24 +281,10 @@ pub async fn load(
     };
     let reading = progress.clone();
     let emitting = tokio::task::spawn_blocking(move || {
-        source.emit(&reading, &mut collector)?;
-        collector.flush()?;
-        ensure!(
-            collector.position >= collector.done.items,
-            "the file is shorter than when its import was interrupted. Drop the tables that were imported, and start \
-             with --again"
-        );
-        Ok(())
+        let emitted = source.emit(&reading, &mut collector).and_then(|()| collector.finish());
+        (source, emitted)
     });
-    let mut loader = Loader { client, journal, settings, progress: progress.clone(), session: Vec::new() };
-    while let Some(item) = received.recv().await {
-        match item {
-            Item::Statements(statements) => loader.statements(&statements).await?,
-            Item::Batch(batch) => loader.rows(&batch).await?,
-        }
-    }
-    emitting.await??;
-    loader.journal.finish(&loader.client).await
+    (received, emitting)
 }
 
 struct Loader<'a> {
@@ -267,6 +297,29 @@ struct Loader<'a> {
 }
 
 impl Loader<'_> {
+    /// Loads all items. Returns `false` if joined batches have failed, so that the source must be read again.
+    async fn items(&mut self, mut received: mpsc::Receiver<Item>, joins_batches: bool) -> Result<bool> {
+        let mut next = received.recv().await;
+        while let Some(item) = next.take() {
+            let is_large = match &item {
+                Item::Batch(batch) => joins_batches && self.begins_large_table(batch).await,
+                Item::Statements(_) => false,
+            };
+            match item {
+                Item::Statements(statements) => self.statements(&statements).await?,
+                Item::Batch(batch) if is_large => {
+                    if !self.whole_table(batch, &mut received, &mut next).await? {
+                        return Ok(false);
+                    }
+                    continue;
+                }
+                Item::Batch(batch) => self.rows(&batch).await?,
+            }
+            next = received.recv().await;
+        }
+        Ok(true)
+    }
+
     /// Runs statements in one transaction. If one of them fails, runs them one by one.
     async fn statements(&mut self, statements: &[NumberedStatement]) -> Result<()> {
         let mut parts = vec![statements];
@@ -472,6 +525,11 @@ impl Loader<'_> {
 
     async fn transaction(&mut self, target: &CopyTarget, data: Bytes, next: &Position) -> Result<()> {
         self.client.batch_execute("BEGIN").await?;
+        self.copy(target, data).await?;
+        self.commit(next).await
+    }
+
+    async fn copy(&mut self, target: &CopyTarget, data: Bytes) -> Result<()> {
         if !data.is_empty() {
             let columns: Vec<String> =
                 target.columns.iter().map(|column| crate::schema::quote(column)).collect();
@@ -482,7 +540,7 @@ impl Loader<'_> {
             sink.send(data).await?;
             sink.finish().await?;
         }
-        self.commit(next).await
+        Ok(())
     }
 
     /// Stores the position, and ends the transaction.

@@ -26,6 +26,11 @@ impl Progress {
         self.0.set_length(total);
     }
 
+    /// The bytes of the present pass.
+    pub fn total(&self) -> u64 {
+        self.0.length().unwrap_or(0)
+    }
+
     /// Moves the bar by this many bytes.
     pub fn advance(&self, bytes: u64) {
         self.0.inc(bytes);
