@@ -8,6 +8,7 @@ use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use datum::{Datum, Error, Result, Type};
 use exec_operators::Cx;
 use exec_operators::dml::replica::{self, ReplicaChanges, RowKey};
+use exec_state::copy_progress::{CopyKind, CopyProgress};
 use exec_state::error::corrupt;
 use exec_state::node::Node;
 use proto::BoxFuture;
@@ -94,6 +95,12 @@ impl ReplicaSession {
     /// If there is none.
     pub fn txn(&mut self) -> Result<&mut Transaction> {
         Ok(self.0.0.parts()?.0.txn.inner())
+    }
+
+    /// Shows the first copy of a table in pg_stat_progress_copy.
+    pub fn show_copy(&self, table: DescriptorId) -> CopyProgress {
+        let session = &self.0.0;
+        CopyProgress::begin(&session.node, &session.shared, Some(table), CopyKind::FromPublisher)
     }
 
     /// See [`OwnerSession::run`].

@@ -1,14 +1,16 @@
 //! The first copy of tables: at one snapshot of the publisher (U4), in many commits, each with the keys that it has
-//! written (U5).
+//! written (U5). A large copy into an empty table is one commit instead, which becomes a private load.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use catalog::DescriptorId;
 use catalog::streams::Lsn;
 use datum::error::sqlstate;
 use datum::{Batch, Error};
-use exec::{ReplicaChanges, RowAddress};
+use exec::{CopyCounts, CopyProgress, ReplicaChanges, RowAddress};
 
 use super::Worker;
 use super::failure::{Failure, RETRIES};
@@ -24,6 +26,8 @@ base::threshold! {
     ROWS_MAX: usize = 2_048, Count "subscriptions.copy_rows", drawn 4..=64;
     /// The size of one commit of a subscription's initial copy.
     BYTES_MAX: usize = 2 << 20, Bytes "subscriptions.copy_bytes", drawn 256..=(16 << 10);
+    /// A subscription's initial copy of this size is one commit, if its table is empty.
+    WHOLE_BYTES_MIN: usize = 16 << 20, Bytes "subscriptions.whole_copy_bytes", drawn (2 << 10)..=(64 << 10);
 }
 
 /// One commit of a copy.
@@ -101,26 +105,53 @@ impl Worker<'_> {
         let begun = remote.begin_copy(name, &self.subscription.publications).await;
         let (columns, patience) = begun.map_err(Failure::Publisher)?;
         let relation = relation(columns);
-        let (mut number, mut has_ended) = (0, false);
-        while !has_ended {
-            let (mut lines, mut bytes) = (Vec::new(), 0);
-            while !has_ended && lines.len() < ROWS_MAX.get() && bytes < BYTES_MAX.get() {
-                let line = remote.next_line(patience).await.map_err(Failure::Publisher)?;
-                has_ended = line.is_none();
-                bytes += line.as_ref().map_or(0, Bytes::len);
-                lines.extend(line);
-            }
+        let progress = self.session.show_copy(id);
+        let mut source = CopySource { remote, patience, progress, ahead: VecDeque::new(), has_ended: false };
+        // One transaction cannot be repeated after a conflict, so the attempt after a failure takes small steps.
+        let may_load = self.node.coordinator.can_load() && self.progress.error.is_none();
+        if may_load && source.has_bytes(WHOLE_BYTES_MIN.get()).await? && self.is_empty(id).await? {
+            return self.copy_whole(source, snapshot, id, &relation).await;
+        }
+        let mut number = 0;
+        while let Some(lines) = source.next_lines().await? {
             self.copy_step(id, &relation, CopyStep::Write(&lines, number)).await?;
             self.service.metrics.copied_rows.add(lines.len() as u64);
             number += 1;
         }
-        if remote.was_rewritten(name).await.map_err(Failure::Publisher)? {
-            // The next attempt has a new snapshot.
-            let message =
-                format!("the publisher has rewritten table \"{name}\" since the snapshot of its copy");
-            return Err(Failure::Cluster(Error::new(sqlstate::SERIALIZATION_FAILURE, message)));
-        }
+        source.finish(name).await?;
         self.copy_step(id, &relation, CopyStep::Finish(snapshot)).await
+    }
+
+    async fn is_empty(&mut self, id: DescriptorId) -> Result<bool, Failure> {
+        let (mut txn, catalog) = self.node.read_now().await?;
+        let spans =
+            catalog.with_descendants(id).iter().flat_map(|table| table.row_spans().to_vec()).collect();
+        Ok(txn.inner().are_empty(spans).await?)
+    }
+
+    /// Commits all rows together with the end of the copy, so it needs no journal.
+    async fn copy_whole(
+        &mut self,
+        mut source: CopySource<'_>,
+        snapshot: Lsn,
+        id: DescriptorId,
+        relation: &Arc<Relation>,
+    ) -> Result<(), Failure> {
+        self.session.begin().await?;
+        self.check_name(id, &relation.name)?;
+        let target = Target::open(&mut self.session, &mut self.plans, id, relation.clone()).await?;
+        let mut rows_copied = self.progress.rows_copied;
+        while let Some(lines) = source.next_lines().await? {
+            let batch = parse(&lines, relation, &target).await?;
+            rows_copied += target.write(&mut self.session, ReplicaChanges::Insert(batch)).await?.len() as u64;
+            self.service.metrics.copied_rows.add(lines.len() as u64);
+        }
+        source.finish(&relation.name).await?;
+        let state = TableState::Copied(snapshot.0);
+        records::put_table(self.session.txn()?, self.subscription.id, id.0, state)?;
+        self.commit(Progress { rows_copied, ..self.progress.clone() }).await?;
+        self.tables.insert(id.0, state);
+        Ok(())
     }
 
     /// Commits a step, again after conflicts.
@@ -162,12 +193,7 @@ impl Worker<'_> {
                 if number == 0 { TableState::New } else { TableState::Copying }
             }
             CopyStep::Write(lines, number) => {
-                let mut batch = Batch::with_capacity(relation.columns.len(), lines.len());
-                for line in lines {
-                    let tuple = copy_text::tuple(line, relation.columns.len()).map_err(Failure::Publisher)?;
-                    batch.push(target.line(&tuple)?.into_iter().map(Option::unwrap_or_default));
-                    admission::yield_point().await;
-                }
+                let batch = parse(lines, relation, &target).await?;
                 let rows = target.write(&mut self.session, ReplicaChanges::Insert(batch)).await?;
                 rows_copied += rows.len() as u64;
                 let entry = Some(journal::encode(&catalog, rows));
@@ -196,5 +222,68 @@ impl Worker<'_> {
             return Ok(());
         }
         Err(Error::new(sqlstate::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist")))
+    }
+}
+
+async fn parse(lines: &[Bytes], relation: &Relation, target: &Target) -> Result<Batch, Failure> {
+    let mut batch = Batch::with_capacity(relation.columns.len(), lines.len());
+    for line in lines {
+        let tuple = copy_text::tuple(line, relation.columns.len()).map_err(Failure::Publisher)?;
+        batch.push(target.line(&tuple)?.into_iter().map(Option::unwrap_or_default));
+        admission::yield_point().await;
+    }
+    Ok(batch)
+}
+
+/// The lines of a table that the publisher sends, in groups for one step each. There is at least one group.
+struct CopySource<'a> {
+    remote: &'a mut Remote,
+    patience: Duration,
+    progress: CopyProgress,
+    ahead: VecDeque<Vec<Bytes>>,
+    has_ended: bool,
+}
+
+impl CopySource<'_> {
+    /// Whether the copy has at least this size. It reads so much ahead.
+    async fn has_bytes(&mut self, bytes_min: usize) -> Result<bool, Failure> {
+        let mut bytes = 0;
+        while !self.has_ended && bytes < bytes_min {
+            bytes += self.read_group().await?;
+        }
+        Ok(bytes >= bytes_min)
+    }
+
+    async fn next_lines(&mut self) -> Result<Option<Vec<Bytes>>, Failure> {
+        if self.ahead.is_empty() && !self.has_ended {
+            self.read_group().await?;
+        }
+        Ok(self.ahead.pop_front())
+    }
+
+    /// Returns the size of the group in memory.
+    async fn read_group(&mut self) -> Result<usize, Failure> {
+        let mut lines = Vec::new();
+        let mut bytes = 0;
+        while !self.has_ended && lines.len() < ROWS_MAX.get() && bytes < BYTES_MAX.get() {
+            let line = self.remote.next_line(self.patience).await.map_err(Failure::Publisher)?;
+            self.has_ended = line.is_none();
+            bytes += line.as_ref().map_or(0, Bytes::len);
+            lines.extend(line);
+        }
+        self.progress.add(CopyCounts { bytes: bytes as u64, rows: lines.len() as u64, excluded_rows: 0 });
+        bytes += lines.len() * size_of::<Bytes>();
+        self.ahead.push_back(lines);
+        Ok(bytes)
+    }
+
+    /// Fails if the snapshot has missed the table's rows. The next attempt has a new one.
+    async fn finish(&mut self, name: &TableName) -> Result<(), Failure> {
+        if self.remote.was_rewritten(name).await.map_err(Failure::Publisher)? {
+            let message =
+                format!("the publisher has rewritten table \"{name}\" since the snapshot of its copy");
+            return Err(Failure::Cluster(Error::new(sqlstate::SERIALIZATION_FAILURE, message)));
+        }
+        Ok(())
     }
 }
