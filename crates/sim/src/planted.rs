@@ -244,6 +244,17 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("forget-missed-name", "--faults hand-over --workloads ddl-objects", || {
         catalog(catalog::planted::Bug::ForgetMissedName)
     }),
+    ("load-skips-index", "--faults hand-over --workloads private-load --pin load.private_bytes=2048", || {
+        exec(exec::planted::Bug::LoadSkipsIndex)
+    }),
+    ("load-hides-rows", "--faults hand-over --workloads private-load --pin load.private_bytes=2048", || {
+        exec(exec::planted::Bug::LoadHidesRows)
+    }),
+    (
+        "load-keeps-record",
+        "--faults hand-over --workloads private-load --pin load.private_bytes=2048",
+        || exec(exec::planted::Bug::LoadKeepsRecord),
+    ),
     ("version-used-twice", "--faults hand-over --workloads temporary", || {
         exec(exec::planted::Bug::VersionUsedTwice)
     }),

@@ -24,6 +24,7 @@ mod notify;
 mod on_call;
 mod online_ddl;
 mod payments;
+mod private_load;
 mod queue;
 mod register;
 mod row_mutex;
@@ -132,6 +133,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("payments", |seed| seed % 29 % 7 == 1, || Box::new(payments::Payments::default())),
     ("advisory", |seed| seed % 43 % 4 == 3, || Box::new(advisory::Advisory::default())),
     ("temporary", |seed| seed % 53 % 13 == 8, || Box::new(temporary::Temporary::default())),
+    ("private-load", |seed| seed % 61 % 20 == 17, || Box::new(private_load::PrivateLoad::default())),
     ("row-mutex", |seed| seed % 47 == 34, || Box::new(row_mutex::RowMutex::default())),
     ("shard-reads", |seed| seed % 59 == 37 && seed % 7 != 6, || Box::new(shard_reads::ShardReads)),
     ("tenants", |seed| seed % 53 % 6 == 5, || Box::new(tenants::Tenants::default())),
