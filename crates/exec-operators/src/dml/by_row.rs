@@ -13,6 +13,7 @@ use sql_eval::{EvalContext, Expr};
 use super::arbiters::Arbiters;
 use super::changed::{ReadAt, is_upserted_twice};
 use super::insert::{conflicting_row, returning, updated_twice};
+use super::key_set::KeySet;
 use super::target::Target;
 use super::{RowWriter, TargetRows, build_target, erased, postponed};
 use crate::scan::lock_options;
@@ -35,7 +36,7 @@ struct Running<'p> {
     events: Vec<TriggerEvent>,
     returning: &'p [Expr],
     /// The primary keys of rows that must not be changed a second time.
-    touched: HashSet<Key>,
+    touched: KeySet,
     /// The rows of the batch that MERGE has locked together.
     locked: HashSet<Key>,
 }
@@ -156,7 +157,7 @@ impl<'p> Running<'p> {
             found,
             events,
             returning,
-            touched: HashSet::default(),
+            touched: KeySet::default(),
             locked: HashSet::default(),
         })
     }
@@ -225,13 +226,13 @@ impl<'p> Running<'p> {
             return Ok(None);
         };
         let Some(old) = conflicting_row(writer, &row, conflict, cx).await? else {
-            self.touched.insert(writer.key(&row, cx)?);
+            self.touched.insert(writer.key(&row, cx)?, cx)?;
             target.insert_proposed(&row, cx).await?;
             return Ok(Some([&row[..], &vec![Datum::Null; row.len()]].concat()));
         };
         let OnConflict::Update { set, filter, .. } = conflict else { return Ok(None) };
         let (key, read_at) = (writer.key(&old, cx)?, ReadAt::now(cx));
-        if self.touched.contains(&key) {
+        if self.touched.contains(&key)? {
             return Err(updated_twice());
         }
         if is_upserted_twice(&key, cx)? {
@@ -255,7 +256,7 @@ impl<'p> Running<'p> {
         writer.tree.as_ref().map_or(Ok(()), |tree| tree.refuse_move(&new, cx))?;
         let new = target.update(&old, new, read_at, cx).await?;
         if let Some(new) = &new {
-            self.touched.insert(writer.key(new, cx)?);
+            self.touched.insert(writer.key(new, cx)?, cx)?;
         }
         Ok(new.map(|new| [new, old].concat()))
     }
@@ -278,7 +279,7 @@ impl<'p> Running<'p> {
             MergeAction::Delete => None,
         };
         let key = writer.key(old, cx)?;
-        if self.touched.contains(&key) || super::changed::is_own_change(&key, cx)? {
+        if self.touched.contains(&key)? || super::changed::is_own_change(&key, cx)? {
             return Err(super::merge::changed_twice());
         }
         if !self.locked.contains(&key) {
@@ -289,7 +290,9 @@ impl<'p> Running<'p> {
             Some(new) => target.update(old, new, ReadAt::statement(cx), cx).await?.is_some(),
             None => target.delete(old, ReadAt::statement(cx), cx).await?,
         };
-        self.touched.extend(is_written.then_some(key));
+        if is_written {
+            self.touched.insert(key, cx)?;
+        }
         Ok(is_written)
     }
 }

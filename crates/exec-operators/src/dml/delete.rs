@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use base::Key;
-use base::map::HashSet;
 use catalog::TableDescriptor;
 use datum::{Batch, Datum};
 use sql::plan::{Plan, RowLock};
 use sql_eval::Expr;
 
 use super::changed::ReadAt;
+use super::key_set::KeySet;
 use super::{RowWriter, TargetRows, build_target, many_references};
 use crate::{Cx, Next, OneByOne, Operator};
 
@@ -19,20 +18,13 @@ pub(crate) struct Delete<'p> {
     found: TargetRows,
     returning: &'p [Expr],
     writer: Option<RowWriter>,
-    seen: HashSet<Key>,
+    seen: KeySet,
 }
 
 impl<'p> Delete<'p> {
     pub fn new(table: &'p Arc<TableDescriptor>, input: &'p Plan, returning: &'p [Expr]) -> Delete<'p> {
         let (input, found) = build_target(input, table, RowLock::Update);
-        Delete {
-            table,
-            input: OneByOne::new(input),
-            found,
-            returning,
-            writer: None,
-            seen: HashSet::default(),
-        }
+        Delete { table, input: OneByOne::new(input), found, returning, writer: None, seen: KeySet::default() }
     }
 }
 

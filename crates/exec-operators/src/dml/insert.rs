@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use base::Key;
-use base::map::HashSet;
 use catalog::{IndexId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
@@ -14,6 +13,7 @@ use sql_eval::Expr;
 
 use super::arbiters::Arbiters;
 use super::first_error::FirstError;
+use super::key_set::KeySet;
 use super::{RowWriter, claims, postponed};
 use crate::scan::lock_options;
 use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
@@ -28,7 +28,7 @@ pub(crate) struct Insert<'p> {
     returning: &'p [Expr],
     writer: Option<RowWriter>,
     /// The primary keys of rows that this statement has inserted, or updated by ON CONFLICT DO UPDATE.
-    touched: HashSet<Key>,
+    touched: KeySet,
 }
 
 impl<'p> Insert<'p> {
@@ -49,7 +49,7 @@ impl<'p> Insert<'p> {
             checks,
             returning,
             writer: None,
-            touched: HashSet::default(),
+            touched: KeySet::default(),
         }
     }
 }
@@ -299,19 +299,19 @@ async fn upsert(
     row: &[Datum],
     conflict: &OnConflict,
     checks: &[(String, Expr)],
-    touched: &mut HashSet<Key>,
+    touched: &mut KeySet,
     cx: &mut Cx<'_>,
 ) -> Result<Option<Vec<Datum>>> {
     let table = writer.table().clone();
     let Some(old) = conflicting_row(writer, row, conflict, cx).await? else {
-        touched.insert(writer.key(row, cx)?);
+        touched.insert(writer.key(row, cx)?, cx)?;
         writer.insert(&[row], cx).await?;
         super::foreign_keys::inserted(&table, &[row], cx).await?;
         return Ok(Some(row.iter().cloned().chain(row.iter().map(|_| Datum::Null)).collect()));
     };
     let OnConflict::Update { set, filter, .. } = conflict else { return Ok(None) };
     let (key, read_at) = (writer.key(&old, cx)?, super::changed::ReadAt::now(cx));
-    if touched.contains(&key) || super::changed::is_upserted_twice(&key, cx)? {
+    if touched.contains(&key)? || super::changed::is_upserted_twice(&key, cx)? {
         return Err(updated_twice());
     }
     let width = old.len();
@@ -333,7 +333,7 @@ async fn upsert(
     writer.tree.as_ref().map_or(Ok(()), |tree| tree.refuse_move(&new, cx))?;
     writer.complete_new(&mut new, cx).await?;
     cx.waiting(|cx| writer.check(&new, checks, cx)).await?;
-    touched.insert(writer.key(&new, cx)?);
+    touched.insert(writer.key(&new, cx)?, cx)?;
     let old = &both[..width];
     read_at.require_unchanged(writer, [old], "updated", cx)?;
     writer.update(&[(old, &new)], cx).await?;

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use base::Key;
-use base::map::HashSet;
 use catalog::TableDescriptor;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
@@ -11,6 +9,7 @@ use sql::plan::{LockWaitPolicy, MergeAction, MergeStep, RowLock};
 use sql_eval::Expr;
 use sql_eval::expr::EvalContext;
 
+use super::key_set::KeySet;
 use super::{RowWriter, foreign_keys};
 use crate::scan::lock_options;
 use crate::{BoxOperator, Cx, Next, OneByOne, Operator, eval_rows};
@@ -24,7 +23,7 @@ pub(crate) struct Merge<'p> {
     key: usize,
     writer: Option<RowWriter>,
     /// The primary keys of the table's rows that were changed.
-    touched: HashSet<Key>,
+    touched: KeySet,
 }
 
 /// The change that an input row causes.
@@ -50,7 +49,7 @@ impl<'p> Merge<'p> {
             checks,
             key,
             writer: None,
-            touched: HashSet::default(),
+            touched: KeySet::default(),
         }
     }
 
@@ -74,7 +73,7 @@ impl<'p> Merge<'p> {
                 Change::Delete => {}
             }
             let key = writer.key(&row[..width], cx)?;
-            if !self.touched.insert(key.clone()) || super::changed::is_own_change(&key, cx)? {
+            if !self.touched.insert(key.clone(), cx)? || super::changed::is_own_change(&key, cx)? {
                 return Err(changed_twice());
             }
             keys.push(key);

@@ -24,6 +24,7 @@ pub mod foreign_keys;
 pub mod insert;
 pub mod inverted;
 pub(crate) mod key_columns;
+mod key_set;
 mod many_references;
 pub(crate) mod merge;
 mod newest_rows;

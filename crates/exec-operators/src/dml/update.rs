@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use base::Key;
-use base::map::HashSet;
 use catalog::TableDescriptor;
 use datum::{Batch, Datum, Result};
 use sql::plan::{LockWaitPolicy, Plan, RowLock};
@@ -11,6 +9,7 @@ use sql_eval::Expr;
 
 use super::changed::{ReadAt, without_own_changes};
 use super::first_error::FirstError;
+use super::key_set::KeySet;
 use super::{RowWriter, TargetRows, build_target};
 use crate::scan::lock_options;
 use crate::{Cx, Next, OneByOne, Operator, eval_rows};
@@ -24,7 +23,7 @@ pub(crate) struct Update<'p> {
     returning: &'p [Expr],
     writer: Option<RowWriter>,
     /// With FROM, a row may be returned several times: only the first one counts.
-    seen: HashSet<Key>,
+    seen: KeySet,
 }
 
 impl<'p> Update<'p> {
@@ -50,7 +49,7 @@ impl<'p> Update<'p> {
             checks,
             returning,
             writer: None,
-            seen: HashSet::default(),
+            seen: KeySet::default(),
         }
     }
 }
@@ -61,7 +60,7 @@ pub(super) async fn targets(
     writer: &RowWriter,
     found: TargetRows,
     lock: RowLock,
-    seen: &mut HashSet<Key>,
+    seen: &mut KeySet,
     cx: &mut Cx<'_>,
 ) -> Result<Batch> {
     let batch = without_own_changes(batch, writer, cx)?;
@@ -74,7 +73,7 @@ pub(super) async fn targets(
     let mut out = Batch::with_capacity(batch.width(), batch.len());
     for row in batch.into_rows() {
         let key = writer.key(&row[..writer.table().columns.len()], cx)?;
-        if joined && !seen.insert(key.clone()) {
+        if joined && !seen.insert(key.clone(), cx)? {
             continue;
         }
         keys.push(key);
