@@ -1,7 +1,7 @@
 //! Text formats of arrays, int2vector and oidvector, and of rows.
 
 use super::scalar::{is_space, trim};
-use super::{from_text, to_text};
+use super::{PartReader, to_text};
 use crate::arrays::{Dimension, check_dimensions, item_count};
 use crate::error::{Error, Result, sqlstate};
 use crate::settings::FormatSettings;
@@ -10,7 +10,7 @@ use crate::value_limit::BuildMemory;
 use crate::{ColumnType, Datum, Type};
 
 /// An array: `{a,"b c",NULL}` or `{{1,2},{3,4}}`, with bounds before it if they are unusual: `[0:1]={a,b}`.
-pub fn parse(text: &str, element: ColumnType, settings: &FormatSettings) -> Result<Datum> {
+pub(super) fn parse(text: &str, element: ColumnType, read: &PartReader<'_>) -> Result<Datum> {
     let mut parser = Parser { text, bytes: text.as_bytes(), at: 0 };
     parser.blanks();
     let bounds = parser.bounds()?;
@@ -28,7 +28,7 @@ pub fn parse(text: &str, element: ColumnType, settings: &FormatSettings) -> Resu
     let mut memory = BuildMemory::default();
     parser.list(1, &mut |item| {
         items.push(match item {
-            Some(bytes) => memory.counted(from_text(as_str(bytes)?, element, settings)?)?,
+            Some(bytes) => memory.counted(read(as_str(bytes)?, element)?)?,
             None => Datum::Null,
         });
         Ok(())

@@ -1,14 +1,13 @@
 //! The input function of composite types: `(1,"a b",)`.
 
-use super::from_text;
+use super::PartReader;
 use super::scalar::is_space;
 use crate::Datum;
 use crate::composite::CompositeType;
 use crate::error::{Error, Result, sqlstate};
-use crate::settings::FormatSettings;
 
 /// Reads a value of a composite type. A field without any text is NULL.
-pub(super) fn parse(text: &str, ty: &'static CompositeType, settings: &FormatSettings) -> Result<Datum> {
+pub(super) fn parse(text: &str, ty: &'static CompositeType, read: &PartReader<'_>) -> Result<Datum> {
     let malformed = |detail: &str| {
         Error::new(sqlstate::INVALID_TEXT_REPRESENTATION, format!("malformed record literal: \"{text}\""))
             .detail(detail)
@@ -40,7 +39,7 @@ pub(super) fn parse(text: &str, ty: &'static CompositeType, settings: &FormatSet
             };
             written.push(next.ok_or_else(|| malformed("Unexpected end of input."))?);
         }
-        fields.push(from_text(&written, field.ty, settings)?);
+        fields.push(read(&written, field.ty)?);
     }
     if rest.next() != Some(')') {
         return Err(malformed("Too many columns."));

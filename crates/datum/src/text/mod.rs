@@ -7,6 +7,7 @@
 pub mod array;
 mod composite;
 mod float;
+pub mod objects;
 mod scalar;
 
 use std::sync::Arc;
@@ -22,9 +23,13 @@ pub use scalar::{
     truncate_name, write_bytea, write_i64, write_uuid,
 };
 
+/// Reads an element of an array, or a field of a row.
+type PartReader<'a> = dyn Fn(&str, ColumnType) -> Result<Datum> + 'a;
+
 /// The input function of a type, with the modifier applied as an assignment does (what is too long is an error).
 pub fn from_text(text: &str, ty: ColumnType, settings: &FormatSettings) -> Result<Datum> {
     let typmod = ty.typmod;
+    let part = |text: &str, ty: ColumnType| from_text(text, ty, settings);
     Ok(match ty.ty {
         Type::Bool => Datum::Bool(parse_bool(text)?),
         Type::Int2 => Datum::Int2(parse_i16(text)?),
@@ -79,14 +84,14 @@ pub fn from_text(text: &str, ty: ColumnType, settings: &FormatSettings) -> Resul
         | Type::RegRole
         | Type::RegCollation => Datum::Oid(parse_reg(text, ty.ty)?),
         Type::Int2Vector | Type::OidVector => array::parse_vector(text, ty.ty)?,
-        Type::Array(element) => array::parse(text, ColumnType::with_typmod(*element, typmod), settings)?,
+        Type::Array(element) => array::parse(text, ColumnType::with_typmod(*element, typmod), &part)?,
         Type::Record => {
             return Err(Error::new(
                 sqlstate::FEATURE_NOT_SUPPORTED,
                 "input of anonymous composite types is not implemented",
             ));
         }
-        Type::Composite(found) => composite::parse(text, found, settings)?,
+        Type::Composite(found) => composite::parse(text, found, &part)?,
         Type::Void => Datum::text(""),
         Type::Enum(found) => Datum::Int8(found.rank_of(text)?),
         Type::NodeTree => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use datum::charset::Encoding;
 use datum::error::sqlstate;
-use datum::{Batch, ColumnType, Datum, Error, FormatSettings, Result};
+use datum::{Batch, ColumnType, Datum, Error, Result};
 use exec_operators::dml::first_error::is_about_row;
 use exec_operators::dml::insert::make_rows;
 use exec_operators::dml::target::Target;
@@ -113,7 +113,7 @@ impl Session {
                 }
             }
             let mut cx = Cx::new(&mut *tx, &mut copy.state, node);
-            let settings = cx.session().format.clone();
+            let session = cx.session().clone();
             if let Some(operation) = triggered(&copy.copy, &cx) {
                 erased(operation.before_statement(&mut cx)).await?;
             }
@@ -126,7 +126,7 @@ impl Session {
                 }
                 copy.row.clear();
                 let types = (&copy.names[..], &copy.types[..]);
-                values(types, copy.encoding, &copy.copy, &copy.reader, &settings, &mut copy.row)?;
+                values(types, copy.encoding, &copy.copy, &copy.reader, &*session, &mut copy.row)?;
                 copy.lines = copy.reader.line;
                 copy.batch.push(copy.row.drain(..));
                 copy.texts.push(copy.reader.line_bytes());
@@ -233,7 +233,7 @@ fn values(
     encoding: Option<&'static Encoding>,
     copy: &Copy,
     reader: &Reader,
-    settings: &FormatSettings,
+    session: &dyn sql_eval::expr::Session,
     row: &mut Vec<Datum>,
 ) -> Result<()> {
     // An empty line has one empty field, except in a table without columns.
@@ -263,7 +263,7 @@ fn values(
                 .and_then(|value| datum::cast::apply_typmod(value, *ty, false))
         } else {
             match utf8(bytes) {
-                Ok(text) => datum::text::from_text(text, *ty, settings),
+                Ok(text) => sql_eval::functions::read_value(text, *ty, session.format_settings(), session),
                 Err(error) => return Err(line(error)),
             }
         };

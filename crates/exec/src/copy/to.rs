@@ -57,6 +57,8 @@ impl Session {
             ends.push(out.len());
         }
         let settings = state.session.format.clone();
+        let has_names = types.iter().any(|ty| datum::text::objects::has_names(*ty));
+        let session = state.session.clone();
         let mut count = 0;
         let mut unsent_rows = 0;
         loop {
@@ -68,7 +70,13 @@ impl Session {
                 } else {
                     let start = out.len();
                     row.iter().try_for_each(datum::value_limit::check_quoting)?;
-                    write_line(row, &types, options, &settings, &mut out);
+                    let named: Option<Vec<Datum>> = has_names.then(|| {
+                        let values = row.iter().zip(&types);
+                        values
+                            .map(|(value, ty)| system_views::named_object(&session.catalog, *ty, value))
+                            .collect()
+                    });
+                    write_line(named.as_deref().unwrap_or(row), &types, options, &settings, &mut out);
                     encode_from(start, encoding, &mut out)?;
                 }
                 ends.push(out.len());

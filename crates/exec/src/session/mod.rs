@@ -557,7 +557,7 @@ impl Session {
                         None => Cow::Borrowed(utf8(bytes)?),
                         Some(encoding) => encoding.decode(bytes)?,
                     };
-                    match ty.is_object() {
+                    match datum::text::objects::has_names(*ty) {
                         true => self.object_named(&text, *ty)?,
                         false => datum::text::from_text(&text, (*ty).into(), &settings)?,
                     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base::memory::Account;
 use catalog::SessionCatalog;
-use datum::{Batch, ColumnType, FormatSettings, Result, Type};
+use datum::{Batch, ColumnType, FormatSettings, Result};
 use exec_operators::batch_bytes;
 use exec_state::api::{Field, Format, Rows, Sink as _, flush_if_full};
 use exec_state::error::{client_gone, out_of_memory};
@@ -71,9 +71,8 @@ impl<'r, 's> Output<'r, 's> {
     }
 
     fn is_object(&self, column: usize) -> bool {
-        let ty = self.types[column].ty;
-        let ty = if let Type::Array(element) = ty { *element } else { ty };
-        ty.is_object() && self.formats.get(column) != Some(&Format::Binary)
+        datum::text::objects::has_names(self.types[column].ty)
+            && self.formats.get(column) != Some(&Format::Binary)
     }
 
     /// Sets the catalog for the names of objects.

@@ -89,6 +89,11 @@ impl ReplicaSession {
         Ok(self.0.0.parts()?.0.catalog.clone())
     }
 
+    /// What finds objects by their names, in the catalog of the transaction.
+    pub fn names(&mut self) -> Arc<dyn sql_eval::expr::Session> {
+        self.0.0.statement_session()
+    }
+
     /// The transaction itself.
     ///
     /// # Errors

@@ -25,7 +25,7 @@ impl Formatter {
     }
 
     pub fn write(&self, value: &Datum, ty: Type, out: &mut Vec<u8>) {
-        if ty.innermost().is_object() {
+        if datum::text::objects::has_names(ty) {
             datum::text::to_text(&system_views::named_object(&self.names, ty, value), ty, &self.format, out);
         } else {
             datum::text::to_text(value, ty, &self.format, out);

@@ -37,13 +37,15 @@ pub mod session;
 pub(crate) mod sets;
 pub mod text;
 
+use datum::FormatSettings;
 use datum::error::{Error, Result};
 use datum::semantics::Semantics;
+use datum::text::objects;
 use datum::types::{ColumnType, Type};
 use datum::value::Datum;
 use datum::value_limit::{BuildMemory, check_bytes, check_quoting, too_large, value_bytes_max};
 
-use crate::expr::EvalContext;
+use crate::expr::{EvalContext, Session};
 
 /// Defines scalar functions, each with the code that unpacks its arguments and converts its result.
 macro_rules! scalars {
@@ -86,16 +88,32 @@ fn gather_up_to<T>(max: usize, items: impl Iterator<Item = T>) -> Result<Vec<T>>
     Ok(out)
 }
 
+/// The input function of a type. The session finds the objects that `regclass` and its relatives name.
+///
+/// # Errors
+/// If the text is invalid, or an object does not exist.
+pub fn read_value(
+    text: &str,
+    ty: ColumnType,
+    settings: &FormatSettings,
+    session: &dyn Session,
+) -> Result<Datum> {
+    let find = |name: &str, ty: Type| match datum::search::names::object_oid(ty, name) {
+        Some(oid) => oid.map(Datum::Oid),
+        None => session.call(object_in(ty), &[Datum::text(name)]),
+    };
+    objects::from_text(text, ty, settings, &find)
+}
+
 /// The text of a value as its type's output function gives it. Object names need the session.
 pub(crate) fn to_text(value: &Datum, ty: Type, ctx: &EvalContext<'_>) -> Result<String> {
     match value {
         Datum::Text(s) => return Ok(s.to_string()),
-        Datum::Oid(_) if ty.is_object() => {
-            if let Datum::Text(s) = ctx.session.call(object_out(ty), std::slice::from_ref(value))? {
-                return Ok(s.to_string());
-            }
-        }
         _ => check_quoting(value)?,
+    }
+    if objects::value_has_names(value, ty) {
+        let name = |oid: u32, ty: Type| ctx.session.call(object_out(ty), &[Datum::Oid(oid)]);
+        return Ok(datum::text::to_string(&objects::with_names(value, ty, &name)?, ty, ctx.settings()));
     }
     Ok(datum::text::to_string(value, type_of(value, ty), ctx.settings()))
 }
@@ -175,8 +193,14 @@ pub(crate) fn cast_value(
         }
         return ctx.session.call(object_in(to.ty), &[value]);
     }
-    if from.is_object() && to.ty.is_textual() {
-        let value = ctx.session.call(object_out(from), &[value])?;
+    if from.is_textual()
+        && objects::has_names(to.ty)
+        && let Some(text) = value.as_str()
+    {
+        return read_value(text, to, ctx.settings(), ctx.session);
+    }
+    if to.ty.is_textual() && objects::value_has_names(&value, from) {
+        let value = Datum::text(to_text(&value, from, ctx)?);
         return datum::cast::cast(value, Type::Text, to, explicit, ctx.settings());
     }
     if from.innermost().is_textual() && ctx.session.semantics() == Semantics::Legacy {

@@ -514,6 +514,13 @@ impl Binder<'_> {
                     explicit: true,
                 });
             }
+            nested
+                if datum::text::objects::has_names(nested)
+                    && datum::text::from_text(text, to, self.ctx.settings).is_err() =>
+            {
+                let expr = Box::new(Expr::Const(Datum::text(text), Type::Text));
+                return Ok(Expr::Cast { expr, to, explicit: true });
+            }
             Type::Record | Type::Void => {
                 return Err(Error::new(
                     sqlstate::FEATURE_NOT_SUPPORTED,

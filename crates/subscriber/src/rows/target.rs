@@ -8,6 +8,8 @@ use catalog::{DescriptorId, Generated, IndexDescriptor, IndexState, TableDescrip
 use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings, Result, RowLayout, Type};
 use exec::{ReplicaChanges, ReplicaSession, ReplicaTable, RowKey};
+use sql_eval::expr::Session;
+use sql_eval::functions::read_value;
 
 use super::net_changes::{Line, PrimaryKey};
 use crate::pgoutput::{Relation, Value};
@@ -31,6 +33,8 @@ pub(crate) struct Target {
     /// If the publisher's identity has the whole primary key: its layout, and its positions in a line.
     key: Option<(RowLayout, Vec<usize>)>,
     formats: FormatSettings,
+    /// Finds the objects that values of `regclass` and its relatives name.
+    names: Arc<dyn Session>,
 }
 
 impl Plans {
@@ -107,7 +111,8 @@ impl Target {
         let table =
             session.catalog()?.table_by_id(id).filter(|_| locked.id == id).cloned().ok_or_else(changed)?;
         let (ordinals, formats) = (ordinals(&relation, &table)?, FormatSettings::default());
-        let mut target = Target { relation, table, plan, ordinals, key: None, formats };
+        let mut target =
+            Target { relation, table, plan, ordinals, key: None, formats, names: session.names() };
         let primary = target.table.indexes.first().filter(|index| index.primary);
         target.key = primary
             .and_then(|index| layout::row_layout(&target.table, index.id).zip(target.positions(index)));
@@ -122,7 +127,7 @@ impl Target {
                 Value::Unchanged => return Ok(None),
                 Value::Null => Ok(Datum::Null),
                 Value::Text(bytes) => datum::binary::check_text(bytes)
-                    .and_then(|text| datum::text::from_text(text, column.ty, &self.formats)),
+                    .and_then(|text| read_value(text, column.ty, &self.formats, &*self.names)),
                 Value::Binary(bytes) => datum::binary::from_binary(bytes, column.ty.ty)
                     .and_then(|value| datum::cast::apply_typmod(value, column.ty, false)),
             };

@@ -430,18 +430,12 @@ fn operator(text: &str) -> Option<u32> {
     }
 }
 
-/// A value of regclass or a similar type as text, also within arrays.
+/// A value of regclass or a similar type as text, also within arrays and rows.
 pub fn named_object(catalog: &SessionCatalog, ty: Type, value: &Datum) -> Datum {
-    match (ty, value) {
-        (Type::Array(element), Datum::Array(array)) => {
-            let items = array.items.iter().map(|item| named_object(catalog, *element, item)).collect();
-            let mut named = datum::value::Array::new(Type::Text, items);
-            (named.lower, named.inner) = (array.lower, array.inner.clone());
-            Datum::Array(std::sync::Arc::new(named))
-        }
-        (ty, Datum::Oid(id)) if ty.is_object() => Datum::text(object_name(catalog, ty, DescriptorId(*id))),
-        (_, other) => other.clone(),
-    }
+    let name = |oid: u32, ty: Type| -> datum::Result<Datum> {
+        Ok(Datum::text(object_name(catalog, ty, DescriptorId(oid))))
+    };
+    datum::text::objects::with_names(value, ty, &name).unwrap_or_else(|_| value.clone())
 }
 
 /// The output of regclass and similar types.
