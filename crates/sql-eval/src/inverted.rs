@@ -26,6 +26,7 @@ const JSON_PATH: u8 = b'p';
 const TEXT: u8 = b't';
 const RANGE: u8 = b'r';
 const NETWORK: u8 = b'n';
+const HASH: u8 = b'h';
 
 /// How a value is divided into terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +49,8 @@ pub enum TermClass {
     Ranges,
     /// The network of an inet or a cidr.
     Networks,
+    /// A hash of the whole value (`USING hash`).
+    Hash,
 }
 
 /// A condition on the terms of a value.
@@ -109,6 +112,9 @@ impl TermClass {
                 let comparison = function.comparison.filter(|found| *found != Comparison::Ne)?;
                 TermOperator::Compare(if is_left { comparison } else { comparison.commuted() })
             }
+            (TermClass::Hash, ..) => {
+                TermOperator::Compare(function.comparison.filter(|found| *found == Comparison::Eq)?)
+            }
             (Array, "arraycontains", true)
             | (Array, "arraycontained", false)
             | (Jsonb | JsonbPath, "jsonb_contains", true)
@@ -164,6 +170,7 @@ impl TermClass {
         match self {
             _ if value.is_null() => {}
             TermClass::Scalar => out.push(value_term(value)?),
+            TermClass::Hash => out.push(hash_term(value)?),
             TermClass::Array => {
                 out = element_terms(value)?;
                 if out.is_empty() {
@@ -209,6 +216,7 @@ impl TermClass {
                     Comparison::Ne => TermQuery::All,
                 }
             }
+            (TermClass::Hash, _) => TermQuery::term(hash_term(operand)?),
             (TermClass::Ranges, _) => ranges::query(operator, operand)?,
             (TermClass::Networks, _) => networks::query(operator, operand)?,
             (TermClass::Array | TermClass::Trigrams, TermOperator::Compare(Comparison::Eq)) => {
@@ -284,6 +292,13 @@ fn value_term(value: &Datum) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
     key::encode(value, false, false, &mut bytes)?;
     Ok(term(VALUE, &bytes))
+}
+
+/// Equal values have the same key, and so the same hash.
+fn hash_term(value: &Datum) -> Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    key::encode(value, false, false, &mut bytes)?;
+    Ok(term(HASH, &fnv(FNV_START, 0, &bytes).to_be_bytes()))
 }
 
 fn element_terms(array: &Datum) -> Result<Vec<Vec<u8>>> {

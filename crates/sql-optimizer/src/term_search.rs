@@ -68,10 +68,10 @@ impl TermSearch {
                         let ty = if any { operand.ty().element()? } else { operand.ty() };
                         fits_range(expr.ty(), operator, ty).then(|| operand.clone())?
                     }
-                    TermClass::Scalar if any => (operand.ty().element() == Some(expr.ty())
+                    TermClass::Scalar | TermClass::Hash if any => (operand.ty().element() == Some(expr.ty())
                         && expr.ty() != Type::Bpchar)
                         .then(|| operand.clone())?,
-                    TermClass::Scalar => crate::optimize::as_key(operand, expr.ty())?,
+                    TermClass::Scalar | TermClass::Hash => crate::optimize::as_key(operand, expr.ty())?,
                     _ => strip(operand).clone(),
                 };
                 Some(TermSearch::Test { key, operator, operand, any })

@@ -8,7 +8,7 @@ use super::{IndexDescriptor, IndexKeyKind, TableDescriptor};
 /// The access method of an index. The default is a B-tree with default operator classes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct IndexMethod {
-    /// `gin`, `gist`, `spgist` or `brin`; empty for a B-tree.
+    /// `gin`, `gist`, `spgist`, `brin` or `hash`; empty for a B-tree, also if it has buckets.
     pub name: String,
     /// What the index stores.
     pub entries: IndexEntries,
@@ -161,6 +161,7 @@ impl IndexMethod {
     pub fn terms(&self, key: usize, ty: Type) -> Option<TermClass> {
         match OperatorClass::find(&self.name, self.class(key), ty) {
             Some(class) => class.terms.filter(|_| class.accepts(ty)),
+            None if self.name == "hash" => datum::key::is_indexable(ty).then_some(TermClass::Hash),
             None => is_scalar_key(ty).then_some(TermClass::Scalar),
         }
     }

@@ -231,6 +231,10 @@ impl sql_eval::expr::Session for StatementSession {
         is_active
     }
 
+    fn require_version(&self, needed: Version, feature: &'static str) -> Result<()> {
+        self.node.require_version(needed, feature)
+    }
+
     fn note_new_feature(&self, what: &str) {
         self.new_feature.lock().get_or_insert_with(|| what.to_owned());
     }

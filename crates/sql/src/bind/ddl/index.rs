@@ -20,7 +20,7 @@ impl Binder<'_> {
         let table = self.stored_table(&create.table)?;
         let method = create.method.as_ref();
         // PostgreSQL writes `USING hash` before the keys, CockroachDB behind them.
-        let hashed = method.is_some_and(|method| method.text == "hash").then_some(Buckets::DEFAULT);
+        let mut hashed = method.is_some_and(|method| method.text == "hash").then_some(Buckets::DEFAULT);
         if create.keys.len() > INDEX_KEYS_MAX {
             return Err(too_many_keys());
         }
@@ -87,6 +87,10 @@ impl Binder<'_> {
         };
         let mut method = self.index_method(create, &types)?;
         method.collations = self.key_collations(&table.name, &known, &create.keys)?;
+        if hashed.is_some() && self.stores_hashes(create, &types, &method) {
+            (method.name, method.entries, hashed) =
+                ("hash".to_owned(), catalog::IndexEntries::Inverted, None);
+        }
         Ok(Statement::CreateIndex(Box::new(CreateIndex {
             table,
             index: IndexSpec {

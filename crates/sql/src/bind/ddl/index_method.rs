@@ -1,5 +1,6 @@
 //! USING and the operator classes of CREATE INDEX.
 
+use base::version::Version;
 use catalog::{INDEX_METHODS, IndexEntries, IndexMethod, OperatorClass, is_scalar_key};
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
@@ -17,7 +18,7 @@ impl Binder<'_> {
             let message = format!("access method \"{name}\" does not exist");
             return Err(Error::new(sqlstate::UNDEFINED_OBJECT, message));
         }
-        // USING hash makes a B-tree with buckets.
+        // USING hash makes a B-tree with buckets, unless `stores_hashes` says otherwise.
         let name = if name == "hash" { "btree" } else { name };
         check_features(name, create)?;
         let mut method = IndexMethod::default();
@@ -48,6 +49,21 @@ impl Binder<'_> {
             _ => IndexEntries::None,
         };
         Ok(method)
+    }
+
+    /// Whether `USING hash (key)` stores hashes, because a B-tree could not hold long values. The forms that PostgreSQL
+    /// refuses stay B-trees with buckets.
+    pub(super) fn stores_hashes(
+        &self,
+        create: &ast::CreateIndex,
+        types: &[Type],
+        method: &IndexMethod,
+    ) -> bool {
+        matches!(types, [ty] if ty.len() < 0)
+            && create.include.is_empty()
+            && check_features("hash", create).is_ok()
+            && method.collations.get(0).is_none_or(|collation| collation.is_deterministic())
+            && self.ctx.session.require_version(Version::RELEASE_0_4, "an index of hashes").is_ok()
     }
 
     /// The class to store for a key: as it is written, or empty for the default.
