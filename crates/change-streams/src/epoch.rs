@@ -19,12 +19,16 @@ pub trait Selection: Send + Sync + 'static {
     fn note_catalog(&self, _commit_ts: Timestamp, _catalog: &Arc<Snapshot>) {}
 }
 
-/// All tables of the database that can be streamed.
+/// All tables of the database that can be streamed and are not unlogged.
 pub struct AllTables;
 
 impl Selection for AllTables {
     fn tables(&self, catalog: &Snapshot, database: DescriptorId) -> Vec<Arc<TableDescriptor>> {
-        catalog.tables(database).filter(|table| catalog.is_publishable(table)).cloned().collect()
+        catalog
+            .tables(database)
+            .filter(|table| catalog.is_publishable(table) && !table.is_unlogged())
+            .cloned()
+            .collect()
     }
 }
 

@@ -83,6 +83,9 @@ impl Ddl<'_> {
                 self.set_table_options(&old, options)?;
                 Box::pin(self.alter_ttl(id, options, false)).await
             }
+            AlterAction::SetUnlogged(on) => {
+                self.set_table_options(&old, &[(UNLOGGED.to_owned(), on.then(|| "true".to_owned()))])
+            }
             AlterAction::RowSecurity(on) => {
                 self.put_access(id, Access { row_security: *on, ..self.access(id) })
             }

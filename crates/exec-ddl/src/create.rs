@@ -466,6 +466,7 @@ impl Ddl<'_> {
             self.add_column(&mut table, spec).await?;
         }
         table.materialized = create.materialized.clone();
+        table.options.extend(create.options.iter().filter(|(name, _)| name == UNLOGGED).cloned());
         self.add_rowid(&mut table).await?;
         self.create_sharding(&mut table, &create.options, None)?;
         let table = self.put_table(table)?;

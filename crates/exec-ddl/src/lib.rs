@@ -291,6 +291,10 @@ impl Ddl<'_> {
             b_trees.for_each(|index| index.method.classes.clear());
             table.inheritance.private_checks.clear();
         }
+        if !self.node.version.is_active(Version::RELEASE_0_4) {
+            // Older nodes would publish the table.
+            table.options.retain(|(name, _)| name != catalog::UNLOGGED);
+        }
         let before = self.owner_of(table.id);
         if self.catalog().table_by_id(table.id).is_some_and(|old| old.storage_id != table.storage_id) {
             self.shared.counters.begin_storage(table.storage_id, self.node.now());

@@ -123,6 +123,7 @@ impl LockList<'_> {
                     | AlterAction::RowSecurity(_)
                     | AlterAction::ForceRowSecurity(_)
                     | AlterAction::ReplicaIdentity(_)
+                    | AlterAction::SetUnlogged(_)
                     | AlterAction::Inheritance(_)
             )
         };

@@ -252,14 +252,10 @@ impl Parser<'_> {
         let items = if empty && matches!(distinct, Distinct::No) { Vec::new() } else { self.select_items()? };
         let mut select = Select { distinct, items, ..Select::default() };
         if self.eat(K::INTO) {
-            let mut temporary = false;
-            if self.eat(K::TEMPORARY) || self.eat(K::TEMP) {
-                temporary = true;
-            } else {
-                self.eat(K::UNLOGGED);
-            }
+            let temporary = self.eat(K::TEMPORARY) || self.eat(K::TEMP);
+            let options = if temporary { Vec::new() } else { self.unlogged() };
             self.eat(K::TABLE);
-            select.into = Some(Box::new(IntoClause { name: self.qname()?, temporary }));
+            select.into = Some(Box::new(IntoClause { name: self.qname()?, temporary, options }));
         }
         if self.eat(K::FROM) {
             select.from = self.from_list()?;

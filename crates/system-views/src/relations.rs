@@ -48,6 +48,15 @@ pub(crate) fn file_node(relation: &Relation<'_>) -> Option<u32> {
     }
 }
 
+/// `relpersistence` of a relation that is not temporary.
+fn persistence(relation: &Relation<'_>) -> &'static str {
+    match relation {
+        Relation::Table(table) if table.is_unlogged() => "u",
+        Relation::Index(table, _) if table.is_unlogged() => "u",
+        _ => "p",
+    }
+}
+
 /// Sizes are shown in units of the setting `block_size`.
 fn pages(bytes: u64) -> i32 {
     i32::try_from(bytes.div_ceil(8192)).unwrap_or(i32::MAX)
@@ -121,7 +130,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("relpages", Datum::Int4(pages(ctx.report.sizes.get(&id).copied().unwrap_or(0)))),
             ("reltuples", Datum::Float4(tuples)),
             ("relhasindex", Datum::Bool(table.is_some_and(|t| shown_indexes(t).next().is_some()))),
-            ("relpersistence", text(if ctx.is_temporary(schema) { "t" } else { "p" })),
+            ("relpersistence", text(if ctx.is_temporary(schema) { "t" } else { persistence(&relation) })),
             ("relkind", text(kind)),
             ("relnatts", Datum::Int2(natts as i16)),
             ("relchecks", Datum::Int2(table.map_or(0, |t| t.checks.len() as i16))),
@@ -250,7 +259,8 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
 /// activate them.
 fn table_options(table: &TableDescriptor) -> Vec<(String, String)> {
     let is_inert = |name: &str| catalog::is_ttl_option(name) || catalog::is_sharding_option(name);
-    let stored = table.options.iter().filter(|(name, _)| !is_inert(name)).cloned();
+    let stored =
+        table.options.iter().filter(|(name, _)| !is_inert(name) && name != catalog::UNLOGGED).cloned();
     let stored = stored.chain(table.sharding_options());
     stored.chain(table.ttl.shown().map(|(name, value)| (name.to_owned(), value.to_owned()))).collect()
 }

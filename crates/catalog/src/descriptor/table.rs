@@ -181,6 +181,8 @@ pub const SECURITY_INVOKER: &str = "security_invoker";
 pub const CHECK_OPTION: &str = "check_option";
 /// The option of a table or view, and the setting, with the classes of statements that are audited.
 pub const AUDIT_LOG: &str = "audit_log";
+/// The hidden option that stands for UNLOGGED. Such a table is durable too, but slots leave it out as in PostgreSQL.
+pub const UNLOGGED: &str = "holdfast.unlogged";
 
 /// The value of a Boolean option.
 pub fn option_flag(value: &str) -> Option<bool> {
@@ -378,6 +380,11 @@ impl TableDescriptor {
     /// Whether a Boolean option is set.
     pub fn is_on(&self, name: &str) -> bool {
         self.option(name).and_then(option_flag) == Some(true)
+    }
+
+    /// See [`UNLOGGED`].
+    pub fn is_unlogged(&self) -> bool {
+        self.is_on(UNLOGGED)
     }
 
     /// An index by id.

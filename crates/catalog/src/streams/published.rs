@@ -183,16 +183,16 @@ impl Snapshot {
         Ok(())
     }
 
-    /// A publication covers a table if it has the table or one above it.
+    /// A publication covers a table if it has the table or one above it. Only its list of tables has unlogged ones.
     fn coverage<'a>(
         &'a self,
         publication: &'a PublicationDescriptor,
         table: &'a Arc<TableDescriptor>,
     ) -> Option<Coverage<'a>> {
+        let is_logged = !table.is_unlogged();
         let has = |table: &TableDescriptor| {
-            publication.all_tables
-                || publication.tables.contains_key(&table.id)
-                || publication.schemas.contains_key(&table.schema)
+            publication.tables.contains_key(&table.id)
+                || is_logged && (publication.all_tables || publication.schemas.contains_key(&table.schema))
         };
         let upwards = std::iter::once(table).chain(self.partitioned_ancestors(table)).enumerate();
         let highest = upwards.filter(|(_, table)| has(table)).last()?;

@@ -93,6 +93,8 @@ pub struct IntoClause {
     pub name: QName,
     /// TEMPORARY
     pub temporary: bool,
+    /// The option that stands for UNLOGGED.
+    pub options: Vec<(String, String)>,
 }
 
 /// An item of a select list or RETURNING.

@@ -93,7 +93,9 @@ impl Parser<'_> {
                     if !self.eat(K::CLUSTER) {
                         self.expect(K::OIDS)?;
                     }
-                } else if !(self.eat(K::LOGGED) || self.eat(K::UNLOGGED)) {
+                } else if matches!(self.kw(), K::LOGGED | K::UNLOGGED) {
+                    return Ok(AlterAction::SetUnlogged(self.next().kw == K::UNLOGGED));
+                } else {
                     return Err(self.error());
                 }
                 Ok(AlterAction::Nothing)

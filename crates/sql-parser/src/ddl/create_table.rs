@@ -9,7 +9,20 @@ use crate::lexer::Tok;
 use crate::parser::Parser;
 
 impl Parser<'_> {
-    pub(super) fn create_table(&mut self, temporary: bool) -> Result<Statement> {
+    /// The word UNLOGGED, if it follows, as an option of its table.
+    pub(crate) fn unlogged(&mut self) -> Vec<(String, String)> {
+        if self.eat(K::UNLOGGED) {
+            vec![(catalog::UNLOGGED.to_owned(), "true".to_owned())]
+        } else {
+            Vec::new()
+        }
+    }
+
+    pub(super) fn create_table(
+        &mut self,
+        temporary: bool,
+        mut options: Vec<(String, String)>,
+    ) -> Result<Statement> {
         let if_not_exists = self.if_not_exists();
         let name = self.qname()?;
 
@@ -33,7 +46,9 @@ impl Parser<'_> {
             if self.eat(K::USING) {
                 self.col_id()?;
             }
-            let options = if self.eat(K::WITH) { self.relation_options()? } else { Vec::new() };
+            if self.eat(K::WITH) {
+                options.extend(self.relation_options()?);
+            }
             let on_commit = self.on_commit()?;
             if self.eat(K::TABLESPACE) {
                 self.col_id()?;
@@ -79,9 +94,8 @@ impl Parser<'_> {
         if self.eat(K::USING) {
             self.col_id()?;
         }
-        let mut options = Vec::new();
         if self.eat(K::WITH) {
-            options = self.relation_options()?;
+            options.extend(self.relation_options()?);
         } else if self.eat(K::WITHOUT) {
             self.expect(K::OIDS)?;
         }

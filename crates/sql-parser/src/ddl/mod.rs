@@ -41,15 +41,11 @@ impl Parser<'_> {
     pub(crate) fn create(&mut self) -> Result<Statement> {
         self.expect(K::CREATE)?;
         let or_replace = self.eat_all(&[K::OR, K::REPLACE]);
-        let mut temporary = false;
         if matches!(self.kw(), K::GLOBAL | K::LOCAL) && matches!(self.kw_at(1), K::TEMP | K::TEMPORARY) {
             self.next();
         }
-        if self.eat(K::TEMP) || self.eat(K::TEMPORARY) {
-            temporary = true;
-        } else {
-            self.eat(K::UNLOGGED);
-        }
+        let temporary = self.eat(K::TEMP) || self.eat(K::TEMPORARY);
+        let options = if temporary { Vec::new() } else { self.unlogged() };
         let t = self.peek();
         match t.kw {
             K::VIEW | K::RECURSIVE => self.create_view(or_replace, temporary),
@@ -60,7 +56,7 @@ impl Parser<'_> {
             _ if or_replace => Err(self.error()),
             K::TABLE => {
                 self.next();
-                self.create_table(temporary)
+                self.create_table(temporary, options)
             }
             K::SEQUENCE => {
                 self.next();

@@ -52,7 +52,7 @@ impl Binder<'_> {
                         on_commit: OnCommit::PreserveRows,
                         query: query.clone(),
                         with_data: true,
-                        options: Vec::new(),
+                        options: into.options.clone(),
                     };
                     return self.create_table_as(&create);
                 }

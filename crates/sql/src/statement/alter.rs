@@ -150,6 +150,8 @@ pub enum AlterAction {
     ForceRowSecurity(bool),
     /// REPLICA IDENTITY.
     ReplicaIdentity(super::IdentityChoice),
+    /// SET UNLOGGED, or SET LOGGED.
+    SetUnlogged(bool),
     /// ATTACH, DETACH, INHERIT, NO INHERIT.
     Inheritance(super::InheritanceChange),
     /// ENABLE TRIGGER, DISABLE TRIGGER.

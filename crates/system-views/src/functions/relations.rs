@@ -105,7 +105,7 @@ fn pg_relation_filenode(call: &CatalogCall<'_>) -> Result<Datum> {
 fn pg_relation_is_publishable(call: &CatalogCall<'_>) -> Result<Datum> {
     let (snapshot, id) = (call.snapshot(), call.id());
     Ok(match snapshot.table_by_id(id) {
-        Some(table) => Datum::Bool(snapshot.is_publishable(table)),
+        Some(table) => Datum::Bool(snapshot.is_publishable(table) && !table.is_unlogged()),
         None if snapshot.index_by_oid(id).is_some() || snapshot.sequence_by_id(id).is_some() => {
             Datum::Bool(false)
         }

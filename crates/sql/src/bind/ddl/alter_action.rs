@@ -98,7 +98,10 @@ impl Binder<'_> {
                 None => AlterAction::Nothing,
             },
             Alter::EnableTriggers(which, mode) => AlterAction::EnableTriggers(which.clone(), *mode),
-            Alter::Nothing => AlterAction::Nothing,
+            Alter::SetUnlogged(on) if table.kind == RelationKind::Table && table.materialized.is_none() => {
+                AlterAction::SetUnlogged(*on)
+            }
+            Alter::SetUnlogged(_) | Alter::Nothing => AlterAction::Nothing,
             Alter::Unsupported(what) => return Err(Error::unsupported(*what)),
         })
     }

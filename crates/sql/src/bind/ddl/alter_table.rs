@@ -99,6 +99,7 @@ impl Binder<'_> {
                             | Alter::OwnerTo(_)
                             | Alter::SetOptions(_)
                             | Alter::ReplicaIdentity(_)
+                            | Alter::SetUnlogged(_)
                             | Alter::Nothing
                     ) || (matches!(a, Alter::SetDefault(..)) && table.materialized.is_none())
                 });
