@@ -231,10 +231,16 @@ impl Ddl<'_> {
             template.map_or_else(|| Definition::libc("C"), |own| own.rules().definition().clone());
         let is_icu = option("locale_provider")
             .map_or(inherited.icu_locale.is_some(), |own| own.eq_ignore_ascii_case("icu"));
+        let is_built_in = option("locale_provider").is_some_and(|own| own.eq_ignore_ascii_case("builtin"));
         let icu_locale = option("icu_locale").or(option("locale")).or(inherited.icu_locale);
         let definition = Definition {
             icu_locale: icu_locale.filter(|_| is_icu),
-            collate: option("lc_collate").or(option("locale")).unwrap_or(inherited.collate),
+            // The built-in locales of PostgreSQL 17 all sort by code point.
+            collate: is_built_in
+                .then(|| "C".to_owned())
+                .or(option("lc_collate"))
+                .or(option("locale"))
+                .unwrap_or(inherited.collate),
             ctype: option("lc_ctype").or(option("locale")).unwrap_or(inherited.ctype),
             is_deterministic: true,
         };

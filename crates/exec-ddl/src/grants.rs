@@ -37,8 +37,8 @@ fn wanted(name: &str, valid: Privileges, noun: &str) -> Result<PrivilegeRequest>
     if name == "all" {
         return Ok(PrivilegeRequest { privileges: valid, all: true });
     }
-    if name == "rule" {
-        // PostgreSQL still accepts this former privilege.
+    if name == "rule" || name == "maintain" {
+        // PostgreSQL 15 still accepts the first. Dumps of PostgreSQL 17 have the second; here only owners maintain a table.
         return Ok(PrivilegeRequest { privileges: Privileges::NONE, all: false });
     }
     let unknown = || Error::new(sqlstate::SYNTAX_ERROR, format!("unrecognized privilege type \"{name}\""));

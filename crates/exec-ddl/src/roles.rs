@@ -325,6 +325,11 @@ impl Ddl<'_> {
             let is_other = grantor.as_ref().is_some_and(|grantor| grantor.id != self.rights().user.role.id);
             self.superuser_if(is_other && !change.revoke, "set grantor")?;
             for member in &change.grantees {
+                if let Some(inherit) = change.inherit
+                    && inherit != self.role(member)?.inherit
+                {
+                    return Err(Error::unsupported("a membership with another INHERIT than its member"));
+                }
                 match change.revoke {
                     true => self.remove_member(member, group, change.grant_option)?,
                     false => self.add_member(member, group, change.grant_option)?,

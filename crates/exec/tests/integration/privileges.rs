@@ -192,7 +192,7 @@ const MISTAKES: &[(&str, &str)] = &[
     ("GRANT staff TO bob GRANTED BY missing", "42704"),
     ("REVOKE ALL FROM ann", "42704"),
     ("GRANT USAGE ON ALL TABLES IN SCHEMA public TO ann", "0LP01"),
-    ("GRANT MAINTAIN ON t TO ann", "42601"),
+    ("GRANT REPAIR ON t TO ann", "42601"),
     ("GRANT SELECT ON DATABASE holdfast TO ann", "0LP01"),
     ("GRANT SELECT (missing) ON t TO ann", "42703"),
     ("GRANT SELECT ON t TO PUBLIC WITH GRANT OPTION", "0LP01"),

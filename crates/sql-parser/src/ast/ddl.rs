@@ -32,6 +32,8 @@ pub enum TableElement {
     Constraint(TableConstraint),
     /// LIKE
     Like(LikeClause),
+    /// NOT NULL for a column, which may be an inherited one.
+    NotNull(Name),
 }
 
 /// LIKE in CREATE TABLE.

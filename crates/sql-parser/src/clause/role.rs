@@ -48,6 +48,8 @@ pub struct GrantChange {
     pub grantees: Vec<String>,
     /// WITH GRANT OPTION, GRANT OPTION FOR, WITH ADMIN OPTION.
     pub grant_option: bool,
+    /// WITH INHERIT of PostgreSQL 16.
+    pub inherit: Option<bool>,
     /// GRANTED BY.
     pub granted_by: Option<String>,
     /// CASCADE.

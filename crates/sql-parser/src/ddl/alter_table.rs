@@ -36,6 +36,9 @@ impl Parser<'_> {
         let t = self.next();
         match t.kw {
             K::ADD => {
+                if let Some((name, column)) = self.not_null_constraint()? {
+                    return self.add_not_null(name, column);
+                }
                 if matches!(self.kw(), K::CONSTRAINT | K::PRIMARY | K::UNIQUE | K::CHECK | K::FOREIGN)
                     || (self.is(K::EXCLUDE) && (self.kw_at(1) == K::USING || self.is_punct_at(1, b'(')))
                 {

@@ -77,7 +77,10 @@ impl Parser<'_> {
                         self.expect_punct(b'(')?;
                         let value = self.expr()?;
                         self.expect_punct(b')')?;
-                        self.expect(K::STORED)?;
+                        // A virtual column of PostgreSQL 18 is stored too. Its expression is immutable, so the values are the same.
+                        if !self.eat(K::STORED) {
+                            self.eat_words(&["virtual"]);
+                        }
                         if !always {
                             return Err(Error::new(
                                 sqlstate::SYNTAX_ERROR,

@@ -55,6 +55,28 @@ impl Parser<'_> {
         Ok(TableConstraint { name, kind, attributes, pos })
     }
 
+    /// `[CONSTRAINT name] NOT NULL column` of PostgreSQL 18, if it follows: the name and the column.
+    pub(super) fn not_null_constraint(&mut self) -> Result<Option<(Option<Name>, Name)>> {
+        if self.kw_at(if self.is(K::CONSTRAINT) { 2 } else { 0 }) != K::NOT {
+            return Ok(None);
+        }
+        let name = if self.eat(K::CONSTRAINT) { Some(self.col_id()?) } else { None };
+        self.expect(K::NOT)?;
+        self.expect(K::NULL)?;
+        Ok(Some((name, self.col_id()?)))
+    }
+
+    /// The rest of ADD with such a constraint. Only a CHECK can be NOT VALID or NO INHERIT, so these forms become one.
+    pub(super) fn add_not_null(&mut self, name: Option<Name>, column: Name) -> Result<AlterAction> {
+        let Some(attributes) = self.constraint_attributes()? else {
+            return Ok(AlterAction::SetNotNull(column, true));
+        };
+        let pos = column.pos;
+        let column = Box::new(Expr { kind: ExprKind::Column(vec![column]), pos });
+        let kind = TableConstraintKind::Check(Expr { kind: ExprKind::IsNull(column, true), pos });
+        Ok(AlterAction::AddConstraint(TableConstraint { name, kind, attributes, pos }))
+    }
+
     /// After EXCLUDE.
     fn exclusion(&mut self) -> Result<TableConstraintKind> {
         let method = if self.eat(K::USING) { Some(self.col_id()?) } else { None };

@@ -130,6 +130,9 @@ impl Parser<'_> {
     }
 
     fn table_element(&mut self) -> Result<TableElement> {
+        if let Some((_, column)) = self.not_null_constraint()? {
+            return Ok(TableElement::NotNull(column));
+        }
         match self.kw() {
             K::LIKE => {
                 self.next();

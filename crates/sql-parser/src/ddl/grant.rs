@@ -59,19 +59,44 @@ impl Parser<'_> {
         self.expect(if revoke { K::FROM } else { K::TO })?;
         let grantees = self.list(|p| Ok(p.role()?.text.to_string()))?;
         let syntax_error = (revoke && self.is(K::WITH)).then(|| self.error());
-        if self.eat(K::WITH) {
-            if !self.eat(K::GRANT) {
-                self.expect(K::ADMIN)?;
+        let mut inherit = None;
+        let options = if self.eat(K::WITH) { self.list(Self::grant_option)? } else { Vec::new() };
+        for (option, on) in options {
+            match option {
+                K::INHERIT => inherit = Some(on),
+                K::SET if on => {}
+                K::SET => return Err(datum::Error::unsupported("a membership WITH SET FALSE")),
+                _ => grant_option |= on && !revoke,
             }
-            self.expect(K::OPTION)?;
-            grant_option |= !revoke;
         }
         let granted_by =
             if self.eat_all(&[K::GRANTED, K::BY]) { Some(self.role()?.text.to_string()) } else { None };
         let cascade = self.cascade();
-        let change =
-            GrantChange { revoke, privileges, grantees, grant_option, granted_by, cascade, syntax_error };
+        let change = GrantChange {
+            revoke,
+            privileges,
+            grantees,
+            grant_option,
+            inherit,
+            granted_by,
+            cascade,
+            syntax_error,
+        };
         Ok(Statement::Grant(Box::new(Grant { change, on })))
+    }
+
+    /// GRANT OPTION, or an option of a membership with its value.
+    fn grant_option(&mut self) -> Result<(K, bool)> {
+        let option = self.next();
+        if !matches!(option.kw, K::GRANT | K::ADMIN | K::INHERIT | K::SET) {
+            return Err(self.error_at(option));
+        }
+        let value = self.next();
+        match value.kw {
+            K::OPTION => Ok((option.kw, true)),
+            K::TRUE | K::FALSE if option.kw != K::GRANT => Ok((option.kw, value.kw == K::TRUE)),
+            _ => Err(self.error_at(value)),
+        }
     }
 
     fn grant_objects(&mut self) -> Result<GrantOn> {

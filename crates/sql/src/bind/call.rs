@@ -110,6 +110,9 @@ impl Binder<'_> {
             all = super::exactly_once::functions(name);
         }
         if all.is_empty() {
+            all = self.uuid_functions(name)?;
+        }
+        if all.is_empty() {
             return Ok(None);
         }
         let types: Vec<Type> = args.iter().map(|(e, _)| e.ty()).collect();

@@ -62,6 +62,7 @@ pub(crate) mod trigger;
 mod types;
 pub(crate) mod user_aggregate;
 pub(crate) mod uses;
+mod uuids;
 pub(crate) mod variables;
 mod view_text;
 mod window;

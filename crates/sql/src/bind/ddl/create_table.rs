@@ -62,7 +62,7 @@ impl Binder<'_> {
                     }
                     likes.push(source);
                 }
-                TableElement::Constraint(_) => {}
+                TableElement::Constraint(_) | TableElement::NotNull(_) => {}
             }
         }
         let mut out = CreateTable {
@@ -107,6 +107,7 @@ impl Binder<'_> {
                     }
                     out.constraints.push(found);
                 }
+                TableElement::NotNull(_) => {}
                 TableElement::Like(like) => {
                     if let Some(source) = likes.next() {
                         self.note_use(source.id, catalog::access::Privileges::NONE).whole =
@@ -117,19 +118,7 @@ impl Binder<'_> {
             }
         }
         self.inherit(create, inherited, &known, &mut out)?;
-        // A primary key's columns are NOT NULL.
-        let keys: Vec<String> = out
-            .constraints
-            .iter()
-            .filter_map(|c| match &c.kind {
-                ConstraintKind::PrimaryKey { columns, .. } => Some(columns.clone()),
-                _ => None,
-            })
-            .flatten()
-            .collect();
-        for column in &mut out.columns {
-            column.not_null |= keys.contains(&column.name);
-        }
+        mark_not_null(create, &mut out)?;
         self.check_own_references(&out)?;
         Ok(Statement::CreateTable(Box::new(out)))
     }
@@ -353,4 +342,31 @@ impl Binder<'_> {
             Statement::CreateTableAs(Box::new(create))
         }))
     }
+}
+
+/// Marks the columns that a constraint of the table makes NOT NULL.
+fn mark_not_null(create: &ast::CreateTable, out: &mut CreateTable) -> Result<()> {
+    // A primary key's columns are NOT NULL.
+    let keys: Vec<String> = out
+        .constraints
+        .iter()
+        .filter_map(|c| match &c.kind {
+            ConstraintKind::PrimaryKey { columns, .. } => Some(columns.clone()),
+            _ => None,
+        })
+        .flatten()
+        .collect();
+    for column in &mut out.columns {
+        column.not_null |= keys.contains(&column.name);
+    }
+    for element in &create.elements {
+        let TableElement::NotNull(name) = element else { continue };
+        let Some(column) = out.columns.iter_mut().find(|column| column.name == name.text.as_str()) else {
+            let message =
+                format!("column \"{}\" of relation \"{}\" does not exist", name.text, out.name.name);
+            return Err(Error::new(sqlstate::UNDEFINED_COLUMN, message));
+        };
+        column.not_null = true;
+    }
+    Ok(())
 }
