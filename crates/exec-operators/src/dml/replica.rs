@@ -70,12 +70,18 @@ pub fn write<'a>(
         let mut target = Target::new(table, checks, &[], cx)?;
         target.assign(columns.iter().copied());
         let Some(writer) = &target.writer else { return Err(Error::internal("a replica writes to a view")) };
-        let is_by_row = has_replica_triggers(&cx.session().catalog.snapshot, table.id)
-            || row.iter().chain(checks.iter().map(|(_, check)| check)).any(Expr::may_write);
+        let has_triggers = has_replica_triggers(&cx.session().catalog.snapshot, table.id);
+        let is_by_row =
+            has_triggers || row.iter().chain(checks.iter().map(|(_, check)| check)).any(Expr::may_write);
         let write = ReplicaWriter { target: &target, writer, columns, row, checks, is_by_row };
         let inserted = match changes {
             ReplicaChanges::Insert(lines) => write.insert(&lines, cx).await?,
-            ReplicaChanges::Update(changes) => write.update(changes, cx).await.map(|()| Vec::new())?,
+            ReplicaChanges::Update(changes) => {
+                // A unique value may pass between the rows, so only their last state can be checked.
+                let write =
+                    ReplicaWriter { is_by_row: has_triggers || is_by_row && changes.len() == 1, ..write };
+                write.update(changes, cx).await.map(|()| Vec::new())?
+            }
             ReplicaChanges::Delete(addresses) => write.delete(addresses, cx).await.map(|()| Vec::new())?,
         };
         foreign_keys::finish(cx).await?;

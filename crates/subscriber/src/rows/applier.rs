@@ -30,6 +30,8 @@ pub(crate) struct Applier<'a> {
     tables: &'a Tables,
     queues: Vec<Queue>,
     waiting: usize,
+    /// No change waits.
+    keeps_order: bool,
 }
 
 struct Queue {
@@ -45,8 +47,9 @@ impl<'a> Applier<'a> {
         plans: &'a mut Plans,
         database: DescriptorId,
         tables: &'a Tables,
+        keeps_order: bool,
     ) -> Applier<'a> {
-        Applier { session, plans, database, tables, queues: Vec::new(), waiting: 0 }
+        Applier { session, plans, database, tables, queues: Vec::new(), waiting: 0, keeps_order }
     }
 
     /// Takes a change of the transaction with this commit. [`Applier::flush`] must follow the last one.
@@ -159,7 +162,7 @@ impl<'a> Applier<'a> {
                 .with_descendants(id)
                 .iter()
                 .any(|part| part.id != id && tables.contains_key(&part.id.0));
-        let is_ordered = has_subscribed_part || exec::has_replica_triggers(&catalog, id);
+        let is_ordered = self.keeps_order || has_subscribed_part || exec::has_replica_triggers(&catalog, id);
         self.queues.push(Queue { target, changes: NetChanges::default(), is_ordered });
         Ok(self.queues.len() - 1)
     }

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::Worker;
 use super::failure::{Failure, RETRIES};
 use crate::planted::{self, Bug};
-use crate::records::Progress;
+use crate::records::{Progress, Step};
 use crate::rows::Applier;
 use crate::stream::{ChangeStream, SourceBatch, SourceTransaction};
 
@@ -18,6 +18,8 @@ use crate::stream::{ChangeStream, SourceBatch, SourceTransaction};
 const IDLE_EVERY: Duration = Duration::from_secs(1);
 /// The first time is sooner, because tables count as ready only then.
 const FIRST_IDLE_AFTER: Duration = Duration::from_millis(200);
+/// The time that the publisher gets to notice the end of a stream.
+const SLOT_RELEASE_TIME: Duration = Duration::from_secs(1);
 
 impl Worker<'_> {
     /// Applies changes, without end if there is no `until`.
@@ -29,7 +31,17 @@ impl Worker<'_> {
         let mut patience = FIRST_IDLE_AFTER;
         while until.is_none_or(|until| Instant::now() < until) {
             if stream.is_in_large_transaction() {
-                self.apply_large(&mut stream).await?;
+                let applied = self.apply_large(&mut stream).await;
+                if let Err(Failure::Rows(_, Step::Apply(commit_lsn))) = applied
+                    && self.ordered_lsn.replace(Lsn(commit_lsn)) != Some(Lsn(commit_lsn))
+                {
+                    // The next stream brings the transaction again.
+                    self.session.rollback();
+                    stream.close().await;
+                    tokio::time::sleep(SLOT_RELEASE_TIME).await;
+                    return Ok(());
+                }
+                applied?;
             } else {
                 let batch = stream.next_batch(Instant::now() + patience).await.map_err(Failure::Publisher)?;
                 self.apply_batch(&mut stream, batch).await?;
@@ -64,7 +76,12 @@ impl Worker<'_> {
         for transaction in &transactions {
             let position = transaction.end_lsn.unwrap_or_default();
             let progress = self.progress_at(position, transaction.commit_time, stream.sent_at);
-            let applied = stream.keep_alive(self.apply_whole(slice::from_ref(transaction), progress)).await;
+            let alone = slice::from_ref(transaction);
+            let mut applied = stream.keep_alive(self.apply_whole(alone, progress.clone())).await;
+            if transaction.changes.len() > 1 && applied.as_ref().is_err_and(Failure::is_about_data) {
+                self.ordered_lsn = Some(transaction.commit_lsn);
+                applied = stream.keep_alive(self.apply_whole(alone, progress)).await;
+            }
             applied.map_err(|failure| failure.at(transaction.commit_lsn))?;
         }
         Ok(())
@@ -122,7 +139,10 @@ impl Worker<'_> {
     async fn write(&mut self, transactions: &[SourceTransaction]) -> Result<(), Failure> {
         let (applied, skipped) = (Lsn(self.progress.lsn), Lsn(self.subscription.skip_lsn));
         let database = DescriptorId(self.subscription.database);
-        let mut applier = Applier::new(&mut self.session, &mut self.plans, database, &self.tables);
+        let keeps_order =
+            transactions.first().is_some_and(|first| Some(first.commit_lsn) == self.ordered_lsn);
+        let mut applier =
+            Applier::new(&mut self.session, &mut self.plans, database, &self.tables, keeps_order);
         for transaction in transactions {
             if transaction.commit_lsn < applied || transaction.commit_lsn == skipped {
                 continue;

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use catalog::DescriptorId;
+use catalog::streams::Lsn;
 use datum::Error;
 use datum::error::sqlstate;
 use exec::{Node, ReplicaSession};
@@ -65,6 +66,9 @@ struct Worker<'a> {
     session: ReplicaSession,
     plans: Plans,
     has_advanced: bool,
+    /// The commit of a transaction whose net changes have failed. Its changes are applied one by one, because a check
+    /// may read other rows.
+    ordered_lsn: Option<Lsn>,
 }
 
 impl<'a> Worker<'a> {
@@ -92,6 +96,7 @@ impl<'a> Worker<'a> {
             session,
             plans,
             has_advanced: false,
+            ordered_lsn: None,
         }))
     }
 
