@@ -21,13 +21,14 @@ const WAIT_MAX: Duration = Duration::from_secs(30 * 60);
 const ROW_WAIT_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// Values must come in a form that loses nothing, and a copy may take long.
-const SETTINGS: [(&str, &str); 7] = [
+const SETTINGS: [(&str, &str); 8] = [
     ("search_path", ""),
     ("DateStyle", "ISO"),
     ("IntervalStyle", "postgres"),
     ("extra_float_digits", "3"),
     ("standard_conforming_strings", "on"),
     ("statement_timeout", "0"),
+    ("lock_timeout", "0"),
     ("idle_in_transaction_session_timeout", "0"),
 ];
 
@@ -109,6 +110,9 @@ impl Remote {
         let mut remote =
             Remote(client::connect(node, &subscription.connection, owner, &subscription.name).await?);
         remote.query(&settings, 0).await?;
+        if remote.0.version >= 17 {
+            remote.query("SET transaction_timeout = 0", 0).await?;
+        }
         Ok(remote)
     }
 
@@ -183,6 +187,7 @@ impl Remote {
             format!("CREATE_REPLICATION_SLOT {} TEMPORARY LOGICAL pgoutput {snapshot}", quoted(temporary));
         let rows = self.0.query(&command, 2, WAIT_MAX).await;
         let rows = rows.map_err(|error| could_not("create a replication slot for the first copy", error))?;
+        self.query("SAVEPOINT without_locks", 0).await?;
         Lsn::parse(&rows.first().map(|row| text(row, 1)).unwrap_or_default())
     }
 
@@ -262,6 +267,8 @@ impl Remote {
 
     /// Whether a table that was just copied, or one of its partitions, has got another file since the snapshot.
     /// PostgreSQL then may show it as empty, and no change tells of its rows.
+    ///
+    /// This ends the copy of the table: its locks are released, and the snapshot stays.
     pub async fn was_rewritten(&mut self, table: &TableName) -> Result<bool> {
         // The catalog is read at the snapshot, but `regclass` and the function see the present.
         let query = format!(
@@ -273,7 +280,9 @@ impl Remote {
              LIMIT 1",
             quote_string(&table.quoted())
         );
-        Ok(!self.query(&query, 1).await?.is_empty())
+        let was_rewritten = !self.query(&query, 1).await?.is_empty();
+        self.query("ROLLBACK TO SAVEPOINT without_locks", 0).await?;
+        Ok(was_rewritten)
     }
 
     pub async fn sequences(&mut self) -> Result<Vec<TableName>> {
