@@ -57,9 +57,16 @@ pub(crate) enum RowChange {
 
 #[derive(Debug)]
 pub(crate) enum Event {
-    Begin { commit_lsn: Lsn, commit_time: i64 },
+    Begin {
+        commit_lsn: Lsn,
+        commit_time: i64,
+    },
+    /// The transaction was itself replicated to the publisher.
+    Origin,
     Change(Change),
-    Commit { end_lsn: Lsn },
+    Commit {
+        end_lsn: Lsn,
+    },
 }
 
 /// Decodes the messages of one connection.
@@ -106,8 +113,9 @@ impl Decoder {
                 })
             }
             b'R' => return self.describe(fields).map(|()| None),
-            // Values are read as the types of the local columns, and origins and messages mean nothing here.
-            b'Y' | b'O' | b'M' => return Ok(None),
+            b'O' => Event::Origin,
+            // Values are read as the types of the local columns, and messages mean nothing here.
+            b'Y' | b'M' => return Ok(None),
             _ => return Err(violation("an unknown message of logical replication")),
         }))
     }

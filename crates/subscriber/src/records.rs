@@ -38,6 +38,32 @@ pub(crate) struct Subscription {
     /// The commit of a transaction to leave out, or 0.
     pub skip_lsn: u64,
     pub job: JobId,
+    /// See [`Subscription::encode`].
+    #[serde(skip)]
+    pub newer: NewerOptions,
+}
+
+/// The options of PostgreSQL 16 and later. Other values than the defaults need cluster version 7.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NewerOptions {
+    /// `origin = none`
+    pub skips_replicated: bool,
+    pub failover: bool,
+    pub runs_as_owner: bool,
+}
+
+impl Subscription {
+    /// The newer options follow the other fields only if one of them is set, so older nodes read all other records.
+    pub fn encode(&self) -> Bytes {
+        if self.newer == NewerOptions::default() { encode(self) } else { encode(&(self, self.newer)) }
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Subscription> {
+        match decode::<(Subscription, NewerOptions)>(bytes) {
+            Ok((older, newer)) => Ok(Subscription { newer, ..older }),
+            Err(_) => decode(bytes),
+        }
+    }
 }
 
 /// What the worker has done.
@@ -121,9 +147,9 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     jobs::decode(bytes).map_err(Error::User)
 }
 
-async fn get<T: DeserializeOwned>(txn: &mut Transaction, key: Key, untracked: bool) -> Result<Option<T>> {
+async fn get(txn: &mut Transaction, key: Key, untracked: bool) -> Result<Option<Bytes>> {
     let options = GetOptions { own_writes: OwnWrites::All, untracked, ..GetOptions::default() };
-    txn.get_with(&[key], options).await?.pop().flatten().map(|bytes| decode(&bytes)).transpose()
+    Ok(txn.get_with(&[key], options).await?.pop().flatten())
 }
 
 fn scan_options() -> ScanOptions {
@@ -131,17 +157,17 @@ fn scan_options() -> ScanOptions {
 }
 
 pub(crate) async fn subscription(txn: &mut Transaction, id: u32) -> Result<Option<Subscription>> {
-    get(txn, key(b'd', &[id]), false).await
+    get(txn, key(b'd', &[id]), false).await?.map(|bytes| Subscription::decode(&bytes)).transpose()
 }
 
 pub(crate) async fn subscriptions(txn: &mut Transaction) -> Result<Vec<Subscription>> {
     let stored = txn.scan_all(Span::prefix(key(b'd', &[])), scan_options()).await?;
-    stored.iter().map(|(_, bytes)| decode(bytes)).collect()
+    stored.iter().map(|(_, bytes)| Subscription::decode(bytes)).collect()
 }
 
 /// A statement reads it `untracked`, or each commit of the worker would be a conflict.
 pub(crate) async fn progress(txn: &mut Transaction, id: u32, untracked: bool) -> Result<Progress> {
-    let found = get(txn, key(b'p', &[id]), untracked).await?;
+    let found = get(txn, key(b'p', &[id]), untracked).await?.map(|bytes| decode(&bytes)).transpose()?;
     found.ok_or_else(|| Error::Corrupt("a subscription has no record of its progress".to_owned()))
 }
 
@@ -160,7 +186,7 @@ pub(crate) async fn everything(txn: &mut Transaction) -> Result<Vec<Stored>> {
     for (key, bytes) in records {
         let id = id_in(&key, 0)?;
         if key < first_progress {
-            let subscription = decode(&bytes)?;
+            let subscription = Subscription::decode(&bytes)?;
             all.insert(id, Stored { subscription, progress: Progress::default(), tables: Tables::new() });
         } else if let Some(stored) = all.get_mut(&id) {
             if key < first_table {
@@ -174,7 +200,7 @@ pub(crate) async fn everything(txn: &mut Transaction) -> Result<Vec<Stored>> {
 }
 
 pub(crate) fn put_subscription(txn: &mut Transaction, subscription: &Subscription) -> Result<()> {
-    txn.put(key(b'd', &[subscription.id]), encode(subscription))
+    txn.put(key(b'd', &[subscription.id]), subscription.encode())
 }
 
 pub(crate) fn put_progress(txn: &mut Transaction, id: u32, progress: &Progress) -> Result<()> {

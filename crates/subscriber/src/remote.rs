@@ -154,8 +154,29 @@ impl Remote {
         Ok(all.iter().filter(|table| !is_covered(table)).cloned().collect())
     }
 
-    pub async fn create_slot(&mut self, slot: &str) -> Result<()> {
-        let snapshot = if self.0.version >= 15 { "(SNAPSHOT 'nothing')" } else { "NOEXPORT_SNAPSHOT" };
+    /// Whether the publisher takes the option `origin`. Holdfast does, although it calls itself version 15.
+    pub async fn filters_origins(&mut self) -> Result<bool> {
+        let rows = self.query("SELECT pg_catalog.version()", 1).await?;
+        Ok(self.0.version >= 16 || rows.iter().any(|row| text(row, 0).contains("(Holdfast ")))
+    }
+
+    /// Whether the publisher can mark a slot for its standbys. The slots of Holdfast outlive a failover without a mark.
+    pub fn has_failover(&self) -> bool {
+        self.0.version >= 17
+    }
+
+    pub async fn set_failover(&mut self, slot: &str, failover: bool) -> Result<()> {
+        let command = format!("ALTER_REPLICATION_SLOT {} (FAILOVER {failover})", quoted(slot));
+        let altered = self.query(&command, 0).await;
+        altered.map(drop).map_err(|error| could_not(&format!("alter replication slot \"{slot}\""), error))
+    }
+
+    pub async fn create_slot(&mut self, slot: &str, failover: bool) -> Result<()> {
+        let snapshot = match self.0.version {
+            _ if failover && self.has_failover() => "(FAILOVER, SNAPSHOT 'nothing')",
+            15.. => "(SNAPSHOT 'nothing')",
+            _ => "NOEXPORT_SNAPSHOT",
+        };
         let command = format!("CREATE_REPLICATION_SLOT {} LOGICAL pgoutput {snapshot}", quoted(slot));
         let created = self.0.query(&command, 0, WAIT_MAX).await;
         created.map(drop).map_err(|error| could_not(&format!("create replication slot \"{slot}\""), error))

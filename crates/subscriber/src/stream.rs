@@ -57,6 +57,10 @@ pub(crate) struct ChangeStream<'a> {
     decoder: Decoder,
     /// The transaction that is arriving.
     open: Option<SourceTransaction>,
+    /// `origin = none`. A publisher before PostgreSQL 16 sends replicated transactions anyway.
+    skips_replicated: bool,
+    /// The changes of the arriving transaction are left out for that reason.
+    is_skipping: bool,
     acknowledged: Lsn,
     next_report: Instant,
     /// Since when it waits for a message in vain.
@@ -76,15 +80,17 @@ impl<'a> ChangeStream<'a> {
     /// Asks for the transactions from a stored position on.
     pub async fn start(
         node: &'a Node,
-        remote: Remote,
+        mut remote: Remote,
         subscription: &Subscription,
         slot: &str,
         from: Lsn,
     ) -> Result<ChangeStream<'a>> {
+        let skips_replicated = subscription.newer.skips_replicated;
+        let origin = if skips_replicated && remote.filters_origins().await? { ", origin 'none'" } else { "" };
         let mut connection = remote.0;
         let binary = if subscription.is_binary && connection.version >= 14 { ", binary 'true'" } else { "" };
         let command = format!(
-            "START_REPLICATION SLOT {} LOGICAL {from} (proto_version '1', publication_names {}{binary})",
+            "START_REPLICATION SLOT {} LOGICAL {from} (proto_version '1', publication_names {}{binary}{origin})",
             quoted(slot),
             quote_string(&quoted_list(&subscription.publications))
         );
@@ -100,6 +106,8 @@ impl<'a> ChangeStream<'a> {
             connection,
             decoder,
             open: None,
+            skips_replicated,
+            is_skipping: false,
             acknowledged: from,
             next_report,
             heard,
@@ -240,11 +248,13 @@ impl<'a> ChangeStream<'a> {
     fn add(&mut self, event: Event) -> Result<Arrival> {
         match (event, self.open.take()) {
             (Event::Begin { commit_lsn, commit_time }, None) => {
+                self.is_skipping = false;
                 self.open =
                     Some(SourceTransaction { commit_lsn, commit_time, changes: Vec::new(), end_lsn: None });
             }
+            (Event::Origin, open) => (self.is_skipping, self.open) = (self.skips_replicated, open),
             (Event::Change(change), Some(mut open)) => {
-                open.changes.push(change);
+                open.changes.extend((!self.is_skipping).then_some(change));
                 self.open = Some(open);
             }
             (Event::Commit { end_lsn }, Some(open)) if end_lsn > open.commit_lsn => {

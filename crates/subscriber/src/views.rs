@@ -138,6 +138,9 @@ fn overview(summary: &Summary, stored: &Stored, catalog: &Snapshot, user: &Autho
             Some(Step::Apply(commit_lsn)) => lsn(commit_lsn),
             _ => Datum::Null,
         },
+        Datum::text(if stored.subscription.newer.skips_replicated { "none" } else { "any" }),
+        Datum::Bool(stored.subscription.newer.failover),
+        Datum::Bool(stored.subscription.newer.runs_as_owner),
     ];
     named(summary).into_iter().chain(rest).collect()
 }

@@ -26,7 +26,7 @@ system_tables! { PG_CATALOG:
         subid Oid, subname Name, datname Name, state Text, job_id Int8, node_id Int8,
         applied_lsn Lsn::TYPE, lag_seconds Float8, tables Int8, tables_copied Int8,
         rows_copied Int8, last_error Text, last_error_time TimestampTz,
-        last_error_lsn Lsn::TYPE,
+        last_error_lsn Lsn::TYPE, origin Text, failover Bool, run_as_owner Bool,
     }
     PG_STAT_ACTIVITY = pg_stat_activity(12006) {
         datid Oid, datname Name, pid Int4, leader_pid Int4, usesysid Oid, usename Name, application_name Text,

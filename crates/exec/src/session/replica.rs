@@ -67,6 +67,11 @@ impl ReplicaSession {
         Ok(ReplicaSession(session))
     }
 
+    /// `run_as_owner`: the code of tables runs as the role of the session, and not as their owners.
+    pub fn keep_role(&self) {
+        self.0.0.shared.is_subscription.store(false, Ordering::Relaxed);
+    }
+
     /// Begins a transaction, in place of any that is open. Constraints that can be deferred are.
     pub fn begin(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {

@@ -9,7 +9,8 @@ use sql::statement::{SubscriptionAction, SubscriptionChange};
 
 use super::options::{Options, STORED};
 use super::{
-    Statement, already_exists, check_distinct, description, job_state, refusal, rely_on, submit_job,
+    NO_FAILOVER, Statement, already_exists, check_distinct, description, job_state, refusal, rely_on,
+    submit_job,
 };
 use crate::client::ConnectionString;
 use crate::records::{self, Subscription, TableState};
@@ -27,7 +28,7 @@ impl Statement<'_> {
         use SubscriptionAction as A;
         let state = job_state(self.node, self.caller.txn, subscription.job).await?;
         let is_enabled = state == Some(State::Running);
-        let before = jobs::encode(&subscription);
+        let before = subscription.encode();
         let mut has_other_tables = false;
         match &change.action {
             A::Enable => return self.enable(subscription, state).await,
@@ -42,7 +43,11 @@ impl Statement<'_> {
                 subscription.connection.clone_from(&text.0);
             }
             A::Set => {
-                Options::new(&change.options, &STORED)?.store(&mut subscription)?;
+                let options = Options::new(&change.options, &STORED)?;
+                options.store(self.node, &mut subscription)?;
+                if options.flag("failover")?.is_some() {
+                    self.set_failover(&subscription, is_enabled).await?;
+                }
                 if is_enabled && subscription.slot.is_none() {
                     return Err(wrong_state("cannot set slot_name = NONE for enabled subscription").into());
                 }
@@ -84,7 +89,7 @@ impl Statement<'_> {
             A::Disable | A::Create(..) | A::Drop { .. } | A::RefreshSequences => {}
         }
         // A new attempt begins an unfinished copy anew, so it needs a reason.
-        if has_other_tables || jobs::encode(&subscription) != before {
+        if has_other_tables || subscription.encode() != before {
             self.store(&subscription).await?;
         }
         Ok(())
@@ -150,6 +155,26 @@ impl Statement<'_> {
             records::delete_table(txn, id, table, state).await?;
         }
         Ok(has_changed)
+    }
+
+    /// Marks the slot at the publisher. No rollback could undo that.
+    async fn set_failover(&mut self, subscription: &Subscription, is_enabled: bool) -> Result<()> {
+        if is_enabled {
+            return Err(wrong_state("cannot set option \"failover\" for enabled subscription").into());
+        }
+        let Some(slot) = &subscription.slot else {
+            let message = "cannot set option \"failover\" for a subscription that does not have a slot name";
+            return Err(wrong_state(message).into());
+        };
+        self.require_alone("ALTER SUBSCRIPTION ... SET (failover)")?;
+        let mut remote = self.connect(subscription).await?;
+        if remote.has_failover() {
+            remote.set_failover(slot, subscription.newer.failover).await?;
+        } else if subscription.newer.failover {
+            self.notice(NO_FAILOVER.to_owned());
+        }
+        remote.0.close().await;
+        Ok(())
     }
 
     async fn skip(&mut self, subscription: &mut Subscription, lsn: Lsn) -> Result<()> {

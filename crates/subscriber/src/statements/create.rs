@@ -7,9 +7,9 @@ use jobs::{Action, JobId, Result};
 use txn::Transaction;
 
 use super::options::{Options, STORED, syntax_error};
-use super::{Statement, already_exists, check_distinct, rely_on, submit_job};
+use super::{NO_FAILOVER, Statement, already_exists, check_distinct, rely_on, submit_job};
 use crate::client::ConnectionString;
-use crate::records::{self, Progress, Subscription, TableState};
+use crate::records::{self, NewerOptions, Progress, Subscription, TableState};
 
 /// The options that say what the statement does, and are not stored.
 struct Steps {
@@ -35,8 +35,7 @@ impl Statement<'_> {
         publications: &[String],
         options: &[(String, String)],
     ) -> Result<()> {
-        let allowed =
-            [&STORED[..], &["connect", "enabled", "create_slot", "copy_data", "two_phase"]].concat();
+        let allowed = [&STORED[..], &["connect", "enabled", "create_slot", "copy_data"]].concat();
         let options = Options::new(options, &allowed)?;
         let mut subscription = Subscription {
             id: 0,
@@ -52,8 +51,9 @@ impl Statement<'_> {
             disables_on_error: false,
             skip_lsn: 0,
             job: JobId(0),
+            newer: NewerOptions::default(),
         };
-        options.store(&mut subscription)?;
+        options.store(self.node, &mut subscription)?;
         let steps = Steps::of(&options, subscription.slot.is_some())?;
         if steps.creates_slot {
             self.require_alone("CREATE SUBSCRIPTION ... WITH (create_slot = true)")?;
@@ -84,7 +84,11 @@ impl Statement<'_> {
             remote.0.close().await;
             return Ok(new.store(self.node, self.caller.txn).await?);
         };
-        remote.create_slot(slot).await?;
+        let failover = new.subscription.newer.failover;
+        if failover && !remote.has_failover() {
+            self.notice(NO_FAILOVER.to_owned());
+        }
+        remote.create_slot(slot, failover).await?;
         let node: &Node = self.node;
         let context = (&new, node);
         let stored =
@@ -107,9 +111,6 @@ impl Statement<'_> {
 
 impl Steps {
     fn of(options: &Options<'_>, has_slot: bool) -> datum::Result<Steps> {
-        if options.flag("two_phase")? == Some(true) {
-            return Err(Error::unsupported("two_phase = true"));
-        }
         let connects = options.flag("connect")?.unwrap_or(true);
         let exclusive = |other: &str, name: &str| {
             syntax_error(format!("{other} and {name} = true are mutually exclusive options"))

@@ -1,4 +1,4 @@
-//! CREATE, ALTER and DROP SUBSCRIPTION, with the checks and messages of PostgreSQL 15.
+//! CREATE, ALTER and DROP SUBSCRIPTION, with the checks and messages of PostgreSQL.
 //!
 //! A statement writes in the transaction of its session. One that makes or drops a slot has transactions of its own, so
 //! that no replay repeats what it has done at the publisher.
@@ -24,6 +24,9 @@ use txn::Transaction;
 use crate::KIND;
 use crate::records::{self, Subscription};
 use crate::remote::{Remote, could_not};
+
+const NO_FAILOVER: &str =
+    "the slot is not marked for failover, because the publisher is not PostgreSQL 17 or later";
 
 pub(crate) struct Statement<'a> {
     pub node: &'a Arc<Node>,

@@ -1,14 +1,26 @@
 //! [`Options`]: the lists in parentheses.
 
+use base::version::Version;
 use catalog::streams::Lsn;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use exec::Node;
 
-use crate::records::Subscription;
+use crate::records::{NewerOptions, Subscription};
 
 /// The options of ALTER SUBSCRIPTION … SET, which CREATE takes too.
-pub(super) const STORED: [&str; 5] =
-    ["slot_name", "synchronous_commit", "binary", "streaming", "disable_on_error"];
+pub(super) const STORED: [&str; 10] = [
+    "slot_name",
+    "synchronous_commit",
+    "binary",
+    "streaming",
+    "disable_on_error",
+    "two_phase",
+    "origin",
+    "failover",
+    "run_as_owner",
+    "password_required",
+];
 const SLOT_NAME_BYTES_MAX: usize = 63;
 
 pub(super) struct Options<'a>(&'a [(String, String)]);
@@ -56,7 +68,10 @@ impl<'a> Options<'a> {
     }
 
     /// Sets those of [`STORED`] that are given.
-    pub fn store(&self, subscription: &mut Subscription) -> Result<()> {
+    pub fn store(&self, node: &Node, subscription: &mut Subscription) -> Result<()> {
+        if self.flag("two_phase")? == Some(true) {
+            return Err(Error::unsupported("two_phase = true"));
+        }
         if let Some(name) = self.get("slot_name") {
             subscription.slot = if name == "none" { None } else { Some(slot_name(name)?) };
         }
@@ -71,9 +86,29 @@ impl<'a> Options<'a> {
             level.clone_into(&mut subscription.synchronous_commit);
         }
         subscription.is_binary = self.flag("binary")?.unwrap_or(subscription.is_binary);
-        subscription.is_streaming = self.flag("streaming")?.unwrap_or(subscription.is_streaming);
+        let is_parallel = self.get("streaming").is_some_and(|mode| mode.eq_ignore_ascii_case("parallel"));
+        subscription.is_streaming =
+            is_parallel || self.flag("streaming")?.unwrap_or(subscription.is_streaming);
         subscription.disables_on_error =
             self.flag("disable_on_error")?.unwrap_or(subscription.disables_on_error);
+        self.store_newer(node, &mut subscription.newer)
+    }
+
+    fn store_newer(&self, node: &Node, newer: &mut NewerOptions) -> Result<()> {
+        if let Some(origin) = self.get("origin") {
+            newer.skips_replicated = origin.eq_ignore_ascii_case("none");
+            if !newer.skips_replicated && !origin.eq_ignore_ascii_case("any") {
+                let message = format!("unrecognized origin value: \"{origin}\"");
+                return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
+            }
+        }
+        newer.failover = self.flag("failover")?.unwrap_or(newer.failover);
+        newer.runs_as_owner = self.flag("run_as_owner")?.unwrap_or(newer.runs_as_owner);
+        // PostgreSQL ignores it if the owner is a superuser, which each owner is here.
+        self.flag("password_required")?;
+        if *newer != NewerOptions::default() {
+            node.require_version(Version::RELEASE_0_4, "this option of a subscription")?;
+        }
         Ok(())
     }
 }

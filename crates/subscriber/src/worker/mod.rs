@@ -86,6 +86,9 @@ impl<'a> Worker<'a> {
         let (database, owner) = (DescriptorId(subscription.database), DescriptorId(subscription.owner));
         let catalog = present_catalog(node).await?;
         let (session, plans) = (ReplicaSession::open(node, &catalog, database, owner)?, Plans::default());
+        if subscription.newer.runs_as_owner {
+            session.keep_role();
+        }
         Ok(Some(Worker {
             service,
             node,
