@@ -6,7 +6,7 @@ use std::sync::Arc;
 use imbl::ordmap::DiffItem;
 
 use crate::lookups::Listing;
-use crate::{Descriptor, DescriptorId, ObjectName, Snapshot, TableDescriptor, encoding};
+use crate::{DatabaseDescriptor, Descriptor, DescriptorId, ObjectName, Snapshot, TableDescriptor, encoding};
 
 /// A descriptor that differs between two snapshots.
 #[derive(Clone, Copy, Debug)]
@@ -31,6 +31,14 @@ impl<'a> Change<'a> {
             form.into_iter().flat_map(Descriptor::names).collect()
         };
         names(self.old).symmetric_difference(&names(self.new)).cloned().collect()
+    }
+
+    /// Whether it is a database that has only got its first replication slot, or lost its last one.
+    pub(crate) fn only_concerns_slots(&self) -> bool {
+        let (Some(Descriptor::Database(old)), Some(Descriptor::Database(new))) = (self.old, self.new) else {
+            return false;
+        };
+        **old == DatabaseDescriptor { change_order: old.change_order, ..(**new).clone() }
     }
 
     /// Whether it is a table that has at most got indexes and comments.

@@ -2,6 +2,7 @@
 //! begin with their length. The decoder rejects unknown versions and tags (XX001).
 
 mod access;
+mod change_order;
 mod collation;
 mod constraints;
 mod distribution;
@@ -41,6 +42,7 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
             w.text(&d.name);
             w.text(&d.owner);
             d.collation.into_iter().for_each(|collation| w.collation(collation));
+            w.change_order(d.change_order);
         }
         Descriptor::Collation(d) => w.collation_descriptor(d),
         Descriptor::Schema(d) => {
@@ -165,7 +167,15 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
             let (id, name, owner) = (r.id()?, r.text()?, r.text()?);
             let collation = (kind != 1).then(|| r.collation()).transpose()?;
             Descriptor::Database(
-                DatabaseDescriptor { id, name, owner, collation, large_objects: id.0 }.into(),
+                DatabaseDescriptor {
+                    id,
+                    name,
+                    owner,
+                    collation,
+                    large_objects: id.0,
+                    change_order: r.change_order()?,
+                }
+                .into(),
             )
         }
         restore::DATABASE_KIND => Descriptor::Database(r.restored_database()?.into()),
@@ -367,6 +377,7 @@ mod tests {
             owner: "o".into(),
             collation: Some(collation.collation().unwrap()),
             large_objects: 2,
+            change_order: ChangeOrder::Net,
         };
         for (descriptor, bytes) in [
             (Descriptor::Collation(collation.into()), &b"\x28\x01\x02\x03\x01n\x01o\x07id|||sv\x01\x01v"[..]),

@@ -97,6 +97,11 @@ pub fn change_marker(id: DescriptorId, kind: u8) -> Key {
     Key::from(key)
 }
 
+/// The marker whose deletion fails the writers of a database that have not noted the order of their changes.
+pub fn change_order_marker(database: DescriptorId) -> Key {
+    change_marker(database, b'o')
+}
+
 /// The id in a key of [`change_marker`]. `None` for any other key.
 pub fn change_marker_id(key: &Key) -> Option<DescriptorId> {
     let mut rest = key.as_bytes().strip_prefix(system(b'm', 0).as_slice())?;

@@ -189,6 +189,7 @@ fn is_among(
     changes: &[Change<'_>],
     committed: &Snapshot,
 ) -> bool {
+    let changes: Vec<Change<'_>> = changes.iter().filter(|it| !it.only_concerns_slots()).copied().collect();
     let by_key = |change: &Change<'_>| {
         lookups.contains(&Lookup::Id(change.id)) && (is_copied(change.id) || !change.only_adds())
             || change.moved_names().into_iter().any(|name| lookups.contains(&Lookup::Name(name)))

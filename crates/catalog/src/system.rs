@@ -140,6 +140,7 @@ pub fn first_descriptors() -> Vec<(DescriptorId, Descriptor)> {
             owner: owner.into(),
             collation: None,
             large_objects: id.0,
+            change_order: crate::ChangeOrder::Net,
         };
         out.push((id, Descriptor::Database(Arc::new(database))));
     }

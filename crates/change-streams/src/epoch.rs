@@ -15,6 +15,15 @@ pub trait Selection: Send + Sync + 'static {
     /// does not stand for its partitions: only its TRUNCATE is seen.
     fn tables(&self, catalog: &Snapshot, database: DescriptorId) -> Vec<Arc<TableDescriptor>>;
 
+    /// Whether a table is one of [`Selection::tables`].
+    fn follows(&self, catalog: &Snapshot, table: &Arc<TableDescriptor>) -> bool {
+        self.tables(catalog, table.database).iter().any(|followed| followed.id == table.id)
+    }
+
+    /// Learns that a commit has given an empty table a new storage only to load it, before it learns of that catalog.
+    /// The reader hands out the rows as inserts. The selection of a slot is not told.
+    fn note_load(&self, _commit_ts: Timestamp, _table: DescriptorId) {}
+
     /// Learns of each commit of DDL once and in order, before the reader hands out any event of that time.
     fn note_catalog(&self, _commit_ts: Timestamp, _catalog: &Arc<Snapshot>) {}
 }
@@ -24,11 +33,11 @@ pub struct AllTables;
 
 impl Selection for AllTables {
     fn tables(&self, catalog: &Snapshot, database: DescriptorId) -> Vec<Arc<TableDescriptor>> {
-        catalog
-            .tables(database)
-            .filter(|table| catalog.is_publishable(table) && !table.is_unlogged())
-            .cloned()
-            .collect()
+        catalog.tables(database).filter(|table| self.follows(catalog, table)).cloned().collect()
+    }
+
+    fn follows(&self, catalog: &Snapshot, table: &Arc<TableDescriptor>) -> bool {
+        catalog.is_publishable(table) && !table.is_unlogged()
     }
 }
 

@@ -14,8 +14,7 @@ pub type Row = Vec<Datum>;
 
 /// One step of a stream. Positions never decrease.
 ///
-/// A transaction is `Begin`, at most one `Truncate`, its rows, its messages, and `Commit`. One that has none of these is
-/// left out.
+/// A transaction is `Begin`, its changes and messages, and `Commit`. One that has neither is left out.
 #[derive(Clone)]
 pub enum Event {
     /// A transaction begins, at [`Commit::first_lsn`].
@@ -31,7 +30,7 @@ pub enum Event {
         /// RESTART IDENTITY.
         restart_identity: bool,
     },
-    /// The net change of one primary key.
+    /// A change of one row.
     Row {
         /// Its position.
         lsn: Lsn,
@@ -60,9 +59,9 @@ pub enum Event {
 pub enum RowChange {
     /// It is new.
     Insert(Row),
-    /// Its values may be the same. Its primary key is, but see [`crate::ReaderOptions::orders_unique_keys`].
+    /// Its values may be the same. Its primary key is, but see [`crate::ReaderOptions::is_for_slot`].
     Update {
-        /// Before the transaction.
+        /// Before the change.
         old: Row,
         /// After it.
         new: Row,
@@ -95,6 +94,8 @@ pub struct Commit {
     pub commit_lsn: Lsn,
     /// The position after that.
     pub end_lsn: Lsn,
+    /// The subscription that has applied it, if it has come from another database.
+    pub origin: Option<u32>,
 }
 
 impl Commit {

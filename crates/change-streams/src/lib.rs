@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   exports of one window ──► sorted by commit ──► one transaction, put in order ──► numbered ──► Reader::next
-//!        `window`                `sorter`              `draft`, `unique_order`       `numbering`
+//!        `window`                `sorter`              `steps`, `net_changes`        `numbering`
 //! ```
 //! There is no log beside the data. Slots and changefeeds use this crate, and protect the history that they need.
 
@@ -12,14 +12,16 @@ mod epoch;
 mod event;
 mod history;
 mod metrics;
+mod net_changes;
 mod numbering;
 pub mod planted;
 mod reader;
 mod relocations;
 mod sorter;
 mod spans;
+mod stages;
+mod steps;
 mod table;
-mod unique_order;
 mod window;
 
 pub use catalog::streams::Lsn;

@@ -25,7 +25,14 @@ impl Numbering {
         let before = self.last.max(Lsn::below(commit_ts));
         let commit_lsn = Lsn(advanced(before, changes + COMMIT_GAP).0 + 1);
         self.last = Lsn(commit_lsn.0 + 1);
-        Commit { txn, commit_ts, first_lsn: advanced(before, 1), commit_lsn, end_lsn: self.last }
+        Commit {
+            txn,
+            commit_ts,
+            first_lsn: advanced(before, 1),
+            commit_lsn,
+            end_lsn: self.last,
+            origin: None,
+        }
     }
 
     /// Leaves out numbers, for a planted bug.

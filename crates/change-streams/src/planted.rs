@@ -9,6 +9,4 @@ base::planted_bugs! {
     ResumeAtNextCell,
     /// Against N4: all rows of a window are read with the catalog of its start.
     CatalogOfWindow,
-    /// Against N5: updates that pass a unique value on come in the order of their keys.
-    UpdatesInKeyOrder,
 }

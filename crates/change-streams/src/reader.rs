@@ -48,9 +48,9 @@ pub struct ReaderOptions {
     pub until: Option<Lsn>,
     /// How far it stays behind the clock. A commit that takes longer has to move to a later timestamp.
     pub delay: Duration,
-    /// Whether updates are ordered, and split if necessary, for a consumer with the same unique keys (N5). Such a
-    /// consumer also gets one update for a row in shards whose primary key has changed.
-    pub orders_unique_keys: bool,
+    /// A slot gets each change in the order of the statements (SO2), and may have the same unique keys (N5). Other
+    /// consumers get the net change of each primary key.
+    pub is_for_slot: bool,
 }
 
 /// A stream of events. It waits for as long as the cluster cannot answer. Dropping it stops it.
@@ -121,7 +121,7 @@ struct Task {
 impl Task {
     async fn run(&mut self) -> Result<()> {
         let history = self.history.clone();
-        let ReaderOptions { database, selection, from, until, delay, .. } = self.options.clone();
+        let ReaderOptions { database, selection, from, until, delay, is_for_slot } = self.options.clone();
         let start = if planted::on(Bug::ResumeAtNextCell) && from != from.cell() {
             from.next_cell()
         } else {
@@ -132,7 +132,7 @@ impl Task {
             return Ok(());
         }
         self.wait_for(start, Duration::ZERO).await?;
-        let mut frontier = Frontier::at(start, database, selection, &history).await?;
+        let mut frontier = Frontier::at(start, database, selection, is_for_slot, &history).await?;
         if self.options.until.is_none() {
             let now = self.now().await?;
             frontier.announce(now, &history).await?;
@@ -190,7 +190,7 @@ impl Task {
             if let Some(complete) = draft.take_if(|draft| (draft.commit_ts, draft.txn) != (commit_ts, txn)) {
                 self.hand_out_transaction(complete).await?;
             }
-            let new = || Draft::new(commit_ts, txn, &window, self.options.orders_unique_keys, &self.history);
+            let new = || Draft::new(commit_ts, txn, &window, &self.history);
             draft.get_or_insert_with(new).add(change)?;
             admission::yield_point().await;
         }
@@ -203,14 +203,15 @@ impl Task {
         if changes == 0 {
             return Ok(());
         }
-        let commit = self.numbering.next(draft.txn, draft.commit_ts, changes);
+        let mut commit = self.numbering.next(draft.txn, draft.commit_ts, changes);
+        commit.origin = draft.origin();
         if commit.commit_lsn < self.options.from {
             base::sometimes!("a change stream went on inside of a cell");
             return Ok(());
         }
         self.resolve(Lsn::below(draft.commit_ts)).await;
         self.history.metrics.changes.add(changes);
-        if draft.is_loose_message {
+        if draft.is_loose_message() {
             if let Some((message, bytes)) = draft.pop(commit.end_lsn)? {
                 self.push(message, bytes).await;
             }

@@ -49,7 +49,6 @@ impl Relocations {
         }
         let Some((_, other)) = self.waiting.remove(partner) else { return Some(change) };
         let (delete, insert) = if change.old.is_some() { (change, other) } else { (other, change) };
-        base::sometimes!("a change stream has joined the halves of a relocated row");
         Some(KeyChange { key: insert.key, moved_from: Some(delete.key), old: delete.old, new: insert.new })
     }
 

@@ -3,12 +3,15 @@
 use std::sync::Arc;
 
 use base::Key;
+use bytes::Bytes;
 use catalog::{IndexLayout, SessionCatalog, Snapshot, TableDescriptor, TableLayout};
 use datum::Result;
 use datum::row::Decoder;
+use exec_state::unique_order::KeyMoves;
 use sql_eval::{EvalContext, Expr};
 
-use crate::event::Row;
+use crate::event::{Row, RowChange};
+use crate::window::KeyChange;
 
 /// A table as it was at a commit (N4). Its events share one value until any descriptor changes, so a consumer may keep
 /// what it derives from it for as long as [`Arc::ptr_eq`] holds.
@@ -19,15 +22,6 @@ pub struct Table {
     pub catalog: Arc<Snapshot>,
     layout: TableLayout,
     decoder: Decoder,
-}
-
-/// The values of secondary keys that an update gives up, and those that it takes.
-#[derive(Default)]
-pub(crate) struct KeyMoves {
-    pub gives: Vec<Vec<u8>>,
-    pub takes: Vec<Vec<u8>>,
-    /// It also changes a key whose conflicts are not known here: an exclusion, or one with a user's function.
-    pub is_opaque: bool,
 }
 
 impl Table {
@@ -58,6 +52,19 @@ impl Table {
     pub fn decode(&self, key: &Key, value: &[u8]) -> Result<Row> {
         let mut row = Vec::with_capacity(self.decoder.width());
         self.decoder.decode(key.as_bytes(), value, &mut row).map(|()| row)
+    }
+
+    /// `None` if the key has no row before or after the change.
+    pub(crate) fn decode_change(&self, change: KeyChange) -> Result<Option<RowChange>> {
+        let KeyChange { key, moved_from, old, new } = change;
+        let decoded =
+            |key: &Key, value: Option<Bytes>| value.map(|value| self.decode(key, &value)).transpose();
+        Ok(match (decoded(moved_from.as_ref().unwrap_or(&key), old)?, decoded(&key, new)?) {
+            (None, Some(new)) => Some(RowChange::Insert(new)),
+            (Some(old), Some(new)) => Some(RowChange::Update { old, new }),
+            (Some(old), None) => Some(RowChange::Delete(old)),
+            (None, None) => None,
+        })
     }
 
     /// The key of a row in its primary index.

@@ -3,13 +3,14 @@
 //! A window may be as long as the backlog, because each one scans the ranges whose changed keys are not known. It is read
 //! in two steps. The changes of descriptors say which tables are followed when (N4). Then their rows are exported.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use base::{Key, Timestamp, TxnId};
 use bytes::Bytes;
-use catalog::streams::{Lsn, notes};
-use catalog::{DescriptorId, KeyOwner, Snapshot, corrupt, keys};
+use catalog::streams::notes::{Note, PartOf, TableEvent};
+use catalog::streams::{Lsn, RowNote, notes};
+use catalog::{ChangeOrder, DescriptorId, KeyOwner, Snapshot, corrupt, keys};
 use datum::Result;
 use futures::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
@@ -22,6 +23,7 @@ use crate::history::History;
 use crate::planted::{self, Bug};
 use crate::sorter::Sorter;
 use crate::spans::{self, ExportedKeys};
+use crate::stages::Stages;
 
 /// A window that is too large is given up for one that is so many times shorter.
 const SHORTEN_BY: u64 = 4;
@@ -63,6 +65,7 @@ pub(crate) struct Frontier {
     pub lsn: Lsn,
     database: DescriptorId,
     selection: Arc<dyn Selection>,
+    is_for_slot: bool,
     epoch: Arc<Epoch>,
     /// Those of the epoch.
     spans: Vec<ExportedKeys>,
@@ -74,6 +77,12 @@ pub(crate) struct Frontier {
 pub(crate) struct Window {
     /// The first one began before the window.
     epochs: Vec<Arc<Epoch>>,
+    database: DescriptorId,
+    pub is_for_slot: bool,
+    /// For a slot: those of each transaction that has changed rows after DDL.
+    stages: BTreeMap<(Timestamp, TxnId), Arc<Stages>>,
+    /// For [`Selection::note_load`].
+    loads: Vec<(Timestamp, DescriptorId)>,
     sorter: Mutex<Sorter>,
     bytes_max: u64,
 }
@@ -83,13 +92,14 @@ impl Frontier {
         lsn: Lsn,
         database: DescriptorId,
         selection: Arc<dyn Selection>,
+        is_for_slot: bool,
         history: &History,
     ) -> Result<Frontier> {
         let catalog = history.catalog(lsn.snapshot()).await?;
         let tables = selection.tables(&catalog, database);
         let epoch = Arc::new(Epoch::new(Timestamp::ZERO, catalog, tables));
         let spans = spans_of(std::slice::from_ref(&epoch), database);
-        Ok(Frontier { lsn, database, selection, epoch, spans, cells_max: u64::MAX })
+        Ok(Frontier { lsn, database, selection, is_for_slot, epoch, spans, cells_max: u64::MAX })
     }
 
     /// Makes the ranges list their changed keys from now on. So one window has to scan them, and not two.
@@ -118,6 +128,9 @@ impl Frontier {
         if window.sorter.lock().bytes() < bytes_max(history) / SHORTEN_BY {
             self.cells_max = self.cells_max.saturating_mul(2);
         }
+        for (commit_ts, table) in &window.loads {
+            self.selection.note_load(*commit_ts, *table);
+        }
         for epoch in window.epochs.iter().skip(1) {
             self.selection.note_catalog(epoch.since, &epoch.catalog);
         }
@@ -131,18 +144,61 @@ impl Frontier {
 
     /// It stops early if the window is overfull.
     async fn read(&self, end: Lsn, history: &History) -> Result<(Window, Lsn)> {
-        let (epochs, end) = self.epochs_until(end, history).await?;
-        let of_all = (epochs.len() > 1).then(|| spans_of(&epochs, self.database));
+        let (epochs, end, has_ddl) = self.epochs_until(end, history).await?;
         // A single cell cannot be divided.
         let bytes_max = if end > self.lsn.next_cell() { bytes_max(history) } else { u64::MAX };
-        let window = Window { epochs, sorter: Mutex::new(Sorter::new(history)), bytes_max };
+        let mut window = Window {
+            epochs,
+            database: self.database,
+            is_for_slot: self.is_for_slot,
+            stages: BTreeMap::new(),
+            loads: Vec::new(),
+            sorter: Mutex::new(Sorter::new(history)),
+            bytes_max,
+        };
         let (after, upto) = (self.lsn.snapshot(), end.snapshot());
+        if has_ddl {
+            self.read_notes_of_ddl(&mut window, upto, history).await?;
+        }
+        let of_all = has_ddl.then(|| window.spans());
         let spans = of_all.as_ref().unwrap_or(&self.spans).iter();
         together(spans.map(|span| window.collect(span.clone(), after, upto, history)).collect()).await?;
         Ok((window, end))
     }
 
-    async fn epochs_until(&self, mut end: Lsn, history: &History) -> Result<(Vec<Arc<Epoch>>, Lsn)> {
+    /// Reads the notes that must be known before the rows are.
+    async fn read_notes_of_ddl(&self, window: &mut Window, upto: Timestamp, history: &History) -> Result<()> {
+        let span = if self.is_for_slot {
+            PartOf::Catalog.span(self.database)
+        } else {
+            notes::table_events(self.database)
+        };
+        let mut export = history.export(span, self.lsn.snapshot(), upto);
+        let mut by_commit: BTreeMap<(Timestamp, TxnId), BTreeSet<Key>> = BTreeMap::new();
+        while let Some(page) = history.next_page(&mut export).await? {
+            for version in page {
+                by_commit.entry((version.commit_ts, version.txn)).or_default().insert(version.key);
+            }
+        }
+        for ((commit_ts, txn), written) in by_commit {
+            if let Some(before) = window.ordered_epoch(commit_ts) {
+                let stages = Stages::new(&written, before.catalog.clone(), &*self.selection)?;
+                window.stages.insert((commit_ts, txn), Arc::new(stages));
+            }
+            for key in &written {
+                if let Some(Note::Table(table, TableEvent::Loaded)) = Note::decode(key)?
+                    && !written.contains(&TableEvent::Rewritten.key(self.database, table))
+                {
+                    window.loads.push((commit_ts, table));
+                }
+            }
+            admission::yield_point().await;
+        }
+        Ok(())
+    }
+
+    /// Also returns where the window ends, and whether it has DDL. A table that is created and dropped makes no epoch.
+    async fn epochs_until(&self, mut end: Lsn, history: &History) -> Result<(Vec<Arc<Epoch>>, Lsn, bool)> {
         let mut export = history.export(keys::descriptors(), self.lsn.snapshot(), end.snapshot());
         let mut commits = BTreeSet::new();
         while let Some(page) = history.next_page(&mut export).await? {
@@ -156,7 +212,7 @@ impl Frontier {
         }
         let (mut epochs, mut members) = (vec![self.epoch.clone()], 0);
         let mut previous = self.epoch.catalog.clone();
-        for commit_ts in commits {
+        for &commit_ts in &commits {
             if commit_ts > end.snapshot() {
                 break;
             }
@@ -172,7 +228,7 @@ impl Frontier {
             }
             previous = catalog;
         }
-        Ok((epochs, end))
+        Ok((epochs, end, !commits.is_empty()))
     }
 }
 
@@ -209,6 +265,29 @@ impl Window {
         &self.epochs[if planted::on(Bug::CatalogOfWindow) { 0 } else { after.saturating_sub(1) }]
     }
 
+    /// The epoch just before a commit, if that is read in the order of its statements. This depends on the history alone,
+    /// so the positions of earlier commits stay what they were (SO4).
+    pub fn ordered_epoch(&self, commit_ts: Timestamp) -> Option<&Arc<Epoch>> {
+        let before = self.is_for_slot.then(|| self.epoch_at(commit_ts.prev()))?;
+        matches!(before.catalog.change_order(self.database), ChangeOrder::Statements(_)).then_some(before)
+    }
+
+    pub fn stages(&self, commit_ts: Timestamp, txn: TxnId) -> Option<&Arc<Stages>> {
+        self.stages.get(&(commit_ts, txn))
+    }
+
+    fn spans(&self) -> Vec<ExportedKeys> {
+        let inner = self.stages.values().flat_map(|stages| stages.epochs());
+        spans_of(&inner.chain(&self.epochs).cloned().collect::<Vec<_>>(), self.database)
+    }
+
+    /// Whether a version lies in a table that is followed at its commit, or at some step of its transaction.
+    fn follows(&self, version: &ExportedVersion) -> bool {
+        let epoch = self.ordered_epoch(version.commit_ts).unwrap_or_else(|| self.epoch_at(version.commit_ts));
+        epoch.owner_of(&version.key).is_some()
+            || self.stages(version.commit_ts, version.txn).is_some_and(|stages| stages.contains(&version.key))
+    }
+
     /// The next version, in the order of commit timestamp, transaction, storage and key.
     pub fn pop(&self) -> Result<Option<(Timestamp, TxnId, KeyChange)>> {
         let Some((order, record)) = self.sorter.lock().pop()? else { return Ok(None) };
@@ -233,6 +312,8 @@ impl Window {
             let mut export = history.export(span, after, upto).only(filter);
             // The next page may have older versions of its key.
             let mut last: Option<ExportedVersion> = None;
+            // The notes that follow a row have no old values to read.
+            let mut row: Option<Key> = None;
             loop {
                 let page = history.next_page(&mut export).await?;
                 let (is_done, mut oldest) = (page.is_none(), Vec::new());
@@ -243,7 +324,12 @@ impl Window {
                     }
                     if version.key < keys::first_row() {
                         self.push(version, None)?;
-                    } else if self.epoch_at(version.commit_ts).owner_of(&version.key).is_some() {
+                    } else if row.as_ref().is_some_and(|row| RowNote::belongs_to(&version.key, row)) {
+                        if self.is_for_slot && self.follows(&version) {
+                            self.push(version, None)?;
+                        }
+                    } else if self.follows(&version) {
+                        row = Some(version.key.clone());
                         last = Some(version);
                     }
                 }

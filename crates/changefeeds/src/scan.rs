@@ -5,6 +5,7 @@
 //! | the start | all rows, as inserts |
 //! | DDL after which a storage is no longer followed | its rows just before, as deletes, unless their keys go on |
 //! | DDL after which a storage is followed, or has other columns | its rows, as inserts |
+//! | DDL after which the same keys have other texts | both of these |
 //!
 //! The list depends on the catalogs alone, so that a checkpoint can name a place in it.
 
@@ -14,8 +15,9 @@ use std::sync::Arc;
 use base::{Key, Span, Timestamp};
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use change_streams::{History, Row, RowChange, Table};
+use datum::builtin::range;
 use datum::error::sqlstate;
-use datum::{Datum, Error, FormatSettings, Result, text};
+use datum::{Datum, Error, FormatSettings, Result, Type, text};
 
 use crate::envelope::key_text;
 use crate::options::{Options, Policy};
@@ -56,8 +58,31 @@ fn find(tables: &[Arc<TableDescriptor>], id: DescriptorId) -> Option<&Arc<TableD
     tables.binary_search_by_key(&id, |table| table.id).ok().map(|at| &tables[at])
 }
 
+/// Whether the list has this table with the same storage, and with the same keys in its messages.
 fn has_storage(tables: &[Arc<TableDescriptor>], table: &TableDescriptor) -> bool {
-    find(tables, table.id).is_some_and(|other| other.storage_id == table.storage_id)
+    find(tables, table.id).is_some_and(|other| {
+        let mut columns = key_columns(table).into_iter().zip(key_columns(other));
+        other.storage_id == table.storage_id
+            && !columns.any(|(one, two)| texts_differ(table.columns[one].ty.ty, other.columns[two].ty.ty))
+    })
+}
+
+/// Whether a stored value can have different texts under two definitions of its type.
+fn texts_differ(one: Type, other: Type) -> bool {
+    match (one.innermost(), other.innermost()) {
+        (Type::Enum(one), Type::Enum(other)) => one
+            .labels()
+            .iter()
+            .any(|label| other.name_of(label.rank).is_some_and(|name| name != label.name.as_str())),
+        (Type::Composite(one), Type::Composite(other)) => {
+            let mut fields = one.fields().iter().zip(other.fields());
+            one.fields().len() != other.fields().len()
+                || fields.any(|(a, b)| a.id != b.id || a.name != b.name || texts_differ(a.ty.ty, b.ty.ty))
+        }
+        (one, other) => range::family(one)
+            .zip(range::family(other))
+            .is_some_and(|(a, b)| texts_differ(a.element, b.element)),
+    }
 }
 
 /// Whether the same stored rows give other values. A new column without a default is NULL, as if it were missing.
@@ -74,6 +99,7 @@ impl Backfill {
         spec: &Spec,
         options: &Options,
         (old, new): (&Arc<Snapshot>, &Arc<Snapshot>),
+        loaded: &[DescriptorId],
         commit_ts: Timestamp,
     ) -> Result<Backfill> {
         check_keys(spec, new)?;
@@ -83,10 +109,16 @@ impl Backfill {
             if new.table_by_id(id).is_none() {
                 return Err(stopped(name, "dropped", commit_ts));
             }
-            let (before, after) = (leaves(old, id), leaves(new, id));
+            let (mut before, after) = (leaves(old, id), leaves(new, id));
+            // A load is no change of the schema: the table was empty, and the reader has its new rows.
+            for was in before.iter_mut().filter(|was| loaded.contains(&was.id)) {
+                if let Some(now) = find(&after, was.id) {
+                    Arc::make_mut(was).storage_id = now.storage_id;
+                }
+            }
             let gone: Vec<_> = before.iter().filter(|table| !has_storage(&after, table)).collect();
             let is_changed = |table: &&Arc<TableDescriptor>| match find(&before, table.id) {
-                Some(was) => was.storage_id != table.storage_id || columns_differ(was, table, options),
+                Some(was) => !has_storage(&before, table) || columns_differ(was, table, options),
                 // The rows of a table that this commit creates are inserts anyway.
                 None => old.table_by_id(table.id).is_some(),
             };

@@ -155,7 +155,7 @@ impl Task {
             from: if planted::on(Bug::CursorAtNextCell) { from.next_cell() } else { from },
             until: self.spec.end.map(Lsn::above),
             delay: DELAY,
-            orders_unique_keys: false,
+            is_for_slot: false,
         };
         let mut reader = Reader::start(&self.history.node, options);
         loop {
@@ -219,13 +219,15 @@ impl Task {
     /// Handles the DDL up to a timestamp. The rows of all earlier commits have been handled.
     async fn follow_catalog(&mut self, upto: Timestamp) -> Result<()> {
         while let Some((commit_ts, catalog)) = self.tables.next_catalog(upto) {
+            let loaded = self.tables.take_loads(commit_ts);
             // The reader begins a little before the feed.
             if commit_ts <= self.position.high_water {
                 continue;
             }
             self.advance(commit_ts.prev());
             self.flush().await?;
-            let backfill = Backfill::of(&self.spec, &self.options, (&self.catalog, &catalog), commit_ts)?;
+            let backfill =
+                Backfill::of(&self.spec, &self.options, (&self.catalog, &catalog), &loaded, commit_ts)?;
             (self.catalog, self.covered) = (catalog, (commit_ts, backfill.covered));
             self.encoder.forget_tables();
             self.check_privileges().await?;

@@ -1,6 +1,6 @@
 //! [`FeedTables`]: the tables that a feed follows, and whether it can and may follow them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use base::Timestamp;
@@ -17,11 +17,17 @@ use crate::spec::{SinkKind, Spec};
 pub(crate) struct FeedTables {
     named: Vec<DescriptorId>,
     catalogs: Mutex<VecDeque<(Timestamp, Arc<Snapshot>)>>,
+    loads: Mutex<BTreeMap<Timestamp, Vec<DescriptorId>>>,
 }
 
 impl FeedTables {
     pub fn new(spec: &Spec) -> FeedTables {
-        FeedTables { named: spec.tables().collect(), catalogs: Mutex::default() }
+        FeedTables { named: spec.tables().collect(), catalogs: Mutex::default(), loads: Mutex::default() }
+    }
+
+    /// The tables that a commit has loaded: see [`Selection::note_load`].
+    pub fn take_loads(&self, commit_ts: Timestamp) -> Vec<DescriptorId> {
+        self.loads.lock().remove(&commit_ts).unwrap_or_default()
     }
 
     /// The next commit of DDL, if it is not later than this.
@@ -35,6 +41,10 @@ impl FeedTables {
 impl Selection for FeedTables {
     fn tables(&self, catalog: &Snapshot, _: DescriptorId) -> Vec<Arc<TableDescriptor>> {
         self.named.iter().flat_map(|id| with_partitions(catalog, *id)).collect()
+    }
+
+    fn note_load(&self, commit_ts: Timestamp, table: DescriptorId) {
+        self.loads.lock().entry(commit_ts).or_default().push(table);
     }
 
     fn note_catalog(&self, commit_ts: Timestamp, catalog: &Arc<Snapshot>) {

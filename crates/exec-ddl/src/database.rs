@@ -37,8 +37,14 @@ impl Ddl<'_> {
         self.check_template(template).await?;
         let id = self.next_id().await?;
         let collation = self.database_collation(options, template);
-        let database =
-            DatabaseDescriptor { id, name: name.to_owned(), owner, collation, large_objects: id.0 };
+        let database = DatabaseDescriptor {
+            id,
+            name: name.to_owned(),
+            owner,
+            collation,
+            large_objects: id.0,
+            change_order: catalog::ChangeOrder::Net,
+        };
         self.put(id, Descriptor::Database(Arc::new(database)))?;
         let public = self.next_id().await?;
         let schema = SchemaDescriptor {

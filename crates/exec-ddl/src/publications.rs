@@ -60,6 +60,7 @@ impl Ddl<'_> {
             all_tables,
             actions: PublishedActions::ALL,
             via_root: false,
+            sends_generated: false,
             tables: BTreeMap::new(),
             schemas: BTreeMap::new(),
         })
@@ -122,6 +123,10 @@ impl Ddl<'_> {
     ) -> Result<()> {
         new.actions = options.actions.unwrap_or(new.actions);
         new.via_root = options.via_root.unwrap_or(new.via_root);
+        new.sends_generated = options.sends_generated.unwrap_or(new.sends_generated);
+        if new.sends_generated {
+            self.node.require_version(base::version::Version::RELEASE_0_4, "publish_generated_columns")?;
+        }
         if options.via_root != Some(false) {
             return Ok(());
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use catalog::streams::TruncateNote;
 use catalog::streams::notes::TableEvent;
 use catalog::*;
 use datum::error::sqlstate;
@@ -80,6 +81,8 @@ impl Ddl<'_> {
             }
         }
         self.fire_truncate(&wanted, TriggerTiming::Before).await?;
+        let in_order = self.in_statement_order(tables, &wanted);
+        self.tx.note_truncate(TruncateNote { tables: in_order, cascade, restart_identity })?;
         for &id in &wanted {
             let old = self.table(id)?;
             self.replace_storage(&old).await?;
@@ -95,6 +98,21 @@ impl Ddl<'_> {
             }
         }
         self.fire_truncate(&wanted, TriggerTiming::After).await
+    }
+
+    /// The order in which PostgreSQL sends them: each named table with its descendants, and then those of CASCADE.
+    fn in_statement_order(&self, named: &[Arc<TableDescriptor>], all: &[DescriptorId]) -> Vec<DescriptorId> {
+        let mut ids = Vec::new();
+        for table in named {
+            ids.push(table.id);
+            if table.is_tree() {
+                ids.extend(self.tx.catalog.with_descendants(table.id).iter().map(|below| below.id));
+            }
+        }
+        ids.extend(all);
+        let mut seen = BTreeSet::new();
+        ids.retain(|id| seen.insert(*id));
+        ids
     }
 
     /// An empty table keeps its storage, so the catalog does not change. Otherwise the workers of `pg_restore --jobs`,

@@ -31,10 +31,7 @@ pub(super) fn emit<'a>(cx: &'a mut Cx<'_>) -> BoxFuture<'a, Result<()>> {
             return Err(read_only::refused("pg_logical_emit_message()"));
         }
         if message.is_transactional {
-            tx.messages += 1;
-            for key in message.keys(database, tx.txn.id(), tx.messages) {
-                tx.txn.delete(key)?;
-            }
+            tx.emit_message(database, &message)?;
         } else if !session.recorded.was_emitted(digest(&message)) {
             let emitting = session.node.coordinator.run(TxnOptions::default(), |txn| {
                 let keys = message.keys(database, txn.id(), 0);

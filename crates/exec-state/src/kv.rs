@@ -64,6 +64,8 @@ pub struct Txn {
     pub writes: u64,
     /// Some of them are deletes.
     has_deleted: bool,
+    /// How often writes were taken back.
+    pub(crate) rollbacks: u64,
     /// See [`Txn::note_moved`].
     moved_rows: usize,
     /// See [`Txn::fence_exported_snapshot`].
@@ -117,6 +119,7 @@ impl Txn {
             conflict: None,
             writes: 0,
             has_deleted: false,
+            rollbacks: 0,
             moved_rows: 0,
             is_export_fenced: false,
             fresh: false,
@@ -636,6 +639,7 @@ impl Txn {
     }
 
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
+        self.rollbacks += 1;
         self.postponed.rollback_to(savepoint);
         self.inner.rollback_to(savepoint);
     }

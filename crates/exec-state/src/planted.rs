@@ -47,6 +47,18 @@ base::planted_bugs! {
     ReturnWithoutLocks,
     /// Against S10: a build suspends the locks of changes that do not commute with writes.
     SuspendAnyLock,
+    /// Against N5: updates that pass a unique value on come in the order of their keys.
+    UpdatesInKeyOrder,
+    /// Against SO1: a new slot neither waits for older writers nor fails them.
+    SlotOvertakesWriters,
+    /// Against SO2: the note of a row's second change lacks the result of the first one.
+    NoteWithoutOverwrittenValue,
+    /// Against SO2: a run goes on although its note was rolled back.
+    RunOutlastsRollback,
+    /// Against SO3: changes after DDL are read with the catalog before the transaction.
+    StepWithoutCatalog,
+    /// Against SO5: the second update of a counter is deferred too.
+    CounterDeferredTwice,
     /// Against G2: a transaction begins before the clock has passed its token.
     TokenNotAwaited,
     /// Against G2: the follower reads of a session stay at their usual time, although that is before its token.

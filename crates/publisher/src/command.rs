@@ -10,7 +10,8 @@ use datum::{Error, Result};
 use crate::slots::{no_physical, no_two_phase};
 
 /// SHOW is missing, because SQL has it.
-const FIRST_WORDS: [&str; 7] = [
+const FIRST_WORDS: [&str; 8] = [
+    "ALTER_REPLICATION_SLOT",
     "BASE_BACKUP",
     "CREATE_REPLICATION_SLOT",
     "DROP_REPLICATION_SLOT",
@@ -29,6 +30,7 @@ type Options = Vec<(String, Option<String>)>;
 pub(crate) enum Command {
     IdentifySystem,
     Create { slot: String, plugin: String, is_temporary: bool, snapshot: SnapshotAction },
+    Alter { slot: String },
     Drop { slot: String, waits: bool },
     Read { slot: String },
     Start { slot: String, from: Lsn, options: Options },
@@ -78,6 +80,7 @@ impl Parser {
         let Some(Token::Word(first)) = self.0.next() else { return Err(syntax_error()) };
         match first.as_str() {
             "IDENTIFY_SYSTEM" => Ok(Command::IdentifySystem),
+            "ALTER_REPLICATION_SLOT" => self.alter(),
             "CREATE_REPLICATION_SLOT" => self.create(),
             "DROP_REPLICATION_SLOT" => Ok(Command::Drop { slot: self.name()?, waits: self.takes("WAIT") }),
             "READ_REPLICATION_SLOT" => Ok(Command::Read { slot: self.name()? }),
@@ -96,29 +99,17 @@ impl Parser {
         if options.is_empty() {
             options.extend(std::iter::from_fn(|| self.old_option()));
         }
-        let mut snapshot = SnapshotAction::Export;
-        for (at, (name, value)) in options.iter().enumerate() {
-            if options[..at].iter().any(|(earlier, _)| earlier == name) {
-                return Err(Error::new(sqlstate::SYNTAX_ERROR, "conflicting or redundant options"));
-            }
-            let value = value.as_deref().unwrap_or("true");
-            match (name.as_str(), value.to_ascii_lowercase().as_str()) {
-                ("snapshot", "export") => snapshot = SnapshotAction::Export,
-                ("snapshot", "use") => snapshot = SnapshotAction::Use,
-                ("snapshot", "nothing") => snapshot = SnapshotAction::Nothing,
-                ("two_phase", "true" | "on" | "1") => return Err(no_two_phase()),
-                // Each slot outlives a failover.
-                ("two_phase" | "failover", "true" | "on" | "1" | "false" | "off" | "0") => {}
-                ("snapshot" | "two_phase" | "failover", _) => {
-                    let message = format!(
-                        "unrecognized value for CREATE_REPLICATION_SLOT option \"{name}\": \"{value}\""
-                    );
-                    return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
-                }
-                _ => return Err(Error::new(sqlstate::SYNTAX_ERROR, format!("unrecognized option: {name}"))),
-            }
-        }
+        let snapshot = check_slot_options("CREATE_REPLICATION_SLOT", &options)?;
         Ok(Command::Create { slot, plugin, is_temporary, snapshot })
+    }
+
+    fn alter(&mut self) -> Result<Command> {
+        let slot = self.name()?;
+        let options = self.options()?;
+        if options.is_empty() || options.iter().any(|(name, _)| name == "snapshot") {
+            return Err(syntax_error());
+        }
+        check_slot_options("ALTER_REPLICATION_SLOT", &options).map(|_| Command::Alter { slot })
     }
 
     /// An option in the syntax before PostgreSQL 15.
@@ -183,6 +174,31 @@ impl Parser {
     fn takes_sign(&mut self, sign: char) -> bool {
         self.0.next_if_eq(&Token::Sign(sign)).is_some()
     }
+}
+
+/// Returns the only choice among the options of a slot that makes a difference.
+fn check_slot_options(command: &str, options: &Options) -> Result<SnapshotAction> {
+    let mut snapshot = SnapshotAction::Export;
+    for (at, (name, value)) in options.iter().enumerate() {
+        if options[..at].iter().any(|(earlier, _)| earlier == name) {
+            return Err(Error::new(sqlstate::SYNTAX_ERROR, "conflicting or redundant options"));
+        }
+        let value = value.as_deref().unwrap_or("true");
+        match (name.as_str(), value.to_ascii_lowercase().as_str()) {
+            ("snapshot", "export") => snapshot = SnapshotAction::Export,
+            ("snapshot", "use") => snapshot = SnapshotAction::Use,
+            ("snapshot", "nothing") => snapshot = SnapshotAction::Nothing,
+            ("two_phase", "true" | "on" | "1") => return Err(no_two_phase()),
+            // Each slot outlives a failover.
+            ("two_phase" | "failover", "true" | "on" | "1" | "false" | "off" | "0") => {}
+            ("snapshot" | "two_phase" | "failover", _) => {
+                let message = format!("unrecognized value for {command} option \"{name}\": \"{value}\"");
+                return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
+            }
+            _ => return Err(Error::new(sqlstate::SYNTAX_ERROR, format!("unrecognized option: {name}"))),
+        }
+    }
+    Ok(snapshot)
 }
 
 fn is_in_word(c: char) -> bool {
@@ -258,6 +274,8 @@ mod tests {
             ("START_REPLICATION SLOT s LOGICAL 0/0 (a 'b'", "42601"),
             ("START_REPLICATION 0/0", "0A000"),
             ("BASE_BACKUP", "0A000"),
+            ("ALTER_REPLICATION_SLOT s", "42601"),
+            ("ALTER_REPLICATION_SLOT s (FAILOVER, TWO_PHASE true)", "0A000"),
             ("CREATE_REPLICATION_SLOT s PHYSICAL", "0A000"),
             ("CREATE_REPLICATION_SLOT s LOGICAL p TWO_PHASE", "0A000"),
             ("CREATE_REPLICATION_SLOT s LOGICAL p USE_SNAPSHOT EXPORT_SNAPSHOT", "42601"),

@@ -59,8 +59,8 @@ async fn answer(
         }
         Command::Create { slot, plugin, is_temporary, snapshot } => {
             check_block(snapshot, session.status())?;
-            let slot = Slot { is_temporary, ..slots::begin(service, caller, &slot, &plugin).await? };
-            let exported = create(service, session, caller, &slot, snapshot).await?;
+            let slot = slots::create(service, caller, &slot, &plugin, is_temporary).await?;
+            let exported = offer_snapshot(service, session, caller, &slot, snapshot).await?;
             let row = vec![
                 ("slot_name", Type::Text, Datum::text(&slot.name)),
                 ("consistent_point", Type::Text, Datum::text(slot.created.to_string())),
@@ -68,6 +68,12 @@ async fn answer(
                 ("output_plugin", Type::Text, Datum::text(&slot.plugin)),
             ];
             ("CREATE_REPLICATION_SLOT", row)
+        }
+        Command::Alter { slot } => {
+            if !service.slots().await?.0.iter().any(|found| found.name == slot) {
+                return Err(crate::hold::undefined(&slot));
+            }
+            ("ALTER_REPLICATION_SLOT", Vec::new())
         }
         Command::Drop { slot, waits } => {
             slots::remove(service, caller, &slot, waits).await?;
@@ -90,8 +96,8 @@ async fn answer(
     Ok(Answer::Done { tag, row })
 }
 
-/// Stores a new slot. Returns the name of its snapshot, if that is exported.
-async fn create(
+/// Returns the name of a new slot's snapshot, if that is exported. A refusal leaves no slot behind.
+async fn offer_snapshot(
     service: &Arc<Service>,
     session: &mut Session,
     caller: &Caller,
@@ -102,14 +108,15 @@ async fn create(
     if planted::on(Bug::SnapshotOffBoundary) {
         read_ts = read_ts.sub(Duration::from_millis(200));
     }
-    if action == SnapshotAction::Use {
-        // First, so that a refusal leaves no slot behind.
-        session.use_snapshot(read_ts).await.map_err(|error| match error.code() {
+    if action == SnapshotAction::Use
+        && let Err(error) = session.use_snapshot(read_ts).await
+    {
+        slots::remove(service, caller, &slot.name, false).await?;
+        return Err(match error.code() {
             sqlstate::ACTIVE_SQL_TRANSACTION => misplaced("use", "must be called before any query"),
             _ => error,
-        })?;
+        });
     }
-    slots::insert(service, caller, slot).await?;
     if action != SnapshotAction::Export {
         return Ok(None);
     }

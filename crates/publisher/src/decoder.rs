@@ -50,6 +50,8 @@ pub(crate) struct Decoder {
     published: Option<Arc<PublishedTables>>,
     /// All commits below this are encoded.
     reached: Lsn,
+    /// The consumer does not want the open transaction, because of its origin.
+    is_unwanted: bool,
 }
 
 /// What the transaction that takes the slot has decided.
@@ -80,7 +82,7 @@ impl Decoder {
             from,
             until,
             delay: request.delay,
-            orders_unique_keys: true,
+            is_for_slot: true,
         };
         let (first, rest) = match earlier {
             None => (options(published.clone(), from, request.until), None),
@@ -94,7 +96,21 @@ impl Decoder {
         };
         let (node, reader) = (service.node.clone(), Reader::start(&service.node, first));
         let totals = Totals::default();
-        Ok((hold, Decoder { from, skips, totals, node, plugin, reader, rest, published, reached: from }))
+        Ok((
+            hold,
+            Decoder {
+                from,
+                skips,
+                totals,
+                node,
+                plugin,
+                reader,
+                rest,
+                published,
+                reached: from,
+                is_unwanted: false,
+            },
+        ))
     }
 
     /// As [`Reader::next`].
@@ -114,7 +130,13 @@ impl Decoder {
     /// The outputs of the next event.
     pub fn encode(&mut self, event: &Event) -> Result<Vec<Output>> {
         let mut outputs = Vec::new();
-        self.plugin.encode(event, &mut outputs)?;
+        if let Event::Begin(commit) = event {
+            self.is_unwanted = commit.origin.is_some_and(|origin| !self.plugin.wants_origin(origin));
+        }
+        if !self.is_unwanted {
+            self.plugin.encode(event, &mut outputs)?;
+        }
+        self.is_unwanted &= !matches!(event, Event::Commit(_));
         self.reached = position_after(event).unwrap_or(self.reached);
         self.totals.transactions += u64::from(matches!(event, Event::Commit(_)));
         self.totals.bytes += outputs.iter().map(|output| output.data.len() as u64).sum::<u64>();

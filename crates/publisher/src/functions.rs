@@ -27,13 +27,14 @@ pub(crate) async fn call(service: &Arc<Service>, caller: &Caller, call: &[Datum]
         "pg_switch_wal" => Ok(service.present_boundary().await?.to_datum()),
         "pg_create_logical_replication_slot" if flag(3) => Err(slots::no_two_phase()),
         "pg_create_logical_replication_slot" => {
-            let slot = slots::begin(service, caller, first, second).await?;
-            create(service, caller, Slot { is_temporary: flag(2), ..slot }).await
+            let slot = slots::create(service, caller, first, second, flag(2)).await?;
+            Ok(one_row(&slot.name, slot.confirmed))
         }
         "pg_copy_logical_replication_slot" => {
             let slot = slots::copy(service, caller, first, second, text(3)).await?;
             let is_temporary = if args.len() > 2 { flag(2) } else { slot.is_temporary };
-            create(service, caller, Slot { is_temporary, ..slot }).await
+            let slot = Slot { is_temporary, ..slot };
+            slots::insert(service, caller, &slot).await.map(|()| one_row(&slot.name, slot.confirmed))
         }
         "pg_create_physical_replication_slot" => Err(slots::no_physical()),
         "pg_drop_replication_slot" => slots::remove(service, caller, first, false).await.map(|()| void()),
@@ -57,10 +58,6 @@ fn check_privilege(caller: &Caller, function: &str) -> Result<()> {
         _ => "must be superuser or replication role to use replication slots".to_owned(),
     };
     Err(Error::new(sqlstate::INSUFFICIENT_PRIVILEGE, message))
-}
-
-async fn create(service: &Arc<Service>, caller: &Caller, slot: Slot) -> Result<Datum> {
-    slots::insert(service, caller, &slot).await.map(|()| one_row(&slot.name, slot.confirmed))
 }
 
 fn one_row(slot: &str, position: Lsn) -> Datum {

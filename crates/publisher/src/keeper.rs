@@ -1,14 +1,18 @@
 //! The task of each node that looks after all slots: it stores what has become of them, and protects the snapshots that
 //! the sessions of its node use (P4). No result depends on it, and no protection outlasts its time without it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::Timestamp;
+use catalog::DescriptorId;
 use datum::Result;
 use proto::BoxFuture;
 
 use crate::Service;
+use crate::change_order::PendingSwitch;
+use crate::record::Slot;
 
 /// The pause between two rounds, and the same while there are no slots.
 pub(crate) const PAUSE: Duration = Duration::from_secs(5);
@@ -20,8 +24,9 @@ impl Service {
     /// Looks after the slots, in an endless loop. The only node of a cluster reads nothing while there are none.
     pub fn keep(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
+            let mut switches = BTreeMap::new();
             loop {
-                let has_slots = self.round().await.unwrap_or_else(|error| {
+                let has_slots = self.round(&mut switches).await.unwrap_or_else(|error| {
                     tracing::debug!(%error, "cannot look after the replication slots");
                     true
                 });
@@ -35,12 +40,18 @@ impl Service {
         })
     }
 
-    /// Returns whether there may be slots.
-    async fn round(&self) -> Result<bool> {
+    /// Returns whether there may be slots, or writers that note their order for none.
+    async fn round(&self, switches: &mut BTreeMap<DescriptorId, PendingSwitch>) -> Result<bool> {
         let stored = self.stored().await?;
+        self.keep_slots(&stored).await?;
+        self.keep_orders(&stored, switches).await?;
+        Ok(!stored.is_empty() || !switches.is_empty())
+    }
+
+    async fn keep_slots(&self, stored: &[Slot]) -> Result<()> {
         if stored.is_empty() {
             self.known.lock().1.clear();
-            return Ok(false);
+            return Ok(());
         }
         let at = self.moment().await?;
         let slots: Vec<_> = stored.iter().map(|slot| self.review(slot.clone(), &at)).collect();
@@ -70,6 +81,6 @@ impl Service {
             });
             updating.await?;
         }
-        Ok(true)
+        Ok(())
     }
 }

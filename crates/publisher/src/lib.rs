@@ -9,6 +9,7 @@
 //! ```
 //! All state is in the records. So any node serves any slot, and nodes send each other nothing about them.
 
+mod change_order;
 mod changes;
 mod command;
 mod commands;

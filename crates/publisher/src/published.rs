@@ -38,6 +38,10 @@ impl Selection for PublishedTables {
         catalog.published_tables(database, &self.names)
     }
 
+    fn follows(&self, catalog: &Snapshot, table: &Arc<TableDescriptor>) -> bool {
+        catalog.is_published(table, &self.names)
+    }
+
     fn note_catalog(&self, commit_ts: Timestamp, catalog: &Arc<Snapshot>) {
         if commit_ts > self.opened_at {
             let error = require_publications(catalog, self.database, &self.names).err();

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use base::{NodeId, ProcessId, Timestamp};
+use catalog::DescriptorId;
 use change_streams::Lsn;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -12,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::planted::{self, Bug};
 use crate::position::boundary_from;
 
-/// The version of the order in which a reader gives the changes of a transaction. Positions depend on it.
+/// The version of the rules by which a reader counts a given history. Positions depend on it, so a new value loses all slots.
 pub(crate) const ORDER: u8 = 1;
 /// A consumer that changes its publications more often than this without confirming anything loses the first ones.
 const CHOICES_MAX: usize = 32;
@@ -124,6 +125,11 @@ impl Slot {
 
     pub fn sender(&self) -> Option<&Sender> {
         self.owner.as_ref()?.sender.as_ref()
+    }
+
+    /// Whether the writers of this database must note their order for it.
+    pub fn needs_order(&self, database: DescriptorId) -> bool {
+        self.database == database.0 && self.loss.is_none()
     }
 
     /// The history that it keeps (P4).

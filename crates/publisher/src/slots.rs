@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::version::Version;
-use catalog::DatabaseDescriptor;
+use catalog::{DatabaseDescriptor, DescriptorId};
 use change_streams::Lsn;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -21,8 +21,14 @@ const SLOTS_MAX: usize = 1000;
 const CONFIGURATION_LIMIT_EXCEEDED: &str = "53400";
 const TIMEOUT: &str = "idle_replication_slot_timeout";
 
-/// A slot that begins now. It is not stored yet, and needs no protection while it is young (J5).
-pub(crate) async fn begin(service: &Service, caller: &Caller, name: &str, plugin: &str) -> Result<Slot> {
+/// Creates a slot that begins now. The first one of a database waits for the open writers.
+pub(crate) async fn create(
+    service: &Arc<Service>,
+    caller: &Caller,
+    name: &str,
+    plugin: &str,
+    is_temporary: bool,
+) -> Result<Slot> {
     service.node.require_version(Version::RELEASE_0_3, "logical replication")?;
     check_name(name)?;
     plugins::check_name(plugin)?;
@@ -30,6 +36,21 @@ pub(crate) async fn begin(service: &Service, caller: &Caller, name: &str, plugin
         let message = "cannot create logical replication slot in transaction that has performed writes";
         return Err(Error::new(sqlstate::ACTIVE_SQL_TRANSACTION, message));
     }
+    let database = caller.session.database;
+    loop {
+        let order = Box::pin(service.switch_order_on(database, caller.session.pid)).await?;
+        let slot = Slot { is_temporary, ..begin(service, caller, name, plugin).await? };
+        insert(service, caller, &slot).await?;
+        // SO4: until the slot was stored, the drop of the last other one could switch the order off.
+        if order.is_none() || order == Some(service.node.change_order(database).await?) {
+            return Ok(slot);
+        }
+        Box::pin(remove(service, caller, name, false)).await?;
+    }
+}
+
+/// A slot that begins now. It is not stored yet, and needs no protection while it is young (J5).
+async fn begin(service: &Service, caller: &Caller, name: &str, plugin: &str) -> Result<Slot> {
     let boundary = service.present_boundary().await?;
     Ok(Slot {
         name: name.to_owned(),
@@ -105,10 +126,12 @@ pub(crate) async fn insert(service: &Arc<Service>, caller: &Caller, slot: &Slot)
 
 /// Drops a slot of any database.
 pub(crate) async fn remove(service: &Arc<Service>, caller: &Caller, name: &str, waits: bool) -> Result<()> {
-    let (hold, ()) = service.acquire(caller, name, waits, |_, _| Ok(())).await?;
+    let (hold, database) =
+        service.acquire(caller, name, waits, |slot, _| Ok(DescriptorId(slot.database))).await?;
     hold.release(Ending::Drop).await?;
     service.temporary.lock().remove(&(caller.session.pid, name.to_owned()));
     tracing::info!(slot = name, user = caller.rights.user.role.name, "dropped a replication slot");
+    Box::pin(service.switch_order_off(database)).await;
     Ok(())
 }
 

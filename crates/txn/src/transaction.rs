@@ -253,7 +253,16 @@ impl Transaction {
     /// # Errors
     /// If a temporary file cannot be read.
     pub fn has_deleted(&self, key: &Key) -> Result<bool, Error> {
-        Ok(matches!(self.buffer.get(key, self.buffer.read_sequence(OwnWrites::All))?, Some(None)))
+        Ok(matches!(self.own_write(key)?, Some(None)))
+    }
+
+    /// The transaction's last write of a key: a value, or `Some(None)` for a deletion. After a deferred update the value
+    /// is provisional, until the row is read or overwritten (G5).
+    ///
+    /// # Errors
+    /// If a temporary file cannot be read.
+    pub fn own_write(&self, key: &Key) -> Result<Option<Option<Bytes>>, Error> {
+        self.buffer.get(key, self.buffer.read_sequence(OwnWrites::All))
     }
 
     /// Writes a value at COMMIT.

@@ -19,6 +19,19 @@ pub struct DatabaseDescriptor {
     pub collation: Option<datum::collation::Collation>,
     /// The storage of its large objects: its own id, unless a restore has filled another one.
     pub large_objects: u32,
+    /// What its replication slots get of a transaction.
+    pub change_order: ChangeOrder,
+}
+
+/// Whether the writers of a database note the order of their changes. They do while it has a replication slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangeOrder {
+    /// They do not. A slot gets the net changes of a transaction.
+    Net,
+    /// New writers do, but older ones may still commit. A slot still gets net changes.
+    Preparing,
+    /// Each commit has its notes. The number tells this period from earlier ones.
+    Statements(u64),
 }
 
 /// A schema.

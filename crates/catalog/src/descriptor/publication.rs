@@ -23,6 +23,8 @@ pub struct PublicationDescriptor {
     pub actions: PublishedActions,
     /// The option `publish_via_partition_root`.
     pub via_root: bool,
+    /// The option `publish_generated_columns = stored`.
+    pub sends_generated: bool,
     /// FOR TABLE, by the ids of the tables.
     pub tables: BTreeMap<DescriptorId, PublicationMember>,
     /// FOR TABLES IN SCHEMA: the id of each schema, and the OID of its row in pg_publication_namespace.

@@ -36,6 +36,10 @@ impl Writer {
             self.id(*schema);
             self.id(*oid);
         }
+        // Since cluster version 7.
+        if d.sends_generated {
+            self.flag(true);
+        }
     }
 
     /// Writes the section, if the table needs it.
@@ -68,6 +72,7 @@ impl Reader<'_> {
             via_root: self.flag()?,
             tables: self.list(|r| Ok((r.id()?, r.publication_member()?)))?.into_iter().collect(),
             schemas: self.list(|r| Ok((r.id()?, r.id()?)))?.into_iter().collect(),
+            sends_generated: !self.is_at_end() && self.flag()?,
         })
     }
 
@@ -109,6 +114,10 @@ mod tests {
         assert_eq!(publication.schemas[&DescriptorId(10)], DescriptorId(11));
         assert_eq!(encode(&decoded).expect("encodes"), bytes);
         assert!(unknown_to_second_release(&decoded).expect("encodes").is_some());
+        let longer = [bytes.as_slice(), &[1]].concat();
+        let decoded = decode(&longer).expect("decodes");
+        assert!(matches!(&decoded, Descriptor::Publication(it) if it.sends_generated));
+        assert_eq!(encode(&decoded).expect("encodes"), longer);
     }
 
     #[test]

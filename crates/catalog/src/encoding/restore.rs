@@ -20,6 +20,7 @@ impl Writer {
         self.text(&d.owner);
         self.option(d.collation.as_ref(), |w, collation| w.collation(*collation));
         self.uint(u64::from(d.large_objects));
+        self.change_order(d.change_order);
     }
 
     pub fn reservation(&mut self, d: &Reservation) {
@@ -50,6 +51,7 @@ impl Reader<'_> {
             owner: self.text()?,
             collation: self.option(Reader::collation)?,
             large_objects: self.small()?,
+            change_order: self.change_order()?,
         })
     }
 

@@ -4,6 +4,10 @@
 mod lsn;
 pub mod notes;
 mod published;
+mod row_notes;
+mod step_notes;
 
 pub use lsn::Lsn;
 pub use published::{KeyedChange, Published, RowFilter};
+pub use row_notes::{Role, RowNote};
+pub use step_notes::{CatalogNote, TruncateNote};

@@ -1,7 +1,10 @@
 //! [`Note`]: what a transaction tells change streams beyond its rows.
 //!
 //! ```text
-//!   <database> m <transaction> <number> <part> <bytes>     a part of a message
+//!   <database> d <transaction> <step> <part> <bytes>       a part of the descriptors between two statements
+//!   <database> e <transaction> <step> <part> <bytes>       a part of the tables that one TRUNCATE has emptied
+//!   <database> m <transaction> <step> <part> <bytes>       a part of a message
+//!   <database> o <subscription>                            a subscription has applied the changes
 //!   <database> r <number> <length> <old key> <new key>     a row in shards has got another primary key
 //!   <database> t <table> <event>                           a new storage of a table, and why it has one
 //! ```
@@ -18,7 +21,7 @@ use crate::{DescriptorId, ShardGroup, corrupt, keys};
 
 /// The greatest size of a message's prefix and content. A reader has a whole message in memory.
 pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
-const PART_BYTES: usize = 4 << 10;
+pub(super) const PART_BYTES: usize = 4 << 10;
 /// A reader has the relocations of a transaction in memory. Further ones stay a delete and an insert.
 const RELOCATIONS_MAX: usize = 10_000;
 const RELOCATION_BYTES_MAX: usize = 2 << 10;
@@ -26,16 +29,22 @@ const RELOCATION_BYTES_MAX: usize = 2 << 10;
 /// The function that writes a message.
 pub const EMIT_MESSAGE: &str = "pg_logical_emit_message";
 
-const MESSAGE: u8 = b'm';
+const ORIGIN: u8 = b'o';
 const RELOCATED: u8 = b'r';
 const TABLE: u8 = b't';
 
 /// A decoded key.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Note<'a> {
-    /// The parts of a message follow each other in key order. Together they are the input of [`Message::decode`].
-    MessagePart {
-        /// It begins a message.
+    /// The subscription with this id has applied the transaction. Since cluster version 7.
+    Origin(u32),
+    /// The parts of a note follow each other in key order.
+    Part {
+        /// What they are together.
+        of: PartOf,
+        /// The place of the note in its transaction.
+        step: u64,
+        /// It begins a note.
         is_first: bool,
         /// Its bytes.
         bytes: &'a [u8],
@@ -49,6 +58,18 @@ pub enum Note<'a> {
         /// The new key.
         to: &'a [u8],
     },
+}
+
+/// The notes that come in parts. The numbers are stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum PartOf {
+    /// [`super::CatalogNote`]
+    Catalog = b'd',
+    /// [`super::TruncateNote`]
+    Truncate = b'e',
+    /// [`Message`]
+    Message = b'm',
 }
 
 /// What a transaction has done to the storage of a table.
@@ -65,6 +86,9 @@ pub enum TableEvent {
     Rewritten,
     /// It has also changed rows, before or after that. They cannot be told from the copies.
     ChangedBesideRewrite,
+    /// Its new storage was filled before the commit. All rows there count as writes of the transaction. Since cluster
+    /// version 7.
+    Loaded,
 }
 
 /// A message of `pg_logical_emit_message`.
@@ -97,6 +121,19 @@ pub fn span(database: DescriptorId) -> Span {
     Span::prefix(Key::from(head(database)))
 }
 
+/// The notes of a database that are a [`Note::Table`].
+pub fn table_events(database: DescriptorId) -> Span {
+    Span::prefix(Key::from([head(database), vec![TABLE]].concat()))
+}
+
+/// The key to delete for [`Note::Origin`].
+pub fn origin(database: DescriptorId, subscription: u32) -> Key {
+    let mut key = head(database);
+    key.push(ORIGIN);
+    put_u32(&mut key, subscription);
+    Key::from(key)
+}
+
 /// The key to delete for [`Note::Relocated`], if the row needs one. `number` counts the new keys of the transaction.
 pub fn relocation(number: usize, from: &Key, to: &Key) -> Option<Key> {
     let mut key = head(ShardGroup::of_key(from)?.database);
@@ -112,6 +149,26 @@ pub fn relocation(number: usize, from: &Key, to: &Key) -> Option<Key> {
     Some(Key::from(key))
 }
 
+impl PartOf {
+    /// The notes of this kind in a database.
+    pub fn span(self, database: DescriptorId) -> Span {
+        Span::prefix(Key::from([head(database), vec![self as u8]].concat()))
+    }
+
+    pub(super) fn keys(self, database: DescriptorId, txn: TxnId, step: u64, bytes: &[u8]) -> Vec<Key> {
+        let key = |(part, bytes): (u32, &[u8])| {
+            let mut key = head(database);
+            key.push(self as u8);
+            key.extend_from_slice(&txn.to_bytes());
+            put_u64(&mut key, step);
+            put_u32(&mut key, part);
+            key.extend_from_slice(bytes);
+            Key::from(key)
+        };
+        (0..).zip(bytes.chunks(PART_BYTES)).map(key).collect()
+    }
+}
+
 impl TableEvent {
     /// The key to delete.
     pub fn key(self, database: DescriptorId, table: DescriptorId) -> Key {
@@ -124,6 +181,7 @@ impl TableEvent {
             }
             TableEvent::Rewritten => 4,
             TableEvent::ChangedBesideRewrite => 5,
+            TableEvent::Loaded => 6,
         });
         Key::from(key)
     }
@@ -145,22 +203,13 @@ impl Message {
         Ok(Message { is_transactional, prefix: prefix.to_owned(), content: content.to_vec() })
     }
 
-    /// The keys to delete. `number` grows with each message of the transaction.
-    pub fn keys(&self, database: DescriptorId, txn: TxnId, number: u64) -> Vec<Key> {
+    /// The keys to delete. `step` grows with each message of the transaction.
+    pub fn keys(&self, database: DescriptorId, txn: TxnId, step: u64) -> Vec<Key> {
         let mut bytes = vec![u8::from(self.is_transactional)];
         put_u32(&mut bytes, self.prefix.len() as u32);
         bytes.extend_from_slice(self.prefix.as_bytes());
         bytes.extend_from_slice(&self.content);
-        let key = |(part, bytes): (u32, &[u8])| {
-            let mut key = head(database);
-            key.push(MESSAGE);
-            key.extend_from_slice(&txn.to_bytes());
-            put_u64(&mut key, number);
-            put_u32(&mut key, part);
-            key.extend_from_slice(bytes);
-            Key::from(key)
-        };
-        (0..).zip(bytes.chunks(PART_BYTES)).map(key).collect()
+        PartOf::Message.keys(database, txn, step, &bytes)
     }
 
     /// The message with these parts.
@@ -193,11 +242,7 @@ impl<'a> Note<'a> {
     fn read(mut rest: &'a [u8]) -> Option<Note<'a>> {
         take_u32(&mut rest).ok()?;
         match take_u8(&mut rest).ok()? {
-            MESSAGE => {
-                take(&mut rest, size_of::<TxnId>()).ok()?;
-                take_u64(&mut rest).ok()?;
-                Some(Note::MessagePart { is_first: take_u32(&mut rest).ok()? == 0, bytes: rest })
-            }
+            ORIGIN => take_u32(&mut rest).ok().map(Note::Origin),
             RELOCATED => {
                 take_u32(&mut rest).ok()?;
                 let length = take_u32(&mut rest).ok()? as usize;
@@ -211,16 +256,23 @@ impl<'a> Note<'a> {
                     }
                     [4] => TableEvent::Rewritten,
                     [5] => TableEvent::ChangedBesideRewrite,
+                    [6] => TableEvent::Loaded,
                     _ => return None,
                 };
                 Some(Note::Table(table, event))
             }
-            _ => None,
+            tag => {
+                let kinds = [PartOf::Catalog, PartOf::Truncate, PartOf::Message];
+                let of = kinds.into_iter().find(|of| *of as u8 == tag)?;
+                take(&mut rest, size_of::<TxnId>()).ok()?;
+                let step = take_u64(&mut rest).ok()?;
+                Some(Note::Part { of, step, is_first: take_u32(&mut rest).ok()? == 0, bytes: rest })
+            }
         }
     }
 }
 
-fn unknown() -> Error {
+pub(super) fn unknown() -> Error {
     corrupt("a note for change streams has an unknown format")
 }
 
@@ -233,13 +285,23 @@ mod tests {
     #[test]
     fn the_keys_of_events_keep_their_bytes() {
         let truncated = TableEvent::Truncated { cascade: false, restart_identity: true };
-        for (event, last) in
-            [(truncated, 2), (TableEvent::Rewritten, 4), (TableEvent::ChangedBesideRewrite, 5)]
-        {
+        for (event, last) in [
+            (truncated, 2),
+            (TableEvent::Rewritten, 4),
+            (TableEvent::ChangedBesideRewrite, 5),
+            (TableEvent::Loaded, 6),
+        ] {
             let key = event.key(DATABASE, DescriptorId(7));
             assert_eq!(key.as_bytes(), [b"\x02apn\0\0\0\x05t\0\0\0\x07".as_slice(), &[last]].concat());
             assert_eq!(Note::decode(&key), Ok(Some(Note::Table(DescriptorId(7), event))));
         }
+    }
+
+    #[test]
+    fn the_key_of_an_origin_keeps_its_bytes() {
+        let key = origin(DATABASE, 7);
+        assert_eq!(key.as_bytes(), b"\x02apn\0\0\0\x05o\0\0\0\x07");
+        assert_eq!(Note::decode(&key), Ok(Some(Note::Origin(7))));
     }
 
     #[test]
@@ -251,7 +313,7 @@ mod tests {
         let mut all = Vec::new();
         for key in &keys {
             assert!(span(DATABASE).contains(key.as_bytes()));
-            let Ok(Some(Note::MessagePart { is_first, bytes })) = Note::decode(key) else { panic!("{key}") };
+            let Ok(Some(Note::Part { is_first, bytes, .. })) = Note::decode(key) else { panic!("{key}") };
             assert_eq!(is_first, all.is_empty());
             all.extend_from_slice(bytes);
         }

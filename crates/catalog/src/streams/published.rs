@@ -15,6 +15,8 @@ pub struct Published {
     pub target: Arc<TableDescriptor>,
     /// The columns of the target that are sent, in ascending order. `None`: all.
     pub columns: Option<Vec<ColumnId>>,
+    /// Whether "all" includes generated columns.
+    pub sends_generated: bool,
     /// The inserts that are sent. `None`: the action is not published.
     pub insert: Option<RowFilter>,
     /// The same for updates.
@@ -61,6 +63,13 @@ impl<'a> Coverage<'a> {
         self.member()?.filter.as_ref().filter(|_| !self.publication.schemas.contains_key(&self.target.schema))
     }
 
+    /// A column list goes before the option.
+    fn sends_generated(&self) -> bool {
+        self.publication.sends_generated
+            && self.member().is_none_or(|member| member.columns.is_none())
+            && self.target.columns.iter().any(|column| matches!(column.generated, Generated::Stored { .. }))
+    }
+
     /// A list of all columns is the same as none.
     fn columns(&self) -> Option<&'a Vec<ColumnId>> {
         let is_sent = |column: &&ColumnDescriptor| {
@@ -76,6 +85,17 @@ impl Snapshot {
     pub fn is_publishable(&self, table: &TableDescriptor) -> bool {
         let is_permanent = self.schema_by_id(table.schema).is_some_and(|schema| schema.temporary.is_none());
         table.kind == RelationKind::Table && table.materialized.is_none() && is_permanent
+    }
+
+    /// Whether the writers of a database note the order of their changes.
+    pub fn change_order(&self, database: DescriptorId) -> ChangeOrder {
+        self.database_by_id(database).map_or(ChangeOrder::Net, |database| database.change_order)
+    }
+
+    /// Whether it is one of the [`Snapshot::published_tables`].
+    pub fn is_published(&self, table: &Arc<TableDescriptor>, names: &[String]) -> bool {
+        let mut publications = names.iter().filter_map(|name| self.publication(table.database, name));
+        publications.any(|it| self.coverage(it, table).is_some())
     }
 
     /// Each table that these publications cover, by id: also partitions and partitioned tables. Unknown names are skipped.
@@ -111,7 +131,9 @@ impl Snapshot {
         // The actions of all count, but only those with the highest target choose rows and columns.
         let Some(highest) = all.iter().max_by_key(|coverage| coverage.level) else { return Ok(None) };
         let deciding: Vec<&Coverage<'_>> = all.iter().filter(|it| it.level == highest.level).collect();
-        if deciding.iter().any(|coverage| coverage.columns() != highest.columns()) {
+        if deciding.iter().any(|coverage| {
+            coverage.columns() != highest.columns() || coverage.sends_generated() != highest.sends_generated()
+        }) {
             let schema = self.schema_by_id(highest.target.schema).map_or("", |schema| schema.name.as_str());
             let name = &highest.target.name;
             let message = format!(
@@ -129,6 +151,7 @@ impl Snapshot {
         Ok(Some(Published {
             target: highest.target.clone(),
             columns: highest.columns().cloned(),
+            sends_generated: highest.sends_generated(),
             insert: rows(|actions| actions.insert),
             update: rows(|actions| actions.update),
             delete: rows(|actions| actions.delete),

@@ -210,7 +210,14 @@ mod tests {
     fn the_storage_of_a_database_has_its_zone() {
         let mut catalog = catalog(&[(101, "num_replicas", "1")]);
         let (id, name, owner) = (DescriptorId(8), "later".to_owned(), "root".to_owned());
-        let database = crate::DatabaseDescriptor { id, name, owner, collation: None, large_objects: 102 };
+        let database = crate::DatabaseDescriptor {
+            id,
+            name,
+            owner,
+            collation: None,
+            large_objects: 102,
+            change_order: crate::ChangeOrder::Net,
+        };
         catalog.remove(DescriptorId(102));
         catalog.put(id, Descriptor::Database(database.into()));
         let map = ZoneMap::new(&catalog, &Zone::default(), 3);

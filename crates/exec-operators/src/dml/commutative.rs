@@ -11,6 +11,8 @@ use datum::Result;
 use exec_state::bounds::{self, Preconditions};
 use exec_state::counters::{RowChange, ScanTarget};
 use exec_state::expressions::over_table;
+use exec_state::planted::{self, Bug};
+use exec_state::state::RowWrite;
 use sql::plan::{KeyBounds, LockWaitPolicy, Plan, PlanKind, Query, RowLock, Scan};
 use sql_eval::program::OnRow;
 use sql_eval::{Expr, RowUpdate};
@@ -161,9 +163,17 @@ impl<'p> Increment<'p> {
         }
         let (wait, update) =
             (lock_options(RowLock::NoKeyUpdate, LockWaitPolicy::Block, cx).wait, Arc::new(update));
-        if keys.is_empty() || !cx.txn.defer_update(&keys, &update, wait).await? {
+        let is_noted = cx.txn.tx().orders_changes(&scan.table);
+        if keys.is_empty()
+            || (is_noted && has_written_any(&keys, cx)?)
+            || !cx.txn.defer_update(&keys, &update, wait).await?
+        {
             cx.txn.forget_guards(mark);
             return Ok(false);
+        }
+        if is_noted {
+            keys.iter()
+                .try_for_each(|key| cx.txn.tx().note_row(&scan.table, RowWrite::DeferredUpdate(key)))?;
         }
         let rows = keys.len();
         cx.counters().scanned(ScanTarget::lookup(scan), rows as u64, rows as u64);
@@ -275,6 +285,16 @@ impl<'p> Source<'p> {
             None => expr.remap_columns(&stored),
         }
     }
+}
+
+/// SO5: a slot gets the value between two updates of a row, so the second one must read it.
+fn has_written_any(keys: &[Key], cx: &Cx<'_>) -> Result<bool> {
+    for key in keys {
+        if cx.txn.is_written_after(key, 0)? && !planted::on(Bug::CounterDeferredTwice) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Whether a change of this column needs more than a new value of its row.

@@ -122,6 +122,11 @@ impl<'t> Probe<'t> {
         is_sent.then(|| Arc::new(Program { layout, filter: Some(filter), output }))
     }
 
+    /// Whether the entries that conflict with this one lie directly around it.
+    pub fn is_by_neighbours(&self) -> bool {
+        matches!(self.tests[..], [(_, ty, function)] if range::is_range(ty) && function.operator == Some("&&"))
+    }
+
     /// Whether another entry of the span conflicts with this one.
     pub fn conflicts_with(&self, key: &Key, cx: &Cx<'_>) -> Result<bool> {
         let (other, eval) = (decode(self.table, self.index, key)?, cx.eval());
@@ -145,8 +150,7 @@ pub(crate) async fn conflict(
 ) -> Result<Option<Key>> {
     let Some(probe) = Probe::new(table, index, entry)? else { return Ok(None) };
     let (all, tests) = (probe.span.clone(), &probe.tests);
-    let by_neighbours =
-        matches!(tests[..], [(_, ty, function)] if range::is_range(ty) && function.operator == Some("&&"));
+    let by_neighbours = probe.is_by_neighbours();
     // Each scan is a span, its direction and its limit. The entry itself is the first one at or after its key.
     let predecessors = if cx.txn.is_relaxed() { PREDECESSORS } else { 1 };
     let mut scans = match by_neighbours {

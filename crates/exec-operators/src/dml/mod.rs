@@ -42,6 +42,7 @@ mod tree_triggers;
 pub(crate) mod tree_writer;
 pub mod unique;
 pub(crate) mod update;
+mod update_order;
 pub mod violation;
 pub mod writer;
 

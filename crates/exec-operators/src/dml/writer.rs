@@ -10,6 +10,7 @@ use bytes::Bytes;
 use catalog::{IndexLayout, IndexState, KeyedChange, TableDescriptor, TableLayout};
 use datum::{Datum, Result};
 use exec_state::counters::RowChange;
+use exec_state::state::RowWrite;
 use parking_lot::Mutex;
 use sql_eval::{EvalContext, Expr};
 
@@ -289,10 +290,15 @@ impl RowWriter {
             let changes = rows.iter().map(|row| (None, Some(*row))).collect();
             super::inverted::write_waiting(&self.layout, changes, cx).await?;
         }
+        let is_filling = self.is_filling();
+        if !is_filling && cx.txn.tx().orders_changes(&self.layout.table) {
+            for row in rows {
+                cx.txn.tx().note_row(&self.layout.table, RowWrite::Insert(&self.layout.row_key(row)?))?;
+            }
+        }
         for (key, value) in puts {
             cx.txn.put(key, value)?;
         }
-        let is_filling = self.is_filling();
         let change = if is_filling { RowChange::Copy } else { RowChange::Insert };
         cx.counters().changed(&self.layout.table, change, rows.len());
         if unique::is_needed(self.table()) {
@@ -354,6 +360,9 @@ impl RowWriter {
             }
         }
         super::inverted::write(&self.layout, std::iter::once((Some(row), None)), cx)?;
+        if cx.txn.tx().orders_changes(&self.layout.table) {
+            cx.txn.tx().note_row(&self.layout.table, RowWrite::Delete(&keys[0]))?;
+        }
         keys.into_iter().try_for_each(|key| cx.txn.delete(key))
     }
 
@@ -417,6 +426,10 @@ impl RowWriter {
         if !self.layout.inverted.is_empty() {
             let changes = pairs.iter().map(|(old, new)| (Some(*old), Some(*new))).collect();
             super::inverted::write_waiting(&self.layout, changes, cx).await?;
+        }
+        if cx.txn.tx().orders_changes(&self.layout.table) {
+            super::erased(super::update_order::note_updates(&self.layout, pairs, !deletes.is_empty(), cx))
+                .await?;
         }
         for key in deletes {
             cx.txn.delete(key)?;

@@ -105,6 +105,7 @@ impl Txn {
 
     /// See [`txn::Transaction::restart_statement`].
     pub fn restart_statement(&mut self, point: &RestartPoint) -> Result<()> {
+        self.rollbacks += 1;
         self.postponed.rollback_to(point.savepoint());
         let restarted = self.inner.restart_statement(point);
         self.note(restarted)

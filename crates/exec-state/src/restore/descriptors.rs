@@ -131,13 +131,15 @@ impl Mapper<'_> {
     }
 
     fn database(&self, old: &DatabaseDescriptor) -> Result<DatabaseDescriptor> {
-        let DatabaseDescriptor { id, name, owner, collation, large_objects } = old.clone();
+        let DatabaseDescriptor { id, name, owner, collation, large_objects, change_order: _ } = old.clone();
         let (selection, new_id) = (self.restore.selection, self.ids.object(id));
         Ok(DatabaseDescriptor {
             id: new_id,
             name: selection.databases.get(&id).cloned().unwrap_or(name),
             owner: self.owner(owner),
             collation: collation.map(|collation| self.ids.collation(collation)),
+            // A backup has no slots.
+            change_order: catalog::ChangeOrder::Net,
             // A database that only holds restored tables has none.
             large_objects: if selection.objects.contains(&id) {
                 self.plan.storage(large_objects)?
@@ -220,6 +222,7 @@ impl Mapper<'_> {
             all_tables,
             actions,
             via_root,
+            sends_generated,
             tables,
             schemas,
         } = old.clone();
@@ -238,6 +241,7 @@ impl Mapper<'_> {
             all_tables,
             actions,
             via_root,
+            sends_generated,
             tables: tables.collect(),
             schemas: schemas.collect(),
         }

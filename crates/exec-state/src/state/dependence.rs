@@ -80,6 +80,8 @@ impl Tx {
         let mut written: Vec<DescriptorId> = tables.iter().map(|(table, _)| *table).collect();
         while let Some(id) = written.pop() {
             let Some(table) = catalog.table_by_id(id) else { continue };
+            // It decides now, before a wait for a lock can move the snapshot away from the catalog.
+            self.orders_changes(table);
             let is_linked = !table.foreign_keys.is_empty() || !table.referenced_by.is_empty();
             let has_family = table.is_partition() || !table.inheritance.children.is_empty();
             if !(is_linked || has_family) || !self.linked.insert(id) {

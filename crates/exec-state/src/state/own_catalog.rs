@@ -153,8 +153,13 @@ impl Tx {
         self.own.changes.descriptors.contains(&id)
     }
 
+    /// The same for a descriptor that other sessions can see.
+    pub(super) fn has_shared_change(&self, id: DescriptorId) -> bool {
+        self.has_changed(id) && !self.own.changes.private.contains(&id)
+    }
+
     /// Whether it has changed a part of the catalog that other sessions see.
-    fn has_shared_ddl(&self) -> bool {
+    pub(super) fn has_shared_ddl(&self) -> bool {
         self.own.changes.descriptors.len() > self.own.changes.private.len()
     }
 

@@ -22,6 +22,9 @@ impl Tx {
         if !node.version.is_active(Version::RELEASE_0_3) || !self.catalog.is_publishable(table) {
             return Ok(());
         }
+        if event == TableEvent::Rewritten {
+            self.order.forbid_runs(table.storage_id);
+        }
         self.txn.delete(event.key(table.database, table.id))
     }
 

@@ -16,6 +16,7 @@ use super::builds::Online;
 use super::deferred::Deferred;
 use super::open_objects::OpenObjects;
 use super::own_catalog::{OwnCatalog, SavedCatalog};
+use super::statement_order::StatementOrder;
 use super::{Dependence, SessionShared, SettingsFrame};
 use crate::error::from_txn;
 use crate::kv::Txn;
@@ -75,8 +76,7 @@ pub struct Tx {
     pub statements: u64,
     /// The number of cursor names that routines have generated. A replay generates the same names.
     pub unnamed_cursors: u64,
-    /// The number of its last message for change streams.
-    pub messages: u64,
+    pub(super) order: StatementOrder,
     pub open_objects: OpenObjects,
     pub has_used_large_objects: bool,
     /// It may have changed the record of a job, so its commit makes all nodes look.
@@ -224,7 +224,7 @@ impl Tx {
             notifications: Vec::new(),
             statements: 0,
             unnamed_cursors: 0,
-            messages: 0,
+            order: StatementOrder::default(),
             open_objects: OpenObjects::default(),
             has_used_large_objects: false,
             wakes_jobs: false,

@@ -33,8 +33,8 @@ const SETTINGS: &[(&str, &str)] = &[
 ];
 
 /// An [`OwnerSession`] with `session_replication_role = replica`. Its transactions are never replayed. After any error
-/// the caller rolls back.
-pub struct ReplicaSession(OwnerSession);
+/// the caller rolls back. The number is its [origin](ReplicaSession::with_origin).
+pub struct ReplicaSession(OwnerSession, Option<u32>);
 
 /// A table and the columns that a publisher sends. It keeps its plan.
 pub struct ReplicaTable(Prepared);
@@ -64,7 +64,12 @@ impl ReplicaSession {
             catalog.role_by_id(role).ok_or_else(|| corrupt("the owner of a subscription does not exist"))?;
         let session = OwnerSession::of_role(node, catalog, database, role, SETTINGS)?;
         session.0.shared.is_subscription.store(true, Ordering::Relaxed);
-        Ok(ReplicaSession(session))
+        Ok(ReplicaSession(session, None))
+    }
+
+    /// Replication slots show its transactions as those of the subscription with this id.
+    pub fn with_origin(self, subscription: u32) -> ReplicaSession {
+        ReplicaSession(self.0, Some(subscription))
     }
 
     /// `run_as_owner`: the code of tables runs as the role of the session, and not as their owners.
@@ -168,6 +173,10 @@ impl ReplicaSession {
         Box::pin(async move {
             let session = &mut self.0.0;
             let has_written = session.parts()?.0.statements > 0;
+            if let Some(subscription) = self.1 {
+                let database = session.shared.database;
+                session.parts()?.0.note_origin(database, subscription)?;
+            }
             let committed = session.commit_log().await;
             session.flush_notices(&mut NullSink).await;
             if has_written {

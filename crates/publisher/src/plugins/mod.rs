@@ -38,7 +38,10 @@ pub(crate) trait Plugin: Send {
     /// The publications that it sends. `None`: all tables.
     fn publications(&self) -> Option<&[String]>;
 
-    /// Appends the outputs of an event, if it has any. It gets all events, and none after an error.
+    /// Whether it wants the transactions that the subscription with this id has applied.
+    fn wants_origin(&self, origin: u32) -> bool;
+
+    /// Appends the outputs of an event, if it has any. It gets all wanted events, and none after an error.
     fn encode(&mut self, event: &Event, out: &mut Vec<Output>) -> Result<()>;
 }
 

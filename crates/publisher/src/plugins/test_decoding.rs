@@ -23,6 +23,7 @@ pub(super) fn open(options: &[(String, Option<String>)], client: Client) -> Resu
         includes_timestamp: false,
         is_binary: false,
         skips_empty: false,
+        is_only_local: false,
         tables: TableCache::new(),
         xid: 0,
         has_begun: false,
@@ -34,8 +35,9 @@ pub(super) fn open(options: &[(String, Option<String>)], client: Client) -> Resu
             "include-timestamp" => plugin.includes_timestamp = flag(name, value)?,
             "force-binary" => plugin.is_binary |= value.is_some() && flag(name, value)?,
             "skip-empty-xacts" => plugin.skips_empty = flag(name, value)?,
-            // No change has an origin, is a copy, or is uncommitted. So these have nothing to choose.
-            "only-local" | "include-rewrites" | "stream-changes" => flag(name, value).map(drop)?,
+            "only-local" => plugin.is_only_local = flag(name, value)?,
+            // No change is a copy, or is uncommitted. So these have nothing to choose.
+            "include-rewrites" | "stream-changes" => flag(name, value).map(drop)?,
             _ => return Err(unknown(name, value)),
         }
     }
@@ -48,6 +50,7 @@ struct TestDecoding {
     includes_timestamp: bool,
     is_binary: bool,
     skips_empty: bool,
+    is_only_local: bool,
     tables: TableCache<TableText>,
     /// Of the open transaction, or 0.
     xid: u32,
@@ -62,6 +65,10 @@ impl Plugin for TestDecoding {
 
     fn publications(&self) -> Option<&[String]> {
         None
+    }
+
+    fn wants_origin(&self, _: u32) -> bool {
+        !self.is_only_local
     }
 
     fn encode(&mut self, event: &Event, out: &mut Vec<Output>) -> Result<()> {

@@ -40,6 +40,8 @@ pub struct PublicationOptions {
     pub actions: Option<PublishedActions>,
     /// `publish_via_partition_root`
     pub via_root: Option<bool>,
+    /// `publish_generated_columns`
+    pub sends_generated: Option<bool>,
 }
 
 impl PublicationAction {

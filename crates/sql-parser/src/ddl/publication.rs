@@ -118,6 +118,16 @@ impl Parser<'_> {
                         flag.ok_or_else(|| invalid("publish_via_partition_root requires a Boolean value"))?;
                     options.via_root.replace(flag).is_some()
                 }
+                "publish_generated_columns" => {
+                    let value = value.unwrap_or_default();
+                    let is_stored = value.eq_ignore_ascii_case("stored");
+                    if !is_stored && !value.eq_ignore_ascii_case("none") {
+                        let message =
+                            format!("invalid value for publication parameter \"{}\": \"{value}\"", name.text);
+                        return Err(invalid(message).detail("Valid values are \"none\" and \"stored\"."));
+                    }
+                    options.sends_generated.replace(is_stored).is_some()
+                }
                 other => return Err(invalid(format!("unrecognized publication parameter: \"{other}\""))),
             };
             if is_repeated {

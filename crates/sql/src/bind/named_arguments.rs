@@ -66,7 +66,10 @@ const PARAMETERS: &[(&[&str], &[&str])] = &[
         &["target", "path", "vars='{}'", "silent=false"],
     ),
     (&["pg_copy_logical_replication_slot"], &["src_slot_name", "dst_slot_name", "temporary=", "plugin="]),
-    (&["pg_create_logical_replication_slot"], &["slot_name", "plugin", "temporary=false", "twophase=false"]),
+    (
+        &["pg_create_logical_replication_slot"],
+        &["slot_name", "plugin", "temporary=false", "twophase=false", "failover=false"],
+    ),
     (
         &[
             "pg_logical_slot_get_binary_changes",

@@ -94,6 +94,7 @@ pub static REPLICATION_SET_FUNCTIONS: &[SetFunction] = sets! {
     pg_copy_logical_replication_slot(NAME, NAME, BOOL) -> SLOT = 4223, false, true;
     pg_copy_logical_replication_slot(NAME, NAME) -> SLOT = 4224, false, true;
     pg_create_logical_replication_slot(NAME, NAME, BOOL, BOOL) -> SLOT = 3786, false, true;
+    pg_create_logical_replication_slot(NAME, NAME, BOOL, BOOL, BOOL) -> SLOT = 3786, false, true;
     pg_create_logical_replication_slot(NAME, NAME, BOOL) -> SLOT = 3786, false, true;
     pg_create_logical_replication_slot(NAME, NAME) -> SLOT = 3786, false, true;
     pg_create_physical_replication_slot(NAME, BOOL, BOOL) -> SLOT = 3779, false, true;

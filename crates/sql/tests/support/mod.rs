@@ -305,6 +305,7 @@ impl CatalogView for TestCatalog {
                 owner: "root".into(),
                 collation: None,
                 large_objects: DATABASE.0,
+                change_order: catalog::ChangeOrder::Net,
             })
         })
     }

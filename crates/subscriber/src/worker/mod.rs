@@ -85,7 +85,8 @@ impl<'a> Worker<'a> {
         let Some((subscription, progress, tables)) = reading.await? else { return Ok(None) };
         let (database, owner) = (DescriptorId(subscription.database), DescriptorId(subscription.owner));
         let catalog = present_catalog(node).await?;
-        let (session, plans) = (ReplicaSession::open(node, &catalog, database, owner)?, Plans::default());
+        let (session, plans) =
+            (ReplicaSession::open(node, &catalog, database, owner)?.with_origin(id), Plans::default());
         if subscription.newer.runs_as_owner {
             session.keep_role();
         }

@@ -5,7 +5,7 @@
 //!   at the first change   at 0                 at its own position                  at the end
 //! ```
 //! Begin waits for the first change that is published, so a transaction without one is left out. Only committed
-//! transactions are read, so the messages of versions 2 and 3 of the protocol never occur.
+//! transactions are read, so the messages of versions 2 to 4 of the protocol never occur.
 
 mod options;
 mod relation;
@@ -44,6 +44,10 @@ impl Plugin for PgOutput {
 
     fn publications(&self) -> Option<&[String]> {
         Some(&self.options.publications)
+    }
+
+    fn wants_origin(&self, _: u32) -> bool {
+        !self.options.is_only_local
     }
 
     fn encode(&mut self, event: &Event, out: &mut Vec<Output>) -> Result<()> {
@@ -131,6 +135,11 @@ impl Stream {
         data.extend(commit.commit_lsn.0.to_be_bytes());
         data.extend(exec::to_postgres(commit.commit_ts.wall).to_be_bytes());
         data.extend(self.xid.to_be_bytes());
+        if let Some(subscription) = commit.origin {
+            self.push(Lsn(0), data, out);
+            // The position at the origin is 0, because a subscription may apply several transactions as one.
+            data = [b"O".as_slice(), &[0; 8], format!("pg_{subscription}\0").as_bytes()].concat();
+        }
         self.push(lsn, data, out);
     }
 

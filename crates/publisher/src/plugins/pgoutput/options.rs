@@ -3,19 +3,22 @@
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
-const VERSION_MAX: u32 = 3;
+const VERSION_MAX: u32 = 4;
 
 #[derive(Default)]
 pub(super) struct Options {
     pub publications: Vec<String>,
     pub is_binary: bool,
     pub sends_messages: bool,
+    /// `origin 'none'`
+    pub is_only_local: bool,
 }
 
 impl Options {
     pub fn parse(given: &[(String, Option<String>)]) -> Result<Options> {
         let (mut options, mut version) = (Options::default(), 0);
         let (mut streaming, mut two_phase) = (false, false);
+        let mut parallel = false;
         for (at, (name, value)) in given.iter().enumerate() {
             if given[..at].iter().any(|(earlier, _)| earlier == name) {
                 return Err(Error::new(sqlstate::SYNTAX_ERROR, "conflicting or redundant options"));
@@ -30,6 +33,10 @@ impl Options {
                 }
                 "binary" => options.is_binary = flag(name, value)?,
                 "messages" => options.sends_messages = flag(name, value)?,
+                "origin" => options.is_only_local = is_origin_none(value.unwrap_or_default())?,
+                "streaming" if value.is_some_and(|value| value.eq_ignore_ascii_case("parallel")) => {
+                    parallel = true
+                }
                 "streaming" => streaming = flag(name, value)?,
                 "two_phase" => two_phase = flag(name, value)?,
                 _ => return Err(Error::internal(format!("unrecognized pgoutput option: {name}"))),
@@ -44,7 +51,11 @@ impl Options {
         if options.publications.is_empty() {
             return Err(invalid("publication_names parameter missing"));
         }
-        for (is_asked, feature, least) in [(streaming, "streaming", 2), (two_phase, "two-phase commit", 3)] {
+        for (is_asked, feature, least) in [
+            (streaming, "streaming", 2),
+            (two_phase, "two-phase commit", 3),
+            (parallel, "parallel streaming", 4),
+        ] {
             if is_asked && version < least {
                 return Err(invalid(format!(
                     "requested proto_version={version} does not support {feature}, need {least} or higher"
@@ -66,6 +77,14 @@ fn invalid(message: impl Into<String>) -> Error {
 fn protocol_version(text: &str) -> Result<u32> {
     let number: i64 = text.trim_ascii_start().parse().map_err(|_| invalid("invalid proto_version"))?;
     u32::try_from(number).map_err(|_| invalid(format!("proto_version \"{text}\" out of range")))
+}
+
+fn is_origin_none(text: &str) -> Result<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "none" => Ok(true),
+        "any" => Ok(false),
+        _ => Err(invalid(format!("unrecognized origin value: \"{text}\""))),
+    }
 }
 
 fn flag(name: &str, value: Option<&str>) -> Result<bool> {

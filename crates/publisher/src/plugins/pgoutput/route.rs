@@ -211,7 +211,7 @@ impl Route {
     }
 }
 
-/// The columns of the target, or of its partition, that a consumer gets. It computes generated ones itself.
+/// The columns of the target, or of its partition, that a consumer gets. It normally computes generated ones itself.
 fn sent_columns<'t>(table: &'t TableDescriptor, published: &Published) -> Vec<&'t ColumnDescriptor> {
     let is_listed = |column: &ColumnDescriptor| {
         published.columns.as_ref().is_none_or(|listed| {
@@ -220,6 +220,9 @@ fn sent_columns<'t>(table: &'t TableDescriptor, published: &Published) -> Vec<&'
     };
     let columns = visible_columns(table).map(|(_, column)| column);
     columns
-        .filter(|column| !matches!(column.generated, Generated::Stored { .. }) && is_listed(column))
+        .filter(|column| {
+            (published.sends_generated || !matches!(column.generated, Generated::Stored { .. }))
+                && is_listed(column)
+        })
         .collect()
 }

@@ -121,7 +121,7 @@ fn write_header(commit: &Commit, time: Option<&str>, includes: &Includes, json: 
         json.key("timestamp").string(time);
     }
     if includes.origin {
-        json.key("origin").raw("0");
+        json.key("origin").raw(&commit.origin.unwrap_or(0).to_string());
     }
 }
 
@@ -210,7 +210,8 @@ mod tests {
         let options = Options::parse(options)?;
         let mut writer = TransactionWriter { bytes_max, ..TransactionWriter::new(&options) };
         let (commit_ts, lsn) = (Timestamp::new(1, 0), Lsn(1));
-        let commit = Commit { txn: TxnId(7), commit_ts, first_lsn: lsn, commit_lsn: lsn, end_lsn: lsn };
+        let commit =
+            Commit { txn: TxnId(7), commit_ts, first_lsn: lsn, commit_lsn: lsn, end_lsn: lsn, origin: None };
         let txn = Transaction { commit, time: None };
         let message = Message { is_transactional: true, prefix: "p".to_owned(), content: vec![b'x'; 100] };
         let change = Item::Message(&message);

@@ -70,7 +70,8 @@ fn write_transaction(txn: Option<&Transaction>, includes: &Includes, json: &mut 
         }
     }
     if includes.origin {
-        json.key("origin").raw(if txn.is_some() { "0" } else { "null" });
+        let origin = txn.map(|txn| txn.commit.origin.unwrap_or(0).to_string());
+        json.key("origin").raw(origin.as_deref().unwrap_or("null"));
     }
 }
 

@@ -74,6 +74,10 @@ impl Plugin for Wal2Json {
         None
     }
 
+    fn wants_origin(&self, origin: u32) -> bool {
+        !self.options.filtered_origins.contains(&origin)
+    }
+
     fn encode(&mut self, event: &Event, out: &mut Vec<Output>) -> Result<()> {
         let (options, client) = (&self.options, &self.client);
         if let Event::Begin(commit) = event {

@@ -41,6 +41,7 @@ pub(super) struct Options {
     pub quotes_numbers: bool,
     pub actions: Actions<()>,
     pub sends_truncate: bool,
+    pub filtered_origins: Vec<u32>,
     added_tables: Vec<Pattern>,
     filtered_tables: Vec<Pattern>,
     added_prefixes: Vec<String>,
@@ -66,6 +67,7 @@ impl Options {
             quotes_numbers: false,
             actions: Actions { insert: Some(()), update: Some(()), delete: Some(()) },
             sends_truncate: true,
+            filtered_origins: Vec::new(),
             added_tables: vec![Pattern { schema: None, table: None }],
             filtered_tables: Vec::new(),
             added_prefixes: Vec::new(),
@@ -109,8 +111,10 @@ impl Options {
             "filter-tables" => self.filtered_tables.extend(patterns()?),
             "add-msg-prefixes" => self.added_prefixes.extend(list()?),
             "filter-msg-prefixes" => self.filtered_prefixes.extend(list()?),
-            // No change has an origin, so none is left out.
-            "filter-origins" => {}
+            // As in wal2json, what is no number matches no origin.
+            "filter-origins" => {
+                self.filtered_origins.extend(text.split(',').filter_map(|id| id.trim().parse::<u32>().ok()))
+            }
             "include-unchanged-toast" => {
                 return Err(Error::new(
                     sqlstate::INVALID_NAME,

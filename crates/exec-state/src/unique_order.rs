@@ -1,15 +1,24 @@
-//! Orders the updates of one table in one transaction, so that no unique key is violated between them (N5).
+//! Orders simultaneous updates of one table for a change stream, so that no unique key is violated between them (N5).
 //!
-//! The order of the statements is not stored. An update that takes a value must follow the one that gives it up. Rows
+//! An update that takes a value must follow the one that gives it up. Rows
 //! that have swapped values form a cycle, and one of them is *split* into a delete, before all updates, and an insert.
 
 use base::map::HashMap;
 
-use crate::table::KeyMoves;
+use crate::planted::{self, Bug};
+
+/// The values of unique keys that an update gives up, and those that it takes.
+#[derive(Default)]
+pub struct KeyMoves {
+    pub gives: Vec<Vec<u8>>,
+    pub takes: Vec<Vec<u8>>,
+    /// It also changes a key whose conflicts are not known.
+    pub is_opaque: bool,
+}
 
 /// Positions in a list of updates. Each is in one of the two lists.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Order {
+pub struct Order {
     pub updates: Vec<usize>,
     pub split: Vec<usize>,
 }
@@ -21,7 +30,11 @@ enum Visit {
     Done,
 }
 
-pub(crate) fn order(all: &[KeyMoves]) -> Order {
+/// Updates that are not in each other's way keep their order.
+pub fn order(all: &[KeyMoves]) -> Order {
+    if planted::on(Bug::UpdatesInKeyOrder) {
+        return Order { updates: (0..all.len()).collect(), split: Vec::new() };
+    }
     let mut givers: HashMap<&[u8], usize> = HashMap::default();
     for (at, moves) in all.iter().enumerate() {
         givers.extend(moves.gives.iter().map(|value| (value.as_slice(), at)));
@@ -43,6 +56,7 @@ pub(crate) fn order(all: &[KeyMoves]) -> Order {
                 Some(giver) if visits[giver] == Visit::New => path.push(giver),
                 Some(giver) => {
                     visits[giver] = Visit::Done;
+                    base::sometimes!("a change stream has split an update");
                     order.split.push(giver);
                 }
                 None => {
