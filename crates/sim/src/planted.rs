@@ -90,7 +90,24 @@ const BUGS: &[(&str, &str, fn())] = &[
         change_streams(change_streams::planted::Bug::CatalogOfWindow)
     }),
     ("updates-in-key-order", "--faults hand-over --workloads stream --max-offset 250", || {
-        change_streams(change_streams::planted::Bug::UpdatesInKeyOrder)
+        exec(exec::planted::Bug::UpdatesInKeyOrder)
+    }),
+    ("slot-overtakes-writers", "--faults hand-over --workloads statement-order --max-offset 250", || {
+        exec(exec::planted::Bug::SlotOvertakesWriters)
+    }),
+    (
+        "note-without-overwritten-value",
+        "--faults hand-over --workloads statement-order --max-offset 250",
+        || exec(exec::planted::Bug::NoteWithoutOverwrittenValue),
+    ),
+    ("run-outlasts-rollback", "--faults hand-over --workloads statement-order --max-offset 250", || {
+        exec(exec::planted::Bug::RunOutlastsRollback)
+    }),
+    ("step-without-catalog", "--faults hand-over --workloads statement-order --max-offset 250", || {
+        exec(exec::planted::Bug::StepWithoutCatalog)
+    }),
+    ("counter-deferred-twice", "--faults hand-over --workloads statement-order --max-offset 250", || {
+        exec(exec::planted::Bug::CounterDeferredTwice)
     }),
     (
         "no-fencing",

@@ -31,6 +31,7 @@ mod row_mutex;
 mod sequence;
 mod set;
 mod shard_reads;
+mod statement_order;
 mod stranded;
 mod streams;
 mod table_lock;
@@ -125,6 +126,7 @@ const BACKUP: &str = "backup";
 /// accepts the seed.
 const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("backdating", |seed| seed % 47 == 21, || Box::new(backdating::Backdating::default())),
+    ("statement-order", |seed| seed % 43 % 14 == 9, || Box::new(statement_order::StatementOrder::default())),
     ("batches", |seed| seed % 29 % 7 == 3, || Box::new(batches::Batches)),
     ("blocks", |seed| seed % 61 % 9 == 7, || Box::new(blocks::Blocks::begin())),
     ("causality", |seed| seed % 19 % 5 == 2, || Box::new(causality::Causality::default())),

@@ -20,6 +20,7 @@ use crate::workload::ask;
 /// The last one is followed only after it has joined.
 pub const TABLES: [&str; 4] = ["accounts", "items", "log", "late"];
 const KEYS: u64 = 10;
+const SWAP: &str = "SET u = -u + ";
 const BALANCE: i64 = 100;
 
 /// The name of a table, and then the values of a row without the NULLs at its end. So a new column changes no row.
@@ -96,7 +97,9 @@ impl Source {
         if emits {
             sql += &format!("; SELECT pg_logical_emit_message({}, 'n', '{number}')", rng.below(3) > 0);
         }
-        ask(session, &sql, &[]).await?;
+        // A swap in one statement fails if its rows fall into different batches.
+        let explained: &[&str] = if sql.contains(SWAP) { &["23505"] } else { &[] };
+        ask(session, &sql, explained).await?;
         self.messages.borrow_mut().extend(emits.then_some(number));
         Ok(())
     }
@@ -122,7 +125,10 @@ impl Source {
         };
         match rng.below(200) {
             0..70 => self.transfer(key, other),
-            70..90 => set_unique(format!("u - 1 - (SELECT sum(u) FROM {schema}.accounts WHERE {both})")),
+            70..80 => format!(
+                "UPDATE {schema}.accounts {SWAP}(SELECT sum(u) FROM {schema}.accounts WHERE {both}) WHERE {both}"
+            ),
+            80..90 => set_unique(format!("u - 1 - (SELECT sum(u) FROM {schema}.accounts WHERE {both})")),
             90..110 => set_unique(format!(
                 "CASE k WHEN {key} THEN (SELECT -1 - u FROM {schema}.accounts WHERE k = {other}) ELSE {} END",
                 KEYS + number
