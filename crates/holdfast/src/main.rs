@@ -60,6 +60,7 @@ fn main() -> ExitCode {
             Err(error) => Err(error),
         },
         Command::Import(options) => import::run(&options),
+        Command::Move(command) => database_move::run(&command),
         Command::Workload(command) => workload::run(command),
         Command::Node(command) => node::run(command),
         Command::Cert(command) => cert::run(&command),
@@ -84,6 +85,7 @@ fn exit_status(error: &anyhow::Error) -> u8 {
         2
     } else if error.is::<debug::Inconsistent>()
         || error.is::<backup::Damage>()
+        || error.is::<database_move::Unfit>()
         || error.is::<workload::Inconsistent>()
     {
         3

@@ -36,6 +36,9 @@ pub enum Command {
     Sql(Box<crate::sql::SqlOptions>),
     /// Load a dump of MySQL, SQLite, SQL Server or PostgreSQL, a SQLite database file, or a CSV file.
     Import(Box<import::Options>),
+    /// Move a database from PostgreSQL to Holdfast while its application runs.
+    #[command(subcommand)]
+    Move(database_move::Command),
     /// Measure a cluster or a PostgreSQL server with TPC-C or a simpler workload.
     #[command(subcommand)]
     Workload(workload::Command),

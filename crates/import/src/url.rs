@@ -62,6 +62,11 @@ impl Url {
         }
     }
 
+    /// The settings for TLS that are given, by their names in libpq.
+    pub fn tls_settings(&self) -> Vec<(&'static str, String)> {
+        NAMES.into_iter().zip(&self.tls).filter_map(|(name, value)| Some((name, value.clone()?))).collect()
+    }
+
     /// The settings of the driver, and its TLS.
     ///
     /// # Errors

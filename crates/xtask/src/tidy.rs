@@ -44,6 +44,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("proto", 4),
     ("table-locks", 4),
     ("workload", 5),
+    ("database-move", 5),
     ("storage", 5),
     ("rpc", 5),
     ("sql-parser", 5),

@@ -1,0 +1,142 @@
+//! [`SchemaLoad`]: runs the statements of a dump in one transaction of the target (MV1), and reports each refused one.
+
+use anyhow::Result;
+
+use crate::dump::Dump;
+use crate::report::{Problems, counted, say, warn};
+use crate::server::{Server, literal, sqlstate};
+
+/// No result of the application depends on these.
+const DISPENSABLE: [&str; 3] = ["CREATE STATISTICS ", "ALTER STATISTICS ", "COMMENT ON "];
+/// The classes of errors that say nothing about the statement, such as a conflict or a node that stops.
+const PASSING_CLASSES: [&str; 6] = ["08", "40", "53", "57", "58", "72"];
+const SHOWN_CHARS_MAX: usize = 120;
+const STATEMENTS_FOR_EACH_REPORT: usize = 500;
+
+/// The caller ends the transaction.
+pub(crate) struct SchemaLoad<'a> {
+    target: &'a Server,
+    problems: &'a mut Problems,
+    skips_refused: bool,
+}
+
+impl<'a> SchemaLoad<'a> {
+    pub async fn begin(
+        target: &'a Server,
+        problems: &'a mut Problems,
+        skips_refused: bool,
+    ) -> Result<SchemaLoad<'a>> {
+        target.run("BEGIN; SAVEPOINT attempt").await?;
+        Ok(SchemaLoad { target, problems, skips_refused })
+    }
+
+    /// Creates all that comes before the rows, and tries the rest.
+    pub async fn load(&mut self, roles: &[String], dump: &Dump) -> Result<()> {
+        self.load_roles(roles).await?;
+        self.run_all(&dump.schema).await?;
+        self.run_all(&dump.database).await?;
+        self.target.run("SAVEPOINT before_rows; SAVEPOINT attempt").await?;
+        self.run_all(&dump.after_rows).await?;
+        self.target.run("ROLLBACK TO before_rows; SAVEPOINT attempt").await
+    }
+
+    pub async fn run_all(&mut self, statements: &[String]) -> Result<()> {
+        for (done, statement) in statements.iter().enumerate() {
+            if done > 0 && done.is_multiple_of(STATEMENTS_FOR_EACH_REPORT) {
+                say(&format!("ran {done} of {}", counted(statements.len(), "statement")));
+            }
+            if let Some(error) = self.attempt(statement).await? {
+                self.report(statement, &error);
+            }
+        }
+        Ok(())
+    }
+
+    /// Tries whether the nodes can log in to the source for replication.
+    pub async fn try_stream(&mut self, connection: &str) -> Result<()> {
+        // The warning that the publication does not exist is expected.
+        let subscribe = format!(
+            "SET LOCAL client_min_messages = error; CREATE SUBSCRIPTION holdfast_move_check CONNECTION {} \
+             PUBLICATION holdfast_move_check WITH (enabled = false, create_slot = false, slot_name = NONE); \
+             ROLLBACK TO attempt",
+            literal(connection)
+        );
+        if let Some(error) = self.attempt(&subscribe).await? {
+            self.problems.add(&format!(
+                "Holdfast cannot subscribe to the source (see --stream-url): {}",
+                error.root_cause()
+            ));
+        }
+        Ok(())
+    }
+
+    /// A dump turns the checks of routines off. This repeats them, now that all tables exist. They only warn, because
+    /// a routine may rely on the search path or the temporary tables of its caller.
+    pub async fn try_routines(&mut self, dump: &Dump, search_path: &str) -> Result<()> {
+        let path = literal(search_path);
+        let settings = format!(
+            "SET check_function_bodies = on; SELECT set_config('search_path', {path}, true); SAVEPOINT attempt"
+        );
+        self.target.run(&settings).await?;
+        for statement in &dump.schema {
+            if let Some(rest) = statement.strip_prefix("CREATE ")
+                && (rest.starts_with("FUNCTION ") || rest.starts_with("PROCEDURE "))
+                && let Some(error) = self.attempt(&format!("CREATE OR REPLACE {rest}")).await?
+            {
+                warn(&format!("calls of {} may fail: {}", shown(rest), error.root_cause()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Other databases may use a role that the target has already, so that keeps its password and its attributes.
+    async fn load_roles(&mut self, statements: &[String]) -> Result<()> {
+        let mut skipped: Vec<String> = Vec::new();
+        for statement in statements {
+            if skipped.iter().any(|start| statement.starts_with(start.as_str())) {
+                continue;
+            }
+            let Some(error) = self.attempt(statement).await? else { continue };
+            match statement.strip_prefix("CREATE ROLE ") {
+                Some(role) if sqlstate(&error) == "42710" => {
+                    say(&format!(
+                        "role {role} exists in the target, and keeps its password, attributes and settings there"
+                    ));
+                    skipped.extend([format!("ALTER ROLE {role} "), format!("COMMENT ON ROLE {role} ")]);
+                }
+                _ => self.report(statement, &error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a statement. If the target refuses it, returns the reason, and the transaction goes on.
+    async fn attempt(&self, statement: &str) -> Result<Option<anyhow::Error>> {
+        let Err(error) = self.target.run(&format!("{statement}\n; RELEASE attempt; SAVEPOINT attempt")).await
+        else {
+            return Ok(None);
+        };
+        let code = sqlstate(&error);
+        let is_passing = code.is_empty() || PASSING_CLASSES.iter().any(|class| code.starts_with(*class));
+        if is_passing && !error.root_cause().to_string().contains("the publisher") {
+            return Err(error.context(format!("interrupted at {}; run the command again", shown(statement))));
+        }
+        self.target.run("ROLLBACK TO attempt").await?;
+        Ok(Some(error))
+    }
+
+    fn report(&mut self, statement: &str, error: &anyhow::Error) {
+        let text = format!("{}: {}", shown(statement), error.root_cause());
+        if self.skips_refused || DISPENSABLE.iter().any(|start| statement.starts_with(*start)) {
+            warn(&format!("left out {text}"));
+        } else {
+            self.problems.add(&format!("Holdfast refuses {text}"));
+        }
+    }
+}
+
+/// The beginning of a statement in one line. It ends before the first constant, which may be a password.
+fn shown(statement: &str) -> String {
+    let code = statement.split(['\'', '$']).next().unwrap_or_default();
+    code.split_whitespace().collect::<Vec<&str>>().join(" ").chars().take(SHOWN_CHARS_MAX).collect()
+}
