@@ -29,8 +29,12 @@ class Disk:
         partial.write_text(str(ms))
         partial.rename(partial.with_suffix(".slow"))
 
+    def crash_at_sync(self, number: int, first: str) -> None:
+        """Kills the node before this sync. Number 1 is the first sync of a file with `first` in its path."""
+        self._directory.with_suffix(".crash").write_text(f"{number} {first}")
+
     def heal(self) -> None:
-        for suffix in (".stall", ".fail", ".slow"):
+        for suffix in (".stall", ".fail", ".slow", ".crash"):
             self._directory.with_suffix(suffix).unlink(missing_ok=True)
 
     def settle(self) -> None:

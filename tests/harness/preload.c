@@ -2,6 +2,8 @@
 //
 //   CHAOS_DISK=PATH   while PATH.stall exists, syncs and writes of files wait; while PATH.fail exists, they fail (EIO);
 //                     while PATH.slow exists, each sync takes as many milliseconds as it says;
+//                     if PATH.crash says "N TEXT", the process is killed at its Nth sync, counted from the first one
+//                     of a file with TEXT in its path;
 //                     PATH.synced is told after each sync how long which file is now for certain
 //   CHAOS_FROM=N      connections over loopback come from 127.0.0.N, by which the proxy knows the node
 #define _GNU_SOURCE
@@ -9,14 +11,16 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-static char stall[4096], fail[4096], slow[4096];
+static char stall[4096], fail[4096], slow[4096], crash[4096];
 static int from, synced = -1;
 
 __attribute__((constructor)) static void begin(void) {
@@ -25,6 +29,7 @@ __attribute__((constructor)) static void begin(void) {
         snprintf(stall, sizeof stall, "%s.stall", disk);
         snprintf(fail, sizeof fail, "%s.fail", disk);
         snprintf(slow, sizeof slow, "%s.slow", disk);
+        snprintf(crash, sizeof crash, "%s.crash", disk);
         char path[4096];
         snprintf(path, sizeof path, "%s.synced", disk);
         synced = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
@@ -59,9 +64,22 @@ static void take_time(void) {
     fclose(file);
 }
 
+static void crash_if_due(int fd) {
+    static _Atomic unsigned counted;
+    FILE *file = *crash ? fopen(crash, "re") : NULL;
+    char text[256], link[64], path[4096] = {0};
+    unsigned due;
+    if (!file) return;
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    int known = fscanf(file, "%u %255s", &due, text) == 2 && readlink(link, path, sizeof path - 1) > 0;
+    fclose(file);
+    if (known && (counted || strstr(path, text)) && ++counted >= due) raise(SIGKILL);
+}
+
 // What is in a file when its sync begins is safe once the sync has ended.
 static int sync_with(int (*real)(int), int fd) {
     struct stat before;
+    crash_if_due(fd);
     int file = fstat(fd, &before) == 0 && S_ISREG(before.st_mode), result = real(fd);
     take_time();
     if (result == 0 && file && synced >= 0) {
