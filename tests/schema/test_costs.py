@@ -79,6 +79,26 @@ def test_the_first_bad_row_decides_the_error(far, first):
         session.fails("22012", f"{first} ALTER TABLE t ADD CHECK (id <> 902 AND 1 / (id - 901) < 2)")
 
 
+@pytest.mark.parametrize("first", ["", "LOCK child;"], ids=["job", "blocking"])
+def test_values_that_only_their_own_type_finds_equal_are_each_looked_up(connect, first):
+    session = connect()
+    session.run("""
+        CREATE EXTENSION citext; CREATE TABLE parent (name text PRIMARY KEY); CREATE TABLE child (name citext);
+        INSERT INTO parent VALUES ('a'); INSERT INTO child VALUES ('a'), ('A')""")
+    session.fails("23503", f"{first} ALTER TABLE child ADD FOREIGN KEY (name) REFERENCES parent")
+
+
+def test_a_duplicate_in_two_pieces_is_named(ddl):
+    ddl.run("ALTER TABLE t SPLIT AT VALUES (20)")
+    ddl.run("UPDATE t SET a = 1 WHERE id = 30")
+    assert ddl.fails("23505", "CREATE UNIQUE INDEX ON t (a)").message_detail == "Key (a)=(1) is duplicated."
+
+
+def test_analyze_counts_the_writes_of_its_transaction(ddl):
+    ddl.run("BEGIN; DELETE FROM t WHERE id <= 10; INSERT INTO t SELECT generate_series(41, 3010); ANALYZE t; COMMIT")
+    assert ddl.value("SELECT reltuples FROM pg_class WHERE relname = 't'") == 3000
+
+
 def test_analyze_fetches_only_a_sample(nodes, far):
     with growth(nodes) as whole:
         far.sql("SELECT note FROM t")

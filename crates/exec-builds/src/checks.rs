@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base::map::HashSet;
 use base::memory::Reservation;
 use catalog::TableDescriptor;
-use datum::{Batch, Datum, Result};
+use datum::{Batch, Datum, Result, Type};
 use exec_operators::Cx;
 use exec_operators::dml::foreign_keys;
 use exec_state::error::corrupt;
@@ -58,6 +58,17 @@ pub struct ForeignKeyCheck {
 }
 
 impl ForeignKeyCheck {
+    /// Whether equal values of the key reference the same row. A `citext` column that references `text` is an exception.
+    pub fn applies_to(table: &TableDescriptor, cx: &Cx<'_>) -> bool {
+        let Some(key) = table.foreign_keys.first() else { return false };
+        let Some(target) = cx.session().catalog.snapshot.table_by_id(key.target) else { return false };
+        key.columns.iter().zip(&key.target_columns).all(|(own, other)| {
+            let own = table.column_expr(*own).map(|column| column.ty());
+            matches!(own, Some(Type::Int2 | Type::Int4 | Type::Int8 | Type::Text | Type::Varchar))
+                || own == target.column_expr(*other).map(|column| column.ty())
+        })
+    }
+
     pub fn new(table: &Arc<TableDescriptor>, cx: &Cx<'_>) -> ForeignKeyCheck {
         let memory = cx.state.memory.child("foreign key", REMEMBERED_BYTES.get()).reservation();
         ForeignKeyCheck { table: table.clone(), checked: HashSet::default(), memory }

@@ -292,7 +292,9 @@ impl<'c> Task<'c> {
     /// Checks all rows in a span of the source.
     pub async fn check_span(&self, span: &Span, moment: Moment) -> Result<()> {
         let mut pages = self.pages(span.clone(), moment.of(self.step.derived.source)).await?;
-        if matches!(self.step.work, Work::ForeignKey { .. }) {
+        if matches!(self.step.work, Work::ForeignKey { .. })
+            && ForeignKeyCheck::applies_to(&self.table, &pages.view.cx())
+        {
             let mut lookups = self.view(moment.of(self.step.derived.lookups)).await?;
             let checked = self.check_foreign_key(span, &mut pages.view.cx(), &mut lookups.cx()).await;
             return lookups.checked(checked);

@@ -6,6 +6,7 @@ use base::version::Version;
 use catalog::{ColumnId, ForeignKeyDescriptor, Generated, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
+use exec_builds::checks::ForeignKeyCheck;
 use exec_builds::portable::expr_bytes;
 use exec_operators::dml::{existing_rows, foreign_keys};
 use exec_state::state::builds::records::Work;
@@ -147,8 +148,8 @@ impl Ddl<'_> {
         let targets: Vec<_> =
             self.catalog().with_descendants(key.target).iter().map(|it| (it.id, false)).collect();
         let mut cx = self.cx();
-        let mut check = exec_builds::checks::ForeignKeyCheck::new(&only, &cx);
-        let is_at_data = TableScan::can_send_program(table, &cx)?;
+        let mut check = ForeignKeyCheck::new(&only, &cx);
+        let is_at_data = TableScan::can_send_program(table, &cx)? && ForeignKeyCheck::applies_to(&only, &cx);
         let options = if is_at_data { check.distinct_values(&cx)? } else { txn::ScanOptions::default() };
         let mut scan = TableScan::with_options(table, options, &mut cx)?;
         while let Some(batch) = scan.next(&mut cx).await? {

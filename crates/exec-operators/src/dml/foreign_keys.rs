@@ -180,7 +180,7 @@ fn checks_of(
         if !needs_target(table, key, &values, cx)? {
             continue;
         }
-        if may_wait || seen.insert(values.clone()) {
+        if may_wait || seen.replace(values.clone()).is_none_or(|last| !are_identical(&last, &values)) {
             let row = layout.row_key(row)?;
             checks.push(Check { table: table.clone(), constraint: key.oid, row, values });
         }
