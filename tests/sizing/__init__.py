@@ -1,0 +1,1 @@
+"""Measures what one node needs for data that are many times larger than its memory."""
