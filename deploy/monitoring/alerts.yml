@@ -72,12 +72,12 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its volume free."
           runbook_url: docs/operate/runbooks/full-disk.md
       - alert: HoldfastDiskFull
-        expr: holdfast_storage_volume_free_bytes < 512 * 1024 * 1024
+        expr: holdfast_storage_volume_free_bytes < 512 * 1024 * 1024 or holdfast_storage_volume_free_bytes < 0.03 * holdfast_storage_volume_size_bytes
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free. Writes fail at 256 MiB."
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free. Writes fail at 256 MiB, or on a large node at up to 2 % of the volume."
           runbook_url: docs/operate/runbooks/full-disk.md
       - alert: HoldfastDiskSlow
         expr: histogram_quantile(0.9, rate(holdfast_raft_log_sync_duration_seconds_bucket[5m])) > 0.1

@@ -126,7 +126,7 @@ RANGES = [
 ]
 
 STORAGE = [
-    Panel("Free disk space", "bytes", "Writes fail when 256 MiB are left.", {NODE: "holdfast_storage_volume_free_bytes"}),
+    Panel("Free disk space", "bytes", "Writes fail when only the reserve is left: 256 MiB, or more on a large node.", {NODE: "holdfast_storage_volume_free_bytes"}),
     Panel("SST files", "bytes", "Both engines, without write-ahead logs and temporary files.", {NODE: "sum by (instance) (holdfast_storage_disk_bytes)"}),
     Panel("Log sync latency, p50", "s", "The median time to write and sync the Raft log.", {NODE: quantile(0.5, SYNCS, "instance")}),
     SYNC_P99,
