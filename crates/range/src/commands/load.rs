@@ -7,7 +7,6 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use admission::Cost;
 use base::{Key, RangeId, Timestamp};
 use parking_lot::Mutex;
 use proto::{BoxFuture, Chunk, ExistingKeys, KvError, Load, LoadRequest, Response};
@@ -20,9 +19,18 @@ use crate::latch::{LatchSet, Mode};
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
 
+/// A5: one write waits for a second at most, which is this much at the lowest rate. So a block pays in parts.
+const PAYMENT_BYTES: usize = 4 << 20;
+
 pub(crate) async fn execute(core: &Arc<Core>, request: LoadRequest) -> Result<Response, KvError> {
     let command = LoadCommand { request, findings: Mutex::default() };
-    core.settings.admission.paced(pin!(core.write(&command))).await
+    let admission = &core.settings.admission;
+    let response = admission.paced(pin!(core.write(&command))).await?;
+    let bytes = command.request.block.expanded_bytes.min(core.settings.command_bytes_max);
+    for paid in (0..bytes).step_by(PAYMENT_BYTES) {
+        admission.write((bytes - paid).min(PAYMENT_BYTES as u64)).await;
+    }
+    Ok(response)
 }
 
 struct LoadCommand {
@@ -51,10 +59,6 @@ impl Write for LoadCommand {
     fn footprint(&self) -> Footprint {
         let spans = vec![self.request.block.span.clone()];
         Footprint { spans, bound: self.request.checked_ts, ..Footprint::default() }
-    }
-
-    fn cost(&self) -> Cost {
-        Cost { keys: 1, bytes: self.request.block.expanded_bytes }
     }
 
     fn exclusive_until_applied(&self) -> bool {
