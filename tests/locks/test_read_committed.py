@@ -202,7 +202,7 @@ def test_a_lock_that_died_with_its_leaseholder_fails_the_commit(mortal):
 
 def test_a_waiter_at_a_far_node_takes_no_row_of_the_commit_that_it_waits_for(cluster):
     """The commit lies within the uncertainty interval of the waiter, whose node sends no other call meanwhile."""
-    nodes = cluster(3, env={"HOLDFAST_TEST_THRESHOLDS": "*=default"})
+    nodes = cluster(3, localities=["zone=a", "zone=b", "zone=c"], env={"HOLDFAST_TEST_THRESHOLDS": "*=default"})
     leader = nodes.pin_leases()
     far = next(node for node in nodes if node is not leader)
     leader.sql("ALTER DATABASE holdfast SET isolation_levels = 'postgresql'")
@@ -242,3 +242,12 @@ def test_set_transaction_holds_for_the_rest_of_an_implicit_transaction(levels):
         c.execute("SET TRANSACTION READ ONLY")
         c.execute("INSERT INTO t VALUES (4)")
         assert value(c, "SELECT sum(k) FROM t") == 6
+
+
+@pytest.mark.parametrize(("old", "new"), [(1, 3000), (3000, 1)])
+def test_a_row_that_moves_between_the_batches_of_a_long_list_of_keys_is_followed(levels, old, new):
+    steps = f"""setup: CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES ({old}, 0)
+a: BEGIN; UPDATE t SET id = {new}
+b: UPDATE t SET n = 1 WHERE id IN ({", ".join(map(str, range(1, 3001)))}) RETURNING id, n
+a: COMMIT"""
+    assert play(levels, steps).endswith(f"b goes on\n    {new}|1\n    UPDATE 1\n")

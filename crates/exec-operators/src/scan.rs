@@ -231,8 +231,9 @@ impl Open {
             if plan.reverse {
                 keys.reverse();
             }
-            let fetcher =
+            let mut fetcher =
                 Fetcher::new(&layout, &plan.output, filter.as_ref(), lock).untracked(plan.skips_locked);
+            fetcher.listed_keys = keys.len();
             return Ok(Open {
                 source: Source::Points(keys.into_iter()),
                 is_spread: false,
@@ -586,6 +587,8 @@ pub(crate) struct Fetcher {
     lock: Option<LockOptions>,
     untracked: bool,
     path: AccessPath,
+    /// The length of the list of keys that the statement names, if it has one.
+    listed_keys: usize,
     /// How many rows it reads at once.
     pub part: PartSize,
 }
@@ -611,6 +614,7 @@ impl Fetcher {
             lock,
             untracked: false,
             path,
+            listed_keys: 0,
             part: PartSize::default(),
         }
     }
@@ -637,7 +641,9 @@ impl Fetcher {
         let may_refuse = keys.len() > 1 && !(self.lock.is_some() && cx.txn.has_postponed());
         let refusal = may_refuse.then(|| cx.txn.inner().refuse_wide_reads());
         let values = match self.lock {
-            Some(lock) if cx.txn.is_relaxed() => Box::pin(cx.txn.lock_newest(keys, lock)).await,
+            Some(lock) if cx.txn.is_relaxed() => {
+                Box::pin(cx.txn.lock_newest(keys, lock, keys.len() < self.listed_keys)).await
+            }
             Some(_) => cx.txn.get(keys, self.lock).await,
             None if self.untracked => cx.txn.get_untracked(keys).await,
             None => get_rows(self.path, keys, cx).await,

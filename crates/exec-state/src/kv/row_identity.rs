@@ -74,14 +74,20 @@ impl Txn {
     }
 
     /// Locks rows by key, and reads their newest versions. It leaves out rows that are newer than the statement.
-    pub async fn lock_newest(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>> {
+    /// `is_part`: the statement names further keys, to which one of these rows may have moved.
+    pub async fn lock_newest(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+        is_part: bool,
+    ) -> Result<Vec<Option<Bytes>>> {
         self.before_lock().await?;
         self.wait_for_last_txn(lock).await;
         let unchanged = self.inner.lock_in_snapshot(keys, lock).await;
         match self.note_locking(unchanged, Some(lock))? {
             Some(values) => Ok(values),
             None => {
-                let locking: proto::BoxFuture<'_, _> = Box::pin(self.lock_changed(keys, lock));
+                let locking: proto::BoxFuture<'_, _> = Box::pin(self.lock_changed(keys, lock, is_part));
                 locking.await
             }
         }
@@ -104,11 +110,16 @@ impl Txn {
             .collect())
     }
 
-    async fn lock_changed(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>> {
+    async fn lock_changed(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+        is_part: bool,
+    ) -> Result<Vec<Option<Bytes>>> {
         let newest = self.inner.lock_latest(keys, lock).await;
         let mut newest = self.note_locking(newest, Some(lock))?;
         // A single key was waited for only if the snapshot has its row. So a hot row needs no further read.
-        if matches!(newest.as_slice(), [only] if !only.as_deref().is_some_and(is_reinserted)) {
+        if !is_part && matches!(newest.as_slice(), [only] if !only.as_deref().is_some_and(is_reinserted)) {
             return Ok(newest);
         }
         let stored = self.inner.read_exactly(keys, None).await;
@@ -127,7 +138,7 @@ impl Txn {
             }
         }
         // A row may have moved from one of the keys to another.
-        if let Some(at) = newcomer
+        if let Some(at) = newcomer.or(is_part.then_some(0))
             && self.may_have_moved(&gone).await?
         {
             return Err(self.conflict_at(keys[at].clone()));
