@@ -15,6 +15,7 @@ mod load;
 mod locks;
 mod merge;
 pub mod records;
+mod roster;
 pub mod traits;
 pub mod wire;
 
@@ -30,6 +31,7 @@ pub use load::{ExistingKeys, Load, LoadRequest};
 pub use locks::{AnnounceRequest, Grant, LockNumbers, LockOptions, LockPurpose, UnlockNumbersRequest};
 pub use merge::{Merge, MergeRequest};
 pub use records::*;
+pub use roster::{IdleReport, RollCall, RosterCursor, RosterEntry, RosterPage};
 pub use traits::{
     BoxFuture, ClusterView, KvSender, Notification, Partition, Piece, RangeAdmin, RangeEvent, RangeLoad,
     RangeMode, RangeSender, RangeStatus, RowLockStatus, SessionSignal, SessionStatus, SpanSizes,

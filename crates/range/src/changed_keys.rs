@@ -172,13 +172,18 @@ impl ChangedKeys {
 
     /// An export has asked for the changes above `after`. Keys are listed until the next one is overdue.
     pub(crate) fn want(&self, after: Timestamp, now: Timestamp) {
-        let age = Duration::from_nanos(now.wall.saturating_sub(after.wall));
-        let window = (2 * age).clamp(WINDOW_MIN, WINDOW_MAX);
+        let window = listing_time(after, now);
         let wanted = Demand { window, until: now.add(window), last_after: after };
         match &mut self.0.lock().demand {
             Some(slower) if slower.until > wanted.until => slower.last_after = after,
             demand => *demand = Some(wanted),
         }
+    }
+
+    /// At or above all versions of the range.
+    pub(crate) fn newest(&self) -> Timestamp {
+        let state = self.0.lock();
+        state.generations.iter().map(|generation| generation.newest).fold(state.since, Ord::max)
     }
 
     /// Drops the keys that no export is expected to need. Call it every few seconds.
@@ -241,6 +246,12 @@ impl ChangedKeys {
         }
         Ok(Some(KeyList { keys, end: span.end.clone() }))
     }
+}
+
+/// For how long keys are listed after an export of the changes above `after`.
+pub(crate) fn listing_time(after: Timestamp, now: Timestamp) -> Duration {
+    let age = Duration::from_nanos(now.wall.saturating_sub(after.wall));
+    (2 * age).clamp(WINDOW_MIN, WINDOW_MAX)
 }
 
 fn decoded(prefix: &[u8]) -> storage::Result<Key> {

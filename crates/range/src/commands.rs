@@ -325,6 +325,7 @@ impl Core {
             footprint.spans.iter().chain(command.reads()),
         )?;
         let registered = self.in_flight.register(footprint);
+        self.withdraw_report();
         // A locking read first locks, and then looks for commands in flight. So one of the two sees the other.
         if !passes_locks
             && let Some(wanted) = command.wanted_locks()

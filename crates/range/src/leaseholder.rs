@@ -32,6 +32,7 @@ use crate::planted::{self, Bug};
 use crate::proposer::{Fate, Proposer};
 use crate::read::Extent;
 use crate::read_leases::ReadLeases;
+use crate::roster::Reporting;
 use crate::served_span::ServedSpan;
 use crate::settings::Settings;
 use crate::state::{Thresholds, frozen_for};
@@ -93,6 +94,8 @@ pub(crate) struct Core {
     pub watches: Watches,
     /// Where exports need to look.
     pub changed_keys: ChangedKeys,
+    /// Whether the roster says that this range is idle.
+    pub reporting: Mutex<Reporting>,
 }
 
 /// At most this many row locks go to the next leaseholder. The rest is lost, as in a crash.
@@ -127,7 +130,7 @@ impl Leaseholder {
         handoffs.begin(id, &locks, handoff);
         let chain =
             Arc::new(Chain::new(id, engine.clone(), proposer.clone(), in_flight.clone(), locks.clone()));
-        Ok(Leaseholder(Arc::new(Core {
+        let core = Arc::new(Core {
             id,
             served_span: RwLock::new(served_span),
             engine,
@@ -146,8 +149,11 @@ impl Leaseholder {
             changed_keys: ChangedKeys::new(settings.exports.clone(), observed_ts.since()),
             observed_ts,
             watches: Watches::default(),
+            reporting: Mutex::default(),
             settings,
-        })))
+        });
+        core.settings.roster.enter(&core);
+        Ok(Leaseholder(core))
     }
 
     /// The id of the range.
@@ -177,6 +183,11 @@ impl Leaseholder {
         let now = Arc::make_mut(&mut served_span.descriptor);
         now.replicas.clone_from(&descriptor.replicas);
         now.generation = now.generation.max(descriptor.generation);
+    }
+
+    /// Withdraws the report that the range is idle. Call it when [`Proposer::term_and_voters`] has changed (NW1).
+    pub fn withdraw_idle_report(&self) {
+        self.0.withdraw_report();
     }
 
     /// Executes the request. Its keys must lie in this range.
@@ -239,6 +250,7 @@ impl Leaseholder {
     /// was proposed may still be applied.
     pub fn close(&self) {
         self.0.chain.close();
+        self.0.leave_roster();
         self.0.in_flight.close();
         self.0.locks.close();
     }

@@ -79,6 +79,10 @@ base::planted_bugs! {
     ExportChecksGcAtEnd,
     /// B4: after a merge, the changed keys of the left range count for both.
     ChangedKeysSurviveMerge,
+    /// NW1: a range that was idle writes below the read mark of its node.
+    IdleRangeForgetsMark,
+    /// NW2: a range with intents reports that it is idle.
+    IdleWithIntents,
     /// IN1: a block gets the timestamp of its sender's check, whatever was read since.
     LoadBelowReads,
     /// IN2: a block does not look for an earlier send of itself.

@@ -119,6 +119,11 @@ pub trait Proposer: Send + Sync + 'static {
         Box::pin(async move { self.lease_covers(ts) })
     }
 
+    /// The term of this incarnation, and the nodes that could elect another leader. `None` while these change.
+    fn term_and_voters(&self) -> Option<(u64, Vec<NodeId>)> {
+        None
+    }
+
     /// Whether this incarnation is over.
     fn ended(&self) -> bool;
 

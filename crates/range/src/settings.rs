@@ -9,7 +9,7 @@ use base::metrics::Counter;
 use base::{Key, NodeId, ProcessId, Timestamp};
 use proto::{BoxFuture, TxnRef};
 
-use crate::{Exports, ScanHelpers};
+use crate::{Exports, Roster, ScanHelpers};
 
 /// What the coordinator of a transaction says about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +81,8 @@ pub struct Settings {
     pub scan_helpers: Option<ScanHelpers>,
     /// The memory for changed keys, and the metrics of exports.
     pub exports: Exports,
+    /// Tells exports which ranges of the node are idle.
+    pub roster: Arc<Roster>,
     /// The largest effect of a command: it is one log entry. Only a command with a very wide row comes near it.
     pub command_bytes_max: u64,
     /// The size of the lock table of an incarnation, without packed locks. From a quarter of it on, all but small
@@ -142,6 +144,7 @@ impl Default for Settings {
             scanned_keys: Counter::default(),
             scan_helpers: None,
             exports: Exports::default(),
+            roster: Arc::default(),
             command_bytes_max: 128 << 20,
             locks_max: LOCKS_MAX.get(),
             queued_locks_max: QUEUED_LOCKS_MAX.get(),

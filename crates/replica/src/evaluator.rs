@@ -7,7 +7,7 @@ use base::{RangeId, Timestamp};
 use hybrid_clock::Clock;
 use proto::wire::replication::HeldLock;
 use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response, RowLockStatus};
-use range::{HandoffState, HandoffStates, Leaseholder, Parts, Proposer, Settings, WaitGraph};
+use range::{HandoffState, HandoffStates, Leaseholder, Parts, Proposer, Roster, Settings, WaitGraph};
 use storage::Engine;
 use storage::mvcc::Decided;
 
@@ -27,6 +27,9 @@ pub trait Evaluator: Send + Sync + 'static {
 
     /// See [`Leaseholder::trim_changed_keys`].
     fn trim_changed_keys(&self) {}
+
+    /// See [`Leaseholder::withdraw_idle_report`].
+    fn withdraw_idle_report(&self) {}
 
     /// The row locks that transactions hold, for the next leaseholder.
     fn held_locks(&self) -> Vec<HeldLock> {
@@ -94,6 +97,11 @@ pub trait Evaluators: Send + Sync + 'static {
         Box::pin(async move { Err(KvError::NotLeader { range, hint: None }) })
     }
 
+    /// Where the replicas note their terms for exports.
+    fn roster(&self) -> Option<Arc<Roster>> {
+        None
+    }
+
     /// The range whose handoff to this one was not taken yet.
     fn parent(&self, _range: RangeId) -> Option<RangeId> {
         None
@@ -153,6 +161,10 @@ impl Evaluators for Ranges {
         Box::pin(range::read_closed(range, data, &self.settings, &self.decided, request))
     }
 
+    fn roster(&self) -> Option<Arc<Roster>> {
+        Some(self.settings.roster.clone())
+    }
+
     fn parent(&self, range: RangeId) -> Option<RangeId> {
         self.handoffs.parent(range)
     }
@@ -177,6 +189,10 @@ impl Evaluator for Leaseholder {
 
     fn trim_changed_keys(&self) {
         Leaseholder::trim_changed_keys(self);
+    }
+
+    fn withdraw_idle_report(&self) {
+        Leaseholder::withdraw_idle_report(self);
     }
 
     fn held_locks(&self) -> Vec<HeldLock> {

@@ -140,6 +140,13 @@ impl Lease {
         state.basis = self.basis(&state);
     }
 
+    /// The voters of the leader of `term`, unless they are being changed.
+    pub(crate) fn settled_voters(&self, term: u64) -> Option<Vec<NodeId>> {
+        let state = self.state.read();
+        let [voters] = state.configs.as_slice() else { return None };
+        (state.term == term && state.upcoming.is_none()).then(|| voters.iter().copied().collect())
+    }
+
     /// A member has acknowledged, in `term`, a message sent at `sent`.
     pub(crate) fn acknowledged(&self, term: u64, by: NodeId, sent: Stamp) {
         let mut state = self.state.write();

@@ -477,6 +477,10 @@ impl Proposer for RaftProposer {
         })
     }
 
+    fn term_and_voters(&self) -> Option<(u64, Vec<NodeId>)> {
+        Some((self.parts.term, self.parts.lease.settled_voters(self.parts.term)?))
+    }
+
     fn ended(&self) -> bool {
         self.ended.load(Ordering::Acquire)
     }

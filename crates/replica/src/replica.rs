@@ -163,6 +163,9 @@ impl Replica {
         let engine = shared.engines.log.clone();
         let log = LogStore::open(range, env.clone(), engine, writer, guard, bugs.clone())
             .map_err(|e| error(e.to_string()))?;
+        if let Some(roster) = shared.evaluators.roster() {
+            log.report_terms(roster);
+        }
         let listeners = Listeners {
             log_grown: shared.log_grown.clone(),
             pending_splits: shared.pending_splits.clone(),
@@ -343,6 +346,7 @@ impl Replica {
     /// heartbeats.
     fn follow_voters(&self, term: u64) {
         self.lease.begin(term, self.group.voters());
+        self.withdraw_idle_report();
         // A leader that is the only voter needs neither heartbeats nor elections: an idle range costs nothing.
         self.group.tick(!self.group.is_sole_voter() && !self.quiescence.is_quiescent());
         self.shared.active.lock().insert(self.range);
@@ -465,6 +469,9 @@ impl Replica {
     /// Stops serving. Requests fail with `why`.
     pub(crate) fn close(&self, why: &str) {
         let before = self.change_status(Status::is_open, Status::Closed(why.to_owned()));
+        if let Some(roster) = self.shared.evaluators.roster().filter(|_| before.is_some()) {
+            roster.set_term(self.range, None);
+        }
         if let Some(Status::Leading(incarnation)) = before {
             incarnation.end();
         }
@@ -727,6 +734,7 @@ impl Replica {
         self.has_quorum().await;
         // T7a: before these voters can elect a leader.
         self.lease.expect_voters(voters.clone());
+        self.withdraw_idle_report();
         let changed = self.group.change_voters(term, voters).await;
         if changed.is_err() {
             if let Some(incarnation) = self.incarnation() {

@@ -52,6 +52,15 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("applied-before-ingestion", "--faults power --workloads blocks", || {
         replica::plant(replica::Bug::AppliedBeforeIngestion)
     }),
+    ("idle-range-forgets-mark", "--faults slow-apply --workloads export --many-splits", || {
+        range(range::planted::Bug::IdleRangeForgetsMark)
+    }),
+    ("idle-with-intents", "--faults slow-apply --workloads export --many-splits", || {
+        range(range::planted::Bug::IdleWithIntents)
+    }),
+    ("idle-without-quorum", "--faults isolation --workloads export --many-splits", || {
+        txn(txn::planted::Bug::IdleWithoutQuorum)
+    }),
     ("job-ignores-claim", "--faults hand-over --workloads backup", || {
         jobs(jobs::planted::Bug::JobIgnoresClaim)
     }),

@@ -15,6 +15,7 @@ use crate::buffer::run::SpillDir;
 use crate::clock_wait::Rounds;
 use crate::commit::promises::Promises;
 use crate::error::Error;
+use crate::export::LastRollCall;
 use crate::footprint::{FootprintSample, Footprints};
 use crate::intent_resolver::IntentResolver;
 use crate::metrics::Metrics;
@@ -63,6 +64,8 @@ pub struct Coordinator {
     pub(crate) live: Registry,
     pub(crate) promises: Promises,
     pub(crate) rounds: Rounds,
+    /// Locked during a roll call, so that other exports wait for it and share it.
+    pub(crate) last_roll_call: tokio::sync::Mutex<LastRollCall>,
     /// See [`Coordinator::fence_local_commits`].
     pub(crate) local_fence_ts: parking_lot::Mutex<Timestamp>,
     pub(crate) footprints: Footprints,
@@ -101,6 +104,7 @@ impl Coordinator {
             live: Registry::default(),
             promises: Promises::default(),
             rounds: Rounds::default(),
+            last_roll_call: tokio::sync::Mutex::default(),
             local_fence_ts: parking_lot::Mutex::default(),
             footprints: Footprints::default(),
             load_permits: tokio::sync::Semaphore::new(crate::loader::NODE_BLOCKS_AT_ONCE.get()),

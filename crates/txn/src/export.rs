@@ -5,8 +5,12 @@
 //!              └── asked at the same time ──┘
 //! ```
 //!
-//! Most ranges have few changes or none, so the time of an export is that of its round trips. Therefore the next ranges are
-//! asked together with the first one, each for a small page. Nothing runs between two calls.
+//! A [roll call](roll_call) first finds the idle ranges, which are left out. Most others have few changes, so the time of an
+//! export is that of its round trips. Therefore the next ranges are asked together with the first one, each for a small
+//! page. Nothing runs between two calls.
+
+mod idle_ranges;
+mod roll_call;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,6 +23,7 @@ use proto::{
     BoxFuture, ExportPosition, ExportRequest, ExportedVersion, KvError, Request, Response, ShardFilter,
 };
 
+pub(crate) use self::roll_call::LastRollCall;
 use crate::coordinator::Coordinator;
 use crate::error::Error;
 use crate::push::Waiter;
@@ -48,11 +53,12 @@ pub struct ExportOptions {
 /// An export in progress.
 pub struct ExportStream {
     coordinator: Arc<Coordinator>,
-    /// Its span is what lies behind the parts.
     options: ExportOptions,
     filter: Option<ShardFilter>,
-    /// In key order, without gaps.
+    /// In key order. Only idle ranges lie between them.
     parts: VecDeque<Part>,
+    /// What lies behind the parts. `None` before the first page.
+    undivided: Option<VecDeque<Span>>,
 }
 
 /// The keys that were in one range when the part was made. If that has changed, it only takes more requests.
@@ -68,7 +74,13 @@ impl Coordinator {
     /// All committed versions and tombstones in `(after, upto]`. It sends nothing before the first page is asked for.
     pub fn export(self: &Arc<Self>, mut options: ExportOptions) -> ExportStream {
         options.span.end = options.span.end.min(Key::MAX);
-        ExportStream { coordinator: self.clone(), options, filter: None, parts: VecDeque::new() }
+        ExportStream {
+            coordinator: self.clone(),
+            options,
+            filter: None,
+            parts: VecDeque::new(),
+            undivided: None,
+        }
     }
 }
 
@@ -133,9 +145,18 @@ impl ExportStream {
     /// Makes parts of the next ranges.
     async fn divide(&mut self) -> Result<(), Error> {
         let ExportOptions { after, upto, all_versions, .. } = self.options;
-        let span = &mut self.options.span;
+        if self.undivided.is_none() {
+            self.undivided = Some(self.coordinator.parts_to_export(&self.options).await.into());
+        }
+        let undivided = self.undivided.get_or_insert_default();
         let mut tries = Tries::start();
-        while self.parts.len() < PARTS_MAX.get() && !span.is_empty() {
+        while self.parts.len() < PARTS_MAX.get()
+            && let Some(span) = undivided.front_mut()
+        {
+            if span.is_empty() {
+                undivided.pop_front();
+                continue;
+            }
             let found = self.coordinator.partition.piece_end(&span.start).await;
             match found {
                 Ok(end) => {

@@ -47,6 +47,8 @@ base::planted_bugs! {
     UnslicedPrepare,
     /// Against G1: a round leaves out one node.
     WaitSkipsNode,
+    /// Against NW3: the report of an idle range counts without the terms of its voters.
+    IdleWithoutQuorum,
     /// Against G2a: the clock is moved to a client's timestamp.
     TokenMovesClock,
     /// Against T1a: a commit is dated back although a fence has followed its last statement.

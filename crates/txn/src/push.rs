@@ -24,7 +24,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use proto::{
     BoxFuture, Decision, Evidence, Intent, KvError, QueryRecordRequest, RecordRequest, RecoverRequest,
-    Request, ResolveRequest, Response, Staged, TxnRecord, TxnRef,
+    Request, ResolveRequest, Response, RollCall, RosterPage, Staged, TxnRecord, TxnRef,
 };
 
 use crate::clock_wait::KnownRuns;
@@ -65,6 +65,16 @@ pub trait Peers: Send + Sync + 'static {
     /// Sends this node's clock to another node, and learns that node's clock from the answer. Returns its
     /// [`Peers::known_runs`] after the message had arrived. `None` also if it does not answer, or cannot be asked that.
     fn exchange_clocks(&self, _node: NodeId) -> BoxFuture<'_, Option<KnownRuns>> {
+        Box::pin(async { None })
+    }
+
+    /// The nodes that can be reached now, including this one.
+    fn live_nodes(&self) -> Vec<NodeId> {
+        Vec::new()
+    }
+
+    /// Asks one of them for its roster. `None` if it does not answer in time.
+    fn roll_call(&self, _node: NodeId, _call: RollCall) -> BoxFuture<'_, Option<RosterPage>> {
         Box::pin(async { None })
     }
 

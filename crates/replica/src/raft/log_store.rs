@@ -68,6 +68,8 @@ struct Shared {
     hides_lease: AtomicBool,
     /// The term of the last vote that openraft has begun to store.
     entered_term: AtomicU64,
+    /// See [`LogStore::report_terms`].
+    roster: std::sync::OnceLock<Arc<range::Roster>>,
     state: Mutex<State>,
 }
 
@@ -278,6 +280,7 @@ impl LogStore {
             announced,
             hides_lease,
             entered_term: AtomicU64::new(0),
+            roster: std::sync::OnceLock::new(),
             state,
         })))
     }
@@ -345,6 +348,11 @@ impl LogStore {
     /// Whether openraft has gone on to a later term. It reports that only once the vote is stored, and the disk may stall.
     pub(super) fn has_left(&self, term: u64) -> bool {
         self.0.entered_term.load(Ordering::Acquire) > term
+    }
+
+    /// NW3: from now on, the roster has each term before a vote of it is stored.
+    pub(crate) fn report_terms(&self, roster: Arc<range::Roster>) {
+        self.0.roster.get_or_init(|| roster).set_term(self.0.range, self.vote().map(|vote| vote.term));
     }
 
     /// The last entry.
@@ -546,6 +554,9 @@ impl RaftLogStorage<Types> for LogStore {
     async fn save_vote(&mut self, vote: &RaftVote) -> Result<(), io::Error> {
         let vote = vote_from(vote);
         self.0.entered_term.store(vote.term, Ordering::Release);
+        if let Some(roster) = self.0.roster.get() {
+            roster.set_term(self.0.range, Some(vote.term));
+        }
         if self.vote() == Some(vote) {
             // After `hide_lease`, the first message of the leader.
             return Ok(());

@@ -1,4 +1,4 @@
-//! Exports at a replica. They ask all ranges every few seconds, so they must not count as activity.
+//! Exports at a replica. They may ask an idle range again and again, so they must not count as activity.
 
 use base::{NodeId, Timestamp};
 use proto::{KvError, Request, Response};
@@ -39,6 +39,13 @@ impl Replica {
         match self.leading(true) {
             Some(incarnation) => self.while_quorum(true, incarnation.evaluator.execute(request)).await,
             None => self.send(gateway, request).await,
+        }
+    }
+
+    /// NW1: the voters change, so those in a report can no longer confirm it.
+    pub(super) fn withdraw_idle_report(&self) {
+        if let Some(incarnation) = self.incarnation() {
+            incarnation.evaluator.withdraw_idle_report();
         }
     }
 

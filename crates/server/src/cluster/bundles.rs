@@ -1,4 +1,4 @@
-//! Bundles: the requests of commits that are ready for one node at the same moment share a call.
+//! Bundles: the requests of commits or exports that are ready for one node at the same moment share a call.
 //!
 //! ```text
 //!   request 1 ─► opens a bundle, yields once ─► calls the node ─► outcome 1
@@ -17,10 +17,11 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::task::Poll;
+use std::time::Duration;
 
 use base::trace::{self, Kind, SpanRecord};
 use base::version::Version;
-use base::{NodeId, RangeId, Span, TxnId};
+use base::{NodeId, RangeId, Span, Timestamp, TxnId};
 use parking_lot::Mutex;
 use proto::{BoxFuture, Intent, KvError, RecordRequest, Request, Response, Staged, TxnRecord};
 use rpc::CallError;
@@ -40,6 +41,9 @@ base::threshold! {
     /// The size of the keys and values in such a call. A request that does not fit gets a call of its own.
     BYTES_MAX: usize = 64 << 10, Bytes "commit.bundled_bytes", drawn 64..=(4 << 10);
 }
+
+/// An export of a longer interval is likely to have full pages, which gain nothing from a bundle.
+const EXPORT_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 type Answer = Result<Response, KvError>;
 /// The answer to one request, and its trace. `None`: the request may or may not have taken effect.
@@ -66,6 +70,8 @@ enum Group {
     Step(TxnId),
     /// What follows the decisions of any transactions. No client waits for the answers.
     Cleanup,
+    /// The exports that end at one timestamp. Their consumer needs all answers.
+    Exports(Timestamp),
 }
 
 /// Collects the requests of this node into bundles.
@@ -257,6 +263,11 @@ fn classify(request: &Request) -> Option<(Group, usize)> {
         }) => (Group::Cleanup, 2 * bytes_of(spans)),
         Request::ResolveAll(all) => {
             (Group::Cleanup, all.iter().map(|one| bytes_of(&one.spans)).sum::<usize>())
+        }
+        Request::Export(export) | Request::ExportShards(export, _)
+            if export.upto <= export.after.add(EXPORT_INTERVAL_MAX) =>
+        {
+            (Group::Exports(export.upto), bytes_of(&[export.span()]))
         }
         _ => return None,
     })

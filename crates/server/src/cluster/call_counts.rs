@@ -26,6 +26,7 @@ pub struct CallCounts {
     read_lease: Counter,
     relay: Counter,
     repair: Counter,
+    roll_call: Counter,
     session: Counter,
     status: Counter,
     table_lock: Counter,
@@ -60,6 +61,7 @@ impl CallCounts {
             read_lease: counter("read_lease"),
             relay: counter("relay"),
             repair: counter("repair"),
+            roll_call: counter("roll_call"),
             session: counter("session"),
             status: counter("status"),
             table_lock: counter("table_lock"),
@@ -99,6 +101,7 @@ impl CallCounts {
             | Call::Locality
             | Call::Ties => &self.placement,
             Call::Repair(_) => &self.repair,
+            Call::RollCall(_) => &self.roll_call,
             Call::WakeJobs | Call::Folder(..) => &self.job,
             Call::Signal(..) | Call::Sessions | Call::ForgetSequence(_) => &self.session,
             Call::Statuses(_)

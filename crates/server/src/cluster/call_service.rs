@@ -164,6 +164,7 @@ impl Handlers {
             Call::Statuses(span) => encode(&self.ranges.local(&span).await.unwrap_or_default()),
             Call::Closed(closed) => encode(&store.learn_closed(&closed)),
             Call::NodeHeartbeat(heartbeat) => encode(&store.receive_heartbeat(from, &heartbeat)),
+            Call::RollCall(call) => encode(&txn::Peers::roll_call(&*self.txns, store.node(), call).await),
             Call::Waits => encode(&self.waits.all()),
             Call::WaitReport(question) => {
                 self.txns.sql.get().map_or_else(Vec::new, |sql| encode(&sql.waits.report(&question)))

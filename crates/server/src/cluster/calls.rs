@@ -175,6 +175,8 @@ pub enum Call {
     KeySamples(RangeId),
     /// `RangeCosts`: what these ranges cost. The called node is the planner.
     RangeCosts(Vec<RangeId>),
+    /// `Option<RosterPage>`: the terms of the node's replicas and the reports of its idle ranges, as far as they have changed.
+    RollCall(proto::RollCall),
 }
 
 impl Call {
@@ -238,7 +240,7 @@ impl Call {
             | Call::Guarded { .. } => Version::RELEASE_0_3,
             Call::Bundle(_) => Version::RELEASE_0_4,
             Call::Committed(_) => Version::RELEASE_0_4,
-            Call::NodeHeartbeat(_) => Version::RELEASE_0_4,
+            Call::NodeHeartbeat(_) | Call::RollCall(_) => Version::RELEASE_0_4,
             Call::PlacementChanges(..) | Call::KeySamples(_) | Call::RangeCosts(_) => Version::RELEASE_0_4,
             Call::OfferNotifications(..) => Version::RELEASE_0_4,
             Call::HasAdvisoryLease => Version::RELEASE_0_4,

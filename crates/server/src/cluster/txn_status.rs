@@ -1,11 +1,13 @@
-//! [`TxnStatus`]: asks the coordinators of transactions for their state, and gateways for their read leases and clocks.
+//! [`TxnStatus`]: asks the coordinators of transactions for their state, and nodes for their read leases, clocks and
+//! rosters.
 
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use base::{Key, NodeId, ProcessId, Timestamp};
-use proto::{BoxFuture, TxnRef};
-use range::Owner;
+use hybrid_clock::Clock;
+use proto::{BoxFuture, RollCall, RosterPage, TxnRef};
+use range::{Owner, Roster};
 use txn::{KnownRuns, Liveness};
 
 use super::calls::{Call, TxnState};
@@ -18,6 +20,9 @@ pub(super) const LOCKS_OUTLIVE: Duration = Duration::from_millis(1500);
 
 /// How long one call waits for the end of a transaction. Well below the timeout of [`Peers::look_up`].
 const AWAIT_MAX: Duration = Duration::from_millis(250);
+
+/// How long a roll call waits for a node. Without its answer, each range that it leads must be asked.
+const ROLL_CALL_WITHIN: Duration = Duration::from_secs(2);
 
 /// The SQL layer of this node, for the ranges below it and for the other nodes. Empty while the node starts, because the
 /// SQL layer needs the ranges first. Cheap to clone.
@@ -45,6 +50,10 @@ pub struct TxnStatus {
     pub sql: LocalSql,
     /// How long after its last call another node may still begin transactions under a read lease.
     pub lease_outlives: Duration,
+    /// The roster of this node.
+    pub roster: Arc<Roster>,
+    /// The clock of this node.
+    pub clock: Clock,
 }
 
 impl TxnStatus {
@@ -131,6 +140,21 @@ impl txn::Peers for TxnStatus {
 
     fn exchange_clocks(&self, node: NodeId) -> BoxFuture<'_, Option<KnownRuns>> {
         Box::pin(async move { self.peers.call::<Option<KnownRuns>>(node, &Call::ExchangeClocks).await.ok()? })
+    }
+
+    fn live_nodes(&self) -> Vec<NodeId> {
+        self.peers.live().into_iter().chain([self.peers.me().node]).collect()
+    }
+
+    fn roll_call(&self, node: NodeId, call: RollCall) -> BoxFuture<'_, Option<RosterPage>> {
+        Box::pin(async move {
+            if node == self.peers.me().node {
+                return self.roster.answer(&self.clock, call).await;
+            }
+            let call = Call::RollCall(call);
+            let calling = self.peers.call::<Option<RosterPage>>(node, &call);
+            tokio::time::timeout(ROLL_CALL_WITHIN, calling).await.ok()?.ok()?
+        })
     }
 
     fn connections(&self) -> u64 {

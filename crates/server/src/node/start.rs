@@ -395,7 +395,13 @@ impl Start {
     async fn open_ranges(&mut self, member: &Member) -> Result<LocalRanges, StartError> {
         let Member { identity, processes: (earlier, _), history, clock, steady, peers } = member;
         let lease_outlives = READ_LEASE + self.config.max_offset * 2;
-        let txns = Arc::new(TxnStatus { peers: peers.clone(), sql: LocalSql::default(), lease_outlives });
+        let txns = Arc::new(TxnStatus {
+            peers: peers.clone(),
+            sql: LocalSql::default(),
+            lease_outlives,
+            roster: Arc::default(),
+            clock: clock.clone(),
+        });
         let admission = self.admission.clone();
         self.spawn_until_stop("admission", async move { admission.watch_timers().await });
         let settings = range::Settings {
@@ -403,6 +409,7 @@ impl Start {
             max_offset: self.config.max_offset,
             commit_deadline_max: self.config.commit_deadline_max,
             coordinators: txns.clone(),
+            roster: txns.roster.clone(),
             read_lease: READ_LEASE,
             scanned_keys: self.metrics.counter(
                 "scan_keys_total",

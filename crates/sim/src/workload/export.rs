@@ -1,5 +1,5 @@
 //! Clients write and delete rows, while each node follows the table by exports. The rows at the start of an export, with
-//! its versions applied, must be those of a historical read (B1 to B4).
+//! its versions applied, must be those of a historical read (B1 to B4, NW1 to NW4).
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -23,6 +23,9 @@ const KEYS: u64 = 100;
 
 /// The pause between two exports beside a large write.
 const HURRIED_PAUSE: Duration = Duration::from_millis(20);
+
+/// The longest pause of the fastest consumer, which exports only the table.
+const SHORT_PAUSE_MS: u64 = 200;
 
 thread_local! {
     /// The number of statements in progress that write all rows. Clients and nodes share one thread.
@@ -90,6 +93,8 @@ pub async fn follow_exports(coordinator: &Arc<Coordinator>, rng: Rng) -> String 
     tokio::select! {
         biased;
         wrong = consumer().run(1_500, true) => wrong,
+        // Its intervals are so short that many ranges are idle in them.
+        wrong = consumer().run(SHORT_PAUSE_MS, false) => wrong,
         // Garbage collection sometimes overtakes this one.
         wrong = consumer().run(15_000, false) => wrong,
     }
@@ -143,7 +148,8 @@ impl Consumer<'_> {
                 continue;
             };
             // The keys of all workloads, so that their shortcuts are compared with scans too.
-            let span = if !is_hurried && self.rng.below(2) == 0 { Span::all() } else { self.table.clone() };
+            let is_wide = !is_hurried && pause_ms_max > SHORT_PAUSE_MS && self.rng.below(2) == 0;
+            let span = if is_wide { Span::all() } else { self.table.clone() };
             let (after, upto, all_versions) = (*after, upto.max(*after), self.rng.below(3) > 0);
             match self.check(ExportOptions { span, after, upto, all_versions }, before).await {
                 Ok(Ok(rows)) => known = Some((upto, rows)),

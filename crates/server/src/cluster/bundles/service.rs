@@ -5,7 +5,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use base::NodeId;
-use proto::{BoxFuture, Response};
+use proto::{BoxFuture, ExportedVersion, Request, Response};
 use replica::Store;
 
 use super::{Bundle, Outcome, Part};
@@ -16,13 +16,17 @@ base::threshold! {
     /// How long the answers to the clean-up of some transactions wait for a slow range in the same call.
     pub(super) CLEANUP_WAIT_MAX: Duration = Duration::from_millis(500), Time "commit.bundled_cleanup_wait",
         drawn Duration::from_millis(1)..=Duration::from_millis(50);
+    /// The size of the pages in the answer to a bundle of exports. Further ones are asked for again, each in its own call.
+    EXPORTED_BYTES_MAX: u64 = 16 << 20, Bytes "txn.bundled_export_bytes", drawn (1 << 10)..=(64 << 10);
 }
 
 /// Answers [`Call::Bundle`](crate::cluster::calls::Call::Bundle).
 pub(in crate::cluster) async fn answer(store: &Store, gateway: NodeId, bundle: Bundle) -> Vec<Outcome> {
     let mut requests: Vec<BoxFuture<'_, Outcome>> = Vec::with_capacity(bundle.parts.len());
+    let mut has_exports = false;
     for Part { request, is_traced } in bundle.parts {
         let (range, request) = request.into_parts();
+        has_exports |= matches!(request, Request::Export(_) | Request::ExportShards(..));
         requests.push(Box::pin(async move {
             if is_traced {
                 return Some(Box::pin(traced_requests::answer(store, gateway, range, request)).await);
@@ -30,7 +34,22 @@ pub(in crate::cluster) async fn answer(store: &Store, gateway: NodeId, bundle: B
             Some((store.send_from(gateway, range, request).await, Vec::new()))
         }));
     }
-    run(requests, bundle.is_cleanup).await
+    if has_exports { run_exports(requests).await } else { run(requests, bundle.is_cleanup).await }
+}
+
+/// Runs exports to their ends. Under load some of them always meet an intent, which must not cancel the others.
+async fn run_exports(requests: Vec<BoxFuture<'_, Outcome>>) -> Vec<Outcome> {
+    let mut outcomes = futures::future::join_all(requests).await;
+    let mut room = EXPORTED_BYTES_MAX.get();
+    for outcome in &mut outcomes {
+        let Some((Ok(Response::Export(page)), _)) = &*outcome else { continue };
+        let bytes: u64 = page.versions.iter().map(ExportedVersion::bytes).sum();
+        match room.checked_sub(bytes) {
+            Some(left) => room = left,
+            None => *outcome = None,
+        }
+    }
+    outcomes
 }
 
 /// Runs the requests until all have ended, or the gateway should not wait for the rest (BU3). The rest is cancelled, as
