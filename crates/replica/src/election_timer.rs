@@ -80,6 +80,11 @@ impl ElectionTimer {
         heard.quiescent
     }
 
+    /// Whether the quiescent leader was asked for a heartbeat of Raft, and has not sent it yet.
+    pub(crate) fn expects_heartbeat(&self) -> bool {
+        self.heard.lock().asked.is_some()
+    }
+
     /// This node cannot reach `node` any more. If that node led a quiescent range, the range needs another leader.
     pub(crate) fn lost(&self, node: NodeId) {
         self.end_quiescence_if(|leader| leader == node);

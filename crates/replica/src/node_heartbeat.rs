@@ -43,10 +43,12 @@ pub struct NodeHeartbeatReply {
 pub(crate) enum Verdict {
     /// It votes for no other node for L.
     Promised,
-    /// The same, but it needs a heartbeat of Raft: it lags in applying, or takes the range for quiescent.
+    /// The same, but it needs a heartbeat of Raft: it lags in applying, or has asked for one.
     Outdated,
     /// It promises nothing. A heartbeat of Raft finds out why.
     Refused,
+    /// It promises, and takes the range for quiescent. The leader of an awake range must send a heartbeat of Raft.
+    Quiescent,
 }
 
 #[cfg(test)]

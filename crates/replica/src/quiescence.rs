@@ -14,6 +14,8 @@ use crate::election_timer::QUIESCENT_MAX;
 
 /// Beats without a request after which a range becomes quiescent.
 const IDLE: u32 = 5;
+/// Beats without a request after which a range with one voter counts as unused. Its measured load has faded by then.
+const UNUSED: u32 = 30;
 /// A quiescent range sends heartbeats at one of this many beats …
 const QUIESCENT_BEATS: usize = 3;
 /// … or less often, if more replicas of a node than this would send or receive at one beat.
@@ -24,6 +26,8 @@ const SENDERS_MAX: usize = 15;
 pub(crate) struct Quiescence {
     used: AtomicBool,
     idle: AtomicU32,
+    /// See [`Quiescence::beat_alone`].
+    unused_beats: AtomicU32,
     /// Sent to the followers with every message.
     quiescent: Arc<AtomicBool>,
 }
@@ -64,6 +68,24 @@ impl Quiescence {
         self.quiescent.store(false, Ordering::Release);
         self.used.store(false, Ordering::Release);
         self.idle.store(IDLE - 1, Ordering::Relaxed);
+        self.unused_beats.store(0, Ordering::Relaxed);
+    }
+
+    /// [`Quiescence::beat`] for the only voter. It never becomes quiescent, but periodic tasks pass it over while it is unused.
+    pub(crate) fn beat_alone(&self) {
+        if !self.is_unused() {
+            self.unused_beats.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether the only voter has had no request for a while.
+    pub(crate) fn is_unused(&self) -> bool {
+        self.unused_beats.load(Ordering::Relaxed) >= UNUSED
+    }
+
+    /// Records a request for [`Quiescence::is_unused`], and returns what that said until now.
+    pub(crate) fn end_unused(&self) -> bool {
+        self.unused_beats.load(Ordering::Relaxed) > 0 && self.unused_beats.swap(0, Ordering::AcqRel) >= UNUSED
     }
 
     /// Call this about once a second while the range is led here.

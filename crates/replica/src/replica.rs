@@ -567,6 +567,8 @@ impl Replica {
         let was_quiescent = self.quiescence.touch();
         if was_quiescent {
             self.group.tick(true);
+        }
+        if self.quiescence.end_unused() || was_quiescent {
             self.shared.active.lock().insert(self.range);
         }
         was_quiescent
@@ -586,7 +588,8 @@ impl Replica {
 
     /// Whether this replica leads, or begins to, and is not quiescent.
     pub(crate) fn is_active(&self) -> bool {
-        self.group.wants_ticks() || (!self.is_quiescent() && self.is_leading())
+        self.group.wants_ticks()
+            || (!self.is_quiescent() && !self.quiescence.is_unused() && self.is_leading())
     }
 
     /// The attempt to merge for which the range is frozen, if this replica leads.

@@ -907,14 +907,15 @@ impl Inner {
         // Only some of the quiescent ranges: there may be thousands.
         due.retain(|(due, _)| *due != Beat::Quiescent);
         let replicas = self.replicas.read().len();
-        let sending = beating
+        let sending: Vec<Arc<Replica>> = beating
             .rotation
             .next(&beating.quiescent, replicas)
             .into_iter()
-            .filter_map(|range| self.get(range));
-        due.extend(
-            sending.filter(|replica| replica.is_quiescent()).map(|replica| (Beat::Quiescent, replica)),
-        );
+            .filter_map(|range| self.get(range))
+            .filter(|replica| replica.is_quiescent())
+            .collect();
+        self.renew_quiescent(&sending).await;
+        due.extend(sending.into_iter().map(|replica| (Beat::Quiescent, replica)));
         let beats = futures::future::join_all(due.iter().map(|(due, replica)| replica.beat(*due))).await;
         let mut told: BTreeMap<NodeId, Vec<Closed>> = BTreeMap::new();
         for (closed, followers) in beats.into_iter().flatten() {

@@ -116,7 +116,7 @@ impl Recovery {
         let working = async {
             loop {
                 let begun = Instant::now();
-                let left = match (store.led(), what) {
+                let left = match (self.spans_with(what, store).await, what) {
                     (Ok(spans), Leftovers::Intents) => self.recover(&spans).await,
                     (Ok(spans), Leftovers::Records) => self.collect(&spans).await,
                     // Unknown, so assume that something is left.
@@ -140,6 +140,13 @@ impl Recovery {
             () = stop.cancelled() => {}
             () = working => {}
         }
+    }
+
+    /// The spans of the ranges that are led here and have such leftovers. Ranges without any cost nothing.
+    async fn spans_with(&self, what: Leftovers, store: &Store) -> storage::Result<Vec<Span>> {
+        let data = self.data.clone();
+        let store = store.clone();
+        self.env.run_blocking(move || led_spans_with(what, &Reader::new(data.snapshot()?), &store)).await
     }
 
     fn ago(&self, age: Duration) -> Timestamp {
@@ -211,6 +218,25 @@ impl Recovery {
         // The batch queues with other bulk work. It keeps no permit, because it waits for other nodes (A3).
         drop(self.admission.turn().await);
         self.coordinator.collect_records(records).await
+    }
+}
+
+/// Seeks from the first leftover of one range to that of the next.
+fn led_spans_with(what: Leftovers, reader: &Reader, store: &Store) -> storage::Result<Vec<Span>> {
+    let mut spans = Vec::new();
+    let mut rest = Span::all();
+    loop {
+        let first = match what {
+            Leftovers::Intents => reader.keys_with_intents(&rest, 1)?.pop(),
+            Leftovers::Records => reader.records_in(&rest, 1)?.pop().map(|(anchor, ..)| anchor),
+        };
+        let Some(key) = first else { return Ok(spans) };
+        // A snapshot that is being installed has keys, and no descriptor yet.
+        let range = store.descriptor_of_key(&key);
+        rest.start = range.as_ref().map_or_else(|| key.next(), |range| range.span.end.clone());
+        spans.extend(
+            range.filter(|range| store.is_leading(range.id)).map(|range| Span::new(key, range.span.end)),
+        );
     }
 }
 

@@ -13,6 +13,9 @@ impl Replica {
     pub(crate) fn due(&self) -> Option<Beat> {
         // Only a range with followers becomes quiescent, and that is quicker to check.
         let followers = self.is_leading() && (self.is_quiescent() || !self.group.is_sole_voter());
+        if !followers {
+            self.quiescence.beat_alone();
+        }
         followers.then(|| {
             self.progress.committed(self.applied_index().unwrap_or(0));
             self.quiescence.beat()

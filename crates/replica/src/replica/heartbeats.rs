@@ -15,7 +15,9 @@ impl Replica {
         if self.group.has_left(term) {
             return false;
         }
-        let announced = self.progress.next_round(self.applied_index().unwrap_or(0));
+        let applied_here = self.applied_index().unwrap_or(0);
+        let announced =
+            if self.is_quiescent() { applied_here } else { self.progress.next_round(applied_here) };
         for (node, acknowledged) in self.group.acknowledged(term) {
             let applied = announced.min(acknowledged.unwrap_or(0));
             list(node, RangeHeartbeat { range: self.range, term, acknowledged, applied });
@@ -35,8 +37,12 @@ impl Replica {
             return Verdict::Refused;
         }
         let is_quiescent = self.election_timer.heard_node(leader);
-        if is_quiescent || self.applied_index().unwrap_or(0) < applied {
+        if self.applied_index().unwrap_or(0) < applied
+            || (is_quiescent && self.election_timer.expects_heartbeat())
+        {
             Verdict::Outdated
+        } else if is_quiescent {
+            Verdict::Quiescent
         } else {
             Verdict::Promised
         }
