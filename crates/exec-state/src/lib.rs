@@ -78,6 +78,7 @@ pub mod time;
 pub mod unique_order;
 pub mod view_state;
 mod waits;
+mod working_transactions;
 pub mod zones;
 
 pub use api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, Startup, TxnStatus};

@@ -344,7 +344,8 @@ impl Core {
             return Ok(Step::Detour(detour));
         }
         let facts = eval.facts;
-        let effect = eval.into_effect();
+        let hidden = eval.hidden;
+        let mut effect = eval.into_effect();
         match answer {
             Ok(response) if !effect.writes.is_empty() || effect.split.is_some() || effect.load.is_some() => {
                 let (bytes, bytes_max) = (effect.applied_bytes(), self.settings.command_bytes_max);
@@ -357,6 +358,7 @@ impl Core {
                         invariants::check_effect(self.id, registered.command().footprint(), &effect)
                     })
                     .map_err(|violation| KvError::Corrupt(violation.to_string()))?;
+                self.note_garbage(hidden, registered.command().footprint(), &mut effect.writes);
                 self.cut_dead_spans(&effect, registered.command().footprint());
                 self.changed_keys.note(&effect.writes);
                 if !command.is_upkeep() {

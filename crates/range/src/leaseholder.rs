@@ -23,6 +23,7 @@ use storage::{Engine, Reader, Snapshot, Space};
 use crate::chain::Chain;
 use crate::changed_keys::ChangedKeys;
 use crate::commands;
+use crate::garbage::{GarbageStatus, GarbageTracker};
 use crate::in_flight::InFlight;
 use crate::latch::Latches;
 use crate::lease_handoff::{HandoffState, HandoffStates};
@@ -96,6 +97,8 @@ pub(crate) struct Core {
     pub changed_keys: ChangedKeys,
     /// Whether the roster says that this range is idle.
     pub reporting: Mutex<Reporting>,
+    /// Whether garbage collection is worth a pass.
+    pub garbage: Mutex<GarbageTracker>,
 }
 
 /// At most this many row locks go to the next leaseholder. The rest is lost, as in a crash.
@@ -121,6 +124,7 @@ impl Leaseholder {
         } = parts;
         let id = descriptor.id;
         let thresholds = Thresholds::load(|key| engine.get(Space::Local, key), id)?;
+        let garbage = GarbageTracker::load(&Reader::new(engine.snapshot()?), &descriptor, clock.last())?;
         let mut served_span = ServedSpan::new(descriptor);
         served_span.frozen = frozen_for(|key| engine.get(Space::Local, key), id)?.map(Box::new);
         let low_water = if planted::on(Bug::ForgetLowWaterMark) { Timestamp::ZERO } else { low_water_mark };
@@ -150,6 +154,7 @@ impl Leaseholder {
             observed_ts,
             watches: Watches::default(),
             reporting: Mutex::default(),
+            garbage: Mutex::new(garbage),
             settings,
         });
         core.settings.roster.enter(&core);
@@ -314,6 +319,12 @@ impl Leaseholder {
         // M1: the merged range would not know this timestamp.
         core.settle_span(Extent::Keys(std::slice::from_ref(&self.descriptor().span.start))).await?;
         core.chain.check()
+    }
+
+    /// What is known about the garbage of the range.
+    pub fn garbage(&self) -> GarbageStatus {
+        let descriptor = self.descriptor();
+        self.0.garbage.lock().status(descriptor)
     }
 
     /// The number of commands in flight and of row locks held, for metrics.

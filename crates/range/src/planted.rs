@@ -39,6 +39,8 @@ base::planted_bugs! {
     IgnoreGcThreshold,
     /// T8, T9: GC removes young versions.
     GcIgnoresRetention,
+    /// GC2: a new leaseholder assumes that its predecessors have left no garbage beyond the stored estimate.
+    LeaseholderForgetsGarbage,
     /// T9: a commit does not look for an earlier send of itself.
     SkipFirstLook,
     /// T9: deadlines are not checked.

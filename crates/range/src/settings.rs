@@ -6,6 +6,7 @@ use std::time::Duration;
 use admission::Admission;
 use base::memory::Account;
 use base::metrics::Counter;
+use base::version::{ClusterVersion, Version};
 use base::{Key, NodeId, ProcessId, Timestamp};
 use proto::{BoxFuture, TxnRef};
 
@@ -107,6 +108,8 @@ pub struct Settings {
     /// The duration of a read lease. A writer of the key waits for so long if the holder does not answer. Zero: no read
     /// leases are granted.
     pub read_lease: Duration,
+    /// The cluster version, which says what the other replicas can apply.
+    pub version: ClusterVersion,
 }
 
 base::threshold! {
@@ -156,6 +159,7 @@ impl Default for Settings {
             admission: Admission::default(),
             coordinators: Arc::new(SingleNode),
             read_lease: Duration::ZERO,
+            version: ClusterVersion::new(Version::OLDEST),
         }
     }
 }

@@ -7,7 +7,9 @@ use base::{RangeId, Timestamp};
 use hybrid_clock::Clock;
 use proto::wire::replication::HeldLock;
 use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response, RowLockStatus};
-use range::{HandoffState, HandoffStates, Leaseholder, Parts, Proposer, Roster, Settings, WaitGraph};
+use range::{
+    GarbageStatus, HandoffState, HandoffStates, Leaseholder, Parts, Proposer, Roster, Settings, WaitGraph,
+};
 use storage::Engine;
 use storage::mvcc::Decided;
 
@@ -34,6 +36,11 @@ pub trait Evaluator: Send + Sync + 'static {
     /// The row locks that transactions hold, for the next leaseholder.
     fn held_locks(&self) -> Vec<HeldLock> {
         Vec::new()
+    }
+
+    /// See [`Leaseholder::garbage`].
+    fn garbage(&self) -> Option<GarbageStatus> {
+        None
     }
 
     /// See [`Leaseholder::would_lose_locks`].
@@ -197,6 +204,10 @@ impl Evaluator for Leaseholder {
 
     fn held_locks(&self) -> Vec<HeldLock> {
         Leaseholder::held_locks(self)
+    }
+
+    fn garbage(&self) -> Option<GarbageStatus> {
+        Some(Leaseholder::garbage(self))
     }
 
     fn would_lose_locks(&self) -> bool {

@@ -597,6 +597,11 @@ impl Replica {
         self.incarnation()?.evaluator.frozen()
     }
 
+    /// What is known about the garbage of the range, if this replica leads.
+    pub(crate) fn garbage(&self) -> Option<range::GarbageStatus> {
+        self.incarnation()?.evaluator.garbage()
+    }
+
     /// When the oldest transaction with a row lock here began.
     pub(crate) fn oldest_lock(&self) -> Option<Timestamp> {
         self.incarnation()?.evaluator.held_locks().iter().map(|lock| lock.txn.age).min()

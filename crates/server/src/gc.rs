@@ -1,177 +1,235 @@
-//! Garbage collection: chooses the thresholds and the times. The range decides which versions to remove (T8, T9).
+//! Garbage collection: chooses the ranges, the thresholds and the times (docs/internals/garbage-collection.md). The range
+//! decides which versions to remove (T8, T9).
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base::map::HashMap;
-use base::metrics::{Counter, Registry};
+use base::metrics::{Counter, Gauge, Registry};
 use base::{RangeId, Timestamp};
-use catalog::zone::{COLLECTS_GARBAGE, ZoneMap};
-use hybrid_clock::Clock;
-use proto::{GcRequest, KvError, Request, Response};
+use catalog::zone::COLLECTS_GARBAGE;
+use proto::{GcRequest, KvError, Request, Response, SessionStatus};
+use range::GarbageStatus;
 use replica::Store;
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
+use crate::cluster::calls::Call;
+use crate::cluster::peers::Peers;
 use crate::placement::zones::Zones;
+use crate::planted::{self, Bug};
 
-/// A range is collected about this many times while a version is kept.
+/// A range is collected at most about this many times while a version is kept.
 const PASSES: u32 = 10;
+/// A range is collected when this share of its size can go. So a pass reads about ten bytes for each that it removes.
+const GARBAGE_SHARE: f64 = 0.1;
+
+base::threshold! {
+    /// A range is also collected when this many versions can go, because scans have to step over them.
+    VERSIONS_MAX: u64 = 50_000, Count "gc.removable_versions", drawn 1..=64;
+}
+
+base::threshold! {
+    /// How long after the end of its time to live a deleted row or an old version may stay in a range with little
+    /// garbage. Each range that is written is read once in this time.
+    DELAY_MAX: Duration = Duration::from_secs(7 * 86_400), Time "kv.gc.max_delay",
+        settable Duration::ZERO..=Duration::from_secs(365 * 86_400);
+}
 
 /// How often garbage is collected.
 #[derive(Clone, Copy)]
 pub struct Pace {
-    /// The longest pause between two passes over a range that is written.
+    /// The longest pause between two passes over a range with much garbage.
     pub interval: Duration,
     /// Ranges keep old versions at least this long, whatever the zone says (T9).
     pub retention: Duration,
 }
 
 impl Pace {
-    /// The pause between two passes over a range that keeps old versions for `ttl`.
+    /// The least pause between two passes over a range that keeps old versions for `ttl`.
     fn pause(&self, ttl: Duration) -> Duration {
         self.interval.min(ttl / PASSES)
     }
 }
 
-/// Collects garbage in every range whose leaseholder is here, one after the other, until `stop`.
-pub async fn run(
+/// Why a range gets a pass, the more urgent reason first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Reason {
+    /// Much of it can go.
+    Garbage,
+    /// It may have garbage that has waited for `kv.gc.max_delay` (GC2).
+    Age,
+}
+
+/// Collects garbage in the ranges whose leaseholder is here, one after the other.
+pub struct Collector {
     store: Store,
-    clock: Clock,
+    peers: Peers,
     zones: Zones,
     pace: Pace,
-    metrics: Registry,
-    stop: CancellationToken,
-) {
-    let collected = metrics.counter("gc_versions_total", &[], "Versions removed by garbage collection.");
-    let collecting = async {
-        let mut seen = History::default();
+    /// When each range had its last pass, or was first seen.
+    turns: BTreeMap<RangeId, Instant>,
+    /// Since when some live node has not told its sessions.
+    unanswered_since: Option<Instant>,
+    collected: Counter,
+    passes: Counter,
+    garbage_bytes: Gauge,
+    oldest_seconds: Gauge,
+}
+
+impl Collector {
+    /// Registers the metrics.
+    pub fn new(store: Store, peers: Peers, zones: Zones, pace: Pace, metrics: &Registry) -> Collector {
+        let garbage_help = "Estimated size of the old versions and tombstones in ranges led by this node.";
+        let oldest_help = "No garbage in the ranges led by this node is older than this.";
+        Collector {
+            store,
+            peers,
+            zones,
+            pace,
+            turns: BTreeMap::new(),
+            unanswered_since: None,
+            collected: metrics.counter("gc_versions_total", &[], "Versions removed by garbage collection."),
+            passes: metrics.counter("gc_passes_total", &[], "Ranges that garbage collection has read."),
+            garbage_bytes: metrics.gauge("gc_garbage_bytes", &[], garbage_help),
+            oldest_seconds: metrics.gauge("gc_oldest_garbage_seconds", &[], oldest_help),
+        }
+    }
+
+    /// Runs until it is dropped. That may happen in the middle of a pass, which waits for free space on a full disk.
+    pub async fn run(mut self) {
+        let mut ticks = tokio::time::interval(self.pace.pause(self.pace.retention));
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        ticks.tick().await;
         loop {
-            tokio::time::sleep(pace.pause(pace.retention)).await;
-            // J4: a protection that this read misses is younger than the retention, or comes too late anyway.
-            let Ok(now) = clock.wait_now().await else { continue };
-            let protected = match zones.sql.durable_jobs.protected(now).await {
-                Ok(protected) => protected,
-                Err(error) => {
-                    tracing::info!(%error, "garbage collection waits, because the jobs cannot be read");
-                    continue;
-                }
-            };
-            // Not from a cache: what an older, shorter time to live has removed does not come back.
-            let zones = match zones.read().await {
-                Ok(zones) => zones,
-                Err(error) => {
-                    tracing::info!(%error, "garbage collection waits, because the zones cannot be read");
-                    continue;
-                }
-            };
-            if let Err(error) =
-                pass(&store, &clock, (now, protected), &zones, pace, &mut seen, &collected).await
+            ticks.tick().await;
+            match self.choose().await {
+                Ok(due) => self.collect(due).await,
+                Err(why) => tracing::info!(why, "garbage collection waits"),
+            }
+        }
+    }
+
+    /// The passes that are due, the most urgent first.
+    async fn choose(&mut self) -> Result<Vec<(Reason, RangeId, GcRequest)>, String> {
+        let sql = self.zones.sql.clone();
+        // J4: a protection that this read misses is younger than the retention, or comes too late anyway.
+        let now = sql.coordinator.clock().wait_now().await.map_err(|error| error.to_string())?;
+        let ranges = self.survey(now);
+        let protected = sql.durable_jobs.protected(now).await;
+        let protected = protected.map_err(|error| format!("the jobs cannot be read: {error}"))?;
+        // Not from a cache: what an older, shorter time to live has removed does not come back.
+        let zones = self.zones.read().await.map_err(|error| format!("the zones cannot be read: {error}"))?;
+        let mut candidates = Vec::new();
+        for range in ranges {
+            let ttl = zones.gc_ttl(&range.descriptor.span).max(self.pace.retention);
+            let turn = self.turns.get(&range.descriptor.id);
+            let has_rested = turn.is_some_and(|turn| turn.elapsed() >= self.pace.pause(ttl));
+            if has_rested && self.reason(&range, now.sub(ttl)).is_some() {
+                candidates.push((range, now.sub(ttl)));
+            }
+        }
+        if candidates.is_empty() {
+            return Ok(Vec::new());
+        }
+        let working = self.oldest_working_snapshot().await?;
+        let mut due = Vec::new();
+        for (range, mut threshold) in candidates {
+            if let Some(protected) = protected.filter(|protected| *protected < threshold) {
+                base::sometimes!("a job has held back garbage collection");
+                threshold = protected;
+            }
+            threshold = threshold.min(working.unwrap_or(Timestamp::MAX));
+            if let Some(reason) = self.reason(&range, threshold) {
+                due.push((
+                    reason,
+                    range.descriptor.id,
+                    GcRequest { span: range.descriptor.span.clone(), threshold },
+                ));
+            }
+        }
+        due.sort_by_key(|(reason, range, _)| (*reason, self.turns.get(range).copied()));
+        Ok(due)
+    }
+
+    /// The ranges that are led here. It reads nothing from the disk.
+    fn survey(&mut self, now: Timestamp) -> Vec<GarbageStatus> {
+        let ranges = self.store.garbage();
+        let turns = std::mem::take(&mut self.turns);
+        let mut bytes = 0_u64;
+        let mut oldest = now;
+        for range in &ranges {
+            let id = range.descriptor.id;
+            self.turns.insert(id, turns.get(&id).copied().unwrap_or_else(Instant::now));
+            bytes = bytes.saturating_add(range.estimate.bytes);
+            oldest = oldest.min(range.unswept_since);
+        }
+        self.garbage_bytes.set(i64::try_from(bytes).unwrap_or(i64::MAX));
+        self.oldest_seconds.set(Duration::from_nanos(now.wall - oldest.wall).as_secs() as i64);
+        ranges
+    }
+
+    fn reason(&self, range: &GarbageStatus, threshold: Timestamp) -> Option<Reason> {
+        let share = range.estimate.share_below(threshold);
+        if share > 0.0 {
+            let size = self.store.size(range.descriptor.id).unwrap_or(0);
+            if share * range.estimate.bytes as f64 >= GARBAGE_SHARE * size as f64
+                || share * range.estimate.versions as f64 >= VERSIONS_MAX.get() as f64
             {
-                tracing::warn!(%error, "garbage collection failed and will be retried");
+                return Some(Reason::Garbage);
             }
         }
-    };
-    // Stops in the middle of a pass too: on a full disk a pass waits for free space, and the node must be able to stop.
-    stop.run_until_cancelled(collecting).await;
-}
-
-/// What the passes know about the ranges that are led here.
-#[derive(Default)]
-struct History {
-    /// When each range had its last turn, or was first seen.
-    turns: HashMap<RangeId, Instant>,
-    collected: HashMap<RangeId, Collected>,
-}
-
-/// The state of a range after its last collection.
-struct Collected {
-    /// The applied index.
-    applied: Option<u64>,
-    /// All versions in it are older than this.
-    written_before: Timestamp,
-    /// It contains no version that can become garbage without another write.
-    clean: bool,
-}
-
-impl Collected {
-    /// Whether the range can be skipped: it was not written since, and its garbage can wait until all of its old versions
-    /// are garbage. So a range without writes costs only one more pass.
-    fn can_wait(&self, applied: Option<u64>, threshold: Timestamp) -> bool {
-        self.applied == applied && (self.clean || threshold < self.written_before)
+        (range.unswept_since <= threshold.sub(DELAY_MAX.get())).then_some(Reason::Age)
     }
-}
 
-async fn pass(
-    store: &Store,
-    clock: &Clock,
-    (now, protected): (Timestamp, Option<Timestamp>),
-    zones: &ZoneMap,
-    pace: Pace,
-    History { turns, collected: seen }: &mut History,
-    collected: &Counter,
-) -> Result<(), KvError> {
-    let led = store.led_ranges()?;
-    let ids: BTreeSet<RangeId> = led.iter().map(|descriptor| descriptor.id).collect();
-    seen.retain(|range, _| ids.contains(range));
-    turns.retain(|range, _| ids.contains(range));
-    for descriptor in led {
-        if !COLLECTS_GARBAGE.get() {
-            break;
-        }
-        let (range, before) = (descriptor.id, store.applied(descriptor.id));
-        // With a later threshold than the range accepts, it would count as clean while it still has garbage.
-        let ttl = zones.gc_ttl(&descriptor.span).max(pace.retention);
-        let turn = turns.entry(range).or_insert_with(Instant::now);
-        if turn.elapsed() < pace.pause(ttl) {
-            continue;
-        }
-        *turn = Instant::now();
-        let mut threshold = now.sub(ttl);
-        if let Some(protected) = protected.filter(|protected| *protected < threshold) {
-            base::sometimes!("a job has held back garbage collection");
-            threshold = protected;
-        }
-        let known = seen.get(&range);
-        if known.is_some_and(|known| known.can_wait(before, threshold)) {
-            continue;
-        }
-        let all = known.is_some_and(|known| known.applied == before);
-        let request = Request::Gc(GcRequest { span: descriptor.span, threshold });
-        match store.send(range, request).await {
-            Ok(Response::Collected(count)) => {
-                if count > 0 {
-                    base::sometimes!("old versions were collected");
+    /// GC3. A slow node is waited for, because it is likely to be the one with the long statement.
+    async fn oldest_working_snapshot(&mut self) -> Result<Option<Timestamp>, String> {
+        let answers = self.peers.ask_all::<Vec<SessionStatus>>(&Call::Sessions).await;
+        let slow = answers.missing.iter().find(|node| self.peers.network().is_live(**node));
+        match slow {
+            Some(node) => {
+                if self.unanswered_since.get_or_insert_with(Instant::now).elapsed() < self.pace.retention {
+                    return Err(format!("{node} does not list its sessions"));
                 }
-                collected.add(count);
             }
-            // The leaseholder has moved to another node, which collects there, or the range is being merged.
-            Ok(_)
-            | Err(KvError::NotLeader { .. } | KvError::RangeChanged { .. } | KvError::Unavailable { .. }) => {
-                continue;
-            }
-            Err(error) => return Err(error),
+            None => self.unanswered_since = None,
         }
-        let applied = store.applied(range);
-        // The pass itself adds at most one entry.
-        let clean = all && applied <= before.map(|index| index + 1);
-        seen.insert(range, Collected { applied, written_before: clock.last(), clean });
+        let mut sessions = self.zones.sql.statuses_here();
+        sessions.extend(answers.found.into_iter().flat_map(|(_, sessions)| sessions));
+        Ok(self
+            .zones
+            .sql
+            .oldest_working_snapshot(&sessions)
+            .filter(|_| !planted::on(Bug::GcIgnoresStatements)))
     }
-    Ok(())
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_range_without_writes_is_skipped() {
-        let at = |wall| Timestamp::new(wall, 0);
-        let mut known = Collected { applied: Some(7), written_before: at(100), clean: false };
-        assert!(known.can_wait(Some(7), at(99)));
-        assert!(!known.can_wait(Some(7), at(100)), "all versions are old enough now");
-        assert!(!known.can_wait(Some(8), at(50)), "it has new writes");
-        known.clean = true;
-        assert!(known.can_wait(Some(7), at(1000)));
+    async fn collect(&mut self, due: Vec<(Reason, RangeId, GcRequest)>) {
+        let mut aged_since: Option<Instant> = None;
+        for (reason, range, request) in due {
+            // After an upgrade all ranges are due. The next choice puts those with much garbage before the rest again.
+            let has_had_share = reason == Reason::Age
+                && aged_since.get_or_insert_with(Instant::now).elapsed()
+                    > self.pace.pause(self.pace.retention);
+            if has_had_share || !COLLECTS_GARBAGE.get() {
+                return;
+            }
+            self.turns.insert(range, Instant::now());
+            match self.store.send(range, Request::Gc(request)).await {
+                Ok(Response::Collected(count)) => {
+                    if count > 0 {
+                        base::sometimes!("old versions were collected");
+                    }
+                    self.passes.inc();
+                    self.collected.add(count);
+                }
+                // The leaseholder has moved to another node, which collects there, or the range is being merged.
+                Ok(_)
+                | Err(
+                    KvError::NotLeader { .. } | KvError::RangeChanged { .. } | KvError::Unavailable { .. },
+                ) => {}
+                Err(error) => {
+                    tracing::warn!(%range, %error, "garbage collection failed and will be retried");
+                    return;
+                }
+            }
+        }
     }
 }

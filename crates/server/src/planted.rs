@@ -1,10 +1,12 @@
-//! Planted bugs of a node's clock and of the calls between nodes, which [`base::planted`] explains.
+//! Planted bugs of a node's clock, its garbage collection and the calls between nodes, which [`base::planted`] explains.
 
 base::planted_bugs! {
     /// Against W1: the commands of a forwarded commit are sent although a validation has failed.
     ForwardIgnoresValidation,
     /// Against BU1: all requests of a bundle get the outcome of the first one.
     BundleSharesOutcome,
+    /// Against GC3: garbage collection does not wait for working transactions.
+    GcIgnoresStatements,
     /// Against NT1: notifications count as delivered although their call has failed.
     NotifyOnce,
     /// Against NT1: a node delivers the notifications of a repeated message again.

@@ -229,6 +229,8 @@ pub enum RangeState {
     Mergeable = 11,
     /// The range serves nothing, because this attempt to merge it has begun.
     Frozen = 12,
+    /// An estimate of the garbage, and the time of the last collection. Since cluster version 7.
+    Garbage = 13,
 }
 
 /// The key of one state of a range.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use base::{Key, RangeId, Span, Timestamp, TxnId};
 use proto::wire::replication::Split;
 use proto::{Decision, Intent, KvError, Load, Merge, TxnRef, Validation};
-use storage::mvcc::{History, ValidationConflict, write};
+use storage::mvcc::{Garbage, History, ValidationConflict, write};
 use storage::{Reader, Snapshot, WriteBatch};
 
 use super::invariants::Facts;
@@ -41,6 +41,8 @@ pub(crate) struct Evaluation<'a> {
     pub detour: Option<Detour>,
     /// What the checks of the invariants need to know.
     pub facts: Facts,
+    /// The versions that its writes hide, without timestamps.
+    pub hidden: Garbage,
 }
 
 /// What a validation needs first.
@@ -79,6 +81,7 @@ impl<'a> Evaluation<'a> {
             command,
             promises,
             detour: None,
+            hidden: Garbage::default(),
             facts: Facts { thresholds: *core.thresholds.lock(), ..Facts::default() },
         }
     }
@@ -111,6 +114,13 @@ impl<'a> Evaluation<'a> {
         write::resolve_intent(&mut self.batch, key.as_bytes(), intent, decision);
     }
 
+    /// Counts the newest version of a write key as garbage, if there is one.
+    pub(crate) fn hide(&mut self, version_bytes: Option<u64>) {
+        if let Some(bytes) = version_bytes {
+            self.hidden.join(Garbage::one(bytes, Timestamp::ZERO));
+        }
+    }
+
     pub(crate) fn error(&self, error: storage::Error) -> KvError {
         error.into_kv(self.core.id)
     }
@@ -125,6 +135,7 @@ impl<'a> Evaluation<'a> {
     ) -> Result<FirstLook, KvError> {
         let range = self.range();
         let history: History = self.reader.history(key.as_bytes(), start_ts).map_err(|e| e.into_kv(range))?;
+        self.hide(history.newest_bytes);
         let newest_ts = history.versions.first().map_or(start_ts, |version| version.ts);
         if planted::on(Bug::SkipFirstLook) {
             return Ok(FirstLook::New { newest_ts, intent: history.intent });
@@ -204,6 +215,7 @@ impl<'a> Evaluation<'a> {
                 None => {
                     let range = self.range();
                     let head = self.reader.head(key.as_bytes()).map_err(|e| e.into_kv(range))?;
+                    self.hide(head.newest_bytes);
                     (head.newest.map_or(Timestamp::ZERO, |newest| newest.ts), head.intent)
                 }
             };

@@ -9,7 +9,7 @@ use base::{Span, Timestamp};
 use proto::{GcRequest, KvError, Response};
 use storage::WriteBatch;
 use storage::keys::RangeState;
-use storage::mvcc::collect;
+use storage::mvcc::{Garbage, collect};
 
 use super::{Evaluation, Write};
 use crate::in_flight::Footprint;
@@ -38,7 +38,10 @@ pub(crate) async fn execute(core: &Arc<Core>, request: GcRequest) -> Result<Resp
     // Writes that were checked against the old threshold may lie below the new one. Wait until they are applied.
     core.wait_settled(core.in_flight.on_span(&span, threshold)).await?;
     let (mut collected, keys_max) = (0, core.settings.scan_rows_per_turn as usize);
-    let mut rest = span;
+    let mut left = Garbage::default();
+    let mut is_count_cut = false;
+    core.begin_gc_pass();
+    let mut rest = span.clone();
     while !rest.is_empty() {
         let mut piece = GcPiece { span: rest.clone(), removals: WriteBatch::new() };
         while !rest.is_empty() && piece.removals.byte_len() < BATCH_BYTES.get() {
@@ -47,11 +50,21 @@ pub(crate) async fn execute(core: &Arc<Core>, request: GcRequest) -> Result<Resp
             let found = collect(removals, &snapshot, &rest, threshold, BATCH_BYTES.get(), keys_max);
             let found = found.map_err(|e| e.into_kv(core.id))?;
             collected += found.versions;
+            left.join(found.left);
+            is_count_cut |= found.is_count_cut;
             rest.start = found.resume.unwrap_or_else(|| rest.end.clone());
             tokio::task::yield_now().await;
         }
         if !piece.removals.is_empty() {
             core.write(&piece).await?;
+        }
+    }
+    let is_whole = span == core.served_span.read().descriptor.span;
+    if is_whole {
+        core.garbage.lock().end_pass(threshold, collected, left, is_count_cut);
+        if core.stores_garbage() {
+            // Like any next write, this one stores the result.
+            core.write(&GcPiece { span, removals: WriteBatch::new() }).await?;
         }
     }
     Ok(Response::Collected(collected))

@@ -19,6 +19,7 @@ use storage::keys::{RangeState, merge_outcome_key, range_state_key};
 use storage::{Error, Space};
 
 use super::{Evaluation, Write};
+use crate::garbage::GarbageRecord;
 use crate::in_flight::Footprint;
 use crate::latch::{LatchSet, Mode};
 use crate::leaseholder::Core;
@@ -173,6 +174,8 @@ fn commit(eval: &mut Evaluation<'_>, merge: &Merge, mark: Timestamp) -> Result<R
         put_threshold(&mut eval.batch, core.id, RangeState::GcThreshold, both.gc);
         put_threshold(&mut eval.batch, core.id, RangeState::RecordThreshold, both.record);
     }
+    let garbage = GarbageRecord::load(&eval.reader, merge.right.id).map_err(|e| eval.error(e))?;
+    core.garbage.lock().absorb(garbage.unwrap_or_default());
     eval.batch.put(Space::Local, &outcome_key(merge), COMMITTED);
     eval.merge = Some(Box::new(merge.clone()));
     // The right range may have intents and records.

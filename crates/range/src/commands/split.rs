@@ -86,6 +86,7 @@ impl Write for SplitAt {
             put_threshold(&mut eval.batch, self.child, RangeState::RecordThreshold, now.record);
             put_threshold(&mut eval.batch, self.child, RangeState::Closed, now.closed);
         }
+        core.copy_garbage(&eval.reader, &right, &mut eval.batch).map_err(|e| e.into_kv(core.id))?;
         eval.split = Some(Box::new(Split { left: left.clone(), right: right.clone() }));
         Ok(Response::Split(vec![left, right]))
     }

@@ -36,6 +36,11 @@ impl Store {
         .collect()
     }
 
+    /// What is known about the garbage of the ranges that this node leads.
+    pub fn garbage(&self) -> Vec<range::GarbageStatus> {
+        self.0.all_that(Replica::is_leading).iter().filter_map(|replica| replica.garbage()).collect()
+    }
+
     /// Adapts the share of requests that are sampled to the rate of this node.
     pub fn pace_samples(&self) {
         let led = self.0.among(RangeSelection::Active, Replica::is_leading);

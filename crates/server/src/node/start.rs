@@ -411,6 +411,7 @@ impl Start {
             coordinators: txns.clone(),
             roster: txns.roster.clone(),
             read_lease: READ_LEASE,
+            version: peers.network().version().clone(),
             scanned_keys: self.metrics.counter(
                 "scan_keys_total",
                 &[],
@@ -761,8 +762,8 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         self.spawn("zones", zones.clone().run(overview.clone(), stop.clone()));
         let (pace, metrics) =
             (gc::Pace { interval: self.config.gc_interval, retention }, self.metrics.clone());
-        let collecting = gc::run(store.clone(), clock.clone(), zones, pace, metrics.clone(), stop.clone());
-        self.spawn("garbage-collector", collecting);
+        let collector = gc::Collector::new(store.clone(), peers.clone(), zones, pace, &metrics);
+        self.spawn_until_stop("garbage-collector", collector.run());
         let (env, engines, stopping) = (self.env.clone(), self.engines.clone(), stop.clone());
         let reclaiming = crate::reclaim::run(env, engines, store.clone(), metrics);
         let keeping_logs =

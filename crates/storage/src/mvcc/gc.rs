@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use base::{Key, Span, Timestamp};
 
+use super::garbage::Garbage;
 use super::version::decode_version;
 use super::walk::Walk;
 use crate::batch::WriteBatch;
@@ -23,13 +24,20 @@ use crate::engine::{CursorOptions, Snapshot, Space};
 use crate::error::Result;
 use crate::keys::{Suffix, mvcc_span};
 
+/// A collection counts this many young versions of a key, and seeks past the rest (A1).
+const COUNTED_MAX: usize = 32;
+
 /// The progress of a collection.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Collected {
     /// The number of versions that the batch removes.
     pub versions: u64,
     /// Where to continue, if a limit was reached before the end of the span.
     pub resume: Option<Key>,
+    /// What only a later threshold removes.
+    pub left: Garbage,
+    /// Some key has more of that than was counted.
+    pub is_count_cut: bool,
 }
 
 /// Adds the removal of garbage in `span` to `batch`, until the batch has about `bytes_max` bytes, or `keys_max` keys
@@ -42,7 +50,7 @@ pub fn collect(
     bytes_max: usize,
     keys_max: usize,
 ) -> Result<Collected> {
-    let mut collected = Collected { versions: 0, resume: None };
+    let mut collected = Collected::default();
     if span.is_empty() {
         return Ok(collected);
     }
@@ -53,12 +61,15 @@ pub fn collect(
     let mut keys = 0;
     while more {
         walk.enter()?;
-        if batch.byte_len() >= bytes_max || keys >= keys_max {
+        if batch.byte_len() >= bytes_max || keys + collected.left.versions as usize >= keys_max {
             collected.resume = Some(walk.key()?);
             break;
         }
         keys += walk.weight();
-        let (versions, all) = collect_key(batch, &mut walk, threshold, bytes_max)?;
+        let (versions, all) = match pass_young(&mut walk, threshold, &mut collected)? {
+            true => collect_key(batch, &mut walk, bytes_max)?,
+            false => (0, true),
+        };
         collected.versions += versions;
         if !all {
             collected.resume = Some(walk.key()?);
@@ -69,20 +80,36 @@ pub fn collect(
     Ok(collected)
 }
 
-/// Collects the versions of the key at whose first entry the cursor is. Returns their number, and whether that was
-/// all.
-fn collect_key(
-    batch: &mut WriteBatch,
-    walk: &mut Walk,
-    threshold: Timestamp,
-    bytes_max: usize,
-) -> Result<(u64, bool)> {
-    if walk.suffix()? == Suffix::Intent && !walk.next_in_key()? {
-        return Ok((0, true));
+/// Moves from the first entry of a key to the version that a read at the threshold sees, and counts the garbage that is
+/// too young. Returns whether there is such a version.
+fn pass_young(walk: &mut Walk, threshold: Timestamp, collected: &mut Collected) -> Result<bool> {
+    let mut hidden_at = None;
+    for _ in 0..COUNTED_MAX {
+        hidden_at = Some(match walk.suffix()? {
+            Suffix::Intent => walk.intent_ref()?.0.prepare_ts,
+            Suffix::Version(commit_ts) => {
+                let is_young = commit_ts > threshold;
+                let is_young_tombstone = is_young && decode_version(walk.value())?.1.is_none();
+                if let Some(at) = is_young_tombstone.then_some(commit_ts).or(hidden_at) {
+                    collected.left.join(Garbage::one(walk.entry_bytes(), at));
+                }
+                if !is_young {
+                    return Ok(true);
+                }
+                commit_ts
+            }
+        });
+        if !walk.next_in_key()? {
+            return Ok(false);
+        }
     }
-    if !walk.skip_to(threshold)? {
-        return Ok((0, true));
-    }
+    collected.is_count_cut = true;
+    collected.left.join(Garbage::one(walk.entry_bytes(), threshold.next()));
+    walk.skip_to(threshold)
+}
+
+/// Collects what the version at the cursor hides. Returns the number of versions, and whether that was all.
+fn collect_key(batch: &mut WriteBatch, walk: &mut Walk, bytes_max: usize) -> Result<(u64, bool)> {
     let visible = walk.cursor().key().to_vec();
     let tombstone = decode_version(walk.value())?.1.is_none();
     let mut versions = 0;

@@ -44,6 +44,8 @@ pub struct Head {
     pub intent: Option<Intent>,
     /// The newest version.
     pub newest: Option<VersionMeta>,
+    /// Its stored size. Only [`Reader::head`] tells it.
+    pub newest_bytes: Option<u64>,
 }
 
 /// The entries of a key above a timestamp.
@@ -55,6 +57,8 @@ pub struct History {
     pub versions: Vec<VersionMeta>,
     /// The tombstones among them.
     pub deletions: Vec<VersionMeta>,
+    /// The stored size of the newest version, also if that is an older one.
+    pub newest_bytes: Option<u64>,
 }
 
 /// What a validation has found.
@@ -180,6 +184,7 @@ impl Reader {
         }
         if in_key {
             head.newest = Some(version_meta(walk)?);
+            head.newest_bytes = Some(walk.entry_bytes());
         }
         Ok(head)
     }
@@ -193,13 +198,16 @@ impl Reader {
             let intent = walk.intent()?;
             match self.decided.as_ref().and_then(|decided| decided.version_of(&intent)) {
                 Some(Some(ts)) => {
-                    return Ok(Head { intent: None, newest: Some(VersionMeta { ts, txn: intent.txn.id }) });
+                    return Ok(Head {
+                        newest: Some(VersionMeta { ts, txn: intent.txn.id }),
+                        ..Head::default()
+                    });
                 }
-                None if intent.txn.id != own => return Ok(Head { intent: Some(intent), newest: None }),
+                None if intent.txn.id != own => return Ok(Head { intent: Some(intent), ..Head::default() }),
                 _ => in_key = walk.next_in_key()?,
             }
         }
-        Ok(Head { intent: None, newest: in_key.then(|| version_meta(walk)).transpose()? })
+        Ok(Head { newest: in_key.then(|| version_meta(walk)).transpose()?, ..Head::default() })
     }
 
     /// The newest version of a key, at any timestamp, with its value.
@@ -260,6 +268,7 @@ impl Reader {
             history.intent = Some(walk.intent()?);
             in_key = walk.next_in_key()?;
         }
+        history.newest_bytes = in_key.then(|| walk.entry_bytes());
         while in_key {
             let meta = version_meta(walk)?;
             if meta.ts <= after {

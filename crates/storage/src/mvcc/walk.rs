@@ -100,6 +100,11 @@ impl Walk {
         self.cursor.value()
     }
 
+    /// The size of the key and the value at the cursor.
+    pub fn entry_bytes(&self) -> u64 {
+        (self.cursor.key().len() + self.value().len()) as u64
+    }
+
     /// The [`weight`] of the entry at the cursor.
     pub fn weight(&self) -> usize {
         weight(self.value())

@@ -1,0 +1,222 @@
+//! [`GarbageTracker`]: what a leaseholder knows about the garbage of its range, so that passes go where garbage is.
+//!
+//! Evaluation finds the version that a write hides anyway, and a pass counts what it leaves. The estimate is only a hint.
+//! It is stored with some writes, so a new leaseholder lacks its last part. The time of the last pass is exact, and so
+//! bounds how long garbage can be overlooked (GC1 and GC2 in docs/internals/garbage-collection.md).
+
+use std::sync::Arc;
+
+use base::encoding::{put_u64, take_u64};
+use base::version::Version;
+use base::{RangeId, Span, Timestamp};
+use proto::RangeDescriptor;
+use storage::keys::{RangeState, Suffix, range_state_key, split_mvcc};
+use storage::mvcc::{Garbage, decode_version};
+use storage::{Op, Reader, Space, WriteBatch};
+
+use crate::in_flight::Footprint;
+use crate::leaseholder::Core;
+use crate::planted::{self, Bug};
+
+const FORMAT: u8 = 1;
+
+base::threshold! {
+    /// A range stores its estimate of garbage again when that has grown by this size, or has doubled.
+    STORE_BYTES: u64 = 64 << 10, Bytes "gc.stored_estimate_bytes", drawn 64..=(4 << 10);
+}
+
+/// What decides whether a range gets a pass of garbage collection.
+#[derive(Clone, Debug)]
+pub struct GarbageStatus {
+    /// The range.
+    pub descriptor: Arc<RangeDescriptor>,
+    /// Its garbage, as far as it is known.
+    pub estimate: Garbage,
+    /// No write before this has left garbage. `ZERO` if nothing is known, and `MAX` if the range has none.
+    pub unswept_since: Timestamp,
+}
+
+/// The stored form. The default stands for a range without one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct GarbageRecord {
+    estimate: Garbage,
+    /// The threshold of the last complete pass, or a time at which the range was empty.
+    swept: Timestamp,
+}
+
+impl GarbageRecord {
+    /// The record of a range. One that cannot be decoded only costs a pass.
+    pub(crate) fn load(reader: &Reader, range: RangeId) -> storage::Result<Option<GarbageRecord>> {
+        let stored = reader.snapshot().get(Space::Local, &range_state_key(range, RangeState::Garbage))?;
+        Ok(stored.and_then(|bytes| GarbageRecord::decode(&bytes)))
+    }
+
+    fn put(&self, batch: &mut WriteBatch, range: RangeId) {
+        batch.put(Space::Local, &range_state_key(range, RangeState::Garbage), &self.encode());
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let Garbage { versions, bytes, oldest, newest } = self.estimate;
+        let mut out = vec![FORMAT];
+        for number in [versions, bytes, oldest.wall, newest.wall, self.swept.wall] {
+            put_u64(&mut out, number);
+        }
+        out
+    }
+
+    fn decode(stored: &[u8]) -> Option<GarbageRecord> {
+        let mut rest = stored.strip_prefix(&[FORMAT])?;
+        let mut next = || take_u64(&mut rest).ok();
+        let at = |wall: u64| Timestamp::new(wall, 0);
+        let estimate =
+            Garbage { versions: next()?, bytes: next()?, oldest: at(next()?), newest: at(next()?) };
+        Some(GarbageRecord { estimate, swept: at(next()?) })
+    }
+}
+
+/// The garbage of one incarnation.
+pub(crate) struct GarbageTracker {
+    record: GarbageRecord,
+    /// See [`GarbageStatus::unswept_since`].
+    unswept_since: Timestamp,
+    /// The size of the estimate when it was last stored. `None`: the next write stores it.
+    stored_bytes: Option<u64>,
+    /// The garbage since the last pass has begun, and the time of the first write since then. That pass may miss them.
+    recent: Garbage,
+    recent_since: Timestamp,
+}
+
+impl GarbageTracker {
+    pub(crate) fn load(
+        reader: &Reader,
+        range: &RangeDescriptor,
+        now: Timestamp,
+    ) -> storage::Result<GarbageTracker> {
+        let stored = GarbageRecord::load(reader, range.id)?;
+        let mut record = stored.unwrap_or_default();
+        // The first range of a new cluster. All others inherit their records.
+        if stored.is_none() && range.span == Span::all() && reader.is_vacant(&range.span)? {
+            record.swept = now;
+        }
+        let forgets = planted::on(Bug::LeaseholderForgetsGarbage);
+        Ok(GarbageTracker {
+            record,
+            // GC2: earlier leaseholders may have written at any time since the last pass.
+            unswept_since: if forgets { Timestamp::MAX } else { record.swept },
+            stored_bytes: stored.map(|stored| stored.estimate.bytes),
+            recent: Garbage::default(),
+            recent_since: Timestamp::MAX,
+        })
+    }
+
+    pub(crate) fn status(&self, descriptor: Arc<RangeDescriptor>) -> GarbageStatus {
+        GarbageStatus { descriptor, estimate: self.record.estimate, unswept_since: self.unswept_since }
+    }
+
+    /// The range takes over the keys of another one.
+    pub(crate) fn absorb(&mut self, other: GarbageRecord) {
+        self.note(other.estimate, other.swept);
+        self.record.swept = self.record.swept.min(other.swept);
+        self.stored_bytes = None;
+    }
+
+    /// A pass has read the whole range, has `removed` some versions, and has counted those that are `left`.
+    pub(crate) fn end_pass(
+        &mut self,
+        threshold: Timestamp,
+        removed: u64,
+        mut left: Garbage,
+        is_count_cut: bool,
+    ) {
+        let expected = self.record.estimate.versions.saturating_sub(removed + self.recent.versions);
+        if is_count_cut && expected > left.versions {
+            left.bytes = (left.bytes / left.versions.max(1)).saturating_mul(expected);
+            left.versions = expected;
+        }
+        self.unswept_since =
+            if left.versions > 0 { left.oldest.min(self.recent_since) } else { self.recent_since };
+        left.join(self.recent);
+        self.record = GarbageRecord { estimate: left, swept: threshold.min(self.recent_since) };
+        self.stored_bytes = None;
+    }
+
+    fn note(&mut self, garbage: Garbage, written_at: Timestamp) {
+        self.record.estimate.join(garbage);
+        self.recent.join(garbage);
+        self.unswept_since = self.unswept_since.min(written_at);
+        self.recent_since = self.recent_since.min(written_at);
+    }
+}
+
+impl Core {
+    /// Whether the cluster version allows the record.
+    pub(crate) fn stores_garbage(&self) -> bool {
+        self.settings.version.is_active(Version::RELEASE_0_4)
+    }
+
+    /// Counts the versions that a command hides, and its tombstones. Now and then it adds the record to the writes.
+    pub(crate) fn note_garbage(&self, hidden: Garbage, footprint: &Footprint, writes: &mut WriteBatch) {
+        let now = self.clock.last();
+        let mut garbage = Garbage { oldest: now, newest: now, ..hidden };
+        for op in writes.iter() {
+            if let Op::Put { space: Space::Mvcc, key, value } = op
+                && let Ok((_, Suffix::Version(commit_ts))) = split_mvcc(key)
+                && let Ok((_, None)) = decode_version(value)
+            {
+                garbage.join(Garbage::one((key.len() + value.len()) as u64, commit_ts));
+            }
+        }
+        let mut tracker = self.garbage.lock();
+        // GC2 does not rest on the counts: any command with keys may have left garbage.
+        if !footprint.keys.is_empty() || !footprint.spans.is_empty() {
+            tracker.note(garbage, garbage.oldest);
+        }
+        let bytes = tracker.record.estimate.bytes;
+        let has_grown = |stored: u64| bytes.saturating_sub(stored) > stored.min(STORE_BYTES.get());
+        if tracker.stored_bytes.is_none_or(has_grown) && !writes.is_empty() && self.stores_garbage() {
+            tracker.record.put(writes, self.id);
+            tracker.stored_bytes = Some(bytes);
+        }
+    }
+
+    /// Gives the child of a split its record. Either side may have all of the garbage, unless the child is empty.
+    pub(crate) fn copy_garbage(
+        &self,
+        reader: &Reader,
+        child: &RangeDescriptor,
+        writes: &mut WriteBatch,
+    ) -> storage::Result<()> {
+        if self.stores_garbage() {
+            let record = match reader.is_vacant(&child.span)? {
+                true => GarbageRecord { estimate: Garbage::default(), swept: self.clock.last() },
+                false => self.garbage.lock().record,
+            };
+            record.put(writes, child.id);
+        }
+        Ok(())
+    }
+
+    /// A pass is about to take its first snapshot.
+    pub(crate) fn begin_gc_pass(&self) {
+        let mut tracker = self.garbage.lock();
+        tracker.recent = Garbage::default();
+        // These were counted already, and the snapshots may lack them.
+        tracker.recent_since = if self.in_flight.len() > 0 { self.clock.last() } else { Timestamp::MAX };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_record_keeps_its_bytes() {
+        let at = |wall| Timestamp::new(wall, 0);
+        let estimate = Garbage { versions: 1, bytes: 2, oldest: at(3), newest: at(4) };
+        let record = GarbageRecord { estimate, swept: at(5) };
+        let bytes: Vec<u8> = [1_u8].into_iter().chain((1..=5_u64).flat_map(u64::to_be_bytes)).collect();
+        assert_eq!(record.encode(), bytes);
+        assert_eq!(GarbageRecord::decode(&bytes), Some(record));
+        assert_eq!(GarbageRecord::decode(&bytes[..40]), None);
+    }
+}
