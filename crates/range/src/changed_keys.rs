@@ -183,7 +183,8 @@ impl ChangedKeys {
     /// At or above all versions of the range.
     pub(crate) fn newest(&self) -> Timestamp {
         let state = self.0.lock();
-        state.generations.iter().map(|generation| generation.newest).fold(state.since, Ord::max)
+        let loaded = state.spans.iter().map(|(_, commit_ts)| *commit_ts);
+        state.generations.iter().map(|generation| generation.newest).chain(loaded).fold(state.since, Ord::max)
     }
 
     /// Drops the keys that no export is expected to need. Call it every few seconds.
