@@ -9,8 +9,9 @@ use std::time::Duration;
 use base::backoff::Backoff;
 use base::version::Version;
 use catalog::{ChangeOrder, DescriptorId};
-use datum::Result;
 use datum::error::sqlstate;
+use datum::{Error, Result};
+use exec::state::SessionShared;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::record::Slot;
@@ -28,23 +29,20 @@ pub(crate) struct PendingSwitch {
 }
 
 impl Service {
-    /// Returns once all later commits in a database note their order, or `None` if the cluster's version is too old.
-    /// `pid` is the session that waits.
-    pub(crate) async fn switch_order_on(
-        &self,
-        database: DescriptorId,
-        pid: i32,
-    ) -> Result<Option<ChangeOrder>> {
+    /// Returns once all later commits in the session's database note their order, or `None` if the cluster's version is too old.
+    pub(crate) async fn switch_order_on(&self, session: &SessionShared) -> Result<Option<ChangeOrder>> {
         if !self.node.version.is_active(Version::RELEASE_0_4) {
             return Ok(None);
         }
+        let database = session.database;
+        let limit = session.settings().fast().lock_timeout;
         loop {
             let order = self.node.change_order(database).await?;
             match order {
                 ChangeOrder::Net => {}
                 ChangeOrder::Preparing => {
                     self.changed.notify_one();
-                    self.outwait_writers(database, pid).await;
+                    self.outwait_writers(database, session.pid, limit).await?;
                 }
                 ChangeOrder::Statements(_) => return Ok(Some(order)),
             }
@@ -106,11 +104,22 @@ impl Service {
 
     /// Waits for the transactions that may have changed rows without notes. One that is missed is retried (SO1). That
     /// also ends a deadlock with a writer that waits for this session.
-    async fn outwait_writers(&self, database: DescriptorId, pid: i32) {
+    async fn outwait_writers(&self, database: DescriptorId, pid: i32, limit: Option<Duration>) -> Result<()> {
+        let began = Instant::now();
         let mut older = self.node.writers_in(database).await;
         older.retain(|(writer, _)| *writer != pid);
         let mut pause = LOOKS.first;
-        while !older.is_empty() {
+        while let Some(&(writer, _)) = older.first() {
+            if limit.is_some_and(|limit| began.elapsed() >= limit) {
+                let detail = format!(
+                    "The first replication slot of a database waits for the transaction of process {writer}."
+                );
+                return Err(Error::new(
+                    sqlstate::LOCK_NOT_AVAILABLE,
+                    "canceling statement due to lock timeout",
+                )
+                .detail(detail));
+            }
             base::sometimes!("a new slot waited for an older writer");
             sleep(pause).await;
             pause = LOOKS.after(pause);
@@ -118,6 +127,7 @@ impl Service {
             let blocked = if pause == LOOKS.max { self.blocked_by(pid).await } else { BTreeSet::new() };
             older.retain(|writer| open.contains(writer) && !blocked.contains(&writer.0));
         }
+        Ok(())
     }
 
     /// A session, and all that wait for it directly or through others.

@@ -38,7 +38,7 @@ pub(crate) async fn create(
     }
     let database = caller.session.database;
     loop {
-        let order = Box::pin(service.switch_order_on(database, caller.session.pid)).await?;
+        let order = Box::pin(service.switch_order_on(&caller.session)).await?;
         let slot = Slot { is_temporary, ..begin(service, caller, name, plugin).await? };
         insert(service, caller, &slot).await?;
         // SO4: until the slot was stored, the drop of the last other one could switch the order off.
