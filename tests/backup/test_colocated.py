@@ -79,8 +79,10 @@ def test_a_new_tenant_is_an_update_for_slots_and_a_new_key_for_feeds(shop):
     run(shop, "ALTER TABLE totals SET (shard_count = 3)")
     run(shop, "UPDATE totals SET total = 9 WHERE tenant = 3")
     assert changes(shop) == [
-        "table public.totals: UPDATE: old-key: tenant:1 new-tuple: tenant:51 total:0",
-        "table public.totals: DELETE: tenant:2",
+        "table public.totals: UPDATE: old-key: tenant:1 new-tuple: tenant:50 total:0",
+        "table public.totals: UPDATE: old-key: tenant:50 new-tuple: tenant:51 total:0",
+        "table public.totals: UPDATE: old-key: tenant:2 new-tuple: tenant:52 total:0",
+        "table public.totals: DELETE: tenant:52",
         "table public.totals: UPDATE: tenant:3 total:9",
     ]
     assert len(run(shop, "CREATE CHANGEFEED FOR orders WITH initial_scan = 'only'")) == 200

@@ -133,6 +133,8 @@ class Decoder:
                 assert self.take("BQQq") == (0, self.begin[0], lsn, self.begin[1]) and self.begin[0] < lsn
                 self.begin = None
                 return ("commit",)
+            case "O":
+                return "origin", *self.take("Q"), self.string()
             case "Y":
                 return "type", self.type(), self.string(), self.string()
             case "R":

@@ -9,6 +9,8 @@ def sessions(database):
     """The first session's read has changed after its last statement. Its commit is either dated back or replayed."""
     with psycopg.connect(database, autocommit=True) as writer, psycopg.connect(database, autocommit=True) as other:
         other.execute("CREATE TABLE price (n int); INSERT INTO price VALUES (1); CREATE TABLE sale (n int PRIMARY KEY)")
+        # The first slot of a database would wait for the writer.
+        other.execute("SELECT pg_create_logical_replication_slot('first_' || pg_backend_pid(), 'test_decoding', true)")
         writer.execute("BEGIN; INSERT INTO sale SELECT n FROM price")
         other.execute("UPDATE price SET n = 2")
         yield writer, other

@@ -41,7 +41,7 @@ def classpath(tmp_path_factory):
 def debezium(classpath, tmp_path):
     """Starts the connector at a server, with the offsets that it has stored before."""
 
-    def debezium(database, server):
+    def debezium(database, server, more=None):
         properties = {
             "name": "test", "topic.prefix": "test", "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
             "database.hostname": server.host, "database.port": server.port, "database.user": "root", "database.dbname": database.name,
@@ -50,7 +50,7 @@ def debezium(classpath, tmp_path):
             # So that offsets are stored inside of a transaction.
             "offset.flush.interval.ms": 0, "max.batch.size": 100, "max.queue.size": 200, "poll.interval.ms": 20,
             "slot.retry.delay.ms": 500, "slot.max.retries": 60, "status.update.interval.ms": 500,
-        }
+        } | (more or {})
         (tmp_path / "properties").write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
         java = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.level=INFO", "-cp", classpath]
         return Consumer([*java, "PrintChanges", tmp_path / "properties"], tmp_path / "debezium.log")
@@ -122,3 +122,30 @@ def test_a_kill_inside_of_a_transaction_loses_nothing(three_nodes, debezium):
             return source.value("SELECT confirmed_flush_lsn > %s::pg_lsn FROM pg_replication_slots WHERE slot_name = 'debezium'", later)
 
         eventually(is_confirmed)
+
+
+@pytest.mark.long
+def test_the_outbox_router_delivers_each_event(one_node, debezium):
+    """The table stays empty, and the random ids say nothing about the order of the events."""
+    one_node.run("""
+        CREATE TABLE orders (id int PRIMARY KEY);
+        CREATE TABLE outbox (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), aggregatetype text DEFAULT 'order', aggregateid text, payload jsonb)""")
+    router = {
+        "table.include.list": "public.outbox", "publication.autocreate.mode": "filtered", "transforms": "outbox",
+        "transforms.outbox.type": "io.debezium.transforms.outbox.EventRouter", "transforms.outbox.table.expand.json.payload": "true",
+    }
+
+    def place(orders):
+        for order in orders:
+            rows = ", ".join(f"""('{order}', '{{"event": {3 * order + at}}}')""" for at in range(3))
+            one_node.run(f"INSERT INTO orders VALUES ({order}); INSERT INTO outbox (aggregateid, payload) VALUES {rows}; DELETE FROM outbox")
+
+    with debezium(one_node, one_node.servers[0], router) as first:
+        eventually(lambda: one_node.value("SELECT count(*) FROM pg_stat_replication"), 120)
+        place(range(20))
+        assert [json.loads(first.line())["event"] for _ in range(60)] == list(range(60))
+    place(range(20, 40))
+    with debezium(one_node, one_node.servers[0], router) as second:
+        resumed = json.loads(second.line())["event"]
+        assert resumed <= 60
+        assert [json.loads(second.line())["event"] for _ in range(resumed + 1, 120)] == list(range(resumed + 1, 120))

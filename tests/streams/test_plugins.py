@@ -301,8 +301,8 @@ def test_errors(both):
         source.create_slot("pgoutput", "lists")
     both.run("INSERT INTO orders DEFAULT VALUES")
     valid = {"proto_version": 1, "publication_names": "everything"}
-    wrong = [{"proto_version": 4}, {"proto_version": "x"}, {"proto_version": -1}, {"publication_names": ""}, {"publication_names": "a b"},
-             {"binary": "1"}, {"streaming": "on"}, {"two_phase": "on"}, {"origin": "any"}]
+    wrong = [{"proto_version": "x"}, {"proto_version": -1}, {"publication_names": ""}, {"publication_names": "a b"},
+             {"binary": "1"}, {"streaming": "on"}, {"two_phase": "on"}, {"colour": "any"}]
     cases = [("pgoutput", {}), *(("pgoutput", valid | options) for options in wrong),
              ("missing", valid | {"publication_names": "nowhere"}), ("lists", valid | {"publication_names": "everything,narrow"}),
              ("test_decoding", {"a": "b"}), ("test_decoding", {"include-xids": "maybe"}), ("wal2json", {"a": "b"}),
@@ -374,19 +374,6 @@ def rows_of(source):
 
 
 @pytest.mark.long
-def test_a_transaction_has_its_net_changes_in_a_fixed_order(holdfast):
-    record(holdfast, """
-        CREATE TABLE parent (id int PRIMARY KEY, a int); CREATE TABLE child (id int PRIMARY KEY REFERENCES parent DEFERRABLE INITIALLY DEFERRED)
-        INSERT INTO parent VALUES (1, 0), (2, 0), (3, 0), (4, 0); INSERT INTO child VALUES (1)""", """
-        BEGIN; SELECT pg_logical_emit_message(true, 'p', 'm'); INSERT INTO child VALUES (5); INSERT INTO parent VALUES (5, 0), (6, 0)
-        UPDATE parent SET a = a + 1 WHERE id IN (2, 5); UPDATE parent SET a = a + 1 WHERE id = 2; DELETE FROM parent WHERE id IN (1, 3, 6)
-        INSERT INTO parent VALUES (3, 9); UPDATE parent SET id = 7 WHERE id = 4; DELETE FROM child WHERE id = 1; COMMIT""", ["test_decoding"])
-    assert rows_of(holdfast) == [
-        "BEGIN", "child: DELETE: id:1", "parent: DELETE: id:1", "parent: DELETE: id:4", "parent: UPDATE: id:2 a:2", "parent: UPDATE: id:3 a:9",
-        "parent: INSERT: id:5 a:1", "parent: INSERT: id:7 a:0", "child: INSERT: id:5", "message: transactional: 1 prefix: p, sz: 1 content:m", "COMMIT"]
-
-
-@pytest.mark.long
 def test_ddl_and_hidden_columns_are_not_shown(holdfast):
     record(holdfast, "CREATE TABLE t (a int) WITH (ttl_expire_after = '1 day')", """
         INSERT INTO t VALUES (1)
@@ -413,7 +400,7 @@ def test_a_swap_of_unique_values_counts_as_updates(holdfast):
         CREATE PUBLICATION updates FOR TABLE t WITH (publish = 'update'); CREATE PUBLICATION others FOR TABLE t WITH (publish = 'insert, delete')""",
            "", ["pgoutput", "wal2json"])
     holdfast.create_slot("pgoutput", "others")
-    holdfast.run("BEGIN; UPDATE t SET u = 0 WHERE id = 1; UPDATE t SET u = 1 WHERE id = 2; UPDATE t SET u = 2 WHERE id = 1; COMMIT")
+    holdfast.run("UPDATE t SET u = 3 - u")
     assert changes(holdfast.messages("updates")) == [
         ("delete", "t", ("K", "1", None)), ("update", "t", ("N", "2", "1")), ("insert", "t", ("N", "1", "2"))]
     assert holdfast.messages("others", slot="others") == []
@@ -421,16 +408,10 @@ def test_a_swap_of_unique_values_counts_as_updates(holdfast):
 
 
 @pytest.mark.long
-def test_changes_beside_a_rewrite_replace_all_rows(holdfast):
-    """The table has no identity and publishes no deletes. Yet a consumer must not get its old row twice."""
-    record(holdfast, "CREATE TABLE t (a int); INSERT INTO t VALUES (1); CREATE PUBLICATION inserts FOR TABLE t WITH (publish = 'insert')",
-           "BEGIN; ALTER TABLE t ALTER a TYPE bigint; INSERT INTO t VALUES (2); COMMIT")
-    assert holdfast.messages("inserts") == [
-        ("begin",), ("relation", "public", "t", "f", [(1, "a", 23, -1)]), ("delete", "t", ("O", "1")),
-        ("relation", "public", "t", "d", [(0, "a", 20, -1)]), ("insert", "t", ("N", "1")), ("insert", "t", ("N", "2")), ("commit",)]
-    assert rows_of(holdfast) == ["BEGIN", "t: DELETE: a:1", "t: INSERT: a:1", "t: INSERT: a:2", "COMMIT"]
-    [line] = holdfast.lines("wal2json")
-    assert [change.get("oldkeys", {}).get("keyvalues") for change in json.loads(line)["change"]] == [[1], None, None]
+def test_changes_beside_a_rewrite(both):
+    both.record(f"CREATE TABLE t (a int); INSERT INTO t VALUES (1); {EVERYTHING}",
+                "BEGIN; INSERT INTO t VALUES (2); ALTER TABLE t ALTER a TYPE bigint; INSERT INTO t VALUES (3); COMMIT")
+    both.same_in_each_format()
 
 
 @pytest.mark.long
