@@ -36,6 +36,7 @@ use std::time::Duration;
 
 use admission::Cost;
 use base::trace::{self, Kind, SpanGuard};
+use base::version::Version;
 use base::{Key, Span, Timestamp, TxnId};
 use proto::{BoxFuture, KvError, LockStrength, LockWait, Response, TxnRef};
 use smallvec::SmallVec;
@@ -48,7 +49,7 @@ use crate::latch::{LatchGuard, LatchSet};
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
 use crate::promises::Promises;
-use crate::proposer::Fate;
+use crate::proposer::{Effect, Fate};
 use crate::serving_checker;
 use crate::watches::Watched;
 
@@ -99,6 +100,11 @@ pub(crate) trait Write: Send + Sync {
         false
     }
 
+    /// Whether it only resolves applied intents, and enough of them to leave their values out of the log (T3a).
+    fn resolves_in_bulk(&self) -> bool {
+        false
+    }
+
     /// What changes in the incarnation once its writes are applied, before any request that waits for them continues.
     fn when_applied(&self, _core: &Arc<Core>) -> Option<Box<dyn FnOnce() + Send>> {
         None
@@ -122,6 +128,8 @@ base::threshold! {
     /// Other commands of the same load are in flight at the same time. Any other transaction that needs a key in
     /// between waits for one log entry.
     pub(crate) BULK_WRITES: usize = 256, Count "range.bulk_writes", drawn 2..=16;
+    /// Intents and their resolutions of this size are logged in a short form.
+    PACKED_BYTES: usize = 16 << 10, Bytes "range.packed_effect_bytes", drawn 64..=(2 << 10);
 }
 
 /// The size of a command with these writes.
@@ -359,6 +367,7 @@ impl Core {
                     })
                     .map_err(|violation| KvError::Corrupt(violation.to_string()))?;
                 self.note_garbage(hidden, registered.command().footprint(), &mut effect.writes);
+                effect.packed = self.pack(&effect, command.resolves_in_bulk());
                 self.cut_dead_spans(&effect, registered.command().footprint());
                 self.changed_keys.note(&effect.writes);
                 if !command.is_upkeep() {
@@ -396,6 +405,15 @@ impl Core {
                 Ok(Step::Answer { answer, depends_on })
             }
         }
+    }
+
+    /// See [`Effect::packed`].
+    fn pack(&self, effect: &Effect, resolves: bool) -> Option<Vec<u8>> {
+        // A prepare of a few wide rows would only be copied.
+        let pays = resolves || (effect.lays && effect.writes.len() >= BULK_WRITES.get());
+        let is_allowed = self.settings.version.is_active(Version::RELEASE_0_4);
+        (pays && is_allowed && effect.writes.byte_len() >= PACKED_BYTES.get())
+            .then(|| storage::mvcc::packed::pack(&effect.writes, resolves))
     }
 
     /// Waits until no lock of another transaction conflicts with what the command needs. A command that has to wait

@@ -30,6 +30,8 @@ pub struct Effect {
     /// Writes into [`storage::Space::Mvcc`] and [`storage::Space::Local`]. Never into the log's space, never
     /// [`storage::keys::RangeState::Applied`] or [`storage::keys::RangeState::Replication`].
     pub writes: WriteBatch,
+    /// The same writes in the [short form](storage::mvcc::packed), if the log gets that.
+    pub packed: Option<Vec<u8>>,
     /// Set if the range splits. The replica that applies it writes both descriptors together with `writes`, and then
     /// starts the new range.
     pub split: Option<Box<Split>>,
@@ -54,7 +56,7 @@ impl Effect {
 
 impl From<WriteBatch> for Effect {
     fn from(writes: WriteBatch) -> Effect {
-        Effect { writes, split: None, merge: None, load: None, lays: false, patient: false }
+        Effect { writes, packed: None, split: None, merge: None, load: None, lays: false, patient: false }
     }
 }
 

@@ -9,6 +9,8 @@ pub enum Bug {
     ApplyInSpiteOfGap,
     /// Leave out one entry of another leader when the log is applied (T6).
     SkipEntry,
+    /// Look for the intents of a packed resolution before the earlier entries are in the engine (T3a).
+    UnpackBeforeWrite,
     /// Serve writes at once in a new incarnation, with no low-water mark (T7).
     ForgetLowWaterMark,
     /// Grant row locks before the low-water mark of a new incarnation has passed (RC5).

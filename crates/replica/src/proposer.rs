@@ -412,7 +412,7 @@ impl Proposer for RaftProposer {
                 queue.last_number += 1;
                 let (number, predecessor) = (queue.last_number, queue.tail);
                 queue.tail = number;
-                let writes = Bytes::from(effect.writes.into_bytes());
+                let writes = Bytes::from(effect.packed.unwrap_or_else(|| effect.writes.into_bytes()));
                 let command = Command {
                     number,
                     predecessor,

@@ -11,9 +11,9 @@ use crate::engine::Space;
 use crate::error::{Error, Result};
 
 const VERSION: u8 = 1;
-const PUT: u8 = 0;
-const DELETE: u8 = 1;
-const DELETE_RANGE: u8 = 2;
+pub(crate) const PUT: u8 = 0;
+pub(crate) const DELETE: u8 = 1;
+pub(crate) const DELETE_RANGE: u8 = 2;
 
 /// Writes that are applied together, in order: on the same key, the later write wins.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -175,7 +175,7 @@ impl WriteBatch {
     }
 }
 
-fn put_varint(out: &mut Vec<u8>, value: usize) {
+pub(crate) fn put_varint(out: &mut Vec<u8>, value: usize) {
     let mut value = value as u64;
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
@@ -184,7 +184,7 @@ fn put_varint(out: &mut Vec<u8>, value: usize) {
     out.push(value as u8);
 }
 
-fn take_varint(input: &mut &[u8]) -> Option<usize> {
+pub(crate) fn take_varint(input: &mut &[u8]) -> Option<usize> {
     let mut value = 0u64;
     for shift in (0..64).step_by(7) {
         let (&byte, rest) = input.split_first()?;
@@ -200,7 +200,7 @@ fn take_varint(input: &mut &[u8]) -> Option<usize> {
     None
 }
 
-fn take_slice<'a>(input: &mut &'a [u8]) -> Option<&'a [u8]> {
+pub(crate) fn take_slice<'a>(input: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = take_varint(input)?;
     let (head, tail) = input.split_at_checked(len)?;
     *input = tail;

@@ -26,6 +26,7 @@ mod garbage;
 mod gc;
 mod intent_index;
 pub mod load;
+pub mod packed;
 mod reader;
 mod scanner;
 mod shared_cursor;

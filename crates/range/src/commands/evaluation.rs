@@ -89,6 +89,7 @@ impl<'a> Evaluation<'a> {
     pub(crate) fn into_effect(self) -> Effect {
         Effect {
             writes: self.batch,
+            packed: None,
             split: self.split,
             merge: self.merge,
             load: self.load,

@@ -179,6 +179,13 @@ impl Write for Resolutions {
         Cost { keys: self.keys, bytes: self.bytes as u64 }
     }
 
+    fn resolves_in_bulk(&self) -> bool {
+        // Each replica must find the intents again, which does not pay for the scattered keys of many small transactions.
+        self.of.len() == 1
+            || self.bytes >= BYTES_PER_COMMAND.get()
+            || self.of.iter().any(|of| of.bulk().is_some())
+    }
+
     fn is_upkeep(&self) -> bool {
         true
     }

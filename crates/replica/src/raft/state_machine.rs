@@ -39,6 +39,7 @@ use crate::store::Neighbours;
 
 mod load;
 mod replay;
+mod unpack;
 
 pub(crate) use replay::{Replayed, Replayer};
 
@@ -124,6 +125,8 @@ pub(crate) struct StateMachine {
     merge: Option<Box<Merge>>,
     /// The load in the last entry of the current batch.
     load: Option<Box<Load>>,
+    /// The writes of the packed commands in the next entry, by the numbers of these.
+    unpacked: Vec<(u64, WriteBatch)>,
     metrics: Metrics,
     bugs: Bugs,
 }
@@ -177,6 +180,7 @@ impl StateMachine {
             neighbours,
             merge: None,
             load: None,
+            unpacked: Vec::new(),
             metrics,
             bugs,
         };
@@ -255,7 +259,7 @@ impl StateMachine {
             let applies =
                 is_whole && fits && chain::judge(head, term, proposal, number, predecessor, &self.bugs);
             if applies {
-                let writes = WriteBatch::from_bytes(&command.writes).map_err(|e| self.corrupt(e))?;
+                let writes = self.writes_of(command)?;
                 if let Some(space) = writes.iter().map(op_space).find(|space| *space == Space::Log) {
                     return Err(self.corrupt(format!("a command writes to the space {}", space.name())));
                 }
@@ -281,6 +285,7 @@ impl StateMachine {
             }
             verdicts.0.push(applies);
         }
+        self.unpacked.clear();
         Ok(verdicts)
     }
 
@@ -434,11 +439,17 @@ impl RaftStateMachine<Types> for StateMachine {
                 self.neighbours.quarantine(self.range).await?;
                 return Err(io::Error::other(violation));
             }
-            if pending && self.begins_batch(&entry) {
+            if pending && (self.begins_batch(&entry) || self.reads_intents(&entry)) {
                 self.write(&mut batch).await?;
                 self.answer(&mut waiting);
             }
-            let verdicts = self.step(&entry, &mut batch)?;
+            let has_intents = !unpack::is_packed(&entry) || Box::pin(self.unpack(&entry)).await?;
+            let verdicts = self.step(&entry, &mut batch);
+            if verdicts.is_err() && !has_intents {
+                // This replica differs from its leader, and is rebuilt.
+                self.neighbours.quarantine(self.range).await?;
+            }
+            let verdicts = verdicts?;
             if self.load.is_some() {
                 Box::pin(self.ingest_load()).await?;
             }

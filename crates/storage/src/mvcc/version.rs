@@ -7,7 +7,7 @@ use crate::error::{Error, Result};
 /// Upper four bits: format version 1. Lower four bits: the kind.
 const VALUE: u8 = 0x11;
 const TOMBSTONE: u8 = 0x12;
-const HEADER_LEN: usize = 17;
+pub(super) const HEADER_LEN: usize = 17;
 
 /// The timestamp and the writer of a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -84,8 +84,13 @@ impl Replayer {
                 if is_stuck {
                     break;
                 }
-                if write && machine.begins_batch(entry) {
+                if write && (machine.begins_batch(entry) || machine.reads_intents(entry)) {
                     machine.write(&mut batch).await?;
+                }
+                if write {
+                    machine.unpack(entry).await?;
+                } else {
+                    machine.skip_packed(entry);
                 }
                 machine.step(entry, &mut batch)?;
                 if write {
