@@ -1,6 +1,7 @@
 //! [`Ranges`]: range operations that SQL needs: splitting a range, and the status of ranges.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::version::Version;
@@ -32,17 +33,34 @@ const SPREAD_MAX: Duration = Duration::from_secs(10);
 pub struct Ranges {
     statuses: RangeStatuses,
     coordinator: Arc<Coordinator>,
+    /// Ids that this node has taken from the counter. Locked while it takes more.
+    spare_ids: Arc<tokio::sync::Mutex<std::ops::Range<u64>>>,
+    /// The splits that have asked for an id since then.
+    wanted_ids: Arc<AtomicU64>,
 }
 
 impl Ranges {
     /// The ranges of this node's cluster.
     pub fn new(statuses: RangeStatuses, coordinator: Arc<Coordinator>) -> Ranges {
-        Ranges { statuses, coordinator }
+        Ranges { statuses, coordinator, spare_ids: Arc::default(), wanted_ids: Arc::default() }
     }
 
-    /// An id that no range has ever had. The counter is a system key and is raised in a transaction of its own.
+    /// An id that no range has ever had. Concurrent splits share a transaction on the counter.
     async fn next_id(&self) -> Result<RangeId, KvError> {
-        let taken = self.coordinator.run(TxnOptions::default(), |txn| {
+        self.wanted_ids.fetch_add(1, Ordering::Relaxed);
+        let mut spare = self.spare_ids.lock().await;
+        if let Some(id) = spare.next() {
+            return Ok(RangeId(id));
+        }
+        let count = self.wanted_ids.swap(0, Ordering::Relaxed).max(1);
+        let first = self.take_ids(count).await?;
+        *spare = first.0 + 1..first.0 + count;
+        Ok(first)
+    }
+
+    /// The first of so many new ids. The counter is a system key and is raised in a transaction of its own.
+    async fn take_ids(&self, count: u64) -> Result<RangeId, KvError> {
+        let taken = self.coordinator.run(TxnOptions::default(), move |txn| {
             Box::pin(async move {
                 let key = exec::next_range_key();
                 let found = txn.get(std::slice::from_ref(&key), None).await?.into_iter().next().flatten();
@@ -50,7 +68,7 @@ impl Ranges {
                     Some(bytes) => exec::decode_counter(&bytes).map_err(txn::Error::User)?,
                     None => FIRST_RANGE.0 + 1,
                 };
-                txn.put(key, exec::encode_counter(next + 1).into())?;
+                txn.put(key, exec::encode_counter(next + count).into())?;
                 Ok(RangeId(next))
             })
         });

@@ -80,11 +80,24 @@ fn cut_shards(ranges: &[RangeStatus]) -> Vec<Key> {
     shards
 }
 
+/// The splits that one statement runs at once.
+const SPLIT_LANES: usize = 16;
+/// Up to this many keys, the new ranges get their ids in the order of the statement.
+const LANE_KEYS_MIN: usize = 64;
+
 impl Session {
     pub(super) async fn split_at(&mut self, of: &RangesOf, values: &[Vec<Expr>]) -> Result<Batch> {
         let splits = self.split_keys(of, values)?;
-        for at in &splits {
-            self.node.ranges.split_at(at.clone()).await.map_err(|error| from_kv(&error))?;
+        // Each split waits for the election in the range that the last one has made. So many keys are taken in lanes: the
+        // first step makes a range for each lane, and each further one splits all of these at once.
+        let lane_keys = splits.len().div_ceil(SPLIT_LANES).max(LANE_KEYS_MIN);
+        for step in 0..lane_keys.min(splits.len()) {
+            let keys: Vec<Key> = splits.iter().skip(step).step_by(lane_keys).cloned().collect();
+            for together in keys.chunks(if step == 0 { 1 } else { SPLIT_LANES }) {
+                let splitting: Vec<_> =
+                    together.iter().map(|at| self.node.ranges.split_at(at.clone())).collect();
+                futures::future::try_join_all(splitting).await.map_err(|error| from_kv(&error))?;
+            }
         }
         self.key_rows(&splits)
     }
