@@ -3,14 +3,16 @@
 //! The transaction that drops them writes a record with the span and the time. When the record is older than any
 //! statement that may still read the span, the span is cleared, its ranges may be merged, and the record is deleted.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::encoding::{put_bytes, put_u64, take_bytes, take_u64};
+use base::version::Version;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use catalog::{ShardGroup, TableSpans, keys};
-use txn::{ScanOptions, TxnOptions};
+use txn::{ExportOptions, ScanOptions, TxnOptions};
 
 use crate::error::{corrupt, from_kv, from_txn};
 use crate::node::Node;
@@ -148,20 +150,59 @@ pub async fn protected(node: &Node) -> datum::Result<Option<Timestamp>> {
     Ok(oldest.filter(|_| !planted::on(Bug::ClearIgnoresProtection)))
 }
 
+/// For each record that a collector has seen, a time by which its transaction had committed.
+#[derive(Default)]
+pub struct CommitTimes(BTreeMap<Key, u64>);
+
+/// A time by which the transaction of a record had committed. That is `expected`, unless the commit was very long.
+async fn committed_by(node: &Node, key: &Key, expected: u64) -> txn::Result<u64> {
+    let upto = node.coordinator.clock().wait_now().await?;
+    let mut after = Timestamp::new(expected, 0);
+    'export: while after < upto && node.version.is_active(Version::RELEASE_0_4) {
+        let span = Span::point(key.clone());
+        let mut export = node.coordinator.export(ExportOptions { span, after, upto, all_versions: false });
+        loop {
+            match export.next_page().await {
+                Ok(Some(page)) => after = page.first().map_or(after, |version| version.commit_ts),
+                Ok(None) => break 'export,
+                // It may have committed at any time up to there.
+                Err(txn::Error::BelowGc { threshold, .. }) if threshold > after => {
+                    after = threshold;
+                    break;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+    let is_late = after > Timestamp::new(expected, 0);
+    Ok(if is_late { after.wall.saturating_add(nanos(node.config.commit_max)) } else { expected })
+}
+
 /// Clears all spans that are due. Returns the time until the next one is due, if there is one.
-pub async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>> {
+pub async fn collect(node: &Arc<Node>, times: &mut CommitTimes) -> datum::Result<Option<Duration>> {
     let (notes, ttl) = records(node).await?;
     let (now, commit_max) = (node.env.clock().wall(), nanos(node.config.commit_max));
     let mut next: Option<Duration> = None;
     let is_due = |value: &Bytes| Record::read(value).is_ok_and(|it| it.at.saturating_add(ttl) <= now);
-    let protected = if notes.iter().any(|(_, value)| is_due(value)) { protected(node).await? } else { None };
+    let mut oldest_needed = None;
+    if notes.iter().any(|(_, value)| is_due(value)) {
+        let working = node.oldest_working_snapshot(&node.statuses().await);
+        oldest_needed = protected(node).await?.into_iter().chain(working).min();
+    }
+    times.0.retain(|key, _| notes.binary_search_by(|(noted, _)| noted.cmp(key)).is_ok());
     for (key, value) in notes {
         let record = Record::read(&value)?;
-        let due = record.at.saturating_add(ttl);
-        // The transaction that dropped the rows had committed by this time.
-        let read_below = Timestamp::new(record.at.saturating_add(commit_max), 0);
-        // J4: the refusal of older reads would also stop a job that reads the span's neighbours.
-        if due > now || protected.is_some_and(|protected| protected < read_below) {
+        let committed = match times.0.get(&key).copied() {
+            Some(known) => known,
+            None => committed_by(node, &key, record.at.saturating_add(commit_max))
+                .await
+                .map_err(|error| from_txn(&error))?,
+        };
+        times.0.insert(key.clone(), committed);
+        let due = committed.saturating_sub(commit_max).saturating_add(ttl);
+        let read_below = Timestamp::new(committed, 0);
+        // J4, GC3: the refusal of older reads would also stop work that reads the span's neighbours.
+        if due > now || oldest_needed.is_some_and(|needed| needed < read_below) {
             let wait = match due.saturating_sub(now) {
                 0 => Duration::from_nanos(ttl).min(PROTECTED_WAIT),
                 left => Duration::from_nanos(left),

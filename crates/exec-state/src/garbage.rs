@@ -16,13 +16,14 @@ impl Node {
     /// The owner of the node runs it as a task.
     pub fn collect_garbage(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
+            let mut times = dropped_data::CommitTimes::default();
             loop {
                 // Temporary schemas first, because removing them drops tables.
                 let schemas = temporary::collect(&self).await;
                 let loads = private_load::collect(&self).await;
                 let mut wait: Option<Duration> = None;
                 let rows = match catalog::zone::COLLECTS_GARBAGE.get() {
-                    true => dropped_data::collect(&self).await,
+                    true => dropped_data::collect(&self, &mut times).await,
                     false => Ok(Some(TRY_AGAIN)),
                 };
                 for result in [schemas, loads, rows] {

@@ -14,7 +14,7 @@ use crate::copy::reader::Reader;
 pub fn collect_garbage(node: &Arc<Node>) -> BoxFuture<'_, Result<()>> {
     Box::pin(async move {
         exec_state::temporary::collect(node).await?;
-        exec_state::dropped_data::collect(node).await.map(|_| ())
+        exec_state::dropped_data::collect(node, &mut Default::default()).await.map(|_| ())
     })
 }
 

@@ -89,8 +89,8 @@ pub struct Config {
     pub gc_ttl: Duration,
     /// Interval between two garbage collections.
     pub gc_interval: Duration,
-    /// The greatest duration of a commit, from COMMIT to its last command. Transaction records, and versions that a
-    /// repeated command looks for, are kept for longer than this (T5a, T9).
+    /// The longest deadline of a command of a commit. Transaction records, and versions that a repeated command looks
+    /// for, are kept for longer than this (T5a, T9).
     pub commit_deadline_max: Duration,
     /// Intents older than this are recovered by the leaseholder instead of their coordinator.
     pub recover_after: Duration,

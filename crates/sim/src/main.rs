@@ -18,6 +18,7 @@ mod cluster;
 mod disk;
 mod entropy;
 mod faults;
+mod garbage;
 mod invariants;
 mod journal;
 mod net;
@@ -50,6 +51,9 @@ struct Options {
     /// Run only the check that transaction records are collected as fast as they are written.
     #[arg(long, conflicts_with_all = ["faults", "workloads", "outage"])]
     record_collection: bool,
+    /// Run only the check of long statements, long commits and the removal of deleted rows.
+    #[arg(long, conflicts_with_all = ["faults", "workloads", "outage"], requires = "default_thresholds")]
+    garbage: bool,
     /// Activate this planted bug, which the simulator should find.
     #[arg(long, value_name = "NAME")]
     plant: Option<String>,

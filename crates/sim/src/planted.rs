@@ -61,6 +61,16 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("idle-without-quorum", "--faults isolation --workloads export --many-splits", || {
         txn(txn::planted::Bug::IdleWithoutQuorum)
     }),
+    ("unpack-before-write", "--faults power --workloads bulk --pin range.packed_effect_bytes=64", || {
+        replica::plant(replica::Bug::UnpackBeforeWrite)
+    }),
+    ("leaseholder-forgets-garbage", "--garbage --latency 2", || {
+        range(range::planted::Bug::LeaseholderForgetsGarbage)
+    }),
+    ("gc-ignores-statements", "--garbage --latency 2", || server(server::planted::Bug::GcIgnoresStatements)),
+    ("collector-aborts-open-commit", "--garbage --latency 2", || {
+        txn(txn::planted::Bug::CollectorAbortsOpenCommit)
+    }),
     ("job-ignores-claim", "--faults hand-over --workloads backup", || {
         jobs(jobs::planted::Bug::JobIgnoresClaim)
     }),

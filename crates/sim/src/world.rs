@@ -70,6 +70,8 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         collects,
         log_bytes_max: options.raft_log_bytes,
     };
+    let settings = if options.garbage { crate::garbage::settings(settings) } else { settings };
+    let max_offset = settings.max_offset;
     // A generator of their own, so that runs without backups do not depend on what these draw.
     let backup_rng = Rng::new(!options.seed);
     let bucket = Bucket::new(backup_rng.child());
@@ -91,6 +93,9 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
             Err(why) => Err(format!("outage {}: {why}", outage.name)),
         }
     };
+    if options.garbage {
+        return crate::garbage::check(&mut cluster, journal, &rng);
+    }
     if options.record_collection {
         return crate::record_collection::check(&mut cluster, journal, &rng);
     }

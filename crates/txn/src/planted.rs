@@ -15,6 +15,8 @@ base::planted_bugs! {
     IgnorePrepareTs,
     /// Against T5: recovery decides a STAGING record without making missing prepares impossible.
     RecoverCarelessly,
+    /// Against T5a: the collection of records aborts an old open commit whose coordinator still works.
+    CollectorAbortsOpenCommit,
     /// Against T4: STAGING is written before the reads in other ranges are validated.
     StageUnvalidated,
     /// Against T4: STAGING is written again at a later c, although the reads were validated only at the earlier one.

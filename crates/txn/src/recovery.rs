@@ -7,11 +7,15 @@ use std::time::Duration;
 use base::{Key, Span, Timestamp, TxnId};
 use futures::StreamExt as _;
 use futures::future::join_all;
-use proto::{ClearSpanRequest, Decision, Intent, KvError, RecordRequest, Request, TxnRecord};
+use proto::{
+    ClearSpanRequest, Decision, Evidence, Intent, KvError, RecordRequest, RecoverRequest, Request, Response,
+    Staged, TxnRecord,
+};
 
 use crate::coordinator::Coordinator;
 use crate::error::Error;
 use crate::intent_resolver::Cleanup;
+use crate::planted::{self, Bug};
 use crate::push::{PushError, Waiter};
 use crate::transaction::by_piece;
 
@@ -92,9 +96,11 @@ impl Coordinator {
         record: TxnRecord,
     ) -> Option<(RecordRequest, Option<Cleanup>)> {
         let cleanup = match &record {
-            // No reader has recovered this transaction, and its coordinator's deadline has passed. Decide it now; the
-            // record is removed at a later call.
-            TxnRecord::Staging { birth, .. } => {
+            // No reader has recovered this transaction. Decide it now; the record is removed at a later call.
+            TxnRecord::Staging { birth, staged, .. } => {
+                if *staged == Staged::Open && self.may_still_commit(txn, &anchor, *birth).await {
+                    return None;
+                }
                 if let Err(error) = self.decide(txn, &anchor, *birth).await {
                     let error = error.into_error(Timestamp::ZERO);
                     tracing::debug!(%txn, %error, "cannot decide an old transaction yet");
@@ -120,6 +126,21 @@ impl Coordinator {
             TxnRecord::Aborted { .. } => None,
         };
         Some((RecordRequest { txn, anchor, expect: Some(record), new: None }, cleanup))
+    }
+
+    /// T5a: whether the coordinator of an old open commit may still work on it. The intent on the anchor names it. Without
+    /// that intent, the first prepare has missed its deadline.
+    async fn may_still_commit(&self, txn: TxnId, anchor: &Key, birth: Timestamp) -> bool {
+        let number = Intent::OPEN_NUMBERS + crate::commit::machine::number(0);
+        let request =
+            RecoverRequest { txn, evidence: Evidence { key: anchor.clone(), number }, commit_ts: birth };
+        match self.send_idempotent(Request::Recover(request)).await {
+            Ok(Response::Recovered(Some(intent))) => {
+                self.is_pending(&intent).await && !planted::on(Bug::CollectorAbortsOpenCommit)
+            }
+            Ok(_) => false,
+            Err(_) => true,
+        }
     }
 
     /// Removes everything in a span that no transaction reading at or above `read_below` uses. Reads below that are

@@ -32,7 +32,7 @@ pub struct Settings {
     pub evidence_count_max: usize,
     /// How long after its start a normal commit may still be evaluated (T9).
     pub commit_deadline: Duration,
-    /// The same for open commits. This is the longest deadline of all, which T5a and T9 depend on.
+    /// The same for an open commit, from its last progress. T5a and T9 depend on this longest deadline of all.
     pub commit_deadline_open: Duration,
     /// How long a read or a commit waits for a pending transaction that blocks it.
     pub wait_max: Duration,

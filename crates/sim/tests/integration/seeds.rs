@@ -39,6 +39,12 @@ fn t5a_the_collection_of_records_keeps_up_between_far_nodes() {
 }
 
 #[test]
+fn gc2_gc3_long_work_outlasts_the_retention_and_deleted_rows_go_on_request() {
+    let options = vec!["--garbage", "--default-thresholds", "--latency", "2", "--nodes", "3"];
+    all_succeed(std::iter::once(("1".to_owned(), options)));
+}
+
+#[test]
 fn ra6_reads_across_shards_succeed() {
     let options = vec!["--workloads", "shard-reads,bank", "--pin", "test.forced_shard_count=3"];
     all_succeed(std::iter::once(("2".to_owned(), options)));

@@ -172,6 +172,9 @@ async fn drive(
     if super::forward::pays(coordinator, machine.plan()) {
         machine.allow_forwarding();
     }
+    if settings.version.is_active(Version::RELEASE_0_4) {
+        machine.allow_extensions();
+    }
     // A transaction that meets the intents waits for this registration until the record is decided.
     let live = machine.may_stage().then(|| coordinator.live.register(txn.txn.id));
     let promiser = (form == Form::Open).then(|| coordinator.promises.open(txn.txn.id));
