@@ -73,6 +73,7 @@ def test_garbage_collection_waits_while_it_is_off(cluster):
     [node] = cluster(1, flags=["--gc-ttl", "1s"])
     node.sql("CREATE TABLE t AS SELECT 1 AS a")
     node.sql("UPDATE t SET a = 2")
+    put(node, "kv.gc.max_delay", "'1s'")
     put(node, "kv.gc.enabled", "off")
     node.stop()
     node.flags += ["--clock-lead", "1h"]
