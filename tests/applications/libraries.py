@@ -14,11 +14,15 @@ def knex(run: Run) -> None:
     run.script("knex_shop.mjs")
 
 
-def sequelize(run: Run) -> None:
+def migrate_sequelize(run: Run) -> None:
     run.write("config/config.json", json.dumps({"development": {"use_env_variable": "DATABASE_URL", "dialect": "postgres"}}))
     run.write("migrations/1-shop.js", 'module.exports = require("../sequelize_migration.cjs");')
     run.copy("sequelize_migration.cjs")
     run.command("sequelize", "db:migrate")
+
+
+def sequelize(run: Run) -> None:
+    migrate_sequelize(run)
     run.script("sequelize_shop.mjs")
     expect_in("1-shop: reverted", run.command("sequelize", "db:migrate:undo:all"))
 

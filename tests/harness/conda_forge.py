@@ -9,9 +9,10 @@ from .commands import cache_dir
 from .errors import Missing
 
 
-def install(folder: str, packages: list[str], programs: str) -> pathlib.Path:
+def install(folder: str, packages: list[str], programs: str, cache: pathlib.Path | None = None) -> pathlib.Path:
     """The directory with the programs of these packages, below a folder of the cache. `programs` names them for people."""
-    cache = cache_dir()
+    cache = cache or cache_dir()
+    cache.mkdir(parents=True, exist_ok=True)
     prefix = cache / folder
     wanted, installed = " ".join(packages), prefix / "installed"
     with open(cache / f"{folder}.lock", "w") as lock:

@@ -11,8 +11,10 @@ from collections.abc import Iterator
 
 import psycopg
 
+from . import conda_forge
 from .addresses import free_addr
 from .endpoints import SqlEndpoint
+from .errors import Missing
 from .waiting import eventually
 
 # It does not run as root.
@@ -36,10 +38,10 @@ HBA = "host all app 127.0.0.0/8 scram-sha-256\nhost all,replication all 127.0.0.
 
 
 @contextlib.contextmanager
-def temporary_postgres(**settings: object) -> Iterator["Postgres"]:
+def temporary_postgres(programs: pathlib.Path | None = None, **settings: object) -> Iterator["Postgres"]:
     """Starts a server with these settings. It has its own directory, because the user postgres may not enter pytest's."""
     with tempfile.TemporaryDirectory(prefix="holdfast-test-") as folder:
-        server = Postgres(pathlib.Path(folder), **settings)
+        server = Postgres(pathlib.Path(folder), programs, **settings)
         try:
             yield server
         finally:
@@ -55,6 +57,20 @@ def postgres_programs() -> pathlib.Path | None:
     return pathlib.Path(on_path).resolve().parent if on_path else None
 
 
+def postgres_18() -> pathlib.Path:
+    """The directory of PostgreSQL 18's programs: HOLDFAST_POSTGRES_18, a package's, or one that this installs from conda-forge."""
+    for place in filter(None, [os.environ.get("HOLDFAST_POSTGRES_18"), "/usr/lib/postgresql/18/bin", "/usr/pgsql-18/bin"]):
+        if pathlib.Path(place, "initdb").exists():
+            return pathlib.Path(place)
+    # The user postgres may not enter root's cache, and the programs cannot be moved after their installation.
+    cache = pathlib.Path("/var/cache/holdfast") if USER else None
+    try:
+        return conda_forge.install("postgresql-18", ["postgresql=18"], "PostgreSQL 18", cache)
+    except (Missing, OSError, subprocess.SubprocessError) as error:
+        raise Missing("needs PostgreSQL 18: set HOLDFAST_POSTGRES_18 to the directory of its initdb, "
+                      "or put micromamba on the PATH, which then installs it from conda-forge") from error
+
+
 def program(name: str) -> pathlib.Path:
     programs = postgres_programs()
     assert programs, "PostgreSQL is not installed: run `cargo xtask setup`"
@@ -64,14 +80,15 @@ def program(name: str) -> pathlib.Path:
 class Postgres(SqlEndpoint):
     """A server in an empty folder, with the superuser root. Like a `Node` it can be killed and started again; its address stays."""
 
-    def __init__(self, folder: pathlib.Path, **settings: object) -> None:
+    def __init__(self, folder: pathlib.Path, programs: pathlib.Path | None = None, **settings: object) -> None:
+        self.programs = programs or program("initdb").parent
         self.folder, self.log = folder, folder / "log"
         self.sql_addr = free_addr()
         # A change takes effect at the next start.
         self.settings = {**SETTINGS, "listen_addresses": self.host, "port": self.port, **settings}
         if USER:
             shutil.chown(folder, USER)
-        initdb = [str(program("initdb")), "-D", "data", "--no-sync", "--no-locale", "-E", "UTF8", "-U", "root"]
+        initdb = [str(self.programs / "initdb"), "-D", "data", "--no-sync", "--no-locale", "-E", "UTF8", "-U", "root"]
         done = subprocess.run(initdb, cwd=folder, user=USER, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         (folder / "data" / "pg_hba.conf").write_text(HBA)
@@ -82,7 +99,7 @@ class Postgres(SqlEndpoint):
         self.await_ready()
 
     def launch(self) -> None:
-        command = [str(program("postgres")), "-D", "data", *(f"--{name}={value}" for name, value in self.settings.items())]
+        command = [str(self.programs / "postgres"), "-D", "data", *(f"--{name}={value}" for name, value in self.settings.items())]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, cwd=self.folder, user=USER, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 

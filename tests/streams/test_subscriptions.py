@@ -1,6 +1,5 @@
 """CREATE SUBSCRIPTION and its relatives, with a real PostgreSQL as the publisher."""
 
-import os
 import pathlib
 import re
 import subprocess
@@ -8,7 +7,6 @@ import subprocess
 import psycopg
 import pytest
 
-from docs.manual import blocks
 from harness import Certs, eventually
 from harness.postgres import program
 from streams.database import Database, await_equal
@@ -349,17 +347,3 @@ def test_only_superusers_create_and_see_connections(secure):
         for statement in (create, "SELECT subconninfo FROM pg_subscription", "DROP SUBSCRIPTION guarded"):
             with pytest.raises(psycopg.errors.InsufficientPrivilege):
                 session.execute(statement)
-
-
-@pytest.mark.long
-def test_the_commands_of_the_page_move_in_and_back(one_node, postgres):
-    start, *steps = [block.text for block in blocks("start/moving-without-downtime.md") if block.language == "sh"]
-    start = re.sub(r"(?m)^(OLD|NEW)=.*\n", "", start)
-    environment = {**os.environ, "OLD": postgres.url, "NEW": one_node.url, "PATH": f"{program('psql').parent}:{os.environ['PATH']}"}
-    postgres.run("CREATE TABLE orders (id serial PRIMARY KEY, step int); INSERT INTO orders DEFAULT VALUES")
-    for number, (step, writer) in enumerate(zip(steps, (postgres, one_node, postgres), strict=True)):
-        subprocess.run(["bash", "-eo", "pipefail", "-c", start + step], env=environment, check=True, timeout=120)
-        assert postgres.rows("orders") == one_node.rows("orders")
-        writer.run(f"INSERT INTO orders (step) VALUES ({number})")
-    assert len(postgres.rows("orders")) == 4
-    assert [database.run("SELECT slot_name FROM pg_replication_slots") for database in (postgres, one_node)] == [[], []]

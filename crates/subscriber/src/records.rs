@@ -261,3 +261,20 @@ pub(crate) async fn delete_all(txn: &mut Transaction, id: u32) -> Result<()> {
     txn.delete(key(b'p', &[id]))?;
     txn.delete(key(b'd', &[id]))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn subscriptions_keep_their_bytes() {
+        let version_6: &[u8] = b"\x01\x02\x03\x01s\x04\x01c\x00\x01\x01p\x00\x01\x03off\x00\x00\x05";
+        let mut subscription = Subscription::decode(version_6).unwrap();
+        assert_eq!((subscription.name.as_str(), subscription.job), ("s", JobId(5)));
+        assert_eq!(subscription.encode().to_vec(), version_6);
+        subscription.newer.failover = true;
+        let version_7 = [version_6, b"\x00\x01\x00".as_slice()].concat();
+        assert_eq!(subscription.encode().to_vec(), version_7);
+        assert!(Subscription::decode(&version_7).unwrap().newer.failover);
+    }
+}

@@ -4,3 +4,4 @@ mod eval;
 mod functions;
 mod fuzz;
 mod released_messages;
+mod terms;
