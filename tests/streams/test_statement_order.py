@@ -17,6 +17,8 @@ from streams.test_plugins import EVERYTHING, both, changes, holdfast, record, ro
 # ruff: noqa: F811
 SEEDS = int(os.environ.get("HOLDFAST_ORDER_SEEDS", "6"))
 HELD = "--hold-version=6"
+# PostgreSQL may show a message after the first change of a subtransaction that follows it directly.
+MARK = "SELECT pg_logical_emit_message(true, 'end of statement', ''), pg_logical_emit_message(true, 'spacer', '')"
 TEXT = ["test_decoding"]
 OUTBOX = "INSERT INTO t VALUES (1); DELETE FROM t WHERE k = 1"
 OUTBOX_LINES = ["BEGIN", "t: INSERT: k:1", "t: DELETE: k:1", "COMMIT"]
@@ -30,7 +32,7 @@ def run_on_postgres(session, statements):
         try:
             with session.transaction():
                 for statement in kept:
-                    session.execute(f"{statement}; SELECT pg_logical_emit_message(true, 'end of statement', '')")
+                    session.execute(f"{statement}; {MARK}")
                     done += 1
             return kept
         except psycopg.DatabaseError:
@@ -62,7 +64,7 @@ def test_random_transactions_have_the_lines_of_postgresql(both, seed):
         for line in take_lines(both.theirs):
             if "end of statement" in line:
                 by_statement.append([])
-            else:
+            elif "spacer" not in line:
                 by_statement[-1].append(line)
         for expected in by_statement:
             assert sorted(ours[:len(expected)]) == sorted(expected)
@@ -126,6 +128,19 @@ def test_only_the_first_slot_waits_for_open_writers(holdfast):
         holdfast.create_slot("wal2json")
     assert rows_of(holdfast) == OUTBOX_LINES
     assert len(holdfast.lines("wal2json", {"format-version": 2})) == 4
+
+
+@pytest.mark.parametrize("write", ["INSERT INTO t", "CREATE TABLE u AS"])
+def test_the_first_slot_waits_for_a_statement_outside_of_a_block(holdfast, write):
+    holdfast.run("CREATE TABLE t (k int); SET lock_timeout = '100ms'")
+    with ThreadPoolExecutor() as pool, psycopg.connect(holdfast.url, autocommit=True) as older, psycopg.connect(holdfast.url) as gate:
+        gate.execute("SELECT pg_advisory_xact_lock(1)")
+        writing = pool.submit(older.execute, f"{write} SELECT 1 AS k FROM pg_advisory_xact_lock(1)")
+        eventually(lambda: holdfast.session.execute("SELECT pg_blocking_pids(%s)", [older.info.backend_pid]).fetchone()[0])
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            holdfast.create_slot("test_decoding")
+        gate.commit()
+        writing.result(30)
 
 
 def test_a_writer_that_waits_for_the_creator_of_the_slot_is_retried(holdfast):

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base::Span;
+use base::{Span, TxnId};
 use catalog::{ChangeOrder, DatabaseDescriptor, Descriptor, DescriptorId, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -65,9 +65,8 @@ impl Node {
         })
     }
 
-    /// The transactions that may have changed rows of a database, at all nodes that answer: the process id of each, and
-    /// when it began.
-    pub fn writers_in(&self, database: DescriptorId) -> BoxFuture<'_, BTreeSet<(i32, i64)>> {
+    /// The transactions that may have changed rows of a database, at all nodes that answer, with their process ids.
+    pub fn writers_in(&self, database: DescriptorId) -> BoxFuture<'_, BTreeSet<(i32, TxnId)>> {
         Box::pin(async move {
             if planted::on(Bug::SlotOvertakesWriters) {
                 return BTreeSet::new();
@@ -78,9 +77,9 @@ impl Node {
             }
             locks.retain(|lock| matches!(lock.mode, Mode::RowExclusive | Mode::AccessExclusive));
             let pids: BTreeSet<i32> = locks.iter().map(|lock| lock.pid).collect();
-            let sessions = self.sessions_in(database).await;
-            let writers = sessions.iter().filter(|session| pids.contains(&session.pid));
-            writers.filter_map(|session| Some((session.pid, session.xact_start?))).collect()
+            let mut sessions = self.busy_sessions().await.found;
+            sessions.retain(|it| it.status.database == database.0 && pids.contains(&it.status.pid));
+            sessions.iter().filter_map(|session| Some((session.status.pid, session.txn()?))).collect()
         })
     }
 }

@@ -54,7 +54,7 @@ impl Node {
         self.advisory.hear(announcement)
     }
 
-    async fn busy_sessions(&self) -> Gathered<Vec<BusySession>> {
+    pub(crate) async fn busy_sessions(&self) -> Gathered<Vec<BusySession>> {
         let mut all = match self.gateways.get() {
             Some(gateways) => gateways.busy_sessions().await,
             None => Gathered::default(),

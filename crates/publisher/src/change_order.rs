@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use base::TxnId;
 use base::backoff::Backoff;
 use base::version::Version;
 use catalog::{ChangeOrder, DescriptorId};
@@ -25,7 +26,7 @@ const SWITCH_OFF_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct PendingSwitch {
     from: ChangeOrder,
     since: Instant,
-    older_writers: BTreeSet<(i32, i64)>,
+    older_writers: BTreeSet<(i32, TxnId)>,
 }
 
 impl Service {
