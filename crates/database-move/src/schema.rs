@@ -9,7 +9,7 @@ use crate::server::{Server, literal, sqlstate};
 /// No result of the application depends on these.
 const DISPENSABLE: [&str; 3] = ["CREATE STATISTICS ", "ALTER STATISTICS ", "COMMENT ON "];
 /// The classes of errors that say nothing about the statement, such as a conflict or a node that stops.
-const PASSING_CLASSES: [&str; 6] = ["08", "40", "53", "57", "58", "72"];
+const PASSING_CLASSES: [&str; 7] = ["08", "40", "53", "55P03", "57", "58", "72"];
 const SHOWN_CHARS_MAX: usize = 120;
 const STATEMENTS_FOR_EACH_REPORT: usize = 500;
 

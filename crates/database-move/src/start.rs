@@ -82,7 +82,7 @@ pub(crate) async fn start(options: &StartOptions) -> Result<()> {
     stream.enable().await?;
     watch_copy(&stream).await?;
     say("applying the changes since the copy");
-    stream.catch_up(PATIENCE).await?;
+    stream.catch_up().await?;
     if moving.state.phase == Phase::Copying {
         moving.target.run("ANALYZE").await?;
         moving.enter(Phase::Following).await?;
@@ -162,7 +162,7 @@ async fn copy_schema(options: &StartOptions, source: &Server, target: &Server) -
     let pg_bin = options.databases.pg_bin.as_deref();
     let roles = dump::roles(source, pg_bin).await?;
     let dump = Dump::of(source, pg_bin, target.address.database()).await?;
-    let state = State::new(source, dump.checksum()).await?;
+    let state = State::new(source, target, dump.checksum()).await?;
 
     say("copying the roles, the schema and the settings");
     // The trial has a transaction of its own, because it reads the records of jobs, which change all the time.

@@ -11,6 +11,7 @@ use crate::server::{Server, identifier, literal};
 use crate::stream::Stream;
 
 const SETTING: &str = "holdfast_move.state";
+const DATABASE_OID: &str = "SELECT oid FROM pg_database WHERE datname = current_database()";
 
 /// A move that has begun. No other command works on it while these sessions last.
 pub(crate) struct Move {
@@ -25,6 +26,8 @@ pub(crate) struct State {
     id: u32,
     /// See [`source_identity`].
     source: String,
+    /// The OID of the target. A restored copy of it has the setting too, and must not touch the streams.
+    target: String,
     pub schema_checksum: u32,
 }
 
@@ -91,9 +94,15 @@ impl Move {
 }
 
 impl State {
-    pub async fn new(source: &Server, schema_checksum: u32) -> Result<State> {
+    pub async fn new(source: &Server, target: &Server, schema_checksum: u32) -> Result<State> {
         let id = source.value("SELECT (random() * 1e9)::int").await?.parse::<u32>()?;
-        Ok(State { phase: Phase::Copying, id, source: source_identity(source).await?, schema_checksum })
+        Ok(State {
+            phase: Phase::Copying,
+            id,
+            source: source_identity(source).await?,
+            target: target.value(DATABASE_OID).await?,
+            schema_checksum,
+        })
     }
 
     /// Excludes other commands from the target, and reads its state.
@@ -108,23 +117,33 @@ impl State {
              WHERE s.setrole = 0 AND d.datname = current_database()";
         let settings = target.column(query).await?;
         let stored = settings.iter().find_map(|setting| setting.strip_prefix(SETTING)?.strip_prefix('='));
-        let unknown = || format!("the setting {SETTING} of the target has an unknown format");
-        stored.map(|text| State::parse(text).with_context(unknown)).transpose()
+        let Some(text) = stored else { return Ok(None) };
+        let state = State::parse(text)
+            .with_context(|| format!("the setting {SETTING} of the target has an unknown format"))?;
+        Ok((state.target == target.value(DATABASE_OID).await?).then_some(state))
     }
 
     pub async fn store(&self, target: &Server) -> Result<()> {
-        let text = format!("1 {} {} {} {}", self.phase.name(), self.id, self.source, self.schema_checksum);
+        let text = format!(
+            "1 {} {} {} {} {}",
+            self.phase.name(),
+            self.id,
+            self.source,
+            self.target,
+            self.schema_checksum
+        );
         let database = identifier(target.address.database());
         target.run(&format!("ALTER DATABASE {database} SET {SETTING} = {}", literal(&text))).await
     }
 
     fn parse(text: &str) -> Option<State> {
         let words: Vec<&str> = text.split(' ').collect();
-        let ["1", phase, id, source, checksum] = words[..] else { return None };
+        let ["1", phase, id, source, target, checksum] = words[..] else { return None };
         Some(State {
             phase: Phase::ALL.into_iter().find(|known| known.name() == phase)?,
             id: id.parse().ok()?,
             source: source.to_owned(),
+            target: target.to_owned(),
             schema_checksum: checksum.parse().ok()?,
         })
     }

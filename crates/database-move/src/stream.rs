@@ -45,7 +45,12 @@ impl Stream<'_> {
             "CREATE SUBSCRIPTION {name} CONNECTION {} PUBLICATION {name} WITH (enabled = false, copy_data = {copies})",
             literal(connection)
         );
-        self.to.run(&subscribe).await
+        self.to.run(&subscribe).await.map_err(|error| match sqlstate(&error) {
+            "3F000" | "42P01" => error.context(
+                "each table must exist on both sides: create the missing one, and run this command again",
+            ),
+            _ => error,
+        })
     }
 
     pub async fn exists(&self) -> Result<bool> {
@@ -80,8 +85,9 @@ impl Stream<'_> {
         self.from.run(&format!("DROP PUBLICATION IF EXISTS {name}")).await
     }
 
-    /// Waits until all earlier commits are applied. Fails if the stream stands still for so long.
-    pub async fn catch_up(&self, patience: Duration) -> Result<()> {
+    /// Waits until all earlier commits are applied. Fails if the stream stands still and keeps no connection, which
+    /// each error ends. One that keeps it is in a large transaction, or waits for a lock.
+    pub async fn catch_up(&self) -> Result<()> {
         // PostgreSQL sends only what is on its disk. The commit of a message puts all earlier ones there.
         let end = match self.from.is_holdfast {
             true => "SELECT pg_current_wal_lsn()",
@@ -89,22 +95,27 @@ impl Stream<'_> {
         };
         let (name, end) = (&self.name, literal(&self.from.value(end).await?));
         let query = format!(
-            "SELECT confirmed_flush_lsn, confirmed_flush_lsn >= {end} FROM pg_replication_slots WHERE slot_name = '{name}'"
+            "SELECT confirmed_flush_lsn, confirmed_flush_lsn >= {end}, active_pid FROM pg_replication_slots WHERE slot_name = '{name}'"
         );
-        let (mut last_position, mut advanced) = (String::new(), Instant::now());
+        let (mut last_position, mut last_pid, mut advanced) = (String::new(), String::new(), Instant::now());
         loop {
-            let Some([position, has_arrived]) = self.from.rows::<2>(&query).await?.pop() else {
+            let Some([position, has_arrived, pid]) = self.from.rows::<3>(&query).await?.pop() else {
                 bail!("the {} no longer has slot {name}, so changes are missing", self.from.address.side);
             };
             if has_arrived == "t" {
                 return Ok(());
             }
             if position != last_position {
-                (last_position, advanced) = (position, Instant::now());
-            }
-            if advanced.elapsed() > patience {
+                (last_position, last_pid, advanced) = (position, pid, Instant::now());
+            } else if last_pid.is_empty() && !pid.is_empty() {
+                last_pid = pid;
+            } else if advanced.elapsed() > PATIENCE {
                 let reason = self.reason().await?;
-                bail!("subscription {name} has not advanced for {} s: {reason}", patience.as_secs());
+                let text =
+                    format!("subscription {name} has not advanced for {} s: {reason}", PATIENCE.as_secs());
+                ensure!(!pid.is_empty() && pid == last_pid, "{text}");
+                say(&format!("still waiting, although {text}"));
+                advanced = Instant::now();
             }
             sleep(POLL_EVERY).await;
         }

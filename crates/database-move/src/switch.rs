@@ -12,7 +12,7 @@ use crate::report::{Problems, say};
 use crate::schema::SchemaLoad;
 use crate::server::{POLL_EVERY, Server, sqlstate};
 use crate::state::{Move, Phase};
-use crate::stream::{PATIENCE, Stream};
+use crate::stream::Stream;
 use crate::{remainder, tables};
 
 pub(crate) async fn finish(options: &FinishOptions) -> Result<()> {
@@ -30,7 +30,9 @@ pub(crate) async fn finish(options: &FinishOptions) -> Result<()> {
         moving.way_back().enable().await?;
         say("the source follows the target, until `holdfast move back` or `holdfast move stop`");
     }
-    say("finished: start the application on the target");
+    say(
+        "finished: start the application on the target. Keep all writers away from the source, which still accepts them",
+    );
     Ok(())
 }
 
@@ -79,7 +81,7 @@ async fn switch_to_target(moving: &mut Move, options: &FinishOptions) -> Result<
     moving.way_back().remove().await?;
     let fence = drain(&moving.forward()).await?;
     if options.way_back {
-        prepare_way_back(moving, options).await.context("cannot set up the way back")?;
+        fence.guard(prepare_way_back(moving, options)).await.context("cannot set up the way back")?;
     }
     // `start` has tried these statements, so one that is refused has been skipped on purpose.
     let mut problems = Problems::default();
@@ -115,13 +117,12 @@ async fn drain(stream: &Stream<'_>) -> Result<Fence> {
     say("waiting for the last change");
     let fence = Fence::raise(stream.from).await?;
     let copying = async {
-        stream.catch_up(PATIENCE).await?;
-        remainder::copy(stream.from, stream.to).await
+        stream.catch_up().await?;
+        remainder::copy(stream.from, stream.to).await?;
+        // The fence does not prevent CREATE TABLE.
+        stream.require_all_tables().await
     };
-    tokio::select! {
-        copied = copying => copied?,
-        error = fence.watch() => return Err(error),
-    }
+    fence.guard(copying).await?;
     Ok(fence)
 }
 
@@ -156,7 +157,14 @@ impl Fence {
         }
     }
 
-    /// Ends as soon as a writer waits, so that an application that still runs is not held up.
+    /// Gives the work up as soon as a writer waits, so that an application that still runs is not held up.
+    async fn guard(&self, work: impl Future<Output = Result<()>>) -> Result<()> {
+        tokio::select! {
+            done = work => done,
+            error = self.watch() => Err(error),
+        }
+    }
+
     async fn watch(&self) -> anyhow::Error {
         loop {
             if let Err(error) = self.require_no_writer().await {

@@ -11,7 +11,7 @@ use crate::options::Databases;
 use crate::report::{Unfit, counted, say};
 use crate::server::{Server, sqlstate};
 use crate::state::{Move, Phase};
-use crate::stream::{PATIENCE, Stream, begin_with_lock};
+use crate::stream::{Stream, begin_with_lock};
 use crate::tables::{Checksum, Table};
 
 /// The server releases the writers after this time, even if the command hangs.
@@ -26,7 +26,7 @@ pub(crate) async fn verify(databases: &Databases) -> Result<()> {
         Phase::Finished | Phase::Returned | Phase::Stopped => (moving.forward(), false),
     };
     if is_running {
-        stream.catch_up(PATIENCE).await?;
+        stream.catch_up().await?;
     }
     let (mut compared, mut different) = (0, 0);
     for table in Table::all(stream.from).await? {
@@ -71,11 +71,11 @@ async fn compare(stream: &Stream<'_>, table: &Table, is_running: bool) -> Result
 
 async fn checksums_at_rest(stream: &Stream<'_>, table: &Table) -> Result<(Checksum, Checksum)> {
     // Most of the lag passes before anybody waits.
-    stream.catch_up(PATIENCE).await?;
+    stream.catch_up().await?;
     let locker = Server::connect(&stream.from.address).await?;
     locker.run(&format!("SET idle_in_transaction_session_timeout = {}", LOCK_TIME_MAX.as_millis())).await?;
     begin_with_lock(&locker, &format!("LOCK TABLE ONLY {} IN SHARE MODE", table.name)).await?;
-    stream.catch_up(LOCK_TIME_MAX).await?;
+    stream.catch_up().await?;
     // The lock keeps TRUNCATE from emptying the snapshot. Holdfast never moves a snapshot that was exported.
     let snapshot = format!(
         "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; LOCK TABLE ONLY {} IN ACCESS SHARE MODE; SELECT pg_export_snapshot()",
