@@ -245,6 +245,26 @@ def test_values_reach_the_pod_as_they_are(chart):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("secure", [True, False])
+def test_additions_keep_what_the_chart_has(chart, secure):
+    plain = chart(f"tls.enabled={secure}")
+    rendered = chart(f"tls.enabled={secure}", "serviceAccount.annotations.role=a: b", "podAnnotations.scrape=yes", "priorityClassName=high",
+                     r"podLabels.team=db,podLabels.app\.kubernetes\.io/name=other", "extraEnv[0].name=A,extraEnv[0].value=b",
+                     "extraEnvFrom[0].secretRef.name=keys", "extraVolumes[0].name=ca,extraVolumes[0].configMap.name=ca",
+                     "extraVolumeMounts[0].name=ca,extraVolumeMounts[0].mountPath=/ca")
+    plain["ServiceAccount/holdfast"]["metadata"]["annotations"] = {"role": "a: b"}
+    metadata = plain["StatefulSet/holdfast"]["spec"]["template"]["metadata"]
+    metadata |= {"annotations": {"scrape": "yes"}, "labels": metadata["labels"] | {"team": "db"}}
+    pod(plain)["priorityClassName"] = "high"
+    pod(plain).setdefault("volumes", []).append({"name": "ca", "configMap": {"name": "ca"}})
+    [container] = pod(plain)["containers"]
+    container["env"].append({"name": "A", "value": "b"})
+    container["envFrom"] = [{"secretRef": {"name": "keys"}}]
+    container["volumeMounts"].append({"name": "ca", "mountPath": "/ca"})
+    assert rendered == plain
+
+
+@pytest.mark.long
 def test_each_value_is_documented():
     def names(values, prefix=""):
         for name, value in values.items():

@@ -49,7 +49,7 @@ backup:
   fullBackup: "@daily"    # or always
   retention: 14 days    # empty: nothing is deleted
 
-# The directory of nodelocal:// URLs. Backups to s3:// need none.
+# The directory of nodelocal:// URLs. Backups to a bucket need none.
 externalIo:
   # Such as /data/external, on the volume of each node. Empty: none.
   dir: ""
@@ -62,6 +62,15 @@ zoneAsLocality: true
 antiAffinity: preferred
 nodeSelector: {}
 tolerations: []
+# A PriorityClass that exists, so that other pods do not evict the nodes.
+priorityClassName: ""
+
+serviceAccount:
+  # For example the role of a cloud, with which the nodes reach a bucket under AUTH=implicit.
+  annotations: {}
+# These are added to the pods of the nodes.
+podAnnotations: {}
+podLabels: {}
 
 # The longest time for a pod to stop. A restart needs less than a minute, and up to five more while a quorum needs the
 # node (--drain-quorum-timeout). A scale-in moves all data of the node.
@@ -69,6 +78,11 @@ terminationGracePeriodSeconds: 3600
 
 # Further flags of `holdfast start`, such as --log-json.
 extraArgs: []
+# Further variables and volumes of the nodes, written as in a pod.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
 
 networkPolicy:
   # Only the nodes reach the rpc port. The two lists have the peers of a NetworkPolicy; an empty one closes its port.

@@ -4,6 +4,10 @@ metadata:
   name: holdfast
   labels:
     {{- include "holdfast.labels" . | nindent 4 }}
+  {{- with (.Values.serviceAccount | default dict).annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 ---
 # After SIGTERM a node reads its StatefulSet, to tell a restart from a scale-in, a stop of all pods, and a deletion.
 apiVersion: rbac.authorization.k8s.io/v1

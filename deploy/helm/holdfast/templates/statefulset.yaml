@@ -21,8 +21,16 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "holdfast.labels" . | nindent 8 }}
+        {{- /* The chart's own labels win, because the selectors need them. */}}
+        {{- merge (include "holdfast.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
       serviceAccountName: holdfast
       automountServiceAccountToken: true
       enableServiceLinks: false    # would add variables that begin with HOLDFAST_, as those of the node do
@@ -121,6 +129,13 @@ spec:
             fieldRef:
               fieldPath: spec.nodeName
         {{- end }}
+        {{- with .Values.extraEnv }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- with .Values.extraEnvFrom }}
+        envFrom:
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
         ports:
         - name: sql
           containerPort: 5433
@@ -179,7 +194,10 @@ spec:
           mountPath: /certs
           readOnly: true
         {{- end }}
-      {{- if or .Values.tls.enabled $encryption.secretName $externalIo.claimName }}
+        {{- with .Values.extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- if or .Values.tls.enabled $encryption.secretName $externalIo.claimName .Values.extraVolumes }}
       volumes:
       {{- end }}
       {{- if .Values.tls.enabled }}
@@ -208,6 +226,9 @@ spec:
       - name: external-io
         persistentVolumeClaim:
           claimName: {{ quote . }}
+      {{- end }}
+      {{- with .Values.extraVolumes }}
+      {{- toYaml . | nindent 6 }}
       {{- end }}
   # Volumes outlive their pods. Do not set `whenScaled: Delete`: a stop with 0 replicas would delete all data.
   volumeClaimTemplates:
