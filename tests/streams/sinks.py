@@ -38,11 +38,17 @@ def tls_parameters(certs):
 
 
 class Webhook(http.server.ThreadingHTTPServer):
-    """`status` gives the answer to a request. `bodies` has those that were acknowledged, and `requests` the heads of all."""
+    """`status` gives the answer to a request. `bodies` has those that were acknowledged, and `requests` the heads of all.
+
+    `refusal` may give another status for the bytes of a body, or `HANG_UP`.
+    """
+
+    HANG_UP = -1
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), WebhookHandler)
         self.bodies, self.requests, self.status = [], [], lambda: 200
+        self.refusal = lambda _: None
         self.url = f"webhook-http://127.0.0.1:{self.server_address[1]}/feed"
 
     def values(self):
@@ -54,8 +60,12 @@ class WebhookHandler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def do_POST(self):
-        body, status = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), self.server.status()
+        content = self.rfile.read(int(self.headers["Content-Length"]))
+        body, status = json.loads(content), self.server.refusal(content) or self.server.status()
         self.server.requests.append((self.path, self.headers))
+        if status == Webhook.HANG_UP:
+            self.close_connection = True
+            return
         if status == 200:
             self.server.bodies.append(body)
         self.send_response(status)
