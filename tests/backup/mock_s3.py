@@ -1,6 +1,8 @@
 """A small S3 server in memory, with faults. It has one bucket, and checks no signature."""
 
+import base64
 import contextlib
+import hashlib
 import http.server
 import re
 import ssl
@@ -31,6 +33,8 @@ class MockS3:
     def __init__(self, tls: ssl.SSLContext | None = None) -> None:
         self.files: dict[str, bytes] = {}
         self.fault: str | Callable[[str, str], str | None] | None = None
+        # As under Object Lock.
+        self.needs_checksums = False
         self.bytes_per_second: int | None = None
         # The method, the name and the headers of each request.
         self.requests: list[tuple[str, str, dict[str, str]]] = []
@@ -96,7 +100,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if fault == "lose":
             raise ConnectionAbortedError
         self.send_response(status)
-        for key, value in {"content-length": str(len(content)), "etag": '"0"', **headers}.items():
+        for key, value in {"content-length": str(len(content)), "etag": '"0"', "last-modified": self.date_time_string(), **headers}.items():
             self.send_header(key, value)
         self.end_headers()
         for at in range(0, len(content), CHUNK):
@@ -106,6 +110,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def carry_out(self, name: str, query: dict[str, str], body: bytes) -> tuple[int, bytes, dict[str, str]]:
         if self.command == "PUT":
+            if self.mock.needs_checksums and self.headers["x-amz-checksum-sha256"] != base64.b64encode(hashlib.sha256(body).digest()).decode():
+                return error(400, "InvalidRequest")
             self.mock.files[name] = body
             return 200, b"", {}
         if self.command == "DELETE":

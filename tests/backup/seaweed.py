@@ -26,6 +26,27 @@ def s3_url(bucket: str, path: str, endpoint: str, **parameters: str) -> str:
     return f"s3://{bucket}/{path}?" + "&".join(f"{name}={value}" for name, value in given.items())
 
 
+def signed_request(addr: str, method: str, path: str, body: bytes = b"", query: dict[str, str] | None = None,
+                   headers: dict[str, str] | None = None) -> bytes:
+    """A request of the administrator, with the signature of version 4."""
+    path, encoded = urllib.parse.quote(path), urllib.parse.urlencode(sorted((query or {}).items()), quote_via=urllib.parse.quote)
+    now, digest = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), hashlib.sha256(body).hexdigest()
+    headers = dict(sorted({"host": addr, "x-amz-content-sha256": digest, "x-amz-date": now, **(headers or {})}.items()))
+    names, scope = ";".join(headers), f"{now[:8]}/us-east-1/s3/aws4_request"
+    canonical = "\n".join([method, path, encoded, *(f"{name}:{value}" for name, value in headers.items()), "", names, digest])
+    signature = f"AWS4{ADMIN_SECRET}".encode()
+    for part in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(canonical.encode()).hexdigest()}"]:
+        signature = hmac.digest(signature, part.encode(), "sha256")
+    headers["authorization"] = f"AWS4-HMAC-SHA256 Credential={ADMIN_ID}/{scope}, SignedHeaders={names}, Signature={signature.hex()}"
+    with contextlib.closing(http.client.HTTPConnection(addr, timeout=60)) as connection:
+        connection.request(method, f"{path}?{encoded}" if encoded else path, body, headers)
+        answer = connection.getresponse()
+        content = answer.read()
+    if answer.status >= 300:
+        raise OSError(f"{method} {path}: {answer.status} {content[:500]!r}")
+    return content
+
+
 class Seaweed:
     """One `weed server`, on free ports of 127.0.0.1."""
 
@@ -65,23 +86,7 @@ class Seaweed:
                     time.sleep(0.1)
 
     def request(self, method: str, path: str, body: bytes = b"", query: dict[str, str] | None = None) -> bytes:
-        """A request with the signature of version 4."""
-        path, encoded = urllib.parse.quote(path), urllib.parse.urlencode(sorted((query or {}).items()), quote_via=urllib.parse.quote)
-        now, digest = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), hashlib.sha256(body).hexdigest()
-        headers = {"host": self.addr, "x-amz-content-sha256": digest, "x-amz-date": now}
-        names, scope = ";".join(headers), f"{now[:8]}/us-east-1/s3/aws4_request"
-        canonical = "\n".join([method, path, encoded, *(f"{name}:{value}" for name, value in headers.items()), "", names, digest])
-        signature = f"AWS4{ADMIN_SECRET}".encode()
-        for part in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(canonical.encode()).hexdigest()}"]:
-            signature = hmac.digest(signature, part.encode(), "sha256")
-        headers["authorization"] = f"AWS4-HMAC-SHA256 Credential={ADMIN_ID}/{scope}, SignedHeaders={names}, Signature={signature.hex()}"
-        with contextlib.closing(http.client.HTTPConnection(self.addr, timeout=60)) as connection:
-            connection.request(method, f"{path}?{encoded}" if encoded else path, body, headers)
-            answer = connection.getresponse()
-            content = answer.read()
-        if answer.status >= 300:
-            raise OSError(f"{method} {path}: {answer.status} {content[:500]!r}")
-        return content
+        return signed_request(self.addr, method, path, body, query)
 
     def close(self) -> None:
         self.process.kill()

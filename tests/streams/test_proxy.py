@@ -78,6 +78,8 @@ def test_the_proxy_carries_only_what_is_allowed(start_cluster, proxy, mock_s3):
     db.run(f"BACKUP INTO '{named(mock_s3.url())}'")
     assert mock_s3.files
     assert named(mock_s3.endpoint).removeprefix("http://") in proxy.targets
+    proxy.targets.clear()
+    assert holdfast("backup", "verify", named(mock_s3.url()), "--outbound-proxy", proxy.url)[0] == 0 and proxy.targets
 
 
 def test_the_variables_of_other_programs_are_not_read(cluster, proxy, mock_s3):
