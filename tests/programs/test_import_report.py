@@ -1,0 +1,69 @@
+"""`holdfast import` names the tables that cannot take rows because it has left something out."""
+
+import psycopg
+import pytest
+
+from harness import holdfast
+
+DUMP = """
+SET check_function_bodies = false;
+CREATE FUNCTION public.shout(text) RETURNS text LANGUAGE plperl AS $$ return uc $_[0] $$;
+CREATE FUNCTION public.fill() RETURNS trigger LANGUAGE plperl AS $$ $_TD->{new}{slug} = 'x'; return 'MODIFY' $$;
+CREATE FUNCTION public.tidy(a text) RETURNS text LANGUAGE plpgsql AS $$ BEGIN RETURN public.shout(a); END $$;
+CREATE FUNCTION public.clean() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.a := tidy(NEW.a); RETURN NEW; END $$;
+CREATE FUNCTION public.code() RETURNS text LANGUAGE sql AS 'SELECT public.of_an_extension(''a'', 1)';
+CREATE FUNCTION public.note() RETURNS trigger LANGUAGE plpgsql AS $f$
+DECLARE n numeric(5, 2);
+BEGIN
+    IF (coalesce(NEW.a, '') IN ('a') OR NOT (EXISTS (SELECT count(*) FILTER (WHERE true) OVER ()))) THEN
+        WITH one (x) AS (VALUES (1)), two (y) AS (SELECT extract(year FROM now())) INSERT INTO public.optional (a) SELECT trim(both 'x' FROM 'a');
+        RETURN (NEW);
+    END IF;
+    n := greatest(1, nullif(2, 3), CAST(position('a' IN substring('a' FROM 1)) AS numeric(5, 2)), int4(1.0));
+    RETURN NEW; -- shout(a)
+END $f$;
+CREATE TABLE public."No default" (a text, "Id" text DEFAULT public.shout('a') NOT NULL);
+CREATE TABLE public.later (a text, id text NOT NULL);
+CREATE TABLE public.optional (a text, b text DEFAULT public.shout('a'));
+CREATE TABLE public.pages (a text NOT NULL, slug text NOT NULL);
+CREATE TABLE public.cleaned (a text);
+CREATE TABLE public.coded (a text, b text DEFAULT public.code());
+CREATE TABLE public.sound (a text);
+CREATE TABLE public.parted (a text) PARTITION BY LIST (a);
+CREATE FOREIGN TABLE public.remote (a text) SERVER far;
+ALTER TABLE ONLY public.parted ATTACH PARTITION public.remote DEFAULT;
+ALTER TABLE ONLY public.later ALTER COLUMN id SET DEFAULT public.shout('a');
+CREATE TRIGGER fill BEFORE INSERT OR UPDATE ON public.pages FOR EACH ROW EXECUTE FUNCTION public.fill();
+CREATE TRIGGER clean BEFORE INSERT ON public.cleaned FOR EACH ROW EXECUTE FUNCTION public.clean();
+CREATE TRIGGER note AFTER INSERT ON public.sound FOR EACH ROW EXECUTE FUNCTION public.note();
+"""
+
+
+def report(database, folder, dump, dialect):
+    (folder / "dump.sql").write_text(dump)
+    status, said = holdfast("import", "--url", database, "--format", dialect, folder / "dump.sql")
+    assert status == 0 and "cannot check" not in said, said
+    return [line.strip() for line in said.partition("tables that cannot take rows as before:\n")[2].splitlines()]
+
+
+def test_exactly_the_tables_that_refuse_a_row_are_named(database, tmp_path):
+    lines = report(database, tmp_path, DUMP, "postgres")
+    assert lines == [
+        'public."No default": column Id is NOT NULL, and its default is left out',
+        "public.cleaned: its function tidy uses shout, which does not exist",
+        "public.coded: its function code uses of_an_extension, which does not exist",
+        "public.later: column id is NOT NULL, and its default is left out",
+        "public.pages: column slug is NOT NULL, and trigger fill, which may fill it, is left out",
+        "public.parted: its partition public.remote is not attached",
+    ]
+    with psycopg.connect(database, autocommit=True) as session:
+        session.execute("INSERT INTO sound VALUES ('a'), ('b')")
+        for line in lines:
+            with pytest.raises(psycopg.Error):
+                session.execute(f"INSERT INTO {line.partition(':')[0]} (a) VALUES ('a')")
+
+
+@pytest.mark.parametrize("dialect, default", [("mysql", "uuid_short()"), ("sqlite", "sqlite_version()")])
+def test_a_default_without_an_equivalent(database, tmp_path, dialect, default):
+    dump = f"CREATE TABLE T (a int, B varchar(30) NOT NULL DEFAULT ({default}));"
+    assert report(database, tmp_path, dump, dialect) == ['"t": column b is NOT NULL, and its default is left out']
