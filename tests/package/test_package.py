@@ -223,7 +223,9 @@ def test_the_unit_is_valid(files, tmp_path):
     settings = unit_settings(files)
     assert settings["User"] == "holdfast" and int(settings["LimitNOFILE"]) >= 65536
     drain = re.search(r"--drain-timeout.*?default: (\d+)s", run(files.binary, "start", "--help"), re.DOTALL)
-    assert int(settings["TimeoutStopSec"]) >= int(drain[1]) + 60
+    quorum_minutes = int(tomllib.loads(files.config.read_text())["drain-quorum-timeout"].removesuffix("min"))
+    assert int(settings["TimeoutStopSec"]) >= quorum_minutes * 60 + int(drain[1]) + 60
+    assert settings["Type"] == "notify" and "backups" not in settings["StateDirectory"]
     if shutil.which("systemd-analyze"):
         unit = tmp_path / "holdfast.service"
         unit.write_text(re.sub(r"(?m)^ExecStart=\S+", f"ExecStart={files.binary}", files.unit.read_text()))
