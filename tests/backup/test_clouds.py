@@ -94,7 +94,8 @@ def exercise(node, url, secret):
     def backups():
         return [row[0] for row in run(node, "SHOW BACKUPS IN 'external://vault/s'")]
 
-    first = eventually(backups)[0]
+    eventually(backups)
+    first = backups()[0]
     eventually(lambda: first not in backups())
     run(node, "DROP SCHEDULE s")
     shown = [run(node, query) for query in ("SHOW JOBS", "SHOW EXTERNAL CONNECTIONS", "TABLE pg_stat_statements")]
