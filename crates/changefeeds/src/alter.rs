@@ -37,7 +37,8 @@ impl Service {
             None => Position::first(&details.spec),
         };
         let options = change_options(&mut details.spec, &alteration)?;
-        let old_address = self.address(&details.url, details.created_at).await?;
+        // A new sink may replace a URL that is no longer valid.
+        let old_address = self.address(&details.url, details.created_at).await.ok();
         if let Some(sink) = &alteration.sink {
             details.url = sink.0.clone();
             details.created_at = node.coordinator.node();
@@ -49,13 +50,13 @@ impl Service {
                 details.spec.kind.name()
             )));
         }
-        let read_ts = position.high_water.max(details.spec.start);
+        let read_ts = position.high_water.next().max(details.spec.start);
         node.coordinator.wait_until(read_ts).await.map_err(to_sql)?;
         let reached = node.catalog_at(read_ts).await?;
         let present = node.catalog_at(now(node).await?).await?;
         let editor = Editor { reached: &reached, present: &present, address: &address, options: &options };
         let position = editor.change_tables(&mut details.spec, position, &alteration)?;
-        editor.name_topics(&mut details.spec, &old_address)?;
+        editor.name_topics(&mut details.spec, old_address.as_ref())?;
         self.open_sink(&details, &options, id).await?;
         let description = describe(&details);
         let new = Definition {
@@ -87,7 +88,7 @@ fn change_options(spec: &mut Spec, alteration: &FeedAlteration) -> Result<Option
 
 /// Changes the tables and topics of a feed.
 struct Editor<'a> {
-    /// The catalog at the position of the feed.
+    /// The catalog just above the high water, where the scans read.
     reached: &'a Snapshot,
     present: &'a Snapshot,
     address: &'a Address,
@@ -195,9 +196,9 @@ impl Editor<'_> {
     }
 
     /// Topics keep their names, unless the new URL has another `topic_prefix` or `topic_name`.
-    fn name_topics(&self, spec: &mut Spec, old_address: &Address) -> Result<()> {
+    fn name_topics(&self, spec: &mut Spec, old_address: Option<&Address>) -> Result<()> {
         let marker_topic = self.address.topic(MARKERS);
-        if marker_topic != old_address.topic(MARKERS) {
+        if old_address.is_none_or(|old| old.topic(MARKERS) != marker_topic) {
             spec.marker_topic = None;
             for target in &mut spec.targets {
                 target.topic = self.target(self.reached, DescriptorId(target.id))?.topic;

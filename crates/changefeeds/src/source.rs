@@ -134,8 +134,12 @@ impl Task {
             self.scan(scans, start).await?;
             self.advance(start);
         } else if self.position.scans_added_tables() {
-            let scans = Scan::initial(&self.spec, &self.catalog)?;
-            self.scan(scans, first.next()).await?;
+            // The high water may have been sent as resolved (F8).
+            let read_ts = first.next();
+            self.history.node.coordinator.wait_until(read_ts).await.map_err(to_sql)?;
+            let catalog = self.history.catalog(read_ts).await?;
+            let scans = Scan::initial(&self.spec, &catalog)?;
+            self.scan(scans, read_ts).await?;
             self.position.scan = None;
             self.chunk.push(Item::Progress(self.position.clone()));
         }
@@ -240,11 +244,7 @@ impl Task {
     async fn scan(&mut self, scans: Vec<Scan>, commit_ts: Timestamp) -> Result<()> {
         let (first, mut resume) =
             self.position.scan.clone().map_or((0, None), |(number, key)| (number, Some(key)));
-        // The reader follows an added table from the high water on, so its rows are those of that moment (F8).
-        let (base, read_ts) = match self.position.scans_added_tables() {
-            true => (ADDED_SCANS, self.position.high_water),
-            false => (0, commit_ts),
-        };
+        let base = if self.position.scans_added_tables() { ADDED_SCANS } else { 0 };
         for (number, scan) in (base..).zip(scans).skip((first - base) as usize) {
             if resume.is_some() {
                 base::sometimes!("a changefeed went on inside of a scan");
@@ -254,7 +254,7 @@ impl Task {
             }
             let mut spans = scan.spans(resume.take().unwrap_or_default());
             while let Some(end) = spans.back().map(|last| last.end.clone()) {
-                let changes = scan.next_page(&mut spans, read_ts, &self.history).await?;
+                let changes = scan.next_page(&mut spans, commit_ts, &self.history).await?;
                 for change in changes {
                     self.push_change(&scan.table, &change, Origin { commit_ts, txn: None }).await?;
                 }
