@@ -67,14 +67,16 @@ def test_a_refused_message_pauses_the_feed_and_is_not_skipped(db, webhook):
 
 
 @pytest.mark.long
-def test_wrong_credentials_fail_a_feed_unless_it_is_to_wait(db, webhook, kafka, mock_s3):
+def test_wrong_credentials_stop_a_feed_unless_it_is_to_wait(db, webhook, kafka, mock_s3):
     webhook.status, kafka.judge, mock_s3.fault = lambda: 401, lambda _: codes.TOPIC_DENIED, "deny"
     db.run(f"CREATE EXTERNAL CONNECTION hook AS '{webhook.url}'")
     waiting = [create(db, "external://hook"), create(db, webhook.url, """webhook_sink_config = '{"Retry": {"Max": "inf"}}'""")]
     eventually(lambda: all(show(db, job).running_status for job in waiting))
-    failing = {"401": create(db, webhook.url), "TOPIC_AUTHORIZATION_FAILED": create(db, kafka.url), "AccessDenied": create(db, mock_s3.url())}
-    for reason, job in failing.items():
-        assert reason in complete(db, job).error
+    failing = create(db, webhook.url, "on_error = fail")
+    pausing = {"401": create(db, webhook.url), "TOPIC_AUTHORIZATION_FAILED": create(db, kafka.url), "AccessDenied": create(db, mock_s3.url())}
+    for reason, job in pausing.items():
+        assert reason in complete(db, job).running_status
+    assert "401" in complete(db, failing).error
     assert [show(db, job).status for job in waiting] == ["running", "running"]
 
 

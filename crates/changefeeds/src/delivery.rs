@@ -41,7 +41,10 @@ impl Worker for FeedWorker {
             let options = Options::parse(&details.spec.options, details.spec.kind)?;
             let pauses = options.pauses_on_error;
             match run_feed(&self.0, job, details, options).await {
-                Err(Error::Failed(error)) if pauses => {
+                // Access is often lost by mistake, which should not cost a feed its history.
+                Err(Error::Failed(error))
+                    if pauses.unwrap_or(Refusal::of(&error) == Some(Refusal::Access)) =>
+                {
                     job.pause(format!("paused after: {}", error.fields().message)).await?;
                     Err(Error::Replaced)
                 }

@@ -59,7 +59,8 @@ pub(crate) struct Options {
     /// `min_checkpoint_frequency`
     pub checkpoint_every: Option<Duration>,
     pub initial_scan: Option<InitialScan>,
-    pub pauses_on_error: bool,
+    /// `on_error`, if it is given.
+    pub pauses_on_error: Option<bool>,
     /// `gc_protect_expires_after`
     pub expires_after: Duration,
     pub policy: Policy,
@@ -180,7 +181,7 @@ impl Options {
                 self.envelope = option.one_of(&all, &["enriched"])?;
             }
             ("on_error", _) => {
-                self.pauses_on_error = option.one_of(&[("fail", false), ("pause", true)], &[])?
+                self.pauses_on_error = Some(option.one_of(&[("fail", false), ("pause", true)], &[])?)
             }
             ("schema_change_policy", _) => {
                 let all = [
