@@ -126,7 +126,7 @@ impl Comparison<'_> {
         unknown: &mut BTreeSet<String>,
     ) -> Result<Vec<(DescriptorId, DescriptorId)>, Error> {
         let mut pairs = Vec::new();
-        for (schema, name) in calls(old, self.old.catalog) {
+        for (schema, name) in calls(old, &self.old) {
             let before = self.old.named(old.database, &schema, &name);
             let mut after = self.new.named(own.database, &schema, &name);
             if before.is_empty() || after.is_empty() {
@@ -153,7 +153,8 @@ impl Comparison<'_> {
 }
 
 /// The schemas and names that the calls in a body can mean.
-fn calls(routine: &RoutineDescriptor, catalog: &Snapshot) -> BTreeSet<(String, String)> {
+fn calls(routine: &RoutineDescriptor, routines: &Routines<'_>) -> BTreeSet<(String, String)> {
+    let catalog = routines.catalog;
     let mut path = vec!["public".to_owned()];
     path.extend(catalog.schema_by_id(routine.schema).map(|schema| schema.name.clone()));
     let own_path = routine.settings.iter().filter(|(name, _)| name == "search_path");
@@ -163,7 +164,15 @@ fn calls(routine: &RoutineDescriptor, catalog: &Snapshot) -> BTreeSet<(String, S
         let Named::Call(parts) = mention.named else { continue };
         match parts.as_slice() {
             [.., schema, name] => calls.extend([(schema.clone(), name.clone())]),
-            [name] => calls.extend(path.iter().map(|schema| (schema.clone(), name.clone()))),
+            [name] => {
+                calls.extend(path.iter().map(|schema| (schema.clone(), name.clone())));
+                if path.iter().all(|schema| routines.named(routine.database, schema, name).is_empty()) {
+                    // The search path of the writers may have had any schema.
+                    let namesakes = routines.overloads.keys().filter(|(_, other)| other == name);
+                    let schemas = namesakes.filter_map(|(schema, _)| catalog.schema_by_id(*schema));
+                    calls.extend(schemas.map(|schema| (schema.name.clone(), name.clone())));
+                }
+            }
             [] => {}
         }
     }
