@@ -77,6 +77,21 @@ def test_a_hash_index_takes_and_finds_long_values(node, database, kind, value):
             assert sorted(found for (found,) in session.execute(f"SELECT id FROM t WHERE v {condition}")) == ids
 
 
+@pytest.mark.parametrize("kind", ["text", "numeric", "char(6)"])
+def test_a_hash_index_serves_foreign_keys_and_joins(node, database, kind):
+    db = Database([node], database.rpartition("/")[2])
+    db.run(f"""CREATE TABLE parents (code {kind} PRIMARY KEY, id int UNIQUE); INSERT INTO parents SELECT g, g FROM generate_series(0, 500) g;
+               CREATE TABLE children (code {kind} REFERENCES parents ON UPDATE CASCADE); CREATE INDEX hashes ON children USING hash (code);
+               INSERT INTO children SELECT g % 500 FROM generate_series(1, 1000) g""")
+    db.run("ANALYZE")
+    assert refusal(db, "DELETE FROM parents WHERE id = 7").sqlstate == "23503"
+    db.run("DELETE FROM parents WHERE id = 500; UPDATE parents SET code = '1.50' WHERE id = 7")
+    eventually(lambda: db.value("SELECT idx_scan FROM pg_stat_user_indexes WHERE indexrelname = 'hashes'") >= 2, 10)
+    join = "SELECT count(*) FROM parents JOIN children USING (code) WHERE id = 7"
+    assert db.value(join) == 2 and (kind == "char(6)" or "hashes" in str(db.run(f"EXPLAIN {join}")))
+    assert db.value("SELECT count(*) FROM children WHERE code = '1.5'") == (2 if kind == "numeric" else 0)
+
+
 def test_the_first_copy_locks_only_the_table_that_it_reads(one_node, postgres):
     both(postgres, one_node, "CREATE TABLE early (id int PRIMARY KEY); CREATE TABLE late (id int PRIMARY KEY)")
     postgres.run("INSERT INTO early VALUES (1); INSERT INTO late VALUES (1)")

@@ -17,6 +17,7 @@ use proto::ScanRows;
 use sql::plan::{KeyBound, KeyBounds, LockWaitPolicy, RowLock};
 use sql_eval::collation::calls::KeyOrder;
 use sql_eval::function::Comparison;
+use sql_eval::inverted::TermClass;
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
 use txn::{OwnWrites, ScanOptions};
@@ -173,7 +174,9 @@ async fn stored_rows(
     let layout = cx.layout(table)?;
     let (spans, program, counted) = search(&layout, &wanted, cx)?;
     cx.counters().scanned(counted, 1, 0);
-    let search = Search { layout: &layout, spans, program: Arc::new(program), counted, max };
+    let hashed = wanted.first().filter(|_| reads_hashes(&layout, &program));
+    let hashed = hashed.and_then(|column| Some((table.column_ordinal(column.id)?, &column.value)));
+    let search = Search { layout: &layout, spans, program: Arc::new(program), counted, max, hashed };
     let (mut keys, mut rows) = search.run(cx).await?;
     let is_exact = |row: &Vec<Datum>| {
         wanted.iter().all(|column| table.column_ordinal(column.id).is_some_and(|at| row[at] == column.value))
@@ -185,6 +188,7 @@ async fn stored_rows(
         is_stable = again == keys && now.len() == again.len();
         (keys, rows) = (again, now);
     }
+    rows.retain(|row| search.is_match(row));
     Ok(rows)
 }
 
@@ -223,6 +227,14 @@ pub(super) fn scans(
 }
 
 fn scan_options(layout: &TableLayout, program: &Arc<Program>, max: usize, cx: &Cx<'_>) -> ScanOptions {
+    if reads_hashes(layout, program) {
+        // It has no limit, because the first entries may belong to another value with the same hash.
+        return ScanOptions {
+            program: Some(program.clone()),
+            own_writes: OwnWrites::All,
+            ..ScanOptions::default()
+        };
+    }
     ScanOptions {
         program: Some(program.clone()),
         row_limit: if max == usize::MAX { 0 } else { max as u64 },
@@ -241,9 +253,15 @@ struct Search<'a> {
     program: Arc<Program>,
     counted: ScanTarget,
     max: usize,
+    /// If it scans a hash index: the position of the column, and the value that a row must have there.
+    hashed: Option<(usize, &'a Datum)>,
 }
 
 impl Search<'_> {
+    fn is_match(&self, row: &[Datum]) -> bool {
+        self.hashed.is_none_or(|(at, value)| !row[at].is_null() && row[at].compare(value).is_eq())
+    }
+
     /// The keys that the scan finds, and those of their rows that exist.
     async fn run(&self, cx: &mut Cx<'_>) -> Result<(Vec<Key>, Vec<Vec<Datum>>)> {
         let Search { layout, counted, max, .. } = *self;
@@ -251,6 +269,7 @@ impl Search<'_> {
         // An action changes the rows. A check only waits for a transaction that is deleting them.
         let lock = if max == usize::MAX { RowLock::Update } else { RowLock::KeyShare };
         let lock = lock_options(lock, LockWaitPolicy::Block, cx);
+        let mut matches = 0;
         for (at, span) in self.spans.iter().enumerate() {
             let options = scan_options(layout, &self.program, max, cx);
             if !cx.txn.is_relaxed() {
@@ -272,11 +291,12 @@ impl Search<'_> {
                     if let Some(value) = value {
                         let mut row = Vec::with_capacity(layout.table.columns.len());
                         decoder.decode(key.as_bytes(), &value, &mut row)?;
+                        matches += usize::from(self.is_match(&row));
                         out.push(row);
                     }
                 }
                 all.extend(keys);
-                if out.len() >= max {
+                if matches >= max {
                     return Ok((all, out));
                 }
                 cx.yield_point().await?;
@@ -311,6 +331,11 @@ fn search(
     let ty = |ordinal: usize| table.columns[ordinal].ty.ty;
     let mut tests = Vec::with_capacity(wanted.len());
     let index = table.indexes.iter().find(usable);
+    if index.is_none()
+        && let Some(found) = hash_search(layout, wanted)?
+    {
+        return Ok(found);
+    }
     let has_padded = wanted.iter().any(|column| column.is_padded);
     for column in wanted.iter().filter(|_| index.is_none() || has_padded) {
         let ordinal = table
@@ -343,6 +368,35 @@ fn search(
     let filter = (!tests.is_empty()).then_some(Expr::And(tests));
     let counted = index.map_or(ScanTarget::Table(table.id), |index| ScanTarget::index(table, index));
     Ok((spans, Program { layout: rows.clone(), filter, output: Output::Rows(output) }, counted))
+}
+
+/// [`search`] in an index that stores the hashes of the only column, if there is one.
+fn hash_search(
+    layout: &TableLayout,
+    wanted: &[ColumnValue],
+) -> Result<Option<(Vec<Span>, Program, ScanTarget)>> {
+    let [ColumnValue { id, value, is_padded: false, equality: None }] = wanted else { return Ok(None) };
+    let table = &layout.table;
+    for hashes in layout.inverted.iter().filter(|it| matches!(it.keys[..], [(_, TermClass::Hash)])) {
+        let index = &table.indexes[hashes.position];
+        if index.state != IndexState::Public
+            || index.predicate.is_some()
+            || layout::key_columns(index) != [*id]
+        {
+            continue;
+        }
+        let terms = TermClass::Hash.terms(value)?;
+        let spans = terms.iter().map(|term| hashes.span(0, term, term)).collect::<Result<Vec<Span>>>()?;
+        let output =
+            layout.key_ordinals.iter().map(|&at| Expr::Column(at as u32, table.columns[at].ty.ty)).collect();
+        let program = Program { layout: hashes.layout.clone(), filter: None, output: Output::Rows(output) };
+        return Ok(Some((spans, program, ScanTarget::index(table, index))));
+    }
+    Ok(None)
+}
+
+fn reads_hashes(layout: &TableLayout, program: &Program) -> bool {
+    layout.inverted.iter().any(|index| Arc::ptr_eq(&index.layout, &program.layout))
 }
 
 /// All rows of the table, or those of one shard if the distribution column is among the values.
