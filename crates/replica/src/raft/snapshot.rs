@@ -311,7 +311,10 @@ pub(crate) fn install(
         base::sometimes!("a returning replica ingested its snapshot");
         data.ingest(&retained::recall(data, receipt)?)?;
     }
-    write_pieces(data, range, staged.pieces, |piece| data.write(piece))?;
+    // Pieces without rows may use the reserve of the disk: each further attempt would ingest the files again.
+    write_pieces(data, range, staged.pieces, |piece| {
+        if receipt.is_some() { data.write_reserved(piece, false) } else { data.write(piece) }
+    })?;
     // CU3
     if let Some(Err(error)) = receipt.map(|receipt| retained::release(data, &receipt)) {
         tracing::warn!(%range, %error, "cannot delete the files of a snapshot; the next start does it");
@@ -511,7 +514,7 @@ mod tests {
     fn a_start_with_a_full_disk_finishes_an_installation() {
         let from = engine("m", (0..2000).map(|i| format!("b{i}")));
         let disk = engine("m", ["c".to_owned()].into_iter());
-        let staged = send(&from, &staging(&disk, Version::NEWEST), 5);
+        let staged = send(&from, &staging(&disk, Version::RELEASE_0_3), 5);
         disk.set_capacity(Some(0));
         assert_eq!(install(&disk, RANGE, Some(&descriptor("m")), &staged), Err(Error::DiskFull));
         // If the reserve is too small, nothing is lost: a later start finishes it.
