@@ -864,10 +864,15 @@ impl Replica {
             Ok(_) => {}
             Err(e) => tracing::debug!(range = %self.range, error = %e, "cannot truncate the log"),
         }
-        // Try again when the log has grown by a quarter of its limit, not at every entry.
+        self.postpone_truncation();
+        self.group.purged() > before
+    }
+
+    /// The next attempt is due when the log has grown by a quarter of its limit, not at every entry.
+    pub(crate) fn postpone_truncation(&self) {
+        let config = &self.shared.config;
         let next = self.group.log_bytes() + config.log_bytes_max / 4;
         *self.truncate_at.lock() = next.max(config.log_bytes_max);
-        self.group.purged() > before
     }
 
     /// Waits until no more entries are applied here. When openraft's core ends, entries that it has handed to the

@@ -52,23 +52,33 @@ impl Store {
 
     /// Truncates the logs that have grown too long. With `again` it looks at all long ones, and at the budget.
     pub(super) async fn truncate_logs(&self, again: bool) {
-        let config = &self.0.shared.config;
-        let mut long = self.0.all_that(|replica| replica.has_long_log(true));
-        long.retain(|replica| !self.is_log_kept(replica));
-        for replica in long.iter().filter(|replica| replica.has_long_log(again)) {
-            self.truncate_log(replica, false).await;
+        let due = self.0.all_that(|replica| replica.has_long_log(again));
+        for replica in &due {
+            if self.is_log_kept(replica) {
+                replica.postpone_truncation();
+            } else {
+                self.truncate_log(replica, false).await;
+            }
         }
-        // Ingested blocks fill no memtable. Without a flush, a start after a crash would apply them all again.
-        long.retain(|replica| replica.has_long_log(true) && !replica.is_log_needed());
+        if !due.is_empty() {
+            self.limit_replay().await;
+        }
+        if again {
+            self.keep_log_budget(BUDGET_BYTES.get()).await;
+        }
+    }
+
+    /// Flushes if several long logs together wait for that. Ingested blocks fill no memtable, so a start after a crash
+    /// would otherwise apply them all again.
+    async fn limit_replay(&self) {
+        let mut long = self.0.all_that(|replica| replica.has_long_log(true));
+        long.retain(|replica| self.awaited_members(replica).is_empty() && !replica.is_log_needed());
         let long_bytes: u64 = long.iter().map(|replica| replica.purgeable_log_bytes()).sum();
-        if long.len() > 1 && long_bytes > config.log_bytes_flush {
+        if long.len() > 1 && long_bytes > self.0.shared.config.log_bytes_flush {
             self.flush_for_logs().await;
             for replica in &long {
                 self.truncate_log(replica, false).await;
             }
-        }
-        if again {
-            self.keep_log_budget(BUDGET_BYTES.get()).await;
         }
     }
 
