@@ -23,14 +23,25 @@ pub(super) struct InvertedSearch {
     pub(super) used: Vec<usize>,
     /// One of them reads an outer row.
     pub(super) is_correlated: bool,
+    /// The conditions are equalities, of which statistics know.
+    is_hash: bool,
 }
 
 impl InvertedSearch {
     pub(super) fn path(&self, planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Path {
-        let found = guessed_rows(planner, wanted, self.is_correlated);
+        let mut found = guessed_rows(planner, wanted, self.is_correlated);
+        if self.is_hash {
+            let part = planner.selectivity_of_all(self.used.iter().map(|at| &wanted.conds[*at]));
+            found = found.min(planner.table_rows(wanted.table) * part).max(1.0);
+        }
         let cost = guessed_cost(planner, found) + penalty(planner.settings.bitmapscan);
         Path::whole(planner, wanted, self.index, found, cost)
     }
+}
+
+/// Whether it is an inverted index with the hashes of whole values.
+pub(super) fn stores_hashes(index: &IndexDescriptor) -> bool {
+    index.method.name == "hash"
 }
 
 /// The rows that a search finds, for a condition of which statistics know nothing.
@@ -68,7 +79,12 @@ fn search(
         let folded = key.fold(&sql_eval::EvalContext::none());
         *key = folded.remap_columns(&|at| wanted.cols.get(at as usize).copied().unwrap_or(at));
     }
-    let mut found = InvertedSearch { index: index.id, used: Vec::new(), is_correlated: false };
+    let mut found = InvertedSearch {
+        index: index.id,
+        used: Vec::new(),
+        is_correlated: false,
+        is_hash: stores_hashes(index),
+    };
     for (at, cond) in wanted.conds.iter().enumerate() {
         if let Some(search) = TermSearch::of(cond, &keys, &|id| wanted.cols.contains(&id)) {
             found.used.push(at);

@@ -289,8 +289,9 @@ impl Planner<'_> {
         };
         let by_index = |index: &catalog::IndexDescriptor| {
             let prefix: Vec<&ColId> = index.keys.iter().map_while(given).collect();
-            let is_usable =
-                index.state == IndexState::Public && index.is_ordered() && index.predicate.is_none();
+            let is_usable = index.state == IndexState::Public
+                && (index.is_ordered() || super::inverted::stores_hashes(index))
+                && index.predicate.is_none();
             if prefix.is_empty() || !is_usable {
                 return None;
             }

@@ -362,9 +362,14 @@ impl<'s, 'a> Search<'s, 'a> {
         let (rel, used) = (&graph.leaves[tree].rel, &self.uses[tree]);
         *self.lookups.entry((tree, columns)).or_insert_with_key(|(_, columns)| {
             let is_tree = is_tree_scan(rel);
-            if matches!(scan_and_filter(rel).0, Rel::Scan { .. }) && !is_tree {
+            if let Rel::Scan { table, .. } = scan_and_filter(rel).0
+                && !is_tree
+            {
                 let on: Vec<Expr> = edges.iter().map(|edge| edge.cond.clone()).collect();
-                return planner.lookup(rel, kind, &on, used).map(|lookup| lookup.cost);
+                let cost = planner.lookup(rel, kind, &on, used).map(|lookup| lookup.cost);
+                if cost.is_some() || !table.indexes.iter().any(super::inverted::stores_hashes) {
+                    return cost;
+                }
             }
             let each = planner.costs.run + planner.keyed_cost(rel, columns)?;
             let may_rescan = is_tree || (!planner.has_barriers && each < RUN_MAX);

@@ -6,6 +6,7 @@ use datum::{Result, Type};
 use sql_eval::Expr;
 use sql_parser::stack::with_stack;
 
+use super::inverted::stores_hashes;
 use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
 use super::tree_scan::{is_tree_scan, scan_and_filter};
@@ -53,8 +54,9 @@ impl Lowering<'_, '_> {
         // The order of inner joins is chosen already.
         let may_turn = kind == JoinKind::Inner && !matches!(left, Rel::Join { kind: JoinKind::Inner, .. });
         for (outer, inner) in [(left, right)].into_iter().chain(may_turn.then_some((right, left))) {
-            // For an equality, a lookup join has been tried.
-            if has_equality && matches!(scan_and_filter(inner).0, Rel::Scan { table, .. } if !table.is_tree())
+            // For an equality, a lookup join has been tried. But that cannot read an index of hashes.
+            if has_equality
+                && matches!(scan_and_filter(inner).0, Rel::Scan { table, .. } if !table.is_tree() && !table.indexes.iter().any(stores_hashes))
             {
                 continue;
             }
