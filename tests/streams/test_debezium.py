@@ -141,7 +141,7 @@ def test_the_outbox_router_delivers_each_event(one_node, debezium):
             one_node.run(f"INSERT INTO orders VALUES ({order}); INSERT INTO outbox (aggregateid, payload) VALUES {rows}; DELETE FROM outbox")
 
     with debezium(one_node, one_node.servers[0], router) as first:
-        eventually(lambda: one_node.value("SELECT count(*) FROM pg_stat_replication"), 120)
+        eventually(lambda: one_node.value("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"), 120)
         place(range(20))
         assert [json.loads(first.line())["event"] for _ in range(60)] == list(range(60))
     place(range(20, 40))

@@ -9,6 +9,7 @@ use exec_operators::dml::RowWriter;
 use exec_operators::dml::existing_rows::contains_nulls;
 use exec_operators::{Operator as _, PastQuery, PastScan, Running};
 use exec_state::state::FixedRole;
+use exec_state::table_locks::Mode;
 use proto::BoxFuture;
 use sql::plan::Query;
 use sql::statement::Refresh;
@@ -76,6 +77,10 @@ impl Ddl<'_> {
     pub(super) async fn fill(&mut self, table: &Arc<TableDescriptor>, query: Arc<Query>) -> Result<u64> {
         // The same restrictions as in REFRESH, so that no view is created that cannot be refreshed.
         let _role = table.materialized.is_some().then(|| FixedRole::current(self.shared).restricted());
+        if self.tx.catalog.is_publishable(table) {
+            // Nobody else can lock the new table. But a first replication slot finds the writers to wait for by their locks.
+            self.shared.table_locks.note(&[(table.id.0, Mode::RowExclusive)], self.tx.txn.read_ts());
+        }
         self.fill_from(table, query, None).await
     }
 
