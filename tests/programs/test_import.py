@@ -387,3 +387,17 @@ def test_nested_expressions_take_no_exponential_time(database, tmp_path):
     ]:
         file.write_text(f"CREATE TABLE t (a int);\nINSERT INTO t VALUES (1);\nCREATE VIEW v AS SELECT {value} AS b FROM t;")
         assert '"t": 1 rows' in load(database, file, "--format", dialect, "--dry-run")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("has_duplicate", [False, True])
+def test_a_large_empty_table_is_one_load_unless_a_row_is_wrong(fresh_node, tmp_path, has_duplicate):
+    file = tmp_path / "huge.csv"
+    ids = [*range(4000), *[7] * has_duplicate, *range(4000, 5000)]
+    file.write_text("id,text\n" + "".join(f"{id},{'x' * 7000}\n" for id in ids))
+    fresh_node.sql("CREATE TABLE huge (id int PRIMARY KEY, text text)")
+    printed = load(fresh_node.url(), file, "--skip-bad-rows", tmp_path / "bad.csv")
+    assert "imported 5000 rows" in printed
+    assert ("skipped 1 row" in printed) == has_duplicate
+    assert fresh_node.sql("SELECT count(*) FROM huge") == [(5000,)]
+    assert fresh_node.metrics()['holdfast_sql_private_loads_total{outcome="published"}'] == (not has_duplicate)
