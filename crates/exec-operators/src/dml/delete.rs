@@ -45,7 +45,7 @@ impl Operator for Delete<'_> {
                 ReadAt::statement(cx).require_unchanged(writer, rows.iter().copied(), "deleted", cx)?;
                 writer.delete_all(&rows, cx).await?;
                 super::foreign_keys::deleted(self.table, &rows, cx).await?;
-                if cx.state.triggers.gone.len() > many_references::WAITING_MAX.get() {
+                if many_references::has_many_deleted(cx) {
                     super::erased(many_references::spill_deleted(cx)).await?;
                 }
                 cx.state.affected += rows.len() as u64;

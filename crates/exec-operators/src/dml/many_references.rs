@@ -20,6 +20,8 @@ use crate::spill::{self, SpillFile};
 base::threshold! {
     /// So many checks or actions of foreign keys wait in memory. Further ones are tried early, or go to a temporary file.
     pub(super) WAITING_MAX: usize = 4096, Count "contention.waiting_references", drawn 8..=64;
+    /// Deleted rows that wait for the actions of their foreign keys go to a temporary file above this size.
+    DELETED_BYTES_MAX: usize = 4 << 20, Bytes "spill.deleted_parent_bytes", drawn (1 << 10)..=(16 << 10);
 }
 
 /// Deleted rows whose actions come before those of the rows in memory.
@@ -33,6 +35,13 @@ struct Block {
     width: usize,
     offset: u64,
     len: usize,
+}
+
+/// Whether [`spill_deleted`] is due. The last row stands for the size of all.
+pub(super) fn has_many_deleted(cx: &Cx<'_>) -> bool {
+    let rows = &cx.state.triggers.gone;
+    let row_bytes: usize = rows.last().map_or(0, |row| row.old.iter().map(datum::Datum::memory_size).sum());
+    rows.len() > WAITING_MAX.get() || rows.len() * row_bytes > DELETED_BYTES_MAX.get()
 }
 
 /// Moves the oldest deleted rows to a temporary file. One row stays, as a sign that actions wait.
@@ -61,7 +70,7 @@ pub(super) async fn spill_deleted(cx: &mut Cx<'_>) -> Result<()> {
 /// The next rows whose actions must run: first those in the file, and then those in memory.
 pub(super) async fn next_removed(cx: &mut Cx<'_>) -> Result<Vec<RemovedKey>> {
     // The actions so far may have deleted many more.
-    if cx.state.triggers.gone.len() > WAITING_MAX.get() {
+    if has_many_deleted(cx) {
         spill_deleted(cx).await?;
     }
     let triggers = &mut cx.state.triggers;
