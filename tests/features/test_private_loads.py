@@ -139,6 +139,23 @@ def test_pv3_two_copies_at_once_both_commit(session, other):
     assert stored(session) == rows(0, 2 * ROWS)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("level", ["SERIALIZABLE", "READ COMMITTED"])
+@pytest.mark.parametrize("has_duplicate", [False, True])
+def test_k1_copies_with_interleaved_keys_conflict_only_on_equal_ones(fresh_node, level, has_duplicate):
+    """Each is too large for a replay, and the duplicate lies beyond the keys that it locks."""
+    fresh_node.sql("CREATE TABLE t (id int PRIMARY KEY, filler text)")
+    with ThreadPoolExecutor() as pool, fresh_node.connect() as even, fresh_node.connect() as odd:
+        for session, ids in ((even, range(0, 120_000, 2)), (odd, [*range(1, 120_000, 2), *[110_000] * has_duplicate])):
+            session.execute("SET isolation_levels = 'postgresql'")
+            session.execute(f"BEGIN ISOLATION LEVEL {level}")
+            with session.cursor().copy("COPY t FROM STDIN") as stream:
+                stream.write("".join(f"{id}\t{'x' * 150}\n" for id in ids))
+        commits = [pool.submit(session.execute, "COMMIT") for session in (even, odd)]
+        assert [commit.exception().sqlstate for commit in commits if commit.exception()] == ["40001"] * has_duplicate
+        assert count(even) in ((60_000, 60_001) if has_duplicate else (120_000,))
+
+
 @pytest.mark.parametrize("statement", ["INSERT INTO t VALUES (-1)", "TABLE t", "INSERT INTO parent VALUES (-2)"])
 def test_pv3_an_open_transaction_is_not_disturbed(gateway, nodes, session, other, statement):
     session.execute(f"CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent SELECT generate_series(-1, {ROWS})")

@@ -36,6 +36,8 @@ base::threshold! {
 #[derive(Default)]
 pub(crate) struct Claims {
     count: usize,
+    /// The spans that [`Transaction::add_inserted`] has added to the read set.
+    pub listed: usize,
     /// The keys that the last claim has found absent, and its snapshot.
     last: (Vec<Key>, Timestamp),
     /// The answers of [`Transaction::claim_ahead`].
@@ -131,7 +133,11 @@ impl Transaction {
             }
             values[i] = value;
         }
-        self.add_claimed(keys, &absent);
+        if !locks_rows && keys.len() > KEPT_MAX.get() && absent.len() == keys.len() {
+            self.add_inserted(&asked);
+        } else {
+            self.add_claimed(keys, &absent);
+        }
         if keys.len() <= KEPT_MAX.get() && absent.len() == keys.len() {
             self.locks.claims.last = (asked, self.read_ts().unwrap_or_default());
         }

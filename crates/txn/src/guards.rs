@@ -41,6 +41,7 @@ pub(crate) struct Guards {
     coarse: Option<(Timestamp, ReadSet)>,
     /// See [`Transaction::guard_for_good`].
     lasting: Vec<Guard>,
+    pub unlisted: Option<Box<crate::unlisted_claims::UnlistedClaims>>,
     /// When the spans of [`Transaction::add_read_with`] were read, in their order.
     pub leased_since: Vec<Timestamp>,
     /// The spans of guards with a filter in which the search has passed many rows.

@@ -196,7 +196,7 @@ impl Transaction {
         for check in checks {
             let mark = self.guard_mark();
             if check.kind == CheckKind::Unique {
-                self.add_claimed(&check.keys, &(0..check.keys.len()).collect::<Vec<usize>>());
+                self.add_inserted(&check.keys);
             } else {
                 let is_locked = check.kind == CheckKind::LockedTarget;
                 self.count_locks(if is_locked { check.keys.len() } else { 0 });

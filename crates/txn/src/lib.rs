@@ -56,6 +56,7 @@ mod sort;
 mod span_list;
 mod temp_room;
 mod transaction;
+mod unlisted_claims;
 mod update;
 mod wide_rows;
 

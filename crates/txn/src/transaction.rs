@@ -308,6 +308,7 @@ impl Transaction {
     /// ([`Transaction::unlock_since`]).
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
         self.end_check();
+        self.guard_claims_since(savepoint);
         self.buffer.rollback_to(savepoint);
         self.undo_deferred(savepoint);
         self.forget_guards_since(savepoint);

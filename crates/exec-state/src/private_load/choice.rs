@@ -85,6 +85,10 @@ pub(super) async fn is_vacant(
 /// Takes the rows of the loaded tables out of the commit.
 pub(super) fn omit_rows(tx: &mut Tx, loaded: &[Arc<TableDescriptor>]) {
     let spans = omitted_spans(tx, loaded);
+    // PV4 takes the place of the claims in loaded tables, but not of those in dropped storage.
+    for span in &tx.discarded {
+        tx.txn.inner().guard_claims_in(span);
+    }
     tx.txn.inner().omit_writes(spans);
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use base::{Key, Span, Timestamp};
 use parking_lot::Mutex;
-use proto::{KvError, PrepareRequest, Request, Response, Write};
+use proto::{KvError, PrepareRequest, Request, Response, TxnRef, ValidateRequest, Validation, Write};
 
 use super::Part;
 use crate::buffer::{OwnWrites, WriteBuffer};
@@ -75,11 +75,12 @@ struct Progress {
 }
 
 impl Division {
-    /// Sends what is left of the prepare. The answer is that of an undivided one.
+    /// Sends what is left of the prepare, and then validates its unlisted claims. The answer is that of an undivided one.
     pub(super) async fn send(
         &self,
         coordinator: &Coordinator,
         mut request: PrepareRequest,
+        claims: Option<Validation>,
     ) -> Result<Response, KvError> {
         let all = std::mem::take(&mut request.writes);
         loop {
@@ -88,6 +89,9 @@ impl Division {
                 (progress.done, progress.ends.last().copied().unwrap_or(all.len()), progress.prepare_ts)
             };
             if start == all.len() {
+                if let Some(claims) = claims {
+                    validate(coordinator, &request.txn, claims, prepare_ts).await?;
+                }
                 return Ok(Response::Prepared(prepare_ts));
             }
             let writes = &all[start..end];
@@ -112,4 +116,24 @@ impl Division {
             }
         }
     }
+}
+
+/// No other version of these keys can lie above `prepare_ts`, because they have their intents.
+async fn validate(
+    coordinator: &Coordinator,
+    txn: &TxnRef,
+    claims: Validation,
+    prepare_ts: Timestamp,
+) -> Result<(), KvError> {
+    for spans in claims.spans.chunks(coordinator.settings.validate_spans_max.max(1)) {
+        let request = ValidateRequest {
+            txn: txn.clone(),
+            spans: spans.to_vec(),
+            read_ts: claims.read_ts,
+            commit_ts: prepare_ts,
+            guards: None,
+        };
+        coordinator.send(Request::Validate(request)).await?;
+    }
+    Ok(())
 }

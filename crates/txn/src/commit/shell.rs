@@ -206,7 +206,15 @@ async fn drive(
                         Ok(Request::Prepare(mut request)) if form == Form::Open => {
                             request.number += if promises { Intent::OPEN_NUMBERS } else { 0 };
                             let division = divisions.entry(sent).or_default().clone();
-                            pending.push(send_divided(coordinator.clone(), sent, request, tries, division));
+                            let claims = txn.unlisted_among(&request.writes);
+                            pending.push(send_divided(
+                                coordinator.clone(),
+                                sent,
+                                request,
+                                claims,
+                                tries,
+                                division,
+                            ));
                         }
                         Ok(request) => {
                             let wanted = live
@@ -359,6 +367,7 @@ fn send_divided(
     coordinator: Arc<Coordinator>,
     sent: Sent,
     request: PrepareRequest,
+    claims: Option<Validation>,
     tries: u32,
     division: Division,
 ) -> Pending {
@@ -366,7 +375,7 @@ fn send_divided(
         if tries > 0 {
             tokio::time::sleep(coordinator.pause(tries - 1)).await;
         }
-        Event::Answer(sent, division.send(&coordinator, request).await)
+        Event::Answer(sent, division.send(&coordinator, request, claims).await)
     })
 }
 
@@ -468,7 +477,7 @@ async fn plan(
     coordinator: &Coordinator,
     txn: &mut Transaction,
     fresh: bool,
-    openly: bool,
+    mut openly: bool,
 ) -> Result<Option<(Plan, Option<Arc<CommitLease>>)>, Error> {
     let settings = &coordinator.settings;
     let keys_max =
@@ -481,6 +490,7 @@ async fn plan(
     while more {
         match cursor.next()? {
             Some((key, value)) => {
+                openly = openly || txn.may_be_unlisted(&key);
                 let value_bytes = value.map_or(0, |v| v.len() as u64);
                 sizes.push(key.as_bytes().len() as u64 + value_bytes + WRITE_BYTES);
                 keys.push(key);
