@@ -195,6 +195,9 @@ async fn drive(
             }
         };
         let is_start = matches!(event, Event::Start);
+        if let Event::Answer(sent, Ok(_)) = &event {
+            divisions.remove(sent);
+        }
         let actions = machine.step(now, event);
         if let Some(answer) = answer.as_mut().filter(|_| is_start) {
             answer.sent = Some(machine.sent_commit(start_ts));
@@ -586,6 +589,12 @@ impl Planner {
             }
             _ => {
                 self.part_keys = 1;
+                // A key from a temporary file would keep its whole block in memory, for each part until the commit ends.
+                let is_large = self.bytes > self.bytes_max;
+                let key = if is_large { Key::from(key.as_bytes()) } else { key };
+                if is_large && let Some(full) = self.parts.last_mut() {
+                    full.last = Key::from(full.last.as_bytes());
+                }
                 // A key from a temporary file would keep its whole block in memory until the commit ends.
                 if let Some(full) =
                     self.parts.last_mut().filter(|_| self.keys > self.keys_max || self.bytes > self.bytes_max)
