@@ -25,6 +25,8 @@ const PROTECTED_WAIT: Duration = Duration::from_secs(60);
 const ONE_SPAN: u8 = 1;
 /// The format of a record with the hull of a storage or index in all shards of a group.
 const ALL_SHARDS: u8 = 2;
+/// Added to the format once a collector has moved the time of the record to its commit. Since cluster version 7.
+const DATED: u8 = 2;
 
 /// The keys and values of the records that these spans have to be cleared.
 pub(crate) fn notes(node: &Node, spans: &[Span]) -> Vec<(Key, Bytes)> {
@@ -42,14 +44,18 @@ fn encode(at: u64, mut spans: &[Span]) -> Vec<Bytes> {
         let shards =
             shards.and_then(|all| Some((ALL_SHARDS, all.hull(), spans.strip_prefix(&all.to_vec()[..])?)));
         let (format, span, rest) = shards.unwrap_or_else(|| (ONE_SPAN, first.clone(), others));
-        let mut value = vec![format];
-        put_u64(&mut value, at);
-        put_bytes(&mut value, span.start.as_bytes());
-        put_bytes(&mut value, span.end.as_bytes());
-        values.push(Bytes::from(value));
+        values.push(encode_one(format, at, &span));
         spans = rest;
     }
     values
+}
+
+fn encode_one(format: u8, at: u64, span: &Span) -> Bytes {
+    let mut value = vec![format];
+    put_u64(&mut value, at);
+    put_bytes(&mut value, span.start.as_bytes());
+    put_bytes(&mut value, span.end.as_bytes());
+    Bytes::from(value)
 }
 
 /// A record of dropped data.
@@ -57,18 +63,25 @@ pub struct Record {
     /// When it was dropped.
     at: u64,
     format: u8,
+    /// See [`DATED`].
+    is_dated: bool,
     span: Span,
 }
 
 impl Record {
     pub fn read(bytes: &[u8]) -> datum::Result<Record> {
         let unknown = || corrupt("a record of dropped data has an unknown format");
-        let [format @ (ONE_SPAN | ALL_SHARDS), rest @ ..] = bytes else { return Err(unknown()) };
+        let [stored, rest @ ..] = bytes else { return Err(unknown()) };
+        let is_dated = *stored > ALL_SHARDS;
+        let format = if is_dated { *stored - DATED } else { *stored };
+        if !matches!(format, ONE_SPAN | ALL_SHARDS) {
+            return Err(unknown());
+        }
         let mut rest = rest;
         let at = take_u64(&mut rest).map_err(|_| unknown())?;
         let start = take_bytes(&mut rest).map_err(|_| unknown())?;
         let end = take_bytes(&mut rest).map_err(|_| unknown())?;
-        Ok(Record { at, format: *format, span: Span::new(Key::from(start), Key::from(end)) })
+        Ok(Record { at, format, is_dated, span: Span::new(Key::from(start), Key::from(end)) })
     }
 
     /// The spans to clear.
@@ -154,11 +167,14 @@ pub async fn protected(node: &Node) -> datum::Result<Option<Timestamp>> {
 #[derive(Default)]
 pub struct CommitTimes(BTreeMap<Key, u64>);
 
-/// A time by which the transaction of a record had committed. That is `expected`, unless the commit was very long.
-async fn committed_by(node: &Node, key: &Key, expected: u64) -> txn::Result<u64> {
+/// A time by which the transaction of a record had committed. That is one deadline after the drop, unless the commit was
+/// very long.
+async fn committed_by(node: &Node, key: &Key, record: &Record) -> txn::Result<u64> {
+    let commit_max = nanos(node.config.commit_max);
+    let expected = record.at.saturating_add(commit_max);
     let upto = node.coordinator.clock().wait_now().await?;
     let mut after = Timestamp::new(expected, 0);
-    'export: while after < upto && node.version.is_active(Version::RELEASE_0_4) {
+    'export: while after < upto && !record.is_dated && node.version.is_active(Version::RELEASE_0_4) {
         let span = Span::point(key.clone());
         let mut export = node.coordinator.export(ExportOptions { span, after, upto, all_versions: false });
         loop {
@@ -174,8 +190,20 @@ async fn committed_by(node: &Node, key: &Key, expected: u64) -> txn::Result<u64>
             }
         }
     }
-    let is_late = after > Timestamp::new(expected, 0);
-    Ok(if is_late { after.wall.saturating_add(nanos(node.config.commit_max)) } else { expected })
+    if after == Timestamp::new(expected, 0) {
+        return Ok(expected);
+    }
+    // Stored, because after a restart only an ever later GC threshold would bound the commit.
+    let dated = encode_one(record.format + DATED, after.wall, &record.span);
+    let storing = node.coordinator.run(TxnOptions::default(), |txn| {
+        let (key, dated) = (key.clone(), dated.clone());
+        Box::pin(async move {
+            let is_there = txn.get(std::slice::from_ref(&key), None).await?.pop().flatten().is_some();
+            if is_there { txn.put(key, dated) } else { Ok(()) }
+        })
+    });
+    storing.await?;
+    Ok(after.wall.saturating_add(commit_max))
 }
 
 /// Clears all spans that are due. Returns the time until the next one is due, if there is one.
@@ -194,9 +222,7 @@ pub async fn collect(node: &Arc<Node>, times: &mut CommitTimes) -> datum::Result
         let record = Record::read(&value)?;
         let committed = match times.0.get(&key).copied() {
             Some(known) => known,
-            None => committed_by(node, &key, record.at.saturating_add(commit_max))
-                .await
-                .map_err(|error| from_txn(&error))?,
+            None => committed_by(node, &key, &record).await.map_err(|error| from_txn(&error))?,
         };
         times.0.insert(key.clone(), committed);
         let due = committed.saturating_sub(commit_max).saturating_add(ttl);
@@ -227,6 +253,15 @@ mod tests {
     use catalog::DescriptorId;
 
     use super::*;
+
+    #[test]
+    fn a_dated_record_has_the_format_3_or_4() {
+        for (stored, format) in [(3, ONE_SPAN), (4, ALL_SHARDS)] {
+            let record = Record::read(&encode_one(stored, 7, &Span::all())).unwrap();
+            assert_eq!((record.format, record.is_dated, record.at), (format, true, 7));
+        }
+        assert!(Record::read(&encode_one(5, 7, &Span::all())).is_err());
+    }
 
     #[test]
     fn all_shards_of_a_table_are_one_record() {
