@@ -25,10 +25,13 @@ impl Node {
         }
         let now = self.now();
         let age = |micros: i64| Duration::from_micros(u64::try_from(now.saturating_sub(micros)).unwrap_or(0));
-        let is_working = |session: &SessionStatus| match session.state.as_str() {
-            // Slots and jobs have protections, which advance with them.
-            "active" => session.wait.as_ref().is_none_or(|(kind, _)| kind == "Lock"),
-            "idle in transaction" => age(session.state_change) < self.config.commit_max,
+        // Other wait events are those of streams and jobs, which do not read at the snapshot of their session.
+        let is_working = |session: &SessionStatus| match (
+            session.state.as_str(),
+            session.wait.as_ref().map(|(kind, _)| kind.as_str()),
+        ) {
+            ("active", None | Some("Lock")) => true,
+            ("idle in transaction", Some("Client")) => age(session.state_change) < self.config.commit_max,
             _ => false,
         };
         let working = sessions.iter().filter(|session| is_working(session));

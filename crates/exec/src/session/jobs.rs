@@ -56,6 +56,18 @@ impl Drop for WaitEvent {
     }
 }
 
+/// A feed to the client has no end and no snapshot. Its wait event tells garbage collection not to wait for it (GC3).
+struct ShownFeed {
+    feed: Box<dyn FeedRows>,
+    _event: WaitEvent,
+}
+
+impl FeedRows for ShownFeed {
+    fn next(&mut self) -> proto::BoxFuture<'_, Result<Option<datum::Batch>>> {
+        self.feed.next()
+    }
+}
+
 impl Session {
     /// Runs one of these statements. Returns its rows.
     pub(super) async fn job_statement(
@@ -89,7 +101,10 @@ impl Session {
         drop(request);
         let rows = match reply? {
             Reply::Rows(rows) => rows,
-            Reply::Feed(feed) => return Ok(JobRows::Feed(feed)),
+            Reply::Feed(feed) => {
+                let _event = WaitEvent::begin(self.shared.clone());
+                return Ok(JobRows::Feed(Box::new(ShownFeed { feed, _event })));
+            }
             Reply::StatusWhenComplete(id) => vec![job_rows::job(&self.wait_for_job(id).await?)],
             Reply::ResultOf(id) => {
                 let job = self.wait_for_job(id).await?;
