@@ -12,13 +12,12 @@ RENAME = "ALTER TYPE size RENAME VALUE 's' TO 'small'"
     ("size", ["s", "m"], RENAME),
     ("size", ["s", "m"], f"{RENAME}; ALTER TYPE size RENAME VALUE 'm' TO 's'"),
     ("size[]", ["{s}", "{m}"], RENAME),
-    ("sizes", ["[s,m]", "[m,)"], RENAME),
     ("item", ["(s)", "(m)"], "ALTER TYPE item RENAME ATTRIBUTE size TO fit"),
 ])
 def test_the_old_keys_are_deleted(database, key_type, keys, ddl):
     with psycopg.connect(database, autocommit=True) as session:
         session.execute(f"""
-            CREATE TYPE size AS ENUM ('s', 'm'); CREATE TYPE sizes AS RANGE (subtype = size); CREATE TYPE item AS (size size);
+            CREATE TYPE size AS ENUM ('s', 'm'); CREATE TYPE item AS (size size);
             CREATE TABLE t (k {key_type} PRIMARY KEY)""")
         [(cursor,)] = session.execute("SELECT cluster_logical_timestamp()")
         session.execute("INSERT INTO t VALUES (%s), (%s)", keys)

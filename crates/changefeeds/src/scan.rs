@@ -15,7 +15,6 @@ use std::sync::Arc;
 use base::{Key, Span, Timestamp};
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use change_streams::{History, Row, RowChange, Table};
-use datum::builtin::range;
 use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings, Result, Type, text};
 
@@ -79,9 +78,7 @@ fn texts_differ(one: Type, other: Type) -> bool {
             one.fields().len() != other.fields().len()
                 || fields.any(|(a, b)| a.id != b.id || a.name != b.name || texts_differ(a.ty.ty, b.ty.ty))
         }
-        (one, other) => range::family(one)
-            .zip(range::family(other))
-            .is_some_and(|(a, b)| texts_differ(a.element, b.element)),
+        _ => false,
     }
 }
 
