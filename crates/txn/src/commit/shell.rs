@@ -595,13 +595,6 @@ impl Planner {
                 if is_large && let Some(full) = self.parts.last_mut() {
                     full.last = Key::from(full.last.as_bytes());
                 }
-                // A key from a temporary file would keep its whole block in memory until the commit ends.
-                if let Some(full) =
-                    self.parts.last_mut().filter(|_| self.keys > self.keys_max || self.bytes > self.bytes_max)
-                {
-                    full.first = Key::from(full.first.as_bytes());
-                    full.last = Key::from(full.last.as_bytes());
-                }
                 let (listed, reads) = Default::default();
                 self.parts.push(Part { piece, first: key.clone(), last: key, listed, bytes, reads });
             }
