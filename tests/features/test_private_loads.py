@@ -49,7 +49,7 @@ def count(session, source="t"):
 
 @pytest.fixture(scope="module", params=[1, pytest.param(3, marks=pytest.mark.long)])
 def nodes(request):
-    with harness.cluster(request.param, env=SMALL) as nodes:
+    with harness.cluster(request.param, env=SMALL, secure=True) as nodes:
         yield nodes
 
 
