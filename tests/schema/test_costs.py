@@ -58,7 +58,8 @@ def growth(nodes):
 @pytest.mark.parametrize("later", ["", "NOT VALID; ALTER TABLE t VALIDATE CONSTRAINT c"], ids=["job", "blocking"])
 def test_the_check_of_a_constraint_sends_no_rows(nodes, far, constraint, later):
     with growth(nodes) as grown:
-        far.sql(f"ALTER TABLE t ADD CONSTRAINT c {constraint} {later}")
+        # The statement fetches so many rows to learn that the table is large.
+        far.sql(f"ALTER TABLE t ADD CONSTRAINT c {constraint} {later}", options="-c schema_change_online_rows=100")
     far.sql("ALTER TABLE t DROP CONSTRAINT c")
     assert grown[SENT] < NOTES_BYTES / 10
 
