@@ -133,6 +133,12 @@ impl ChangedKeys {
         }))
     }
 
+    /// Lowers the timestamp of [`ChangedKeys::new`]. Nothing may have been noted yet.
+    pub(crate) fn begin_earlier(&self, since: Timestamp) {
+        let state = &mut *self.0.lock();
+        state.since = state.since.min(since);
+    }
+
     /// Notes the versions of an effect. Call it before the effect is proposed.
     pub(crate) fn note(&self, writes: &WriteBatch) {
         let state = &mut *self.0.lock();

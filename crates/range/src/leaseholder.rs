@@ -190,6 +190,12 @@ impl Leaseholder {
         now.generation = now.generation.max(descriptor.generation);
     }
 
+    /// The range has no version above this timestamp, so exports from there on need no scan (B4). Call it before the first
+    /// request.
+    pub fn set_unwritten_since(&self, bound: Timestamp) {
+        self.0.changed_keys.begin_earlier(bound);
+    }
+
     /// Withdraws the report that the range is idle. Call it when [`Proposer::term_and_voters`] has changed (NW1).
     pub fn withdraw_idle_report(&self) {
         self.0.withdraw_report();

@@ -30,6 +30,9 @@ pub trait Evaluator: Send + Sync + 'static {
     /// See [`Leaseholder::trim_changed_keys`].
     fn trim_changed_keys(&self) {}
 
+    /// See [`Leaseholder::set_unwritten_since`].
+    fn set_unwritten_since(&self, _bound: Timestamp) {}
+
     /// See [`Leaseholder::withdraw_idle_report`].
     fn withdraw_idle_report(&self) {}
 
@@ -196,6 +199,10 @@ impl Evaluator for Leaseholder {
 
     fn trim_changed_keys(&self) {
         Leaseholder::trim_changed_keys(self);
+    }
+
+    fn set_unwritten_since(&self, bound: Timestamp) {
+        Leaseholder::set_unwritten_since(self, bound);
     }
 
     fn withdraw_idle_report(&self) {

@@ -24,6 +24,7 @@ mod disk_admission;
 mod election_timer;
 mod evaluator;
 mod incoming_snapshots;
+mod last_write;
 mod lease;
 mod load;
 mod lock_gate;

@@ -11,6 +11,8 @@ pub enum Bug {
     SkipEntry,
     /// Look for the intents of a packed resolution before the earlier entries are in the engine (T3a).
     UnpackBeforeWrite,
+    /// Tell a new leaseholder that its range was not written, although commands were applied (B4).
+    LastWriteStays,
     /// Serve writes at once in a new incarnation, with no low-water mark (T7).
     ForgetLowWaterMark,
     /// Grant row locks before the low-water mark of a new incarnation has passed (RC5).

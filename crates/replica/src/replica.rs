@@ -32,6 +32,7 @@ use crate::closed_ts::ClosedTs;
 use crate::config::rounded;
 use crate::election_timer::ElectionTimer;
 use crate::evaluator::{Begin, Evaluator};
+use crate::last_write::LastWrite;
 use crate::lease::Lease;
 use crate::load::LoadRecorder;
 use crate::lock_gate::LockGate;
@@ -94,6 +95,8 @@ pub(crate) struct Replica {
     pub(crate) has_missed_split: AtomicBool,
     /// Up to which timestamp this replica may serve reads, whether it leads or not.
     closed_ts: ClosedTs,
+    /// Since when the range has not been written, for the next incarnation.
+    pub(crate) last_write: LastWrite,
     /// The requests to this leaseholder.
     pub(crate) load: LoadRecorder,
     /// Closed for a moment before a merge.
@@ -211,6 +214,7 @@ impl Replica {
             transferred_term: AtomicU64::new(0),
             truncate_at: Mutex::new(shared.config.log_bytes_max),
             applied: changes.applied.clone(),
+            last_write: changes.last_write.clone(),
             quiescence,
             election_timer: ElectionTimer::new(shared.config.lease),
             quorum: CheckQuorum::default(),
@@ -405,6 +409,9 @@ impl Replica {
             Ok(evaluator) => evaluator,
             Err(e) => return self.close_unreadable(&e),
         };
+        if let Some(bound) = self.last_write.bound() {
+            evaluator.set_unwritten_since(bound);
+        }
         let writable = watch::Sender::new(at_once);
         let incarnation = Arc::new(Incarnation { term, evaluator, proposer, low_water_mark, writable });
         // Another thread may have closed the replica meanwhile.

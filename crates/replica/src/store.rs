@@ -893,6 +893,7 @@ impl Inner {
             && beating.trimmed.is_none_or(|at| at.elapsed() >= TS_CACHE_RETENTION / 2)
         {
             beating.trimmed = Some(Instant::now());
+            self.replicas.read().values().for_each(|replica| replica.last_write.date(&self.shared.clock));
             let upto = Timestamp::new(self.shared.clock.physical(), 0).sub(TS_CACHE_RETENTION);
             for replica in &led {
                 replica.trim_ts_cache(upto);

@@ -71,6 +71,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("collector-aborts-open-commit", "--garbage --latency 2", || {
         txn(txn::planted::Bug::CollectorAbortsOpenCommit)
     }),
+    ("last-write-stays", "--faults hand-over --workloads export", || {
+        replica::plant(replica::Bug::LastWriteStays)
+    }),
     ("job-ignores-claim", "--faults hand-over --workloads backup", || {
         jobs(jobs::planted::Bug::JobIgnoresClaim)
     }),

@@ -32,6 +32,7 @@ use super::types::{RaftEntry, RaftLogId, RaftStoredMembership, SnapshotMeta, Typ
 use crate::chain;
 use crate::check_snapshots::CheckSnapshots;
 use crate::disk_admission::DISK_FULL_RETRY;
+use crate::last_write::LastWrite;
 use crate::metrics::Metrics;
 use crate::pending_splits::PendingSplits;
 use crate::planted::{Bug, Bugs};
@@ -53,6 +54,8 @@ base::threshold! {
 
 /// Reports the progress of a state machine.
 pub(crate) struct Changes {
+    /// Since when the range has not been written.
+    pub(crate) last_write: LastWrite,
     /// The last applied entry.
     pub(crate) applied: watch::Receiver<Option<LogId>>,
     /// The range's descriptor, after a change of its replicas.
@@ -109,6 +112,7 @@ pub(crate) struct StateMachine {
     /// The descriptor after the current batch. `None` in a replica that waits for its first snapshot.
     descriptor: Option<RangeDescriptor>,
     applied_tx: watch::Sender<Option<LogId>>,
+    last_write: LastWrite,
     replicas_tx: watch::Sender<Option<RangeDescriptor>>,
     handoffs_tx: watch::Sender<Option<(u64, Arc<TransferState>)>>,
     /// The handoff state in the last applied entry, if that entry has one.
@@ -161,6 +165,7 @@ impl StateMachine {
         let (replicas_tx, replicas) = watch::channel(None);
         let (handoffs_tx, handoffs) = watch::channel(None);
         let Listeners { log_grown, pending_splits, neighbours, check_snapshots } = listeners;
+        let last_write = LastWrite::default();
         let machine = StateMachine {
             range,
             env,
@@ -169,6 +174,7 @@ impl StateMachine {
             applied,
             descriptor,
             applied_tx,
+            last_write: last_write.clone(),
             replicas_tx,
             handoffs_tx,
             pending_handoff: None,
@@ -184,7 +190,7 @@ impl StateMachine {
             metrics,
             bugs,
         };
-        Ok((machine, Changes { applied: applied_rx, replicas, handoffs }))
+        Ok((machine, Changes { last_write, applied: applied_rx, replicas, handoffs }))
     }
 
     fn corrupt(&self, what: impl std::fmt::Display) -> io::Error {
@@ -259,6 +265,9 @@ impl StateMachine {
             let applies =
                 is_whole && fits && chain::judge(head, term, proposal, number, predecessor, &self.bugs);
             if applies {
+                if !self.bugs.has(Bug::LastWriteStays) {
+                    self.last_write.clear();
+                }
                 let writes = self.writes_of(command)?;
                 if let Some(space) = writes.iter().map(op_space).find(|space| *space == Space::Log) {
                     return Err(self.corrupt(format!("a command writes to the space {}", space.name())));
@@ -509,6 +518,7 @@ impl RaftStateMachine<Types> for StateMachine {
         {
             self.neighbours.remove_within(&staged.descriptor).await?;
         }
+        self.last_write.clear();
         let (data, range, old) = (self.data.clone(), self.range, self.descriptor.take());
         let install = || {
             let (data, old, staged) = (data.clone(), old.clone(), staged.clone());
