@@ -18,6 +18,8 @@ use crate::engine::Durability;
 
 /// No table file is larger. A deleted range or an old key rewrites whole files.
 const FILE_BYTES_MAX: u64 = 128 << 20;
+/// A shard of the cache must hold several of the log's largest blocks. Otherwise a start reads them for each range.
+const CACHE_SHARD_BYTES: usize = 32 << 20;
 /// The filter of a memtable is allocated at once, also on an idle node.
 const MEMTABLE_FILTER_BYTES_MAX: f64 = 4e6;
 
@@ -73,7 +75,10 @@ impl Default for Options {
 
 impl Options {
     pub(crate) fn cache(&self) -> Cache {
-        Cache::new_lru_cache(self.cache_bytes)
+        let mut options = rocksdb::LruCacheOptions::default();
+        options.set_capacity(self.cache_bytes);
+        options.set_num_shard_bits((self.cache_bytes / CACHE_SHARD_BYTES).clamp(1, 64).ilog2() as i32);
+        Cache::new_lru_cache_opts(&options)
     }
 
     /// The free space below which writes are refused, on a device of this size. It is room for all compactions at
@@ -223,8 +228,10 @@ impl Options {
                 options.set_memtable_whole_key_filtering(true);
                 options.set_memtable_prefix_bloom_ratio(0.02);
             }
-            // The log is read at a start and for replicas that lag, and is deleted in order. It needs no filters.
+            // The log is read at a start and for replicas that lag, and is deleted in order.
             Space::Log => {
+                // Without a filter, the lookup of a vote reads an entry from each file, which may have megabytes.
+                table.set_bloom_filter(10.0, false);
                 options.set_write_buffer_size(self.log_memtable_bytes);
                 // Each new file has entries of many ranges, so its compaction rewrites the logs that all others keep.
                 // That happens less often than by default, and most new entries are purged by then.
