@@ -23,6 +23,10 @@ use crate::sorted_files::FileWriter;
 /// Above all keys of the spaces Local and Log.
 const UNUSED_KEY: &[u8] = &[0xff; 8];
 
+/// Ingested files fill no memtable. After this many the instance is flushed, so that their log entries can be purged
+/// before the log instance compacts them.
+const FLUSH_EVERY_INGESTIONS: u64 = 8;
+
 /// How an instance makes writes durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
@@ -54,6 +58,7 @@ pub(crate) struct Shared {
     poisoned: OnceLock<String>,
     /// See [`Engine::damage`].
     damage: OnceLock<String>,
+    ingestions: AtomicU64,
     writes: AtomicU64,
     syncs: AtomicU64,
     /// The ingestions in progress. Each one stops all writers while it syncs the manifest.
@@ -131,6 +136,7 @@ impl RocksEngine {
                 small_files,
                 poisoned: OnceLock::new(),
                 damage: OnceLock::new(),
+                ingestions: AtomicU64::new(0),
                 writes: AtomicU64::new(0),
                 syncs: AtomicU64::new(0),
                 ingesting: AtomicU64::new(0),
@@ -367,6 +373,13 @@ impl Engine for RocksEngine {
         shared.ingesting.fetch_sub(1, Ordering::Relaxed);
         ingested.map_err(|e| shared.failed(&e))?;
         self.newest.release();
+        if (shared.ingestions.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(FLUSH_EVERY_INGESTIONS) {
+            match self.flush() {
+                Err(error) if error.poisons() => return Err(error),
+                // The files are ingested, so a full disk must not make the caller repeat that.
+                _ => {}
+            }
+        }
         shared.writes.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }

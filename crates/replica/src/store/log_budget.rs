@@ -60,25 +60,8 @@ impl Store {
                 self.truncate_log(replica, false).await;
             }
         }
-        if !due.is_empty() {
-            self.limit_replay().await;
-        }
         if again {
             self.keep_log_budget(BUDGET_BYTES.get()).await;
-        }
-    }
-
-    /// Flushes if several long logs together wait for that. Ingested blocks fill no memtable, so a start after a crash
-    /// would otherwise apply them all again.
-    async fn limit_replay(&self) {
-        let mut long = self.0.all_that(|replica| replica.has_long_log(true));
-        long.retain(|replica| self.awaited_members(replica).is_empty() && !replica.is_log_needed());
-        let long_bytes: u64 = long.iter().map(|replica| replica.purgeable_log_bytes()).sum();
-        if long.len() > 1 && long_bytes > self.0.shared.config.log_bytes_flush {
-            self.flush_for_logs().await;
-            for replica in &long {
-                self.truncate_log(replica, false).await;
-            }
         }
     }
 
