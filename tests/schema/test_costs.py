@@ -139,11 +139,16 @@ def test_new_keys_get_even_ranges_on_all_nodes(cluster):
     nodes = cluster(3, env=pinned("ddl.spread_bytes=65536"))
     nodes.await_replicas()
     node = nodes[0]
-    node.sql(f"CREATE TABLE t AS SELECT md5(i::text) AS code FROM generate_series(1, {ROWS}) i")
-    node.sql("ALTER TABLE t ADD PRIMARY KEY (code)")
-    ranges = node.records("SHOW RANGES FROM TABLE t")
-    assert 6 <= len(ranges) <= 8
-    assert {row["leaseholder"] for row in ranges} == {node.id for node in nodes}
+
+    def is_spread():
+        node.sql(f"DROP TABLE IF EXISTS t; CREATE TABLE t AS SELECT md5(i::text) AS code FROM generate_series(1, {ROWS}) i")
+        node.sql("ALTER TABLE t ADD PRIMARY KEY (code)")
+        ranges = node.records("SHOW RANGES FROM TABLE t")
+        assert 6 <= len(ranges) <= 8
+        return {row["leaseholder"] for row in ranges} == {node.id for node in nodes}
+
+    # The nodes of a new cluster learn where the others are from the first plan of the placement.
+    harness.eventually(is_spread, interval=2)
     node.sql("ALTER TABLE t ADD n serial")
     # The sample has drawn no value.
     assert node.sql("SELECT count(DISTINCT n), min(n) FROM t") == [(ROWS, 1)]
