@@ -55,7 +55,18 @@ impl Script {
                 _ => script.change(number, rng),
             }
         }
+        if rng.below(4) == 0 {
+            script.insert_above_undone_row(10 * number + 9);
+        }
         script
+    }
+
+    /// The two inserts would be one run, but for the rollback between them.
+    fn insert_above_undone_row(&mut self, key: u64) {
+        self.statements.push(format!(
+            "SAVEPOINT s; INSERT INTO ordered_a VALUES ({key} - 1, 0); ROLLBACK TO s; INSERT INTO ordered_a VALUES ({key}, 0)"
+        ));
+        self.lines.push(format!("table public.ordered_a: INSERT: k[integer]:{key} v[integer]:0"));
     }
 
     fn change(&mut self, number: u64, rng: &Rng) {
