@@ -205,3 +205,28 @@ def test_notes_are_no_rows_for_backups_feeds_and_indexes(one_node):
     one_node.run("RESTORE TABLE t FROM LATEST IN 'nodelocal://1/b'")
     assert one_node.rows("t") == [("a", "a")]
     assert one_node.value("SELECT count(*) FROM pg_logical_slot_peek_changes('s', NULL, NULL)") == 7
+
+
+@pytest.mark.long
+def test_notes_need_no_other_range_and_end_with_the_last_slot(one_node):
+    [node] = one_node.servers
+    spread, exported = 'holdfast_txn_commit_total{path="several_ranges"}', "holdfast_export_keys_total"
+
+    def keys_for_each_row():
+        """Inserts 1,000 rows in descending order. A changefeed's export looks at all keys of the table."""
+        one_node.run("DROP TABLE IF EXISTS t; CREATE TABLE t (k int PRIMARY KEY)")
+        one_node.split("t", 0)
+        cursor, before = one_node.value("SELECT cluster_logical_timestamp()"), node.metrics()
+        one_node.run("INSERT INTO t SELECT generate_series(1000, 1, -1)")
+        assert node.metrics()[spread] == before[spread]
+        end = one_node.value("SELECT cluster_logical_timestamp()")
+        # The feed reads one window if its end lies far enough in the past.
+        eventually(lambda: one_node.value("SELECT cluster_logical_timestamp()") > end + 200_000_000)
+        assert len(one_node.run(f"CREATE CHANGEFEED FOR t WITH cursor = '{cursor}', end_time = '{end}'")) == 1000
+        return round((node.metrics()[exported] - before[exported]) / 1000)
+
+    assert keys_for_each_row() == 1
+    one_node.run("SELECT pg_create_logical_replication_slot('s', 'test_decoding')")
+    assert keys_for_each_row() == 2
+    one_node.run("SELECT pg_drop_replication_slot('s')")
+    assert keys_for_each_row() == 1
