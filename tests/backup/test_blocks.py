@@ -65,11 +65,12 @@ def test_a_restore_keeps_the_manual_splits_of_its_group(single):
 
 @pytest.mark.long
 def test_new_ranges_are_spread_before_they_get_rows(cluster, folder):
-    nodes = cluster(4, flags=["--external-io-dir", str(folder)], env=SMALL_BLOCKS)
+    flags = ["--external-io-dir", str(folder), "--range-max-bytes=1048576"]
+    nodes = cluster(4, flags=flags, localities=[f"zone=z{n}" for n in range(4)], env=SMALL_BLOCKS)
     nodes.await_replicas()
     back_up(nodes[0], 3_000, 40)
-    run(nodes[0], "SET CLUSTER SETTING kv.range_split.max_bytes = '1MB'")
-    eventually(lambda: len({row.leaseholder for row in run(nodes[0], "SHOW RANGES FROM TABLE t")} - {None}) > 1)
+    # Each node learns of the others from the planner.
+    eventually(lambda: all("zone=" in str(run(node, "SHOW RANGES FROM TABLE t")) for node in nodes), interval=0.5)
     before = [node.metrics()["holdfast_load_blocks_total"] for node in nodes]
     run(nodes[1], f"RESTORE TABLE t AS u FROM LATEST IN '{URL}'")
     ranges = run(nodes[0], "SHOW RANGES FROM TABLE u")

@@ -62,4 +62,5 @@ def test_a_long_range_locks_its_table_instead_of_further_rows(start):
         assert ("ExclusiveLock",) not in session.execute(modes).fetchall()
         assert session.execute("DELETE FROM t WHERE id <= 8000").rowcount == 7950
         assert ("ExclusiveLock",) in session.execute(modes).fetchall()
-    assert node.sql("SELECT count(*) FROM t").strip() == "1000"
+        session.commit()
+        assert session.execute("SELECT count(*) FROM t").fetchone() == (1000,)

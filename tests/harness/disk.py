@@ -59,6 +59,9 @@ class Disk:
             if path.is_file() and kept < about.st_size:
                 torn = random.randint(kept, about.st_size)
                 if random.random() < 0.5:
+                    if path.name.startswith("MANIFEST-"):
+                        # No disk writes half a sector. In a manifest, the node rightly takes that for damage.
+                        torn = max(kept, torn - torn % 512)
                     lost += blank_sectors(path, torn, about.st_size)
                     continue
                 kept = random.choice([kept, torn])
