@@ -38,7 +38,7 @@ pub struct Effect {
     /// Set if the next range is merged into this one. The replica that applies it stops its replica of that range, and
     /// writes the new descriptor together with `writes`.
     pub merge: Option<Box<Merge>>,
-    /// Set if each replica ingests a block. Then there are no other writes.
+    /// Set if each replica ingests a block. Then `writes` has no versions.
     pub load: Option<Box<Load>>,
     /// The writes contain intents or a record, which must be cleaned up later.
     pub lays: bool,

@@ -25,7 +25,9 @@ const UNAVAILABLE_MAX: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(20);
 /// A load has this many of its new ranges moved at once …
 const SPREAD_AT_ONCE: usize = 8;
-/// … and goes on without further moves if these take longer.
+/// … and waits this long for them. A node that still has a replaced replica of these keys takes seconds.
+const SPREAD_WAIT: Duration = Duration::from_millis(700);
+/// The moves go on beside the load, and end if they take longer than this.
 const SPREAD_MAX: Duration = Duration::from_secs(10);
 
 /// Range operations for SQL: splits, and the status of ranges.
@@ -113,6 +115,12 @@ impl Ranges {
             };
             split?;
         }
+        let groups = u32::try_from(starts.len().div_ceil(SPREAD_AT_ONCE)).unwrap_or(u32::MAX);
+        drop(tokio::time::timeout(SPREAD_WAIT * groups, tokio::spawn(self.clone().spread(starts))).await);
+        Ok(())
+    }
+
+    async fn spread(self, starts: Vec<Key>) {
         for group in starts.chunks(SPREAD_AT_ONCE) {
             let mut moves = Vec::new();
             for start in group {
@@ -125,7 +133,6 @@ impl Ranges {
                 tracing::debug!(why, "a new range of a load stays where it is");
             }
         }
-        Ok(())
     }
 
     async fn allow_merge(&self, start: &Key, allowed: bool) -> Result<(), KvError> {

@@ -32,9 +32,7 @@ const PAUSE: Duration = Duration::from_millis(25);
 /// If a move fails. The range works where it is.
 pub async fn place(ranges: &RangeStatuses, coordinator: &Coordinator, start: &Key) -> Result<(), String> {
     let RangeStatuses { peers, store, overview } = ranges;
-    let live = peers.live();
-    let mut nodes = overview.summary().nodes;
-    nodes.retain(|node| !node.leaving && (node.node == store.node() || live.contains(&node.node)));
+    let nodes = able_nodes(ranges).await;
     let Some(zones) = overview.zones().filter(|_| nodes.len() > 1 && REBALANCES.get()) else { return Ok(()) };
     for _ in 0..STEPS_MAX {
         let status = ranges.all(&Span::point(start.clone())).await.map_err(|error| error.to_string())?.pop();
@@ -67,6 +65,28 @@ pub async fn place(ranges: &RangeStatuses, coordinator: &Coordinator, start: &Ke
         }
     }
     Ok(())
+}
+
+/// The live nodes that stay in the cluster, in the order of their ids.
+async fn able_nodes(ranges: &RangeStatuses) -> Vec<NodeSummary> {
+    let here = ranges.store.node();
+    let summary = ranges.overview.summary();
+    let mut live = ranges.peers.live();
+    live.push(here);
+    live.sort();
+    let mut nodes = Vec::new();
+    for node in live {
+        let locality = match summary.node(node) {
+            Some(known) => (!known.leaving).then(|| known.locality.clone()),
+            // A restore often begins before the planner of a new cluster has listed its nodes.
+            None if node == here => Some(ranges.overview.locality().clone()),
+            None => ranges.peers.look_up(node, &Call::Locality).await,
+        };
+        if let Some(locality) = locality {
+            nodes.push(NodeSummary { node, locality, replicas: 0, leaders: 0, bytes: 0, leaving: false });
+        }
+    }
+    nodes
 }
 
 /// The next step towards the nodes whose turn it is. No step makes the range fit its zone worse.
