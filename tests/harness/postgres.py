@@ -100,8 +100,10 @@ class Postgres(SqlEndpoint):
 
     def launch(self) -> None:
         command = [str(self.programs / "postgres"), "-D", "data", *(f"--{name}={value}" for name, value in self.settings.items())]
+        # As a subscriber it looks for certificates in its home.
+        env = {**os.environ, "HOME": str(self.folder)}
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(command, cwd=self.folder, user=USER, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(command, cwd=self.folder, env=env, user=USER, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def await_ready(self) -> None:
         def serves() -> bool:
