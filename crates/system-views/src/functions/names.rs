@@ -41,7 +41,7 @@ pub(super) static FUNCTIONS: &[CatalogFunction] = &[
     function("to_regrole", |call| null_if_unknown(regrolein(call))),
     function("to_regtype", regtypein),
     function("regclassout", |call| Ok(Datum::text(regclass_name(call.catalog, call.id())))),
-    function("regnamespaceout", regnamespaceout),
+    function("regnamespaceout", |call| output(call, Type::RegNamespace)),
     function("regcollationout", |call| output(call, Type::RegCollation)),
     function("regconfigout", |call| output(call, Type::RegConfig)),
     function("regdictionaryout", |call| output(call, Type::RegDictionary)),
@@ -246,14 +246,6 @@ fn regtypein(call: &CatalogCall<'_>) -> Result<Datum> {
         None if is_lenient(call) => Ok(Datum::Null),
         None => Err(missing(sqlstate::UNDEFINED_OBJECT, "type", name)),
     }
-}
-
-fn regnamespaceout(call: &CatalogCall<'_>) -> Result<Datum> {
-    Ok(Datum::text(match call.snapshot().schema_by_id(call.id()) {
-        Some(schema) => schema.name.clone(),
-        None if call.id().0 == 0 => "-".to_owned(),
-        None => call.id().0.to_string(),
-    }))
 }
 
 fn output(call: &CatalogCall<'_>, ty: Type) -> Result<Datum> {
