@@ -53,7 +53,9 @@ def test_a_restore_names_the_streams_that_it_breaks(single):
         unsent, 'publication "listed" does not include the restored tables', 'subscription "s" applies no changes to the restored tables',
         "the original of table holdfast.public.t is now table holdfast.public.broken"}
     run(node, "DROP TABLE t")
-    assert not any("unrelated" in warning for warning in restore(node))
+    run(node, "SELECT pg_create_logical_replication_slot('s', 'test_decoding')")
+    warnings = " ".join(restore(node))
+    assert "replication slots" in warnings and "unrelated" not in warnings
 
 
 @pytest.mark.long

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use catalog::{DescriptorId, Snapshot, TableDescriptor};
+use catalog::{ChangeOrder, DescriptorId, Snapshot, TableDescriptor};
 use datum::{Error, Result};
 
 use super::id_map::IdMap;
@@ -17,7 +17,7 @@ use crate::state::Tx;
 const LISTED_MAX: usize = 20;
 const COPY_HINT: &str = "A subscriber that has such a table keeps its own rows, also after REFRESH PUBLICATION. Empty the table there, and subscribe to it again.";
 
-/// Warns of each publication that sends a restored table in `catalog`, and of each that has lost one.
+/// Warns of slots, of each publication that sends a restored table in `catalog`, and of each that has lost one.
 pub(super) fn publications(
     restore: &Restore<'_>,
     catalog: &Snapshot,
@@ -30,6 +30,13 @@ pub(super) fn publications(
         let Some(live) = restore.live_database(*database) else { continue };
         let restored: Vec<DescriptorId> =
             tables(restore).into_iter().filter(|it| it.database == *database).map(|it| it.id).collect();
+        // Other plugins than pgoutput follow all tables, without a publication.
+        if live.change_order != ChangeOrder::Net && !restored.is_empty() {
+            let message =
+                format!("the replication slots of database \"{}\" do not send the restored rows", live.name);
+            warnings
+                .push(warning(message).hint("A consumer that keeps a copy of these tables needs a new one."));
+        }
         for publication in catalog.publications(live.id) {
             let name = &publication.name;
             let covered = |catalog: &Snapshot, database: DescriptorId| -> BTreeSet<DescriptorId> {
