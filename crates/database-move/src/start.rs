@@ -18,6 +18,9 @@ use crate::{source_checks, tables};
 /// The database in which `check` tries the schema. The next `check` drops what a killed one has left.
 const TRIAL_DATABASE: &str = "holdfast_move_check";
 const REPORT_EVERY: Duration = Duration::from_secs(2);
+/// The rows of a large table count as copied only at its end.
+const CURRENT_COPY: &str = "SELECT format('; received %s rows of %s', tuples_processed, relid::regclass) \
+    FROM pg_stat_progress_copy WHERE datname = current_database() AND command = 'COPY FROM'";
 
 pub(crate) async fn check(options: &StartOptions) -> Result<()> {
     let (source, address) = connect(options).await?;
@@ -215,7 +218,8 @@ async fn watch_copy(stream: &Stream<'_>) -> Result<()> {
         }
         if Instant::now() >= next_report {
             let expected = if estimate > rows { format!(" of about {estimate}") } else { String::new() };
-            say(&format!("copied {copied} of {all} tables, {rows}{expected} rows"));
+            let current = stream.to.value(CURRENT_COPY).await?;
+            say(&format!("copied {copied} of {all} tables, {rows}{expected} rows{current}"));
             next_report = Instant::now() + REPORT_EVERY;
         }
         if error.is_empty() || rows > rows_max {
