@@ -201,7 +201,7 @@ impl PrivateLoad {
             tx.remove(self.storage.id)?;
             // PV6
             tx.txn.forget_pause();
-            tx.private_storage = Some(Box::new(self.storage));
+            tx.private_storage = Some(self.storage.into_committing());
             self.locks.keep();
             Ok(())
         })

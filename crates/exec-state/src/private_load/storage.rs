@@ -38,6 +38,8 @@ pub(crate) struct PrivateStorage {
     node: Arc<Node>,
     token: Option<LivenessToken>,
     loader: Option<Loader>,
+    /// Its hulls, as long as no commit can publish it.
+    unpublished: Vec<Span>,
 }
 
 /// A stored format.
@@ -63,12 +65,20 @@ impl PrivateStorage {
             hulls.push(Span::prefix(spans.start()));
             hulls.extend(spans.group.map(|_| TableSpans { unsharded: false, ..spans }.hull()));
         }
+        let unpublished = hulls.clone();
         let token = node.coordinator.liveness_token();
         let record = ::jobs::encode(&LoadRecord { id: id.0, owner: token.owner.clone(), hulls });
-        let storage = PrivateStorage { id, node: node.clone(), token: Some(token), loader: None };
+        let storage =
+            PrivateStorage { id, node: node.clone(), token: Some(token), loader: None, unpublished };
         let reservation = Arc::new(Reservation { id, zones });
         node.coordinator.repeat(RETRIES, || store(node.clone(), record.clone(), reservation.clone())).await?;
         Ok(storage)
+    }
+
+    /// For the commit. From now on only the record says whether the storage may be cleared (PV5).
+    pub(super) fn into_committing(mut self) -> Box<PrivateStorage> {
+        self.unpublished.clear();
+        Box::new(self)
     }
 
     /// The loader for the next table.
@@ -90,9 +100,14 @@ impl Drop for PrivateStorage {
         let node = self.node.clone();
         let loader = self.loader.take();
         let token = self.token.take();
+        let unpublished = std::mem::take(&mut self.unpublished);
         self.node.env.spawn("end of a load", async move {
             if let Some(loader) = loader {
                 loader.abandon().await;
+            }
+            // If the load has filled a disk, the collector cannot commit before this space is free.
+            if let Err(error) = clear(&node, &unpublished).await {
+                tracing::debug!(%error, "cannot clear the storage of a load; the collector will");
             }
             drop(token);
             node.garbage.notify_one();
@@ -184,15 +199,21 @@ async fn abandon(node: &Arc<Node>, record: &LoadRecord) -> Result<()> {
     tx.follow_catalog().await?;
     tx.txn.delete(keys::private_load(id))?;
     tx.remove(id)?;
-    let spans: Vec<Span> = record.hulls.iter().flat_map(TableSpans::within).collect();
     // The dropped data take care of blocks that arrive late, and of a crash before the spans are cleared.
-    tx.discarded.clone_from(&spans);
+    tx.discarded.extend(record.hulls.iter().flat_map(TableSpans::within));
     tx.commit(node).await.map_err(|(error, _)| error)?;
-    for span in spans {
-        // No snapshot names this storage, so its space is freed at once.
-        node.coordinator.clear_span(span, Timestamp::ZERO).await.map_err(|error| from_txn(&error))?;
-    }
+    clear(node, &record.hulls).await.map_err(|error| from_txn(&error))?;
     node.counters.loads.abandoned.inc();
+    Ok(())
+}
+
+/// No snapshot names the storage, so no read has to be refused.
+async fn clear(node: &Node, hulls: &[Span]) -> txn::Result<()> {
+    for hull in hulls {
+        for span in TableSpans::within(hull) {
+            node.coordinator.clear_span(span, Timestamp::ZERO).await?;
+        }
+    }
     Ok(())
 }
 
