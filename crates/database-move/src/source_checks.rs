@@ -28,7 +28,9 @@ const REQUIREMENTS: [(&str, &str); 5] = [
 ];
 
 /// Queries whose rows are warnings.
-const WARNINGS: [&str; 5] = [
+const WARNINGS: [&str; 6] = [
+    "SELECT format('constraint %I of table %s takes values of at most 64 KiB in Holdfast: a longer one stops the copy', \
+     conname, conrelid::regclass) FROM pg_constraint WHERE contype = 'x' AND pg_get_constraintdef(oid) ~ '^EXCLUDE USING hash'",
     "SELECT format('role %I is no superuser: it must be able to publish all tables and to replicate', rolname) \
      FROM pg_roles WHERE rolname = current_user AND NOT rolsuper",
     "SELECT format('publication %I is not copied: create it in the target after the move', pubname) \
