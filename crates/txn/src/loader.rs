@@ -123,8 +123,9 @@ impl Loader {
     /// Adds a key. One that does not lie above the last one begins a new block.
     ///
     /// # Errors
-    /// If an earlier block has failed.
+    /// If the value is larger than a row may be, or an earlier block has failed.
     pub async fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), LoadError> {
+        self.coordinator.check_row_size(value.len())?;
         let follows = self.block.last_key().is_some_and(|last| last < key);
         if !follows || key >= self.range_end.as_bytes() || self.is_full() {
             self.begin_block(Key::from(key)).await?;

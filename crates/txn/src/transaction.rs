@@ -271,7 +271,7 @@ impl Transaction {
     /// If memory and temporary files are exhausted, the value is too large, or the transaction is read-only.
     pub fn put(&mut self, key: Key, value: Bytes) -> Result<(), Error> {
         self.check_writable()?;
-        self.check_row_size(value.len())?;
+        self.coordinator.check_row_size(value.len())?;
         self.overwrite_deferred(&key);
         self.footprint.note(&key);
         self.buffer.put(key, Some(value))

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use datum::error::sqlstate;
 use proto::{GetRequest, KvError, LockPurpose, Request, Response};
 
+use crate::coordinator::Coordinator;
 use crate::error::Error;
 use crate::transaction::Transaction;
 
@@ -72,14 +73,7 @@ impl WideReadRefusal {
     }
 }
 
-impl Transaction {
-    /// For a caller that divides its next read itself.
-    pub fn refuse_wide_reads(&mut self) -> WideReadRefusal {
-        let has_happened = Arc::new(AtomicBool::new(false));
-        self.wide_read_refusal = Arc::downgrade(&has_happened);
-        WideReadRefusal(has_happened)
-    }
-
+impl Coordinator {
     /// Fails with 54000 if a row is too large to be stored.
     pub(crate) fn check_row_size(&self, bytes: usize) -> Result<(), Error> {
         let too_big = |bytes_max: usize| {
@@ -89,11 +83,20 @@ impl Transaction {
         if bytes > ROW_BYTES_MAX {
             return Err(Error::User(too_big(ROW_BYTES_MAX)));
         }
-        if bytes > OLDER_ROW_BYTES_MAX && !self.coordinator.settings.version.is_active(Version::RELEASE_0_4) {
+        if bytes > OLDER_ROW_BYTES_MAX && !self.settings.version.is_active(Version::RELEASE_0_4) {
             let hint = "Larger rows need cluster version 7. Finish the upgrade of the cluster.";
             return Err(Error::User(too_big(OLDER_ROW_BYTES_MAX).hint(hint)));
         }
         Ok(())
+    }
+}
+
+impl Transaction {
+    /// For a caller that divides its next read itself.
+    pub fn refuse_wide_reads(&mut self) -> WideReadRefusal {
+        let has_happened = Arc::new(AtomicBool::new(false));
+        self.wide_read_refusal = Arc::downgrade(&has_happened);
+        WideReadRefusal(has_happened)
     }
 
     /// Sends a point read in parts, after it has got `refusal` as a whole. The parts have one snapshot, and take their

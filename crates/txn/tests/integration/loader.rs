@@ -152,3 +152,10 @@ async fn a_block_that_is_not_sorted_never_reaches_the_log() {
     }
     assert_eq!(world.versions(after).await, "");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_value_has_the_limit_of_a_row() {
+    let mut loader = World::new(&[]).gateway.loader(LoadOptions::default());
+    let refused = loader.add(b"a", &vec![0; 101 << 20]).await;
+    assert!(matches!(refused, Err(LoadError::Failed(txn::Error::User(error))) if error.code() == "54000"));
+}
