@@ -230,3 +230,14 @@ def test_notes_need_no_other_range_and_end_with_the_last_slot(one_node):
     assert keys_for_each_row() == 2
     one_node.run("SELECT pg_drop_replication_slot('s')")
     assert keys_for_each_row() == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("key_bytes", "value_bytes"), [(65_000, 200_000), (1, 12_000_000)])
+def test_a_large_row_changes_several_times(holdfast, key_bytes, value_bytes):
+    record(holdfast, "CREATE TABLE t (k text PRIMARY KEY, v text)", f"""
+        BEGIN; INSERT INTO t VALUES (repeat('k', {key_bytes}), repeat('abcde', {value_bytes // 5}))
+        UPDATE t SET v = ''; DELETE FROM t; COMMIT""", TEXT)
+    key, value = f"k[text]:'{'k' * key_bytes}'", "abcde" * (value_bytes // 5)
+    expected = [f"t: INSERT: {key} v[text]:'{value}'", f"t: UPDATE: {key} v[text]:''", f"t: DELETE: {key}"]
+    assert list(map(hash, rows_of(holdfast)[1:-1])) == list(map(hash, expected))
