@@ -89,6 +89,13 @@ def test_values_that_only_their_own_type_finds_equal_are_each_looked_up(connect,
     session.fails("23503", f"{first} ALTER TABLE child ADD FOREIGN KEY (name) REFERENCES parent")
 
 
+def test_checks_and_conversions_follow_the_formats_of_the_session(ddl):
+    ddl.run("ALTER TABLE t ADD b bytea DEFAULT 'a'; SET bytea_output = escape")
+    ddl.fails("23514", "ALTER TABLE t ADD CHECK (b::text <> 'a')")
+    ddl.run("ALTER TABLE t ALTER b TYPE text")
+    assert ddl.value("SELECT DISTINCT b FROM t") == "a"
+
+
 def test_a_duplicate_in_two_pieces_is_named(ddl):
     ddl.run("ALTER TABLE t SPLIT AT VALUES (20)")
     ddl.run("UPDATE t SET a = 1 WHERE id = 30")
@@ -152,3 +159,20 @@ def test_new_keys_get_even_ranges_on_all_nodes(cluster):
     node.sql("ALTER TABLE t ADD n serial")
     # The sample has drawn no value.
     assert node.sql("SELECT count(DISTINCT n), min(n) FROM t") == [(ROWS, 1)]
+
+
+@pytest.mark.long
+def test_a_long_comparison_of_indexes_stores_a_protection(cluster):
+    [node] = nodes = cluster(1, env=pinned("check.protection_interval=1000,check.page_bytes=512"))
+    # The check pauses for at least a millisecond after each page.
+    node.sql("CREATE TABLE t (id int UNIQUE, note text); INSERT INTO t SELECT generate_series(1, 2500), repeat('x', 600)")
+    with growth(nodes) as grown:
+        check_indexes(node)
+    assert grown["holdfast_raft_entry_total"] >= 3
+
+
+@pytest.mark.long
+def test_a_row_that_is_larger_than_a_block_and_the_sorter_is_rewritten(ddl):
+    ddl.run("ALTER TABLE t ADD wide text; UPDATE t SET wide = repeat('x', 40000000) WHERE id = 7")
+    ddl.run("ALTER TABLE t ALTER id TYPE bigint USING -id")
+    assert ddl.run("SELECT id, length(wide) FROM t WHERE wide IS NOT NULL") == [(-7, 40_000_000)]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use base::map::HashSet;
 use base::memory::Reservation;
 use catalog::TableDescriptor;
+use datum::settings::ByteaOutput;
 use datum::{Batch, Datum, Result, Type};
 use exec_operators::Cx;
 use exec_operators::dml::foreign_keys;
@@ -33,7 +34,7 @@ pub fn first_violation(
     condition: &Expr,
     cx: &Cx<'_>,
 ) -> Result<Option<ScanOptions>> {
-    if !can_send(condition, cx.node) || condition.calls_routine() {
+    if !can_send(condition, cx.node) || condition.calls_routine() || !has_default_formats(cx) {
         return Ok(None);
     }
     let columns = table.columns.iter().enumerate().map(|(at, column)| Expr::Column(at as u32, column.ty.ty));
@@ -43,6 +44,13 @@ pub fn first_violation(
         output: Output::Rows(columns.collect()),
     };
     Ok(Some(ScanOptions { program: Some(Arc::new(program)), row_limit: 1, ..ScanOptions::default() }))
+}
+
+/// Whether immutable expressions have the same values without the session. The text of a float or a `bytea` depends on
+/// settings.
+pub(super) fn has_default_formats(cx: &Cx<'_>) -> bool {
+    let settings = cx.eval().settings();
+    settings.extra_float_digits > 0 && matches!(settings.bytea_output, ByteaOutput::Hex)
 }
 
 /// The condition of NOT NULL for the column at this position.

@@ -113,6 +113,7 @@ impl<'c> Task<'c> {
     pub fn converter(&self, cx: &Cx<'_>) -> Result<Option<Converter>> {
         let source = cx.layout(&self.table)?;
         Ok(match &self.step.work {
+            _ if !checks::has_default_formats(cx) => None,
             Work::Indexes(ids) => Converter::for_indexes(&source, ids),
             Work::Rewrite { values, .. } => {
                 let written = cx.layout(&self.written)?;
