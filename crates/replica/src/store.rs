@@ -383,8 +383,9 @@ impl Store {
                     next = Instant::now() + TRUNCATE_AGAIN;
                 }
                 let Some(inner) = inner.upgrade() else { return };
+                let pause = TRUNCATE_PAUSE * inner.idle_factor();
                 Store(inner).truncate_logs(again).await;
-                tokio::time::sleep(TRUNCATE_PAUSE).await;
+                tokio::time::sleep(pause).await;
             }
         });
         let inner = Arc::downgrade(&store.0);

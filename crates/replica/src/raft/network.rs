@@ -169,6 +169,8 @@ const REPLY_WAIT_MAX: Duration = Duration::from_secs(10);
 /// notified when the node or its replica is reachable again.
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(2);
+/// A snapshot that waits for its turn keeps old data and the log. After this time a newer one takes its place.
+const TURN_WAIT_MAX: Duration = Duration::from_secs(60);
 /// How long the receiver may take to install the pieces: gigabytes are written a second time.
 const INSTALL_WAIT_MAX: Duration = Duration::from_secs(900);
 
@@ -618,8 +620,11 @@ impl Peer {
                 drop(piece);
                 pieces = Pieces::new(self.range, contents.clone()).map_err(unreadable)?;
                 sending.waits(true);
-                turn = Some(turns.acquire().await.map_err(|e| Unreachable::new(&e))?);
+                turn = tokio::time::timeout(TURN_WAIT_MAX, turns.acquire()).await.ok().and_then(Result::ok);
                 sending.waits(false);
+                if turn.is_none() {
+                    return Err(Unreachable::from_string("the snapshot has not had its turn"));
+                }
                 continue;
             }
             let writes = Bytes::from(piece.into_bytes());
