@@ -40,6 +40,17 @@ def test_the_history_follows_partitions_and_renames(single, options):
     assert deletions("nothing") == []
 
 
+def test_the_notes_for_a_slot_do_not_count_as_deleted_rows(single):
+    node = single()
+    run(node, "CREATE TABLE t (id int PRIMARY KEY, n int)")
+    run(node, "SELECT pg_create_logical_replication_slot('s', 'test_decoding')")
+    run(node, f"BACKUP INTO {URL}")
+    run(node, "INSERT INTO t SELECT i, 0 FROM generate_series(1, 20) i; UPDATE t SET n = 1")
+    assert one(node, f"BACKUP INTO LATEST IN {URL}").rows == 20
+    event = one(node, f"SHOW BACKUP HISTORY FOR TABLE t IN {URL}")
+    assert (event.rows_written, event.rows_deleted) == (20, 0)
+
+
 def test_a_restore_names_the_streams_that_it_breaks(single):
     node = single()
     run(node, """CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY);

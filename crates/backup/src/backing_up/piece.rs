@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use backup_files::{Collection, Entry, Piece, SpanCursor, Sum, Sums, Totals};
 use base::{Key, Span, Timestamp};
 use catalog::backup::{PartKind, Scope};
+use catalog::streams::RowNote;
 use jobs::{PieceRun, Result, decode, encode};
 use proto::ShardFilter;
 use serde::{Deserialize, Serialize};
@@ -96,6 +97,13 @@ impl Service {
                 break;
             };
             let Some(part) = cursor.find(&selection.parts, |part| &part.span, &entry.key) else { continue };
+            // The notes for replication slots follow their row. They look like deletions, but never had a value.
+            if entry.value.is_none()
+                && matches!(selection.parts[part].kind, PartKind::Rows(_))
+                && last.as_ref().is_some_and(|row| is_note_of(&entry.key, row))
+            {
+                continue;
+            }
             let is_new_key = last.as_ref() != Some(&entry.key);
             if !is_new_key && !details.target.has_history {
                 continue;
@@ -137,6 +145,10 @@ impl Service {
         output.piece.span = whole;
         Ok(output)
     }
+}
+
+fn is_note_of(key: &Key, row: &Key) -> bool {
+    RowNote::belongs_to(key, row) && RowNote::decode(key, row).is_ok()
 }
 
 /// The versions of some spans in the time of an increment.
