@@ -14,6 +14,7 @@ use jobs::{Definition, JobId, decode, encode};
 
 use crate::address::Address;
 use crate::options::Options;
+use crate::planted::{self, Bug};
 use crate::progress::{ADDED_SCANS, Position, decimal};
 use crate::spec::{Details, Spec, Target};
 use crate::statements::{MARKERS, names};
@@ -55,7 +56,10 @@ impl Service {
         let reached = node.catalog_at(read_ts).await?;
         let present = node.catalog_at(now(node).await?).await?;
         let editor = Editor { reached: &reached, present: &present, address: &address, options: &options };
-        let position = editor.change_tables(&mut details.spec, position, &alteration)?;
+        let mut position = editor.change_tables(&mut details.spec, position, &alteration)?;
+        if planted::on(Bug::AlterMovesHighWater) {
+            position.high_water = now(node).await?;
+        }
         editor.name_topics(&mut details.spec, old_address.as_ref())?;
         self.open_sink(&details, &options, id).await?;
         let description = describe(&details);

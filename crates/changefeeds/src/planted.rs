@@ -11,4 +11,6 @@ base::planted_bugs! {
     ResolvedBeforeRows,
     /// Against F4: rows that DDL changes, adds or removes are not sent.
     SchemaChangeWithoutScan,
+    /// Against F8: a feed goes on from the time of ALTER CHANGEFEED.
+    AlterMovesHighWater,
 }

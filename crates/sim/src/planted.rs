@@ -166,6 +166,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("checkpoint-before-ack", "--faults hand-over --workloads changefeed", || {
         changefeeds(changefeeds::planted::Bug::CheckpointBeforeAck)
     }),
+    ("alter-moves-high-water", "--faults hand-over --workloads changefeed", || {
+        changefeeds(changefeeds::planted::Bug::AlterMovesHighWater)
+    }),
     ("resume-skips-scan", "--faults hand-over --workloads changefeed", || {
         changefeeds(changefeeds::planted::Bug::ResumeSkipsScan)
     }),

@@ -1,4 +1,4 @@
-//! The workload `changefeed`: a feed sends to the [webhook](crate::webhook), and an operator pauses and resumes its job.
+//! The workload `changefeed`: a feed sends to the [webhook](crate::webhook), and an operator pauses, alters and resumes it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -88,6 +88,13 @@ async fn operate(follower: &Follower<'_>, job: u64) -> Result<u64, Failure> {
     let session = follower.session(DATABASE).await?;
     let row = ask(&session, &format!("SHOW JOB {job}"), &[]).await?.concat();
     let (verb, pause_ms_max) = match row[4].as_str() {
+        "paused" if follower.has_faults() && follower.rng.below(3) == 0 => {
+            // This changes the order of the tables, and sends one of them again.
+            let table = format!("{}.{}", follower.source.schema, TABLES[follower.rng.below(3) as usize]);
+            let sql = format!("ALTER CHANGEFEED {job} DROP {table} ADD {table} WITH initial_scan");
+            // An earlier statement may take effect late, and the cluster may have an old version.
+            return ask(&session, &sql, &["55000", "72000"]).await.map(|_| 300);
+        }
         "paused" => ("RESUME", 4_000),
         // Sometimes for so long that garbage collection would overtake the feed (F5).
         "running" if follower.has_faults() => {
@@ -121,7 +128,10 @@ impl Receiver {
             return Err("a new version comes below a resolved timestamp".to_owned());
         }
         if last.is_some_and(|(at, _)| *at > updated) {
-            return Err("a new version comes after a later one".to_owned());
+            // A table that is added again is scanned at the checkpoint, which an earlier attempt may have passed.
+            let known = versions.range(..updated).next_back().map(|(_, row)| row);
+            let is_repeat = before.is_none() && known == Some(&after);
+            return if is_repeat { Ok(()) } else { Err("a new version comes after a later one".to_owned()) };
         }
         // A row of a scan has none.
         if before.is_some() && last.map(|(_, row)| row) != Some(&before) {
