@@ -184,6 +184,18 @@ def test_mv3_finish_refuses_to_lose_changes(move, postgres):
 
 
 @pytest.mark.long
+def test_mv7_a_switch_notices_rows_that_ddl_has_changed(move):
+    move.run("start")
+    for step, sender, receiver, change in [("finish --way-back", move.source, move.target, "ALTER n TYPE int USING n + 100"),
+                                           ("back", move.target, move.source, "ADD paid bool DEFAULT true")]:
+        sender.run(f"ALTER TABLE orders {change}")
+        assert "DIFFERENT public.orders" in move.run(step, 3)
+        receiver.run(f"ALTER TABLE orders {change}")
+        move.run(step)
+    assert move.source.rows("orders") == move.target.rows("orders") == [(1, 100, True)]
+
+
+@pytest.mark.long
 def test_mv2_mv5_each_step_is_killed_later_and_later_until_it_succeeds(postgres, one_node):
     move = Move(postgres, one_node)
     move.source.run(SHOP)

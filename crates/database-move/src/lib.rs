@@ -7,7 +7,7 @@
 //!   finish    `switch`: the last change, the `remainder` and `large_objects`, and a `stream` back
 //! ```
 //! The command is only a client of both servers, and keeps its `state` in the target. So it can be killed at any time,
-//! and run again from any machine. docs/internals/moves.md has the invariants MV1 to MV6.
+//! and run again from any machine. docs/internals/moves.md has the invariants MV1 to MV7.
 
 mod address;
 mod dump;

@@ -3,12 +3,15 @@
 //! The state is a setting of the target database. So it commits together with DDL, and no application, dump of tables
 //! or stream meets a table that it does not know.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context as _, Result, ensure};
 
 use crate::address::Address;
 use crate::options::Databases;
 use crate::server::{Server, identifier, literal};
 use crate::stream::Stream;
+use crate::tables;
 
 const SETTING: &str = "holdfast_move.state";
 const DATABASE_OID: &str = "SELECT oid FROM pg_database WHERE datname = current_database()";
@@ -29,6 +32,8 @@ pub(crate) struct State {
     /// The OID of the target. A restored copy of it has the setting too, and must not touch the streams.
     target: String,
     pub schema_checksum: u32,
+    /// MV7: the [`tables::storages`] of the sender when the stream began, or when `verify` last found no difference.
+    pub storages: BTreeSet<u32>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,6 +82,9 @@ impl Move {
 
     pub async fn enter(&mut self, phase: Phase) -> Result<()> {
         self.state.phase = phase;
+        if matches!(phase, Phase::Finished | Phase::Returned | Phase::Stopped) {
+            self.state.storages.clear();
+        }
         self.state.store(&self.target).await
     }
 
@@ -102,6 +110,7 @@ impl State {
             source: source_identity(source).await?,
             target: target.value(DATABASE_OID).await?,
             schema_checksum,
+            storages: tables::storages(source).await?,
         })
     }
 
@@ -124,13 +133,15 @@ impl State {
     }
 
     pub async fn store(&self, target: &Server) -> Result<()> {
+        let storages: Vec<String> = self.storages.iter().map(|storage| format!(" {storage}")).collect();
         let text = format!(
-            "1 {} {} {} {} {}",
+            "1 {} {} {} {} {}{}",
             self.phase.name(),
             self.id,
             self.source,
             self.target,
-            self.schema_checksum
+            self.schema_checksum,
+            storages.concat()
         );
         let database = identifier(target.address.database());
         target.run(&format!("ALTER DATABASE {database} SET {SETTING} = {}", literal(&text))).await
@@ -138,13 +149,17 @@ impl State {
 
     fn parse(text: &str) -> Option<State> {
         let words: Vec<&str> = text.split(' ').collect();
-        let ["1", phase, id, source, target, checksum] = words[..] else { return None };
+        let ["1", phase, id, source, target, checksum, ref storages @ ..] = words[..] else { return None };
         Some(State {
             phase: Phase::ALL.into_iter().find(|known| known.name() == phase)?,
             id: id.parse().ok()?,
             source: source.to_owned(),
             target: target.to_owned(),
             schema_checksum: checksum.parse().ok()?,
+            storages: storages
+                .iter()
+                .map(|word| word.parse::<u32>().ok())
+                .collect::<Option<BTreeSet<u32>>>()?,
         })
     }
 }

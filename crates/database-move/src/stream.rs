@@ -57,8 +57,12 @@ impl Stream<'_> {
         self.to.holds(&format!("true FROM pg_subscription WHERE subname = '{}'", self.name)).await
     }
 
+    pub async fn is_enabled(&self) -> Result<bool> {
+        self.to.holds(&format!("subenabled FROM pg_subscription WHERE subname = '{}'", self.name)).await
+    }
+
     pub async fn enable(&self) -> Result<()> {
-        if self.to.holds(&format!("subenabled FROM pg_subscription WHERE subname = '{}'", self.name)).await? {
+        if self.is_enabled().await? {
             return Ok(());
         }
         self.to.run(&format!("ALTER SUBSCRIPTION {} ENABLE", self.name)).await

@@ -11,9 +11,9 @@ use crate::options::{Databases, FinishOptions};
 use crate::report::{Problems, say};
 use crate::schema::SchemaLoad;
 use crate::server::{POLL_EVERY, Server, sqlstate};
-use crate::state::{Move, Phase};
+use crate::state::{Move, Phase, State};
 use crate::stream::Stream;
-use crate::{remainder, tables};
+use crate::{remainder, tables, verify};
 
 pub(crate) async fn finish(options: &FinishOptions) -> Result<()> {
     let mut moving = Move::open(&options.databases).await?;
@@ -42,7 +42,7 @@ pub(crate) async fn back(databases: &Databases) -> Result<()> {
         Phase::WayBack => {
             // `finish` may have been killed after its commit point.
             moving.forward().remove().await?;
-            let fence = drain(&moving.way_back()).await?;
+            let fence = drain(&moving.way_back(), &moving.state).await?;
             fence.require_no_writer().await?;
             moving.enter(Phase::Returned).await?;
         }
@@ -79,9 +79,10 @@ async fn switch_to_target(moving: &mut Move, options: &FinishOptions) -> Result<
     );
     // MV5: the slot of an earlier attempt would send back what has arrived since.
     moving.way_back().remove().await?;
-    let fence = drain(&moving.forward()).await?;
+    let fence = drain(&moving.forward(), &moving.state).await?;
     if options.way_back {
         fence.guard(prepare_way_back(moving, options)).await.context("cannot set up the way back")?;
+        moving.state.storages = tables::storages(&moving.target).await?;
     }
     // `start` has tried these statements, so one that is refused has been skipped on purpose.
     let mut problems = Problems::default();
@@ -111,13 +112,14 @@ async fn prepare_way_back(moving: &Move, options: &FinishOptions) -> Result<()> 
 }
 
 /// Makes the receiver of a stream equal to its sender, which stays unchanged as long as the result lives.
-async fn drain(stream: &Stream<'_>) -> Result<Fence> {
+async fn drain(stream: &Stream<'_>, state: &State) -> Result<Fence> {
     stream.enable().await?;
     stream.require_all_tables().await?;
     say("waiting for the last change");
     let fence = Fence::raise(stream.from).await?;
     let copying = async {
         stream.catch_up().await?;
+        verify::compare_rewritten(stream, &state.storages).await?;
         remainder::copy(stream.from, stream.to).await?;
         // The fence does not prevent CREATE TABLE.
         stream.require_all_tables().await

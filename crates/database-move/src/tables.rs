@@ -1,5 +1,7 @@
 //! What the catalog of either server says about its tables. All names are quoted for SQL.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
 
 use crate::server::Server;
@@ -19,6 +21,8 @@ pub(crate) const IDENTITY_INDEX: &str = "SELECT 1 FROM pg_index i WHERE i.indrel
 pub(crate) struct Table {
     pub name: String,
     pub is_unlogged: bool,
+    /// Changes if the table is replaced, renamed or rewritten, or gets a column. No stream says what that does to its rows.
+    pub storage: u32,
     columns: String,
     /// The columns that are not generated.
     written_columns: String,
@@ -36,12 +40,14 @@ impl Table {
         let columns = "SELECT string_agg(quote_ident(a.attname), ', ' ORDER BY a.attnum) FROM pg_attribute a \
              WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped";
         let query = format!(
-            "SELECT {NAME}, c.relpersistence, ({columns}), ({columns} AND a.attgenerated = '') \
+            "SELECT {NAME}, c.relpersistence, ({columns}), ({columns} AND a.attgenerated = ''), \
+             concat_ws(' ', c.oid, c.relfilenode, c.relnatts) \
              FROM {RELATIONS} AND c.relkind = 'r' ORDER BY 1"
         );
-        let rows = server.rows::<4>(&query).await?.into_iter();
+        let rows = server.rows::<5>(&query).await?.into_iter();
         Ok(rows
-            .map(|[name, persistence, columns, written_columns]| Table {
+            .map(|[name, persistence, columns, written_columns, storage]| Table {
+                storage: crc32c::crc32c(format!("{name} {storage}").as_bytes()),
                 name,
                 is_unlogged: persistence == "u",
                 columns,
@@ -74,6 +80,11 @@ impl Table {
         let [rows, sum] = server.rows::<2>(&query).await?.pop().unwrap_or_default();
         Ok(Checksum { rows: rows.parse()?, sum })
     }
+}
+
+/// [`Table::storage`] of all tables.
+pub(crate) async fn storages(server: &Server) -> Result<BTreeSet<u32>> {
+    Ok(Table::all(server).await?.iter().map(|table| table.storage).collect())
 }
 
 /// The names of the relations `c` for which a condition holds.

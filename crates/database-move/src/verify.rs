@@ -3,9 +3,10 @@
 //! The first comparison takes no lock. If it finds a difference, changes may just be on their way. Then the writers of
 //! that table wait until the stream has caught up and both servers have a snapshot (MV6), but not while those are read.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 
 use crate::options::Databases;
 use crate::report::{Unfit, counted, say};
@@ -18,7 +19,7 @@ use crate::tables::{Checksum, Table};
 const LOCK_TIME_MAX: Duration = Duration::from_secs(15);
 
 pub(crate) async fn verify(databases: &Databases) -> Result<()> {
-    let moving = Move::open(databases).await?;
+    let mut moving = Move::open(databases).await?;
     let (stream, is_running) = match moving.state.phase {
         Phase::Copying => return Err(moving.wrong_step()),
         Phase::Following => (moving.forward(), true),
@@ -26,15 +27,21 @@ pub(crate) async fn verify(databases: &Databases) -> Result<()> {
         Phase::Finished | Phase::Returned | Phase::Stopped => (moving.forward(), false),
     };
     if is_running {
+        ensure!(
+            stream.is_enabled().await?,
+            "subscription {} does not run: repeat the last step",
+            stream.name
+        );
         stream.catch_up().await?;
     }
     let (mut compared, mut different) = (0, 0);
-    for table in Table::all(stream.from).await? {
+    let all = Table::all(stream.from).await?;
+    for table in &all {
         if table.is_unlogged && is_running {
             say(&format!("skipped {}: it is unlogged, so it is compared when it is copied", table.name));
             continue;
         }
-        let is_same = compare(&stream, &table, is_running).await;
+        let is_same = compare(&stream, table, is_running).await;
         different += usize::from(!is_same.with_context(|| format!("cannot compare table {}", table.name))?);
         compared += 1;
     }
@@ -42,7 +49,23 @@ pub(crate) async fn verify(databases: &Databases) -> Result<()> {
     if different > 0 {
         return Err(Unfit(format!("found differences in {different} of {compared}")).into());
     }
+    if is_running {
+        moving.state.storages = all.iter().map(|table| table.storage).collect();
+        moving.state.store(&moving.target).await?;
+    }
     say(&format!("no differences in {compared}"));
+    Ok(())
+}
+
+/// MV7: compares the tables that have none of these storages. Nobody may write meanwhile.
+pub(crate) async fn compare_rewritten(stream: &Stream<'_>, storages: &BTreeSet<u32>) -> Result<()> {
+    for table in Table::all(stream.from).await? {
+        if !table.is_unlogged && !storages.contains(&table.storage) && !compare(stream, &table, false).await?
+        {
+            let (name, side) = (&table.name, stream.to.address.side);
+            return Err(Unfit(format!("DDL has changed the rows of table {name}. Nothing was switched: make the same change in the {side}")).into());
+        }
+    }
     Ok(())
 }
 
