@@ -103,6 +103,16 @@ def test_the_first_copy_locks_only_the_table_that_it_reads(one_node, postgres):
     await_equal(postgres, one_node, "early", "late")
 
 
+def test_a_slot_of_the_subscriber_gets_each_change(one_node, postgres):
+    both(postgres, one_node, "CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE outbox (id int PRIMARY KEY)")
+    both(postgres, one_node, "SELECT pg_create_logical_replication_slot('onward', 'test_decoding')")
+    subscribe(postgres, one_node, options="copy_data = false")
+    postgres.run("INSERT INTO outbox VALUES (2), (1); INSERT INTO t VALUES (1, 0); DELETE FROM outbox; UPDATE t SET n = 1; UPDATE t SET n = 2")
+    await_equal(postgres, one_node, "t")
+    changes = "SELECT data FROM pg_logical_slot_get_changes('onward', NULL, NULL) WHERE data ~ '^table'"
+    assert one_node.run(changes) == postgres.run(changes)
+
+
 def test_unlogged_tables_are_not_published(one_node, postgres):
     both(postgres, one_node, """
         CREATE UNLOGGED TABLE a (n int) WITH (fillfactor = 50); CREATE UNLOGGED TABLE b AS SELECT 1 AS n; SELECT 1 AS n INTO UNLOGGED c;

@@ -3,10 +3,11 @@
 //! Foreign keys are off, so the order between tables matters only to triggers. Changes wait in a queue for each table,
 //! and are written with a few statements. A change that cannot wait is written after all that are before it (U6).
 
+use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
 
-use catalog::DescriptorId;
 use catalog::streams::Lsn;
+use catalog::{ChangeOrder, DescriptorId};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use exec::{ReplicaChanges, ReplicaSession, RowAddress};
@@ -32,6 +33,8 @@ pub(crate) struct Applier<'a> {
     waiting: usize,
     /// No change waits.
     keeps_order: bool,
+    /// The queue and the kind of the last change.
+    last: Option<(usize, Discriminant<RowChange>)>,
 }
 
 struct Queue {
@@ -39,6 +42,8 @@ struct Queue {
     changes: NetChanges,
     /// Its changes keep their place among those of all tables.
     is_ordered: bool,
+    /// A slot of this database needs each change. So only neighbours of one kind and of different rows wait together.
+    is_streamed: bool,
 }
 
 impl<'a> Applier<'a> {
@@ -49,7 +54,7 @@ impl<'a> Applier<'a> {
         tables: &'a Tables,
         keeps_order: bool,
     ) -> Applier<'a> {
-        Applier { session, plans, database, tables, queues: Vec::new(), waiting: 0, keeps_order }
+        Applier { session, plans, database, tables, queues: Vec::new(), waiting: 0, keeps_order, last: None }
     }
 
     /// Takes a change of the transaction with this commit. [`Applier::flush`] must follow the last one.
@@ -91,7 +96,9 @@ impl<'a> Applier<'a> {
             None => self.open(id, relation).await?,
         };
         let is_ordered = self.queues[at].is_ordered;
-        if is_ordered {
+        let run = (at, discriminant(change));
+        let ends_run = self.last.replace(run) != Some(run);
+        if is_ordered || ends_run && self.queues[at].is_streamed {
             self.flush().await?;
         }
         let added = self.queues[at].add(self.session, change).await;
@@ -163,7 +170,8 @@ impl<'a> Applier<'a> {
                 .iter()
                 .any(|part| part.id != id && tables.contains_key(&part.id.0));
         let is_ordered = self.keeps_order || has_subscribed_part || exec::has_replica_triggers(&catalog, id);
-        self.queues.push(Queue { target, changes: NetChanges::default(), is_ordered });
+        let is_streamed = catalog.change_order(self.database) != ChangeOrder::Net;
+        self.queues.push(Queue { target, changes: NetChanges::default(), is_ordered, is_streamed });
         Ok(self.queues.len() - 1)
     }
 }
@@ -185,6 +193,9 @@ impl Queue {
                 let identity = old.as_ref().unwrap_or(&new);
                 match (self.target.key_of(identity, identity)?, self.target.key_of(&new, identity)?) {
                     (Some(before), Some(after)) if before.encoded == after.encoded => {
+                        if self.is_streamed && self.changes.touches(&before) {
+                            self.flush(session).await?;
+                        }
                         self.changes.update(before, new)
                     }
                     (key, _) => {

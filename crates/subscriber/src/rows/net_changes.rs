@@ -45,6 +45,11 @@ impl NetChanges {
         self.positions.get(&key.encoded).is_some_and(|at| self.entries[*at].new.is_some())
     }
 
+    /// Whether the run changes the row with this key.
+    pub fn touches(&self, key: &PrimaryKey) -> bool {
+        self.positions.contains_key(&key.encoded)
+    }
+
     /// A row without a key cannot be changed in the same run.
     pub fn insert(&mut self, key: Option<PrimaryKey>, line: Line) {
         match key {
