@@ -367,7 +367,11 @@ impl Core {
                     })
                     .map_err(|violation| KvError::Corrupt(violation.to_string()))?;
                 self.note_garbage(hidden, registered.command().footprint(), &mut effect.writes);
-                effect.packed = self.pack(&effect, command.resolves_in_bulk());
+                // T3a: an intent that is still in flight may get into the same entry, where no replica looks for it.
+                let resolves = command.resolves_in_bulk()
+                    && effect.writes.byte_len() >= PACKED_BYTES.get()
+                    && self.in_flight.around(registered.command(), &[]).is_empty();
+                effect.packed = self.pack(&effect, resolves);
                 self.cut_dead_spans(&effect, registered.command().footprint());
                 self.changed_keys.note(&effect.writes);
                 if !command.is_upkeep() {

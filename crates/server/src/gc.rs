@@ -21,6 +21,8 @@ use crate::planted::{self, Bug};
 const PASSES: u32 = 10;
 /// A range is collected when this share of its size can go. So a pass reads about ten bytes for each that it removes.
 const GARBAGE_SHARE: f64 = 0.1;
+/// After a pass that only [`Reason::Age`] asked for, the disk gets a rest of this many times its duration.
+const REST_FACTOR: u32 = 3;
 
 base::threshold! {
     /// A range is also collected when this many versions can go, because scans have to step over them.
@@ -211,7 +213,8 @@ impl Collector {
             if has_had_share || !COLLECTS_GARBAGE.get() {
                 return;
             }
-            self.turns.insert(range, Instant::now());
+            let began = Instant::now();
+            self.turns.insert(range, began);
             match self.store.send(range, Request::Gc(request)).await {
                 Ok(Response::Collected(count)) => {
                     if count > 0 {
@@ -219,6 +222,10 @@ impl Collector {
                     }
                     self.passes.inc();
                     self.collected.add(count);
+                    if reason == Reason::Age {
+                        let rest = began.elapsed() * REST_FACTOR;
+                        tokio::time::sleep(rest.min(self.pace.pause(self.pace.retention))).await;
+                    }
                 }
                 // The leaseholder has moved to another node, which collects there, or the range is being merged.
                 Ok(_)
