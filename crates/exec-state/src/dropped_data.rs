@@ -172,9 +172,12 @@ pub struct CommitTimes(BTreeMap<Key, u64>);
 async fn committed_by(node: &Node, key: &Key, record: &Record) -> txn::Result<u64> {
     let commit_max = nanos(node.config.commit_max);
     let expected = record.at.saturating_add(commit_max);
+    if record.is_dated || commit_max == 0 || !node.version.is_active(Version::RELEASE_0_4) {
+        return Ok(expected);
+    }
     let upto = node.coordinator.clock().wait_now().await?;
     let mut after = Timestamp::new(expected, 0);
-    'export: while after < upto && !record.is_dated && node.version.is_active(Version::RELEASE_0_4) {
+    'export: while after < upto {
         let span = Span::point(key.clone());
         let mut export = node.coordinator.export(ExportOptions { span, after, upto, all_versions: false });
         loop {

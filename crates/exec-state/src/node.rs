@@ -51,7 +51,7 @@ pub struct NodeConfig {
     pub replay_time_max: Duration,
     /// How long rows of dropped and truncated tables are kept: as long as old versions, for reads AS OF SYSTEM TIME.
     pub garbage_ttl: Duration,
-    /// How long a commit may take.
+    /// How long one command of a commit may take. With zero, dropped data count as committed at once.
     pub commit_max: Duration,
     /// The settings of ranges where no zone configuration says otherwise.
     pub zone: Zone,
