@@ -35,7 +35,7 @@ async fn first_wrong(bugs: Bugs) -> Option<String> {
     let store = Setup { engines: Some(engines), ..setup.clone() }.open(&disks).await;
     store.send(R1, commit(&["bb"])).await.unwrap();
     recorder.points.lock().clear();
-    let span = Span::new(Key::from(&b"a"[..]), Key::from(&b"z"[..]));
+    let span = Span::new(Key::from(&b"a"[..]), Key::from(&b"m"[..]));
     store.send(R1, Request::ClearSpan(ClearSpanRequest { span, read_below: Timestamp::ZERO })).await.unwrap();
     for number in 0..2 {
         load(&store, number).await;
