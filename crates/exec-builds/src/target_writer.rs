@@ -38,6 +38,7 @@ impl<'a> TargetWriter<'a> {
         let options = LoadOptions {
             existing: ExistingKeys::Replace,
             guard: Some(run.load_guard()),
+            shard_around: Some(catalog::Place::shard_around),
             ..LoadOptions::default()
         };
         let loader = coordinator.can_load().then(|| coordinator.loader(options));

@@ -30,6 +30,8 @@ base::threshold! {
     BLOCK_BYTES: u64 = 16 << 20, Bytes "load.block_bytes", drawn (1 << 10)..=(64 << 10);
     /// A block of a load also ends at this compressed size, which is that of its log entry.
     COMPRESSED_BYTES: usize = 4 << 20, Bytes "load.block_compressed_bytes", drawn 512..=(16 << 10);
+    /// A block of this size does not go on into another shard, because it holds up the other tables between its keys.
+    CROSSING_BYTES: u64 = 768 << 10, Bytes "load.block_across_shards_bytes", drawn 512..=(16 << 10);
     /// The blocks that one load has in flight.
     BLOCKS_AT_ONCE: usize = 3, Count "load.blocks_at_once", drawn 1..=2;
     /// The blocks that all loads of a node have in flight.
@@ -43,10 +45,13 @@ pub struct Loader {
     block: BlockBuilder,
     /// The end of the range in which the block begins.
     range_end: Key,
+    /// The end of the shard in which the block begins, if it lies in one.
+    shard_end: Option<Key>,
     /// The oldest first. They go on while the caller computes.
     in_flight: VecDeque<Flight>,
-    /// The bytes that were sent since the last split; `None` before the first one.
-    unsplit_bytes: Option<u64>,
+    /// The bytes that were sent since the last split.
+    unsplit_bytes: u64,
+    has_split: bool,
     /// The timestamp of the newest applied block, or the first error.
     outcome: Result<Timestamp, LoadError>,
 }
@@ -60,6 +65,8 @@ pub struct LoadOptions {
     pub guard: Option<Arc<dyn LoadGuard>>,
     /// For input whose size is not known in advance.
     pub splits: Option<LoadSplits>,
+    /// Finds the shard of a key, if keys may lie in shards.
+    pub shard_around: Option<fn(&Key) -> Option<Span>>,
 }
 
 /// Makes a loader begin a new range before its first full block, and then at regular distances. A range that is split
@@ -112,8 +119,10 @@ impl Coordinator {
             options,
             block: BlockBuilder::default(),
             range_end: Key::MIN,
+            shard_end: None,
             in_flight: VecDeque::new(),
-            unsplit_bytes: None,
+            unsplit_bytes: 0,
+            has_split: false,
             outcome,
         }
     }
@@ -127,7 +136,9 @@ impl Loader {
     pub async fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), LoadError> {
         self.coordinator.check_row_size(value.len())?;
         let follows = self.block.last_key().is_some_and(|last| last < key);
-        if !follows || key >= self.range_end.as_bytes() || self.is_full() {
+        let leaves_shard = self.block.expanded_bytes() >= CROSSING_BYTES.get()
+            && self.shard_end.as_ref().is_some_and(|end| key >= end.as_bytes());
+        if !follows || leaves_shard || key >= self.range_end.as_bytes() || self.is_full() {
             self.begin_block(Key::from(key)).await?;
         }
         if self.block.add(key, value) {
@@ -182,6 +193,7 @@ impl Loader {
     fn begin_block(&mut self, first: Key) -> BoxFuture<'_, Result<(), LoadError>> {
         Box::pin(async move {
             self.end_block().await?;
+            self.shard_end = self.options.shard_around.and_then(|find| find(&first)).map(|shard| shard.end);
             match range_end(&self.coordinator, &first).await {
                 Ok(end) => self.range_end = end,
                 Err(error) => self.outcome = Err(error.into()),
@@ -202,11 +214,11 @@ impl Loader {
 
     async fn split_before(&mut self, block: &Block, is_full: bool) {
         let Some(splits) = &self.options.splits else { return };
-        if is_full && self.unsplit_bytes.is_none_or(|bytes| bytes >= splits.range_bytes) {
+        if (is_full && !self.has_split) || self.unsplit_bytes >= splits.range_bytes {
             splits.ranges.split_and_spread(vec![block.span.start.clone()]).await;
-            self.unsplit_bytes = Some(0);
+            (self.unsplit_bytes, self.has_split) = (0, true);
         }
-        self.unsplit_bytes = self.unsplit_bytes.map(|bytes| bytes + block.expanded_bytes);
+        self.unsplit_bytes += block.expanded_bytes;
     }
 
     async fn await_oldest(&mut self) {

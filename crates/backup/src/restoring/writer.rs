@@ -21,6 +21,7 @@ impl<'a> Writer<'a> {
             // An earlier attempt may have come further than its checkpoint.
             existing: ExistingKeys::Replace,
             guard: Some(run.load_guard()),
+            shard_around: Some(catalog::Place::shard_around),
             splits: Some(LoadSplits { ranges: node.ranges.clone(), range_bytes }),
         };
         Writer { run, loader: node.coordinator.can_load().then(|| node.coordinator.loader(options)) }

@@ -87,7 +87,12 @@ impl PrivateStorage {
         let guard: Arc<dyn LoadGuard> =
             Arc::new(RecordGuard { coordinator: coordinator.clone(), id: self.id });
         let splits = LoadSplits { ranges: self.node.ranges.clone(), range_bytes };
-        let options = LoadOptions { guard: Some(guard), splits: Some(splits), ..LoadOptions::default() };
+        let options = LoadOptions {
+            guard: Some(guard),
+            splits: Some(splits),
+            shard_around: Some(catalog::Place::shard_around),
+            ..LoadOptions::default()
+        };
         self.loader.insert(coordinator.loader(options))
     }
 }

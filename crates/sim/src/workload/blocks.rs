@@ -143,8 +143,12 @@ impl Round<'_> {
         txn.delete(self.key(0))?;
         txn.commit().await?;
         drop(
-            self.load(LoadOptions { existing: ExistingKeys::Replace, guard: Some(guard), splits: None })
-                .await,
+            self.load(LoadOptions {
+                existing: ExistingKeys::Replace,
+                guard: Some(guard),
+                ..LoadOptions::default()
+            })
+            .await,
         );
         let rows = scan(self.coordinator, self.span.clone(), self.now()?).await?;
         Ok(rows.contains_key(&self.key(0)).then_some("IN3: a replaced loader has brought a key back"))

@@ -159,3 +159,18 @@ async fn a_value_has_the_limit_of_a_row() {
     let refused = loader.add(b"a", &vec![0; 101 << 20]).await;
     assert!(matches!(refused, Err(LoadError::Failed(txn::Error::User(error))) if error.code() == "54000"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_a_small_block_goes_on_into_another_shard() {
+    fn by_letter(key: &Key) -> Option<Span> {
+        key.as_bytes().get(..1).map(|letter| Span::prefix(Key::from(letter)))
+    }
+    let world = World::new(&[]);
+    let mut loader =
+        world.gateway.loader(LoadOptions { shard_around: Some(by_letter), ..LoadOptions::default() });
+    for (name, bytes) in [("a1", 1 << 20), ("a2", 1), ("b", 1), ("c", 1)] {
+        loader.add(name.as_bytes(), &vec![0; bytes]).await.unwrap();
+    }
+    loader.flush().await.unwrap();
+    assert_eq!(world.wire.loads.load(Ordering::Relaxed), 2);
+}
