@@ -43,8 +43,10 @@ impl Transaction {
         let last = self.buffer.read_sequence(OwnWrites::All);
         for run in keys.chunk_by(is_successor) {
             let span = || Span::new(run[0].clone(), run[run.len() - 1].next());
+            // Exact guards let a later statement update a row between these keys that another transaction has changed.
+            let has_guards_left = self.is_read_committed() && !self.is_short_of_guards();
             let claims = &mut self.locks.claims;
-            if run.len() >= RUN_KEYS_MIN || claims.listed < LISTED_MAX.get() {
+            if run.len() >= RUN_KEYS_MIN || claims.listed < LISTED_MAX.get() || has_guards_left {
                 claims.listed += 1;
                 self.add_read(span());
                 continue;
