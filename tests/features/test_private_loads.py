@@ -169,15 +169,18 @@ def test_pv3_an_open_transaction_is_not_disturbed(gateway, nodes, session, other
     assert stored(other)[-ROWS:] == rows()
 
 
-def test_older_snapshots_and_prepared_statements(gateway, session, other):
+@pytest.mark.parametrize("level", ["SERIALIZABLE", "READ COMMITTED"])
+def test_older_snapshots_and_prepared_statements(gateway, session, other, level):
+    other.execute("SET isolation_levels = 'postgresql'")
     insert = "INSERT INTO t VALUES (%s)"
     other.execute(insert, [-1], prepare=True)
     other.execute("DELETE FROM t")
     (before,) = other.execute("SELECT cluster_logical_timestamp()").fetchone()
-    other.execute("BEGIN; SELECT 1")
+    other.execute(f"BEGIN ISOLATION LEVEL {level}; SELECT 1")
     with publishing(gateway, 1):
         copy(session)
     other.execute(insert, [-1], prepare=True)
+    assert count(other) == ROWS + 1
     other.execute("COMMIT")
     assert (count(session), count(session, f"t AS OF SYSTEM TIME {before}")) == (ROWS + 1, 0)
 

@@ -109,7 +109,7 @@ impl Worker<'_> {
         let mut source = CopySource { remote, patience, progress, ahead: VecDeque::new(), has_ended: false };
         // One transaction cannot be repeated after a conflict, so the attempt after a failure takes small steps.
         let may_load = self.node.coordinator.can_load() && self.progress.error.is_none();
-        if may_load && source.has_bytes(WHOLE_BYTES_MIN.get()).await? && self.is_empty(id).await? {
+        if may_load && source.has_bytes(WHOLE_BYTES_MIN.get()).await? && self.is_loadable(id).await? {
             return self.copy_whole(source, snapshot, id, &relation).await;
         }
         let mut number = 0;
@@ -122,11 +122,13 @@ impl Worker<'_> {
         self.copy_step(id, &relation, CopyStep::Finish(snapshot)).await
     }
 
-    async fn is_empty(&mut self, id: DescriptorId) -> Result<bool, Failure> {
+    /// Whether the table is empty, and its database has no slot (PV7).
+    async fn is_loadable(&mut self, id: DescriptorId) -> Result<bool, Failure> {
         let (mut txn, catalog) = self.node.read_now().await?;
         let spans =
             catalog.with_descendants(id).iter().flat_map(|table| table.row_spans().to_vec()).collect();
-        Ok(txn.inner().are_empty(spans).await?)
+        let order = catalog.change_order(DescriptorId(self.subscription.database));
+        Ok(order == catalog::ChangeOrder::Net && txn.inner().are_empty(spans).await?)
     }
 
     /// Commits all rows together with the end of the copy, so it needs no journal.
