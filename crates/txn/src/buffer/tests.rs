@@ -109,6 +109,7 @@ fn a_bulk_load_fits_in_little_memory() {
         last = Some(k);
         seen += 1;
     }
+    drop(cursor);
     assert_eq!(seen, 40_000);
     let k = Key::from(77u32.wrapping_mul(2_654_435_761).to_be_bytes().to_vec());
     assert_eq!(buffer.get(&k, buffer.read_sequence(OwnWrites::All)).unwrap().flatten().unwrap()[0], 77);
