@@ -26,8 +26,8 @@ SHOP = ORDERS + r"""
         b bytea, j jsonb, m mood[], about regclass, c citext, h hstore, padded char(4), price money, r tstzrange, ip inet, x xml,
         words tsvector GENERATED ALWAYS AS (to_tsvector('english', "select")) STORED);
     CREATE INDEX ON "Odd ' one"."a;b" USING hash ("select");
-    INSERT INTO "Odd ' one"."a;b" VALUES (DEFAULT, E'Teas\n\\ é', now(), '1 mon -2 s', 0.1::float8 + 0.2, '\x00ff', '{"a": 1.50}', '{sad}',
-        'orders', 'Ann', 'a=>1', 'x', 1234.5, '[2020-01-01,)', '10.0.0.1', '<a/>');
+    INSERT INTO "Odd ' one"."a;b" VALUES (DEFAULT, E'Teas\n\\', now(), '1 mon -2 s', 0.1::float8 + 0.2, '\x00ff', '{"a": 1.50}', '{sad}',
+        'orders', 'Zoé', 'a=>1', 'x', 1234.5, '[2020-01-01,)', '10.0.0.1', '<a/>');
     CREATE TABLE log (line text); CREATE TABLE errors (code int) INHERITS (log); ALTER TABLE errors ALTER line SET NOT NULL;
     INSERT INTO log VALUES ('a'), ('a'); INSERT INTO errors VALUES ('b', 1); CREATE TABLE nothing (); INSERT INTO nothing DEFAULT VALUES;
     CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN INSERT INTO log VALUES (TG_TABLE_NAME); RETURN NULL; END$$;
