@@ -45,8 +45,10 @@ fn calls_of_version_4_keep_their_bytes() {
         "DeferredCommit",
         "Batch",
         "ExportShards",
+        "Load",
     ]);
     recorded.has_variants::<Response>(&[
+        "Duplicate",
         "Frozen",
         "Merged",
         "CountedScan",
@@ -102,8 +104,8 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<Answer>(recorded, "answer");
 
     // As for version 4, a later variant is listed here once its sender checks the cluster version.
-    recorded.has_variants::<proto::Request>(&["ExportShards"]);
-    recorded.has_variants::<Response>(&[]);
+    recorded.has_variants::<proto::Request>(&["ExportShards", "Load"]);
+    recorded.has_variants::<Response>(&["Duplicate"]);
     recorded.has_variants::<KvError>(&[]);
     recorded.has_variants::<table_locks::Message>(&[]);
     recorded.has_variants::<table_locks::Answer>(&[]);
