@@ -28,6 +28,8 @@ def test_a_reader_of_one_table_sees_the_new_columns_of_another_and_can_write(cli
 def test_a_reader_keeps_its_snapshot_if_its_rows_have_changed(client, ddl):
     ddl.run(MIGRATION)
     client.run("BEGIN; SELECT v FROM parent")
+    # A range that has just begun cannot tell that a commit within --max-offset of the snapshot is newer than it.
+    ddl.run("SELECT pg_sleep(0.3)")
     ddl.run("UPDATE parent SET v = 5; UPDATE t SET a = 5; COMMIT")
     assert client.run("SELECT a, v FROM t, parent WHERE t.id = 1") == [(1, 0)]
     client.run("COMMIT")
