@@ -300,8 +300,9 @@ impl Delivery<'_> {
             Call::Send(batch) => sink.send(batch).await,
             Call::Resolve(resolved, value) => sink.resolve(resolved, value).await,
         };
+        let skips_rest = planted::on(Bug::ResumeWithNextCall) && sink.can_resume();
         self.sink = Some(sink);
-        outcome
+        if skips_rest { Ok(()) } else { outcome }
     }
 
     async fn show(&mut self, error: Option<String>) -> Result<()> {

@@ -11,6 +11,8 @@ base::planted_bugs! {
     ResolvedBeforeRows,
     /// Against F4: rows that DDL changes, adds or removes are not sent.
     SchemaChangeWithoutScan,
+    /// Against F7: a sink that has sent a part of its call gets the next one.
+    ResumeWithNextCall,
     /// Against F8: a feed goes on from the time of ALTER CHANGEFEED.
     AlterMovesHighWater,
 }

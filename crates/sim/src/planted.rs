@@ -169,6 +169,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("alter-moves-high-water", "--faults hand-over --workloads changefeed", || {
         changefeeds(changefeeds::planted::Bug::AlterMovesHighWater)
     }),
+    ("resume-with-next-call", "--faults hand-over --workloads changefeed", || {
+        changefeeds(changefeeds::planted::Bug::ResumeWithNextCall)
+    }),
     ("resume-skips-scan", "--faults hand-over --workloads changefeed", || {
         changefeeds(changefeeds::planted::Bug::ResumeSkipsScan)
     }),

@@ -49,7 +49,7 @@ impl Sinks for Webhook {
     fn open(&self, remote: Remote) -> BoxFuture<'_, Result<Box<dyn Sink>>> {
         let opened: Result<Box<dyn Sink>> = match &remote.endpoint.protocol {
             Protocol::Webhook { target } => {
-                Ok(Box::new(Client { webhook: self.clone(), path: target.clone() }))
+                Ok(Box::new(Client { webhook: self.clone(), path: target.clone(), acknowledged: 0 }))
             }
             Protocol::Kafka { .. } => Err(Error::unsupported("Kafka in the simulator")),
         };
@@ -61,10 +61,13 @@ impl Sinks for Webhook {
 struct Client {
     webhook: Webhook,
     path: String,
+    /// How many values of the current call the receiver has acknowledged, as for a batch that was divided (F7).
+    acknowledged: usize,
 }
 
 impl Client {
-    async fn post(&self, mut values: Vec<Vec<u8>>) -> Result<()> {
+    async fn post(&mut self, mut values: Vec<Vec<u8>>) -> Result<()> {
+        values.drain(..self.acknowledged.min(values.len()));
         let (faults, delay) = {
             let state = self.webhook.0.lock();
             (state.faults.clone(), state.delay)
@@ -76,6 +79,11 @@ impl Client {
             1 | 2 => values.truncate(draw(values.len() as u64) as usize),
             3 => arrives_at += Duration::from_millis(draw(3_000)),
             _ => {}
+        }
+        match fate {
+            1 => self.acknowledged += values.len(),
+            2..=4 => {}
+            _ => self.acknowledged = 0,
         }
         let state = &mut *self.webhook.0.lock();
         state.requests += 1;
@@ -95,5 +103,9 @@ impl Sink for Client {
 
     fn resolve<'a>(&'a mut self, _: Timestamp, value: &'a [u8]) -> BoxFuture<'a, Result<()>> {
         Box::pin(self.post(vec![value.to_vec()]))
+    }
+
+    fn can_resume(&self) -> bool {
+        self.acknowledged > 0
     }
 }
