@@ -36,6 +36,8 @@ SHOP = ORDERS + r"""
     CREATE TABLE items_1 PARTITION OF items DEFAULT; INSERT INTO items VALUES (1, 1);
     CREATE UNLOGGED TABLE cache (id serial PRIMARY KEY, twice int GENERATED ALWAYS AS (id * 2) STORED);
     CREATE TRIGGER note AFTER INSERT OR DELETE ON cache FOR EACH ROW EXECUTE FUNCTION note();
+    ALTER TABLE orders ENABLE ALWAYS TRIGGER note; ALTER TABLE cache ENABLE ALWAYS TRIGGER note;
+    CREATE TRIGGER "Echo" AFTER INSERT ON orders FOR EACH ROW EXECUTE FUNCTION note(); ALTER TABLE orders ENABLE REPLICA TRIGGER "Echo";
     CREATE MATERIALIZED VIEW totals AS SELECT sum(n) FROM orders; CREATE MATERIALIZED VIEW doubled AS SELECT 2 * sum FROM totals;
     CREATE MATERIALIZED VIEW unused AS SELECT 1 WITH NO DATA; CREATE SEQUENCE down INCREMENT -1;
     SELECT lo_from_bytea(5000, convert_to(repeat('large', 300000), 'UTF8')), lo_create(5001), lo_create(5002);
@@ -109,6 +111,8 @@ def test_all_parts_of_a_database_move_in_and_back(start_postgres, three_nodes, v
     move.run("verify")
     move.run("back")
     assert_same(move)
+    modes = "(SELECT tgenabled FROM pg_trigger WHERE NOT tgisinternal) t"
+    assert move.source.rows(modes) == move.target.rows(modes) == [("A",), ("A",), ("R",)]
     if version == 18:
         recent = "now() - uuid_extract_timestamp(id) BETWEEN '0' AND '1 hour'"
         assert move.source.run(f"SELECT twice, uuid_extract_version(id), {recent} FROM newer ORDER BY id") == [(2, 7, True), (4, 7, True)]

@@ -9,6 +9,7 @@ use tokio::process::Command;
 use crate::address::Recipient;
 use crate::report::warn;
 use crate::server::{Server, identifier, literal};
+use crate::triggers;
 
 /// The settings of PostgreSQL's server that change the results of an application. No dump has them.
 const SERVER_SETTINGS: &str = "SELECT name, setting FROM pg_catalog.pg_settings WHERE setting <> boot_val \
@@ -23,7 +24,7 @@ pub(crate) struct Dump {
     /// The owner, the settings and the privileges of the database.
     pub database: Vec<String>,
     pub schema: Vec<String>,
-    /// Constraints that are NOT VALID, which would refuse old rows, and the comments on all constraints.
+    /// Constraints that are NOT VALID, which would refuse old rows; the comments on all constraints; the modes of triggers.
     pub after_rows: Vec<String>,
 }
 
@@ -57,6 +58,9 @@ impl Dump {
                     dump.database.push(renamed()?)
                 }
                 ["ALTER", "TABLE" | "DOMAIN", .., "NOT", "VALID"] | ["COMMENT", "ON", "CONSTRAINT", ..] => {
+                    dump.after_rows.push(text.clone())
+                }
+                ["ALTER", "TABLE", ..] if triggers::sets_mode(text, &words) => {
                     dump.after_rows.push(text.clone())
                 }
                 _ => dump.schema.push(text.clone()),

@@ -23,6 +23,7 @@ mod state;
 mod stream;
 mod switch;
 mod tables;
+mod triggers;
 mod verify;
 
 pub use options::Command;

@@ -72,19 +72,21 @@ async fn check_tables(source: &Server, problems: &mut Problems) -> Result<()> {
         source.version >= 18
     );
     let cases = [
-        (format!("{IS_STREAMED} AND {}", has_column(&in_identity)), "needs a primary key or a replica identity without generated columns"),
         (
-            "c.relkind = 'r' AND (NOT has_table_privilege(c.oid, 'SELECT') OR row_security_active(c.oid))".to_owned(),
+            format!("{IS_STREAMED} AND {}", has_column(&in_identity)),
+            "needs a primary key or a replica identity without generated columns",
+        ),
+        (
+            "c.relkind = 'r' AND (NOT has_table_privilege(c.oid, 'SELECT') OR row_security_active(c.oid))"
+                .to_owned(),
             "has rows that the user of --source may not read",
         ),
         (
-            format!("c.relkind = 'r' AND (-1000)::money::text <> '-$1,000.00' AND {}", has_column("a.atttypid = 'money'::regtype")),
+            format!(
+                "c.relkind = 'r' AND (-1000)::money::text <> '-$1,000.00' AND {}",
+                has_column("a.atttypid = 'money'::regtype")
+            ),
             "has the type money in another format than that of lc_monetary = 'C': change the column to numeric",
-        ),
-        (
-            "c.relkind = 'r' AND EXISTS (SELECT 1 FROM pg_trigger WHERE tgrelid = c.oid AND tgenabled IN ('A', 'R'))".to_owned(),
-            "has a trigger with ENABLE ALWAYS or ENABLE REPLICA, which would fire for the copied rows: use ENABLE or \
-             DISABLE until the move is over",
         ),
     ];
     for (condition, problem) in cases {

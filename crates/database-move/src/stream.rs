@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::report::say;
 use crate::server::{POLL_EVERY, Server, literal, sqlstate};
-use crate::tables;
+use crate::{tables, triggers};
 
 /// How long a step waits for something that makes no progress.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
@@ -65,6 +65,9 @@ impl Stream<'_> {
         if self.is_enabled().await? {
             return Ok(());
         }
+        if !self.to.is_holdfast {
+            triggers::silence(self.to).await?;
+        }
         self.to.run(&format!("ALTER SUBSCRIPTION {} ENABLE", self.name)).await
     }
 
@@ -73,6 +76,10 @@ impl Stream<'_> {
         let name = &self.name;
         if self.exists().await? {
             self.to.run(&format!("ALTER SUBSCRIPTION {name} DISABLE")).await?;
+            if !self.to.is_holdfast {
+                // The subscription still exists, so a command that is killed here repeats this.
+                triggers::restore(self.to, self.from).await?;
+            }
             self.to.run(&format!("ALTER SUBSCRIPTION {name} SET (slot_name = NONE)")).await?;
             self.to.run(&format!("DROP SUBSCRIPTION {name}")).await?;
         }
