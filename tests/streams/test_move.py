@@ -220,6 +220,23 @@ def test_mv2_mv5_each_step_is_killed_later_and_later_until_it_succeeds(postgres,
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("version", [15, 18])
+def test_the_owner_of_the_source_needs_no_superuser(start_postgres, one_node, version):
+    move = Move(start_postgres(programs=postgres_18() if version == 18 else None), one_node)
+    move.source.run("ALTER ROLE app NOSUPERUSER CREATEROLE REPLICATION; CREATE TABLE of_another (); GRANT SELECT ON of_another TO app")
+    move.source.run(f"SET ROLE app; CREATE ROLE ann; {ORDERS} CREATE TABLE old_orders () INHERITS (orders); SELECT lo_from_bytea(5000, 'a')")
+    assert "of_another cannot be locked" in move.run("check", 3)
+    move.source.run("DROP TABLE of_another;" + ("GRANT pg_create_subscription TO app" if version == 18 else ""))
+    assert "may not read passwords" in move.run("start")
+    move.source.run("INSERT INTO old_orders (n) VALUES (1)")
+    move.run("verify")
+    if version == 15:
+        assert "must be superuser" in move.run("finish --way-back", 1)
+    move.run("finish")
+    assert move.target.rows("orders") == [(1, 0), (2, 1)] and move.leftovers() == []
+
+
+@pytest.mark.long
 def test_a_secure_cluster_takes_the_roles_with_their_passwords(postgres, start, certs):
     node = start(certs=certs, flags=["--allowed-destinations", postgres.servers[0].sql_addr])
     move = Move(postgres, Database([node], "holdfast"))

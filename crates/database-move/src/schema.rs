@@ -104,6 +104,9 @@ impl<'a> SchemaLoad<'a> {
                     ));
                     skipped.extend([format!("ALTER ROLE {role} "), format!("COMMENT ON ROLE {role} ")]);
                 }
+                _ if is_for_administrators(statement) => {
+                    warn(&format!("left out {}: {}", shown(statement), error.root_cause()))
+                }
                 _ => self.report(statement, &error),
             }
         }
@@ -133,6 +136,11 @@ impl<'a> SchemaLoad<'a> {
             self.problems.add(&format!("Holdfast refuses {text}"));
         }
     }
+}
+
+/// A membership in a predefined role, or the one that PostgreSQL 16 gives the creator of a role. Managed servers have both.
+fn is_for_administrators(statement: &str) -> bool {
+    statement.starts_with("GRANT pg_") || statement.contains(" WITH ADMIN OPTION, INHERIT FALSE, SET FALSE")
 }
 
 /// The beginning of a statement in one line. It ends before the first constant, which may be a password.

@@ -31,7 +31,7 @@ const REQUIREMENTS: [(&str, &str); 5] = [
 const WARNINGS: [&str; 6] = [
     "SELECT format('constraint %I of table %s takes values of at most 64 KiB in Holdfast: a longer one stops the copy', \
      conname, conrelid::regclass) FROM pg_constraint WHERE contype = 'x' AND pg_get_constraintdef(oid) ~ '^EXCLUDE USING hash'",
-    "SELECT format('role %I is no superuser: it must be able to publish all tables and to replicate', rolname) \
+    "SELECT format('role %I is no superuser: it must own all tables, or have the right to publish them', rolname) \
      FROM pg_roles WHERE rolname = current_user AND NOT rolsuper",
     "SELECT format('publication %I is not copied: create it in the target after the move', pubname) \
      FROM pg_publication WHERE pubname !~ '^holdfast_move_'",
@@ -75,6 +75,10 @@ async fn check_tables(source: &Server, problems: &mut Problems) -> Result<()> {
         (
             format!("{IS_STREAMED} AND {}", has_column(&in_identity)),
             "needs a primary key or a replica identity without generated columns",
+        ),
+        (
+            "c.relkind = 'r' AND NOT has_table_privilege(c.oid, 'UPDATE, DELETE, TRUNCATE')".to_owned(),
+            "cannot be locked by the user of --source: make that user a member of the table's owner",
         ),
         (
             "c.relkind = 'r' AND (NOT has_table_privilege(c.oid, 'SELECT') OR row_security_active(c.oid))"

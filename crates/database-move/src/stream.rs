@@ -36,7 +36,7 @@ impl Stream<'_> {
             say(&format!("in the {}: {change}", self.from.address.side));
         }
         let name = &self.name;
-        self.from.run(&format!("CREATE PUBLICATION {name} FOR ALL TABLES")).await?;
+        self.publish().await?;
         say(&format!(
             "creating slot {name}, which waits for the open transactions of the {}",
             self.from.address.side
@@ -144,12 +144,26 @@ impl Stream<'_> {
         missing.retain(|table| subscribed.binary_search(table).is_err());
         ensure!(
             missing.is_empty(),
-            "the stream does not have {}. Create what is missing in the {}, run ALTER SUBSCRIPTION {name} REFRESH \
+            "the stream does not have {}. If publication {name} lists its tables, add them to it. \
+             Create what is missing in the {}, run ALTER SUBSCRIPTION {name} REFRESH \
              PUBLICATION there, and wait for the copy",
             missing.iter().map(|table| table.join(".")).collect::<Vec<String>>().join(", "),
             self.to.address.side
         );
         Ok(())
+    }
+
+    /// A role that may not publish all tables can still list those that it owns.
+    async fn publish(&self) -> Result<()> {
+        let create = format!("CREATE PUBLICATION {}", self.name);
+        match self.from.run(&format!("{create} FOR ALL TABLES")).await {
+            Err(error) if sqlstate(&error) == "42501" => {}
+            created => return created,
+        }
+        let all = tables::names(self.from, tables::IS_STREAMED).await?;
+        let list =
+            if all.is_empty() { String::new() } else { format!(" FOR TABLE ONLY {}", all.join(", ONLY ")) };
+        self.from.run(&format!("{create}{list}")).await
     }
 
     async fn reason(&self) -> Result<String> {
