@@ -238,11 +238,11 @@ impl Engine for Slow {
         if sync { self.sync() } else { Ok(()) }
     }
 
-    fn ingest_ahead(&self, sorted: &storage::sorted::Sorted) -> storage::Result<()> {
+    fn ingest_ahead(&self, sorted: &storage::sorted::Sorted, span: &base::Span) -> storage::Result<()> {
         self.before_write()?;
         self.pace.spend(&self.pace.sync_ms);
         crate::invariants::note_block(sorted);
-        self.inner.ingest_ahead(sorted)
+        self.inner.ingest_ahead(sorted, span)
     }
 
     fn sync(&self) -> storage::Result<()> {

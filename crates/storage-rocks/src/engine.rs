@@ -354,11 +354,11 @@ impl Engine for RocksEngine {
             // The files are durable at once, and a crash must leave a prefix of all writes.
             self.sync()?;
         }
-        self.ingest_ahead(sorted)
+        self.ingest_ahead(sorted, &base::Span::all())
     }
 
     /// RocksDB flushes by itself if a memtable has keys between those of the files.
-    fn ingest_ahead(&self, sorted: &Sorted) -> Result<()> {
+    fn ingest_ahead(&self, sorted: &Sorted, _span: &base::Span) -> Result<()> {
         let files = match sorted {
             Sorted::Batch(batch) => return self.write_reserved(batch, false),
             Sorted::Files(files) => files.iter().map(SortedFile::path).collect(),

@@ -115,7 +115,8 @@ pub trait Engine: Send + Sync + 'static {
 
     /// [`Engine::ingest`] that saves a flush: the entries may survive a crash that loses earlier writes. This is the one
     /// exception to the rule that a crash leaves a prefix. Later writes never survive without them.
-    fn ingest_ahead(&self, sorted: &Sorted) -> Result<()> {
+    /// All their user keys lie in the span.
+    fn ingest_ahead(&self, sorted: &Sorted, _span: &base::Span) -> Result<()> {
         self.ingest(sorted)
     }
 

@@ -162,9 +162,9 @@ impl Engine for FaultEngine {
         if sync { self.sync() } else { Ok(()) }
     }
 
-    fn ingest_ahead(&self, sorted: &crate::sorted::Sorted) -> Result<()> {
+    fn ingest_ahead(&self, sorted: &crate::sorted::Sorted, span: &base::Span) -> Result<()> {
         self.enter(Call::Write)?;
-        self.inner.ingest_ahead(sorted)
+        self.inner.ingest_ahead(sorted, span)
     }
 
     fn write_unless_stalled(&self, batch: &WriteBatch) -> Result<bool> {

@@ -14,14 +14,18 @@
 //! has seen `n` contains that head. A head is cached under the same condition: its slot was not written to since.
 //! *Not guaranteed*: anything, if the inner engine is written to directly.
 
+mod ingestions;
+
 use std::hash::BuildHasher as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
+use base::Span;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use self::ingestions::Ingestions;
 use crate::batch::{Op, WriteBatch};
 use crate::engine::{Cursor, CursorOptions, Engine, EngineStats, Health, Snapshot, Space};
 use crate::error::Result;
@@ -53,12 +57,15 @@ struct Table {
     clearing: AtomicU32,
     /// The number of the last write that has removed a whole span.
     cleared: AtomicU64,
+    ingestions: Ingestions,
 }
 
 #[derive(Default)]
 struct Slot {
     /// The number of writes in progress to keys of this slot.
     writing: u32,
+    /// The count of [`Ingestions`] for which the head is known to be right.
+    ingestions: u32,
     /// The number of the last write to a key of this slot.
     changed: u64,
     /// The number of the write since which the head is unchanged.
@@ -105,17 +112,20 @@ impl Table {
 
     /// The head of this key in a snapshot that has seen `seen`, if it is cached.
     fn find(&self, prefix: &[u8], seen: u64) -> Option<Arc<Head>> {
-        let slot = self.slot(prefix).lock();
+        let slot = &mut *self.slot(prefix).lock();
         let head = slot.head.as_ref().filter(|head| head.prefix() == prefix)?;
+        slot.ingestions = self.ingestions.count_beside(prefix, slot.ingestions)?;
         let stands = slot.writing == 0 && slot.since <= seen && !self.cleared_since(slot.since);
         stands.then(|| head.clone())
     }
 
     /// Caches a head from a snapshot that has seen `seen`.
     fn remember(&self, seen: u64, head: Arc<Head>) {
+        let Some(ingestions) = self.ingestions.count_in(seen) else { return };
         let mut slot = self.slot(head.prefix()).lock();
         if slot.writing == 0 && slot.changed <= seen && !self.cleared_since(seen) {
             slot.since = seen;
+            slot.ingestions = ingestions;
             slot.head = Some(head);
         }
     }
@@ -212,18 +222,9 @@ impl HeadCache {
             written: AtomicU64::new(0),
             clearing: AtomicU32::new(0),
             cleared: AtomicU64::new(0),
+            ingestions: Ingestions::default(),
         };
         HeadCache { inner, table: Arc::new(table) }
-    }
-
-    fn around_ingestion(&self, sorted: &Sorted, ingest: impl FnOnce() -> Result<()>) -> Result<()> {
-        if let Sorted::Batch(batch) = sorted {
-            return self.around(batch, ingest);
-        }
-        // For the cache it is a range deletion: any head may change.
-        let mut any = WriteBatch::new();
-        any.delete_range(Space::Mvcc, &[], &[0xff]);
-        self.around(&any, ingest)
     }
 
     fn around(&self, batch: &WriteBatch, write: impl FnOnce() -> Result<()>) -> Result<()> {
@@ -276,11 +277,20 @@ impl Engine for HeadCache {
     }
 
     fn ingest(&self, sorted: &Sorted) -> Result<()> {
-        self.around_ingestion(sorted, || self.inner.ingest(sorted))
+        if let Sorted::Batch(batch) = sorted {
+            return self.around(batch, || self.inner.ingest(sorted));
+        }
+        // For the cache it is a range deletion: any head may change.
+        let mut any = WriteBatch::new();
+        any.delete_range(Space::Mvcc, &[], &[0xff]);
+        self.around(&any, || self.inner.ingest(sorted))
     }
 
-    fn ingest_ahead(&self, sorted: &Sorted) -> Result<()> {
-        self.around_ingestion(sorted, || self.inner.ingest_ahead(sorted))
+    fn ingest_ahead(&self, sorted: &Sorted, span: &Span) -> Result<()> {
+        self.table.ingestions.begin(span);
+        let ingested = self.inner.ingest_ahead(sorted, span);
+        self.table.ingestions.end(self.table.written.fetch_add(1, Ordering::SeqCst) + 1);
+        ingested
     }
 
     fn approximate_size(&self, space: Space, start: &[u8], end: &[u8]) -> Result<u64> {

@@ -191,7 +191,7 @@ impl Engine for MemEngine {
     }
 
     /// The entries are durable at once, as the files of a real engine are.
-    fn ingest_ahead(&self, sorted: &Sorted) -> Result<()> {
+    fn ingest_ahead(&self, sorted: &Sorted, _span: &base::Span) -> Result<()> {
         self.ingest(sorted)?;
         if let Sorted::Batch(batch) = sorted {
             apply(&mut self.state.lock().durable, batch);

@@ -74,8 +74,8 @@ impl Engine for Recording {
     fn write(&self, batch: &WriteBatch) -> storage::Result<()> {
         self.around("write", || self.inner.write(batch))
     }
-    fn ingest_ahead(&self, sorted: &storage::sorted::Sorted) -> storage::Result<()> {
-        self.around("ingest", || self.inner.ingest_ahead(sorted))
+    fn ingest_ahead(&self, sorted: &storage::sorted::Sorted, span: &base::Span) -> storage::Result<()> {
+        self.around("ingest", || self.inner.ingest_ahead(sorted, span))
     }
     fn sync(&self) -> storage::Result<()> {
         self.around("sync", || self.inner.sync())

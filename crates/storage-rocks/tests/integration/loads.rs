@@ -46,7 +46,7 @@ fn apply(engine: &dyn Engine, block: &Load, clears: bool, steps: usize) {
     }
     let sorted = load::versions(block, engine.sorted_writer()).unwrap();
     if steps >= 3 {
-        engine.ingest_ahead(&sorted).unwrap();
+        engine.ingest_ahead(&sorted, &block.block.span).unwrap();
     }
     // A crash runs no destructor that would delete the file.
     std::mem::forget(sorted);

@@ -14,9 +14,10 @@ use crate::sorted::{Sorted, SortedWriter};
 
 /// Adds the versions of a load to an engine, all at once. It reads nothing, so a repetition changes nothing (IN4).
 pub fn ingest(engine: &dyn Engine, load: &Load) -> Result<()> {
-    match versions(load, engine.sorted_writer()).and_then(|sorted| engine.ingest_ahead(&sorted)) {
+    let span = &load.block.span;
+    match versions(load, engine.sorted_writer()).and_then(|sorted| engine.ingest_ahead(&sorted, span)) {
         // The load is committed. A batch may use the reserve of the disk, and files may not.
-        Err(Error::DiskFull) => engine.ingest_ahead(&versions(load, Box::new(WriteBatch::new()))?),
+        Err(Error::DiskFull) => engine.ingest_ahead(&versions(load, Box::new(WriteBatch::new()))?, span),
         ingested => ingested,
     }
 }

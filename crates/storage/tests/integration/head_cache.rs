@@ -4,12 +4,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use base::Timestamp;
 use base::env::Rng;
+use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use storage::conformance::{self, Harness};
 use storage::fault::{Call, FaultEngine};
 use storage::keys::{intent_key, mvcc_prefix, version_key};
+use storage::sorted::Sorted;
 use storage::{
     CursorOptions, Engine, EngineStats, HeadCache, Health, MemEngine, Result, Snapshot, Space, WriteBatch,
 };
@@ -60,8 +61,18 @@ fn user_key(rng: &Rng) -> Vec<u8> {
     vec![b'k', rng.below(12) as u8]
 }
 
+/// A block of one version.
+fn ingest(engine: &dyn Engine, key: &[u8], value: u64) {
+    let mut batch = WriteBatch::new();
+    batch.put(Space::Mvcc, &version_key(key, Timestamp::new(value % 40 + 1, 0)), &value.to_be_bytes());
+    engine.ingest_ahead(&Sorted::Batch(batch), &Span::point(Key::from(key))).unwrap();
+}
+
 /// Changes the newest entries of some keys: versions, intents, versions older than others, whole spans.
 fn write_something(engine: &dyn Engine, rng: &Rng) {
+    if rng.below(10) == 0 {
+        return ingest(engine, &user_key(rng), rng.next_u64());
+    }
     let mut batch = WriteBatch::new();
     for _ in 0..=rng.below(2) {
         let key = user_key(rng);
@@ -208,4 +219,25 @@ fn a_write_that_a_stall_has_refused_is_not_cached() {
     assert!(!cached.write_unless_stalled(&batch).unwrap() && !exists());
     drop(stall);
     assert!(cached.write_unless_stalled(&batch).unwrap() && exists());
+}
+
+#[test]
+fn a_block_invalidates_only_the_heads_in_its_span() {
+    let inner = FaultEngine::new(Arc::new(MemEngine::new()));
+    let cached = HeadCache::new(Arc::new(inner.clone()), HEADS);
+    // Whether the key exists, and whether the cache knew that.
+    let read = || {
+        let mut cursor = cached.snapshot().unwrap().cursor(Space::Mvcc, CursorOptions::point()).unwrap();
+        let before = inner.calls(Call::Read);
+        (cursor.seek(&intent_key(b"k")).unwrap(), inner.calls(Call::Read) == before)
+    };
+    assert_eq!(read(), (false, false));
+    for value in 0..100 {
+        ingest(&cached, b"a", value);
+        assert_eq!(read(), (false, true));
+    }
+    ingest(&cached, b"k", 0);
+    // So many that the span of the key is forgotten.
+    (0..100).for_each(|value| ingest(&cached, b"a", value));
+    assert_eq!([read(), read()], [(true, false), (true, true)]);
 }
