@@ -12,6 +12,7 @@ import harness
 from harness import eventually
 
 PINS = "load.private_bytes=20000,load.block_bytes=4096,spill.write_buffer_bytes=65536,spill.write_merged_runs=2,contention.exact_guards=100"
+PINS += ",spill.waiting_row_bytes=4096,contention.waiting_references=64"
 SMALL = {"HOLDFAST_TEST_THRESHOLDS": f"*=default,{PINS}", "HOLDFAST_TEST_DISPOSABLE_NODE": "1"}
 COLUMNS = "(id int PRIMARY KEY, code text, tags int[])"
 ROWS = 1500
@@ -277,3 +278,25 @@ def test_foreign_keys_hold_for_many_rows(session):
         session.execute("DELETE FROM parent")
     session.execute("DELETE FROM parent WHERE id <> 9")
     assert stored(session, "child") == [(9,)]
+
+
+def test_triggers_and_checks_wait_in_temporary_files(session):
+    session.execute("""
+        CREATE TABLE t (id int PRIMARY KEY, next int REFERENCES t, code int UNIQUE INITIALLY DEFERRED);
+        CREATE TABLE log (position serial, what text);
+        CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql
+            AS 'BEGIN INSERT INTO log (what) VALUES (concat(TG_NAME, OLD.id, -NEW.code)); RETURN NULL; END'""")
+    fill = "INSERT INTO t SELECT i, {}, {} FROM generate_series(1, 200) i"
+    with pytest.raises(psycopg.errors.ForeignKeyViolation, match="201"):
+        session.execute(fill.format("202 - i", "i"))
+    with pytest.raises(psycopg.errors.UniqueViolation):
+        session.execute(fill.format("200", "greatest(i, 2)"))
+    session.execute(fill.format("200", "greatest(i, 2)") + "; UPDATE t SET code = 1 WHERE id = 1")
+    session.execute("""
+        CREATE TRIGGER a AFTER UPDATE ON t FOR EACH ROW EXECUTE FUNCTION note();
+        CREATE TRIGGER b AFTER UPDATE ON t FOR EACH ROW EXECUTE FUNCTION note()""")
+    with pytest.raises(psycopg.errors.ForeignKeyViolation):
+        session.execute("UPDATE t SET next = id - 1")
+    session.execute("UPDATE t SET code = code + 1, next = 1")
+    expected = [(f"{name}{id}-{id + 1}",) for id in range(1, 201) for name in "ab"]
+    assert session.execute("SELECT what FROM log ORDER BY position").fetchall() == expected

@@ -56,7 +56,15 @@ fn is_enforced(table: &TableDescriptor, cx: &Cx<'_>) -> bool {
 
 /// Call this after inserting rows.
 pub async fn inserted(table: &Arc<TableDescriptor>, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
-    if is_enforced(table, cx) { validate(table, rows, cx).await } else { Ok(()) }
+    if !is_enforced(table, cx) {
+        return Ok(());
+    }
+    validate(table, rows, cx).await?;
+    // The checks of a single row stay, because its caller may move them to the queue of triggers.
+    if rows.len() > 1 && cx.state.triggers.checks.len() > many_references::WAITING_MAX.get() {
+        erased(many_references::spill_checks(cx)).await?;
+    }
+    Ok(())
 }
 
 /// Checks the foreign keys of rows, even if they are turned off for writes.
@@ -310,7 +318,7 @@ pub async fn finish(cx: &mut Cx<'_>) -> Result<()> {
 pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
     let mut unreferenced = Vec::new();
     loop {
-        let is_large = cx.state.triggers.spilled.is_some();
+        let is_large = cx.state.triggers.earlier_gone.is_used();
         let gone = match is_large {
             true => erased(many_references::next_removed(cx)).await?,
             false => std::mem::take(&mut cx.state.triggers.gone),
@@ -331,9 +339,21 @@ pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
         }
     }
     unique::finish(cx).await?;
+    if cx.state.triggers.earlier_checks.is_used() {
+        erased(check_earlier(cx)).await?;
+    }
     let checks = std::mem::take(&mut cx.state.triggers.checks);
     check_present(&live(checks, cx).await?, cx).await?;
     check_unreferenced(&unreferenced, cx).await
+}
+
+/// Runs the checks that wait in a temporary file.
+async fn check_earlier(cx: &mut Cx<'_>) -> Result<()> {
+    loop {
+        let Some(mut block) = cx.state.triggers.earlier_checks.pop(cx.node).await? else { return Ok(()) };
+        let checks = live(block.checks()?, cx).await?;
+        check_present(&checks, cx).await?;
+    }
 }
 
 /// Runs deferred checks: all of them at COMMIT, else those that SET CONSTRAINTS has made immediate.

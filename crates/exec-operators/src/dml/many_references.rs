@@ -1,47 +1,28 @@
 //! Keeps the memory for the foreign keys of a large statement small.
 //!
-//! Checks and actions wait for the end of the statement, or for COMMIT. When there are many, the deleted rows go to a
+//! Checks and actions wait for the end of the statement, or for COMMIT. When there are many, those of a statement go to a
 //! temporary file, and a check that passes now does not wait. That is safe because a later change which would fail the
 //! check has a check of its own.
 
-use std::collections::VecDeque;
-use std::sync::Arc;
-
-use catalog::TableDescriptor;
 use datum::Result;
 use datum::error::sqlstate;
 use exec_state::state::deferred::{Check, RemovedKey, UnreferencedKey};
 
+use super::backlog::{BlockWriter, WAITING_BYTES_MAX};
 use super::foreign_keys::{check_unreferenced, find_targets, foreign_key, target_key, target_of};
 use super::referencing::convert;
-use crate::Cx;
-use crate::spill::{self, SpillFile};
+use crate::{Cx, row_bytes};
 
 base::threshold! {
     /// So many checks or actions of foreign keys wait in memory. Further ones are tried early, or go to a temporary file.
     pub(super) WAITING_MAX: usize = 4096, Count "contention.waiting_references", drawn 8..=64;
-    /// Deleted rows that wait for the actions of their foreign keys go to a temporary file above this size.
-    DELETED_BYTES_MAX: usize = 4 << 20, Bytes "spill.deleted_parent_bytes", drawn (1 << 10)..=(16 << 10);
-}
-
-/// Deleted rows whose actions come before those of the rows in memory.
-pub(crate) struct SpilledRows {
-    file: SpillFile,
-    blocks: VecDeque<Block>,
-}
-
-struct Block {
-    table: Arc<TableDescriptor>,
-    width: usize,
-    offset: u64,
-    len: usize,
 }
 
 /// Whether [`spill_deleted`] is due. The last row stands for the size of all.
 pub(super) fn has_many_deleted(cx: &Cx<'_>) -> bool {
     let rows = &cx.state.triggers.gone;
-    let row_bytes: usize = rows.last().map_or(0, |row| row.old.iter().map(datum::Datum::memory_size).sum());
-    rows.len() > WAITING_MAX.get() || rows.len() * row_bytes > DELETED_BYTES_MAX.get()
+    let bytes = rows.len() as u64 * rows.last().map_or(0, |row| row_bytes(&row.old));
+    rows.len() > WAITING_MAX.get() || bytes > WAITING_BYTES_MAX.get()
 }
 
 /// Moves the oldest deleted rows to a temporary file. One row stays, as a sign that actions wait.
@@ -49,22 +30,21 @@ pub(super) async fn spill_deleted(cx: &mut Cx<'_>) -> Result<()> {
     let session = cx.session().shared.clone();
     let triggers = &mut cx.state.triggers;
     let count = triggers.gone.iter().take_while(|row| row.new.is_none()).count().saturating_sub(1);
-    let mut blocks = Vec::new();
-    for rows in
-        triggers.gone[..count].chunk_by(|a, b| Arc::ptr_eq(&a.table, &b.table) && a.old.len() == b.old.len())
-    {
-        let mut bytes = Vec::new();
-        rows.iter().try_for_each(|row| spill::put_row(&row.old, &mut bytes))?;
-        blocks.push((rows[0].table.clone(), rows[0].old.len(), bytes));
+    if count == 0 {
+        return Ok(());
     }
+    let mut block = BlockWriter::default();
+    block.removed_keys(&triggers.gone[..count])?;
     triggers.gone.drain(..count);
-    let empty = || Box::new(SpilledRows { file: SpillFile::new("deleted"), blocks: VecDeque::new() });
-    let spilled = triggers.spilled.get_or_insert_with(empty);
-    for (table, width, bytes) in blocks {
-        spilled.blocks.push_back(Block { table, width, offset: spilled.file.size(), len: bytes.len() });
-        spilled.file.append(bytes, cx.node, &session.counters).await?;
-    }
-    Ok(())
+    triggers.earlier_gone.push(block, cx.node, &session).await
+}
+
+/// Moves the checks that wait for the end of the statement to a temporary file.
+pub(super) async fn spill_checks(cx: &mut Cx<'_>) -> Result<()> {
+    let session = cx.session().shared.clone();
+    let mut block = BlockWriter::default();
+    block.checks(&std::mem::take(&mut cx.state.triggers.checks))?;
+    cx.state.triggers.earlier_checks.push(block, cx.node, &session).await
 }
 
 /// The next rows whose actions must run: first those in the file, and then those in memory.
@@ -74,12 +54,8 @@ pub(super) async fn next_removed(cx: &mut Cx<'_>) -> Result<Vec<RemovedKey>> {
         spill_deleted(cx).await?;
     }
     let triggers = &mut cx.state.triggers;
-    if let Some(spilled) = &mut triggers.spilled
-        && let Some(block) = spilled.blocks.pop_front()
-    {
-        let bytes = spilled.file.read(block.offset, block.len, cx.node).await?;
-        let rows = spill::take_rows(&bytes, block.width)?.into_rows();
-        return Ok(rows.map(|old| RemovedKey { table: block.table.clone(), old, new: None }).collect());
+    if let Some(mut block) = triggers.earlier_gone.pop(cx.node).await? {
+        return block.removed_keys();
     }
     Ok(std::mem::take(&mut triggers.gone))
 }

@@ -11,6 +11,7 @@
 //! A table with triggers is written row by row: [`by_row`] passes each row to a [`target::Target`], which fires them.
 
 mod arbiters;
+pub(crate) mod backlog;
 pub(crate) mod by_row;
 mod cascade_order;
 pub mod changed;

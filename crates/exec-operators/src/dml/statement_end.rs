@@ -4,6 +4,7 @@ use base::Key;
 use base::map::HashSet;
 use exec_state::state::deferred::{Check, RemovedKey, UniqueKeys};
 
+use super::backlog::Backlog;
 use crate::triggers::queue::Queue;
 
 /// Checks and actions at the end of the statement.
@@ -11,14 +12,20 @@ use crate::triggers::queue::Queue;
 pub struct Triggers {
     /// Rows whose foreign key must have a target.
     pub checks: Vec<Check>,
+    /// The earlier ones, if there are many.
+    pub(crate) earlier_checks: Backlog,
     /// Rows that were deleted or changed, and may be referenced.
     pub(crate) gone: Vec<RemovedKey>,
     /// The earlier ones, if there are many.
-    pub(crate) spilled: Option<Box<super::many_references::SpilledRows>>,
+    pub(crate) earlier_gone: Backlog,
     /// The actions for `gone` are running.
     pub(crate) is_acting: bool,
     /// Keys of deferrable unique constraints.
     pub unique: Vec<UniqueKeys>,
+    /// Their size.
+    pub(crate) unique_bytes: u64,
+    /// The earlier ones, if there are many.
+    pub(crate) earlier_unique: Backlog,
     /// Under READ COMMITTED: the keys that ON CONFLICT has scanned for, for the row that is written next.
     pub(crate) arbiters: Vec<Key>,
     /// AFTER triggers.

@@ -17,6 +17,7 @@ use datum::{Datum, Error, Result};
 use exec_state::error::out_of_memory;
 use exec_state::state::deferred::UniqueKeys;
 
+use super::backlog::{BlockReader, BlockWriter, WAITING_BYTES_MAX};
 use super::{RowWriter, claims, exclusion, violation};
 use crate::{Cx, eval_rows, row_bytes};
 
@@ -85,6 +86,7 @@ pub(crate) async fn written(
         cx.txn.settle_checks().await?;
         let descriptor = &table.indexes[index.position];
         let (constraint, rules) = (descriptor.oid, descriptor.rules);
+        let bytes = memory.bytes();
         let pending =
             UniqueKeys { table: table.clone(), index: index.id, constraint, rules, keys, _memory: memory };
         if at_once {
@@ -100,6 +102,10 @@ pub(crate) async fn written(
             }
         } else {
             cx.state.triggers.unique.push(pending);
+            cx.state.triggers.unique_bytes += bytes;
+            if cx.state.triggers.unique_bytes > WAITING_BYTES_MAX.get() {
+                super::erased(spill(cx)).await?;
+            }
         }
     }
     Ok(())
@@ -111,6 +117,10 @@ fn is_violation(error: &Error) -> bool {
 
 /// At the end of a statement: checks deferrable keys, or passes them on to COMMIT.
 pub(crate) async fn finish(cx: &mut Cx<'_>) -> Result<()> {
+    if cx.state.triggers.earlier_unique.is_used() {
+        super::erased(finish_earlier(cx)).await?;
+    }
+    cx.state.triggers.unique_bytes = 0;
     for pending in std::mem::take(&mut cx.state.triggers.unique) {
         let deferred = cx.session().deferred.clone();
         if deferred.lock().defers(pending.constraint, pending.rules.initially_deferred) {
@@ -133,6 +143,62 @@ pub(crate) async fn check_deferred(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Res
         }
     }
     Ok(())
+}
+
+/// Moves the keys that wait for the end of the statement to a temporary file.
+async fn spill(cx: &mut Cx<'_>) -> Result<()> {
+    let session = cx.session().shared.clone();
+    let mut block = BlockWriter::default();
+    for pending in std::mem::take(&mut cx.state.triggers.unique) {
+        block.table(&pending.table);
+        block.number(pending.index as usize);
+        block.number(pending.keys.len());
+        for (key, row) in &pending.keys {
+            block.key(key);
+            block.row(row)?;
+        }
+    }
+    cx.state.triggers.unique_bytes = 0;
+    cx.state.triggers.earlier_unique.push(block, cx.node, &session).await
+}
+
+fn read_keys(block: &mut BlockReader, cx: &Cx<'_>) -> Result<UniqueKeys> {
+    let table = block.table()?;
+    let index = block.number()? as IndexId;
+    let (constraint, rules) =
+        table.index(index).map(|it| (it.oid, it.rules)).ok_or_else(crate::spill::corrupt)?;
+    let mut keys = Vec::new();
+    let mut memory = cx.state.memory.reservation();
+    for _ in 0..block.number()? {
+        let key = block.key()?;
+        let row = block.row()?;
+        memory.grow(row_bytes(&row) + key.as_bytes().len() as u64).map_err(out_of_memory)?;
+        keys.push((key, row));
+    }
+    Ok(UniqueKeys { table, index, constraint, rules, keys, _memory: memory })
+}
+
+/// [`finish`] for the keys in the file. Deferred ones wait for COMMIT only if they fail now, because a later row with
+/// the same key has a check of its own.
+async fn finish_earlier(cx: &mut Cx<'_>) -> Result<()> {
+    let deferred = cx.session().deferred.clone();
+    loop {
+        let Some(mut block) = cx.state.triggers.earlier_unique.pop(cx.node).await? else { return Ok(()) };
+        while block.has_more() {
+            let pending = read_keys(&mut block, cx)?;
+            let is_deferred = deferred.lock().defers(pending.constraint, pending.rules.initially_deferred);
+            let checked = match is_deferred {
+                true => super::erased(check_deferred(&pending, cx)).await,
+                false => super::erased(check_waiting(&pending, cx)).await,
+            };
+            match checked {
+                Err(error) if is_deferred && is_violation(&error) => {
+                    deferred.lock().unique.push(Arc::new(pending))
+                }
+                checked => checked?,
+            }
+        }
+    }
 }
 
 /// Returns 23505 if one of the keys has several entries, or 23P01 for an exclusion constraint.

@@ -3,6 +3,8 @@
 //! Events fire in the order in which they were queued. The checks and actions of foreign keys are events too. The rows
 //! that an action changes add their events to the end of the same queue.
 
+mod spilling;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -16,6 +18,7 @@ use exec_state::state::deferred::{Change, Check, RemovedKey, RowEvent};
 use sql_eval::Expr;
 
 use super::{Operation, call, lookups};
+use crate::dml::backlog::{Backlog, WAITING_BYTES_MAX};
 use crate::dml::{erased, foreign_keys, references};
 use crate::{Cx, row_bytes};
 
@@ -26,6 +29,10 @@ const FOREIGN_KEY_TRIGGER: &str = "RI_ConstraintTrigger";
 #[derive(Default)]
 pub struct Queue {
     events: VecDeque<Event>,
+    /// One block for each [`Event::Spilled`].
+    backlog: Backlog,
+    /// About the size of the events that were queued since the last block.
+    unspilled_bytes: u64,
     groups: Vec<Group>,
     /// The bound WHEN conditions, by trigger.
     pub(super) conditions: HashMap<DescriptorId, Arc<Expr>>,
@@ -48,6 +55,8 @@ struct Group {
 }
 
 enum Event {
+    /// Stands for the events in a block of the backlog.
+    Spilled,
     Keys(Vec<Check>, Vec<RemovedKey>),
     /// A row trigger, and its group.
     Row(RowEvent, usize),
@@ -113,6 +122,7 @@ impl Operation<'_> {
         let group = self.group(cx);
         self.capture(group, (old, new), cx)?;
         let mut keys = (!checks.is_empty() || !gone.is_empty()).then_some(Event::Keys(checks, gone));
+        let earlier = cx.state.triggers.queue.events.len();
         let mut shared: Option<Arc<Change>> = None;
         for (at, trigger) in self.table.triggers.list.iter().enumerate() {
             if !self.fires(at, (TriggerTiming::After, true), old, new, cx).await? {
@@ -121,8 +131,7 @@ impl Operation<'_> {
             let change = match shared.take() {
                 Some(change) => change,
                 None => {
-                    let bytes =
-                        size_of::<Change>() as u64 + old.into_iter().chain(new).map(row_bytes).sum::<u64>();
+                    let bytes = change_bytes(old, new);
                     Arc::new(Change {
                         table: self.table.clone(),
                         event: self.event,
@@ -137,7 +146,15 @@ impl Operation<'_> {
             events.push_back(Event::Row(RowEvent { change: change.clone(), trigger: at }, group));
             shared = Some(change);
         }
-        cx.state.triggers.queue.events.extend(keys);
+        let queue = &mut cx.state.triggers.queue;
+        queue.events.extend(keys);
+        let added = queue.events.len().saturating_sub(earlier) as u64;
+        if added > 0 {
+            queue.unspilled_bytes += added * change_bytes(old, new);
+        }
+        if queue.unspilled_bytes > WAITING_BYTES_MAX.get() {
+            erased(spilling::spill(cx)).await?;
+        }
         Ok(())
     }
 
@@ -175,6 +192,10 @@ impl Operation<'_> {
     }
 }
 
+fn change_bytes(old: Option<&[Datum]>, new: Option<&[Datum]>) -> u64 {
+    size_of::<Change>() as u64 + old.into_iter().chain(new).map(row_bytes).sum::<u64>()
+}
+
 /// At the end of a statement: fires the queue until it is empty. Deferred triggers move to the transaction.
 pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
     // Reads go ahead for some events at a time: how many of them are left, and the triggers that have had a first row.
@@ -192,6 +213,10 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
         left -= 1;
         cx.yield_point().await?;
         match event {
+            Event::Spilled => {
+                erased(spilling::read_next(cx)).await?;
+                left = 0;
+            }
             Event::Keys(checks, gone) => {
                 cx.state.triggers.checks.extend(checks);
                 cx.state.triggers.gone.extend(gone);
