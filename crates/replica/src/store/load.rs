@@ -89,7 +89,8 @@ impl Store {
         let known = *replica.size.lock();
         if let Some(known) = known
             && known.applied == applied
-            && known.at.elapsed() < self.0.shared.config.size_check_interval
+            && known.at.elapsed()
+                < self.0.shared.config.size_check_interval.saturating_mul(self.idle_factor())
         {
             return Ok(known.bytes);
         }
