@@ -83,7 +83,7 @@ impl ReadSet {
 
     /// Whether the key was read.
     pub fn contains(&self, key: &Key) -> bool {
-        self.spans.range(..=key.clone()).next_back().is_some_and(|(_, end)| key < end)
+        self.spans.range::<Key, _>(..=key).next_back().is_some_and(|(_, end)| key < end)
     }
 
     /// Whether a key of the span was read.

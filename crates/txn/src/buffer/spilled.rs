@@ -103,26 +103,37 @@ impl Spilled {
 impl Merge {
     /// Copies about so many bytes. Returns whether the inputs have ended.
     fn advance(&mut self, mut bytes: usize) -> Result<bool, Error> {
+        let mut order: Vec<usize> = Vec::with_capacity(self.inputs.len());
+        (0..self.inputs.len()).for_each(|input| self.enqueue(input, &mut order));
         while bytes > 0 {
-            let heads = self.inputs.iter().enumerate().filter_map(|(at, input)| Some((input.peek()?, at)));
-            let Some((_, least)) = heads.clone().min() else { return Ok(true) };
-            let is_alone =
-                |segment: &Segment| heads.clone().all(|(key, at)| at == least || *key > segment.last);
-            let shared = self.inputs[least].next_segment().filter(|segment| is_alone(segment)).cloned();
+            let Some(least) = order.pop() else { return Ok(true) };
+            let rival = order.last().and_then(|input| self.inputs[*input].peek());
+            let segment = self.inputs[least].next_segment();
+            let shared = segment.filter(|segment| rival.is_none_or(|key| *key > segment.last)).cloned();
             if let Some(segment) = shared {
                 self.inputs[least].skip_segment();
+                self.enqueue(least, &mut order);
                 self.output.push_segment(segment)?;
                 continue;
             }
             let Some((key, mut versions)) = self.inputs[least].next()? else { continue };
-            for older in &mut self.inputs[least + 1..] {
-                if older.peek() == Some(&key) {
-                    versions.extend(older.next()?.map_or_else(Versions::new, |(_, versions)| versions));
-                }
+            self.enqueue(least, &mut order);
+            while let Some(older) = order.pop_if(|input| self.inputs[*input].peek() == Some(&key)) {
+                versions
+                    .extend(self.inputs[older].next()?.map_or_else(Versions::new, |(_, versions)| versions));
+                self.enqueue(older, &mut order);
             }
             let versions: SmallVec<[&Version; 1]> = versions.iter().collect();
             bytes = bytes.saturating_sub(self.output.push(&key, &versions)?);
         }
         Ok(false)
+    }
+
+    /// Adds an input to a list that ends with the least next key, and among equal keys with the newest input.
+    fn enqueue(&self, input: usize, order: &mut Vec<usize>) {
+        let Some(key) = self.inputs[input].peek() else { return };
+        let position =
+            order.partition_point(|other| (self.inputs[*other].peek(), *other) > (Some(key), input));
+        order.insert(position, input);
     }
 }
