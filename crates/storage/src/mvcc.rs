@@ -21,6 +21,7 @@
 pub mod bulk;
 mod dead_spans;
 mod decided;
+mod dense_heads;
 mod export;
 mod garbage;
 mod gc;

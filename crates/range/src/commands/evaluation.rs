@@ -6,7 +6,7 @@ use std::sync::Arc;
 use base::{Key, RangeId, Span, Timestamp, TxnId};
 use proto::wire::replication::Split;
 use proto::{Decision, Intent, KvError, Load, Merge, TxnRef, Validation};
-use storage::mvcc::{Garbage, History, ValidationConflict, write};
+use storage::mvcc::{Garbage, Head, History, ValidationConflict, write};
 use storage::{Reader, Snapshot, WriteBatch};
 
 use super::invariants::Facts;
@@ -207,6 +207,19 @@ impl<'a> Evaluation<'a> {
         writer: TxnId,
         min_ts: Timestamp,
     ) -> Result<Timestamp, KvError> {
+        self.write_ts_with(keys, first, Vec::new(), writer, min_ts)
+    }
+
+    /// [`Evaluation::write_ts`] with the heads of the second key and of some that follow it.
+    pub(crate) fn write_ts_with<'k>(
+        &mut self,
+        keys: impl IntoIterator<Item = &'k Key>,
+        first: (Timestamp, Option<Intent>),
+        heads: Vec<Head>,
+        writer: TxnId,
+        min_ts: Timestamp,
+    ) -> Result<Timestamp, KvError> {
+        let mut heads = heads.into_iter();
         let mut floor = Timestamp::ZERO;
         let mut intents = Vec::new();
         let mut first = Some(first);
@@ -215,7 +228,10 @@ impl<'a> Evaluation<'a> {
                 Some(first) => first,
                 None => {
                     let range = self.range();
-                    let head = self.reader.head(key.as_bytes()).map_err(|e| e.into_kv(range))?;
+                    let head = match heads.next() {
+                        Some(head) => head,
+                        None => self.reader.head(key.as_bytes()).map_err(|e| e.into_kv(range))?,
+                    };
                     self.hide(head.newest_bytes);
                     (head.newest.map_or(Timestamp::ZERO, |newest| newest.ts), head.intent)
                 }

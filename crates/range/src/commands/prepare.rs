@@ -90,7 +90,12 @@ impl Write for PrepareRequest {
                 let floors = keys.map(|key| eval.floor(key, txn, Timestamp::ZERO));
                 above(floors.max().unwrap_or_default(), self.commit_ts)
             }
-            _ => eval.write_ts(keys, first, txn, self.commit_ts)?,
+            Some(span) => {
+                let heads =
+                    eval.reader.dense_heads(&span, keys.clone().skip(1)).map_err(|e| eval.error(e))?;
+                eval.write_ts_with(keys, first, heads, txn, self.commit_ts)?
+            }
+            None => eval.write_ts(keys, first, txn, self.commit_ts)?,
         };
         if prepare_ts > self.max_ts {
             return Err(KvError::DeadlinePassed { deadline: self.max_ts });

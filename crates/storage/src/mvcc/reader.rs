@@ -176,17 +176,8 @@ impl Reader {
     /// The newest entries of a key, which a write must check (T1).
     pub fn head(&mut self, key: &[u8]) -> Result<Head> {
         let walk = self.point()?;
-        let mut head = Head::default();
-        let mut in_key = walk.seek_key(key)?;
-        if in_key && walk.suffix()? == Suffix::Intent {
-            head.intent = Some(walk.intent()?);
-            in_key = walk.next_in_key()?;
-        }
-        if in_key {
-            head.newest = Some(version_meta(walk)?);
-            head.newest_bytes = Some(walk.entry_bytes());
-        }
-        Ok(head)
+        let in_key = walk.seek_key(key)?;
+        head_at(walk, in_key)
     }
 
     /// An undecided intent of another transaction than `own`, or else the newest version. A decided intent is
@@ -371,6 +362,20 @@ impl Reader {
         let mut cursor = self.snapshot.cursor(Space::Mvcc, CursorOptions::within(lower, upper))?;
         Ok(!cursor.seek_to_first()?)
     }
+}
+
+/// The head of the key at whose first entry the walk is, unless that key has none.
+pub(super) fn head_at(walk: &mut Walk, mut in_key: bool) -> Result<Head> {
+    let mut head = Head::default();
+    if in_key && walk.suffix()? == Suffix::Intent {
+        head.intent = Some(walk.intent()?);
+        in_key = walk.next_in_key()?;
+    }
+    if in_key {
+        head.newest = Some(version_meta(walk)?);
+        head.newest_bytes = Some(walk.entry_bytes());
+    }
+    Ok(head)
 }
 
 /// The version at the cursor.
