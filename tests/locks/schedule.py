@@ -85,7 +85,7 @@ def has_circle(waits_for: dict[int, list[int]]) -> bool:
     return any(pid in reached(pid, set()) for pid in waits_for)
 
 
-def play(url: str, schedule: str) -> str:
+def play(url: str, schedule: str, stable_seconds: float = STABLE_SECONDS) -> str:
     """What the sessions of a schedule are told, as text."""
     out: list[str] = []
     clients: dict[str, Client] = {}
@@ -110,7 +110,7 @@ def play(url: str, schedule: str) -> str:
                 if now != before:
                     since, before = time.monotonic(), now
                 # Somebody in a circle is about to be told so, however busy the machine is.
-                if now[1] and not has_circle(waits_for) and time.monotonic() - since >= STABLE_SECONDS:
+                if now[1] and not has_circle(waits_for) and time.monotonic() - since >= stable_seconds:
                     return
                 assert time.monotonic() < end, f"{now[0]} neither end nor wait for another session"
                 busy[0].done.wait(0.01)

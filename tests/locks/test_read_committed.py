@@ -16,6 +16,8 @@ from schedule import play
 from harness import eventually, holdfast
 
 SCHEDULES = sorted((pathlib.Path(__file__).parent / "read_committed").glob("*.steps"))
+# A statement may see a commit that follows its start within --max-offset. After a longer wait only one result is right.
+WAIT_SECONDS = 0.26
 
 
 @pytest.fixture
@@ -35,7 +37,7 @@ def value(connection, query):
 @pytest.mark.parametrize("schedule", SCHEDULES, ids=[path.stem for path in SCHEDULES])
 def test_schedule(levels, schedule):
     assert (
-        play(levels, schedule.read_text()) == schedule.with_suffix(".out").read_text()
+        play(levels, schedule.read_text(), WAIT_SECONDS) == schedule.with_suffix(".out").read_text()
     )
 
 
