@@ -13,7 +13,7 @@ from harness.postgres import program
 from streams.consumer import Consumer
 
 FEW = 200
-# Use 20000 for the figures in docs/internals/idle-ranges.md.
+# One node leads them all, so 20000 need a machine without other work.
 MANY = int(os.environ.get("HOLDFAST_IDLE_RANGES", "2000"))
 ROWS_IN_RANGE = 5
 WRITTEN_RANGES = 20
