@@ -200,6 +200,8 @@ impl Operator {
         let is_explained = |note: &String| {
             let has = |texts: &[&str]| texts.iter().any(|text| note.contains(text));
             has(&[bucket::FAILURE, "is not backed up any more", "the row TTL of"])
+                // Other workloads have slots and publications in the same database.
+                || job.is_restore && has(&["not send the restored rows", "not include the restored tables"])
                 || has(&["snapshot too old"]) && may_be_unprotected()
                 || has(&["is missing", "no backup covers", "there is no full backup"])
                     && restores.may_have_expired(job)
