@@ -157,7 +157,9 @@ async fn pass(
         }
         tracing::info!(range = %range.id, ?voters, "changing the voters of a range");
         // A replica that is broken or not needed is removed even if its node is live.
-        let had = if shrinks { &voters } else { &before };
+        let usable: BTreeSet<NodeId> =
+            before.iter().copied().filter(|node| voters.contains(node) || !broken.contains(node)).collect();
+        let had = if shrinks { &voters } else { &usable };
         let obsolete = obsolete(network, had, &voters);
         let changed = tokio::select! {
             biased;
