@@ -22,6 +22,10 @@ pub trait CatalogView: Send + Sync {
     fn makes_temporary(&self) -> bool {
         false
     }
+    /// The version of PostgreSQL that the session sees.
+    fn compatibility(&self) -> crate::Compatibility {
+        crate::Compatibility::default()
+    }
     /// A database by name.
     fn database(&self, name: &str) -> Option<Arc<DatabaseDescriptor>>;
     /// A schema of the current database by name (pg_catalog and information_schema included).

@@ -8,7 +8,7 @@ use sql_eval::deparse::quote_name;
 use crate::access::{Privileges, Rights};
 use crate::descriptor::*;
 use crate::names::split_identifiers;
-use crate::{CatalogView, Relation, Snapshot, system};
+use crate::{CatalogView, Compatibility, Relation, Snapshot, system};
 
 /// A snapshot as one session sees it.
 #[derive(Clone, Debug)]
@@ -25,6 +25,8 @@ pub struct SessionCatalog {
     pub makes_temporary: bool,
     /// What the session may do; `None` if the system itself binds a text.
     pub rights: Option<Arc<Rights>>,
+    /// The version of PostgreSQL that the session sees.
+    pub compatibility: Compatibility,
 }
 
 impl SessionCatalog {
@@ -58,7 +60,20 @@ impl SessionCatalog {
         }
         let makes_temporary = names.first().is_some_and(|name| is_own(name));
         let temporary = own.map(|own| own.id);
-        SessionCatalog { snapshot, database, path: Arc::new(path), temporary, makes_temporary, rights: None }
+        SessionCatalog {
+            snapshot,
+            database,
+            path: Arc::new(path),
+            temporary,
+            makes_temporary,
+            rights: None,
+            compatibility: Compatibility::default(),
+        }
+    }
+
+    /// The same catalog for a session with this setting.
+    pub fn with_compatibility(self, compatibility: Compatibility) -> SessionCatalog {
+        SessionCatalog { compatibility, ..self }
     }
 
     /// The same catalog for a session with these rights. Its search path lacks the schemas that it may not use.
@@ -93,6 +108,10 @@ impl SessionCatalog {
 impl CatalogView for SessionCatalog {
     fn current_database(&self) -> DescriptorId {
         self.database
+    }
+
+    fn compatibility(&self) -> Compatibility {
+        self.compatibility
     }
 
     fn search_path(&self) -> Vec<Arc<SchemaDescriptor>> {

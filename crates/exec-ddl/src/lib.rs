@@ -235,7 +235,8 @@ impl Ddl<'_> {
         let old = &self.state.session;
         let path = self.shared.change_settings(|settings| settings.fast().search_path.clone());
         let (database, temporary) = (old.catalog.database, self.shared.temporary());
-        let catalog = SessionCatalog::new(self.tx.catalog.clone(), database, &old.user, &path, temporary);
+        let catalog = SessionCatalog::new(self.tx.catalog.clone(), database, &old.user, &path, temporary)
+            .with_compatibility(old.catalog.compatibility);
         let rights = Arc::new(old.rights.with(&self.tx.catalog));
         let next = StatementSession::new(
             self.node,

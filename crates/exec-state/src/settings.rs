@@ -12,6 +12,7 @@ use std::sync::Arc;
 use base::Timestamp;
 use base::map::{HashMap, HashSet};
 use base::trace::TraceParent;
+use catalog::Compatibility;
 use datum::charset::Encoding;
 use datum::error::sqlstate;
 use datum::settings::{ByteaOutput, DateOrder, DateStyle, IntervalStyle};
@@ -72,8 +73,6 @@ const fn r(name: &'static str, default: &'static str, kind: Kind, description: &
     Definition { name, default, kind, reported: true, description }
 }
 
-/// The version that is reported to clients.
-pub(crate) const SERVER_VERSION: &str = "15.8";
 /// The setting that says whether transactions run at the level that they ask for.
 pub const ISOLATION_LEVELS: &str = "isolation_levels";
 /// The setting that has a causality token.
@@ -108,6 +107,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("client_min_messages", "notice", Kind::Enum(MESSAGE_LEVELS), "Sets the message levels that are sent to the client."),
     s("commit_delay", "0", Kind::Int(0, 100_000), "Accepted and ignored."),
     s("commit_wait", "off", Kind::Bool, "Answers a COMMIT when the clocks of all nodes have passed it."),
+    s("compatibility", "holdfast", Kind::Enum(&Compatibility::NAMES), "With postgresql-18, the session sees the version number, the system tables and the isolation levels of PostgreSQL 18."),
     s("constraint_exclusion", "partition", Kind::Enum(&["partition", "on", "off"]), "Accepted and ignored."),
     s("cpu_index_tuple_cost", "0.005", Kind::Real, "Accepted and ignored."),
     s("cpu_operator_cost", "0.0025", Kind::Real, "Accepted and ignored."),
@@ -223,8 +223,8 @@ pub static DEFINITIONS: &[Definition] = &[
     s("search_path", "\"$user\", public", Kind::Special, "Sets the schema search order for names that are not schema-qualified."),
     s("seq_page_cost", "1", Kind::Real, "Accepted and ignored."),
     r("server_encoding", "UTF8", Kind::Fixed, "Shows the server (database) character set encoding."),
-    r("server_version", SERVER_VERSION, Kind::Fixed, "Shows the server version."),
-    s("server_version_num", "150008", Kind::Fixed, "Shows the server version as an integer."),
+    r("server_version", Compatibility::Holdfast.server_version(), Kind::Fixed, "Shows the server version."),
+    s("server_version_num", Compatibility::Holdfast.server_version_num(), Kind::Fixed, "Shows the server version as an integer."),
     r("session_authorization", "", Kind::Special, "Sets the session user name."),
     s("session_replication_role", "origin", Kind::Enum(&["origin", "replica", "local"]), "Sets the session's behavior for triggers and foreign keys."),
     s("shared_buffers", "128MB", Kind::Fixed, "Shown for compatibility."),
@@ -313,6 +313,8 @@ base::threshold! {
 /// Parsed values of the settings that every statement uses.
 #[derive(Clone, Debug, Default)]
 pub struct Fast {
+    /// compatibility
+    pub compatibility: Compatibility,
     /// statement_timeout
     pub statement_timeout: Option<std::time::Duration>,
     /// lock_timeout
@@ -430,7 +432,20 @@ impl Settings {
     }
 
     fn built_in_default(&self, d: &Definition) -> &'static str {
-        if d.name == DEFAULT_ISOLATION && self.has_postgresql_levels() { "read committed" } else { d.default }
+        match d.name {
+            DEFAULT_ISOLATION if self.has_postgresql_levels() => "read committed",
+            ISOLATION_LEVELS if self.compatibility().is_18() => "postgresql",
+            "server_version" => self.compatibility().server_version(),
+            "server_version_num" => self.compatibility().server_version_num(),
+            _ => d.default,
+        }
+    }
+
+    /// The setting `compatibility`.
+    pub fn compatibility(&self) -> Compatibility {
+        let given =
+            self.values.get(Compatibility::SETTING).or_else(|| self.defaults.get(Compatibility::SETTING));
+        given.and_then(|name| Compatibility::named(name)).unwrap_or_default()
     }
 
     /// default_transaction_isolation, unless it has its built-in default.
@@ -450,6 +465,7 @@ impl Settings {
 
     fn refresh_fast(&mut self) {
         self.fast = Arc::new(Fast {
+            compatibility: self.compatibility(),
             statement_timeout: self.timeout("statement_timeout"),
             lock_timeout: self.timeout("lock_timeout"),
             transaction_timeout: self.timeout("transaction_timeout"),

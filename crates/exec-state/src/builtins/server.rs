@@ -18,7 +18,7 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_postmaster_start_time", start_time),
     function("pg_settings_get_flags", pg_settings_get_flags),
     function("pg_terminate_backend", |call| signal(call, SessionSignal::Terminate)),
-    function("version", |_| Ok(Datum::text(version()))),
+    function("version", |call| Ok(Datum::text(version(call.session.catalog.compatibility)))),
     function(sql_eval::extensions::SECRET_BYTES, secret_bytes),
     function(sql::MAY_RESET_STATEMENTS, may_reset_statements),
     function(sql::PUBLISHER_CALL, |call| call.session.publisher_call(call.args)),
@@ -73,10 +73,10 @@ fn pg_settings_get_flags(call: &Call<'_>) -> Result<Datum> {
 }
 
 /// The result of version().
-fn version() -> String {
+fn version(compatibility: catalog::Compatibility) -> String {
     format!(
         "PostgreSQL {} (Holdfast {}) on {}-{}, 64-bit",
-        crate::settings::SERVER_VERSION,
+        compatibility.server_version(),
         env!("CARGO_PKG_VERSION"),
         std::env::consts::ARCH,
         std::env::consts::OS

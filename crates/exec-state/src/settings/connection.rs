@@ -36,7 +36,7 @@ impl Settings {
 /// Whether a node of version 0.3.0 refuses one of these settings, or the unit of its value.
 pub fn is_unknown_to_release_0_3(name: &str, value: &str) -> bool {
     match name.to_ascii_lowercase().as_str() {
-        CHECK_INTERVAL | USER_TIMEOUT => true,
+        CHECK_INTERVAL | USER_TIMEOUT | catalog::Compatibility::SETTING => true,
         IDLE | INTERVAL => units::whole(value).is_err(),
         _ => false,
     }

@@ -605,7 +605,7 @@ impl Session {
         let name = &rights.user.role.name;
         let catalog =
             SessionCatalog::new(snapshot, database, name, &fast.search_path, self.shared.temporary());
-        let catalog = catalog.with_rights(rights.clone());
+        let catalog = catalog.with_rights(rights.clone()).with_compatibility(fast.compatibility);
         self.catalog = Some((versions, catalog.clone(), rights.clone()));
         (catalog, rights)
     }
