@@ -15,7 +15,7 @@ use crate::deferred::DeferredCommitRequest;
 use crate::export::{ExportRequest, ExportResponse, ShardFilter};
 use crate::guard::Guard;
 use crate::load::LoadRequest;
-use crate::locks::{AnnounceRequest, LockOptions, UnlockNumbersRequest};
+use crate::locks::{AnnounceRequest, LockOptions, PassLocksRequest, UnlockNumbersRequest};
 use crate::merge::MergeRequest;
 use crate::records::{Evidence, Intent, RangeDescriptor, Staged, TxnRecord, TxnRef};
 
@@ -74,6 +74,8 @@ pub enum Request {
     ExportShards(ExportRequest, ShardFilter),
     /// Commits a block of sorted keys outside of a transaction. Since cluster version 7.
     Load(Box<LoadRequest>),
+    /// Gives the row locks of a transaction to its new id. Since cluster version 7.
+    PassLocks(PassLocksRequest),
 }
 
 /// Options of a read.
@@ -618,6 +620,7 @@ impl Request {
             Request::ReadLease(r) => Some(&r.key),
             Request::Merge(r) => Some(r.route_key()),
             Request::UnlockNumbers(r) => r.keys.first(),
+            Request::PassLocks(r) => r.keys.first(),
             Request::Announce(r) => Some(&r.key),
             Request::Export(r) | Request::ExportShards(r, _) => Some(&r.from.key),
             Request::Batch(r) => r.first_key(),

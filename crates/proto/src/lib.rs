@@ -28,7 +28,9 @@ pub use forward::{ForwardOutcome, ForwardedCommit};
 pub use guard::{Guard, GuardKind};
 pub use kv::*;
 pub use load::{ExistingKeys, Load, LoadRequest};
-pub use locks::{AnnounceRequest, Grant, LockNumbers, LockOptions, LockPurpose, UnlockNumbersRequest};
+pub use locks::{
+    AnnounceRequest, Grant, LockNumbers, LockOptions, LockPurpose, PassLocksRequest, UnlockNumbersRequest,
+};
 pub use merge::{Merge, MergeRequest};
 pub use records::*;
 pub use roster::{IdleReport, RollCall, RosterCursor, RosterEntry, RosterPage};

@@ -151,6 +151,17 @@ pub struct UnlockNumbersRequest {
     pub numbers: LockNumbers,
 }
 
+/// Gives all locks that a transaction has in the ranges of these keys to its new id (K3b).
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PassLocksRequest {
+    /// The id under which it can no longer commit.
+    pub from: TxnId,
+    /// The same transaction with its new id.
+    pub to: TxnRef,
+    /// The keys.
+    pub keys: Vec<Key>,
+}
+
 /// Locks a key if it is free, and lists the keys around it that other transactions have announced. It never waits.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct AnnounceRequest {

@@ -229,6 +229,7 @@ impl Leaseholder {
             Request::UnlockNumbers(request) => {
                 Box::pin(async move { commands::lock::unlock_numbers(core, &request) })
             }
+            Request::PassLocks(request) => Box::pin(async move { commands::lock::pass(core, &request) }),
             Request::Announce(request) => Box::pin(commands::claim::announce(core, request)),
             Request::Commit(request) => Box::pin(async move { core.write(&request).await }),
             Request::DeferredCommit(request) => {

@@ -301,6 +301,30 @@ impl LockTable {
         }
     }
 
+    /// Gives the locks of `from` to `to`, with their grants. No waiter gets one in between (K3b).
+    pub(crate) fn pass(&self, from: TxnId, to: &TxnRef) {
+        self.rmw_queue.release(from);
+        let mut inner = self.inner.lock();
+        for key in inner.by_txn.remove(&from).unwrap_or_default().keys {
+            let Some(holder) = inner.queues.get_mut(&key).and_then(|queue| queue.release(from)) else {
+                continue;
+            };
+            inner.held -= 1;
+            for grant in holder.grants.iter() {
+                self.grant(&mut inner, &key, to, *grant);
+            }
+            self.pump(&mut inner, &key, 0);
+        }
+        if let Some(mut packed) = inner.packed.remove(&from) {
+            packed.txn = to.clone();
+            inner.packed.entry(to.id).or_insert(packed);
+        }
+        for range in inner.elsewhere.remove(&from).unwrap_or_default() {
+            inner.note_elsewhere(to.id, range);
+        }
+        self.count(&inner);
+    }
+
     /// Whether a transaction holds or waits for a lock on one of these keys.
     pub(crate) fn are_wanted(&self, keys: &[Key]) -> bool {
         self.keys.load(Ordering::Acquire) != 0 && {

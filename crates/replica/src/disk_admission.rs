@@ -82,6 +82,7 @@ impl Need {
             | Request::Lock(_)
             | Request::Unlock(_)
             | Request::UnlockNumbers(_)
+            | Request::PassLocks(_)
             | Request::Announce(_)
             | Request::QueryRecord(_)
             | Request::LockFree(_)

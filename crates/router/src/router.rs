@@ -19,9 +19,9 @@ use futures::StreamExt as _;
 use futures::stream;
 use proto::{
     BatchRequest, BatchResponse, BoxFuture, ClearSpanRequest, ClusterView, ForwardOutcome, GcRequest,
-    GetRequest, KvError, KvSender, LockRequest, Partition, Piece, RangeDescriptor, RangeSender, Request,
-    ResolveRequest, Response, ScanRequest, ScanResponse, ScanRows, UnlockNumbersRequest, UnlockRequest,
-    ValidateRequest,
+    GetRequest, KvError, KvSender, LockRequest, Partition, PassLocksRequest, Piece, RangeDescriptor,
+    RangeSender, Request, ResolveRequest, Response, ScanRequest, ScanResponse, ScanRows,
+    UnlockNumbersRequest, UnlockRequest, ValidateRequest,
 };
 use sql_eval::program::Output;
 
@@ -131,6 +131,13 @@ impl Router {
             Request::UnlockNumbers(UnlockNumbersRequest { txn, keys, numbers }) => {
                 let make = |keys: &[Key]| {
                     Request::UnlockNumbers(UnlockNumbersRequest { txn, keys: keys.to_vec(), numbers })
+                };
+                self.scatter(keys, self.0.settings.parallel_max, make, |_, _| Ok(())).await?;
+                Ok(Response::Done)
+            }
+            Request::PassLocks(PassLocksRequest { from, to, keys }) => {
+                let make = |keys: &[Key]| {
+                    Request::PassLocks(PassLocksRequest { from, to: to.clone(), keys: keys.to_vec() })
                 };
                 self.scatter(keys, self.0.settings.parallel_max, make, |_, _| Ok(())).await?;
                 Ok(Response::Done)

@@ -72,6 +72,12 @@ impl Guards {
         self.locks > LOCKS_MAX.get()
     }
 
+    /// The rows whose locks the commit checks.
+    pub fn locked_keys(&self) -> impl Iterator<Item = &Key> {
+        let locks = self.sealed.iter().flatten().filter(|guard| matches!(guard.kind, GuardKind::Locked));
+        locks.map(|guard| &guard.span.start)
+    }
+
     /// Adds a span to [`Guards::long`].
     pub fn note_long(&mut self, span: &Span) {
         if !self.long.contains(span) {

@@ -594,7 +594,7 @@ pub(crate) struct Locks {
     pub claims: Claims,
     /// Whether some of them are locks.
     held: bool,
-    live: Option<Registration>,
+    pub live: Option<Registration>,
 }
 
 pub(crate) async fn by_piece(coordinator: &Coordinator, keys: Vec<Key>) -> BTreeMap<Piece, Vec<Key>> {

@@ -1,6 +1,8 @@
 //! Lock and Unlock: row locks without a read.
 
-use proto::{Decision, KvError, LockRequest, Response, UnlockNumbersRequest, UnlockRequest};
+use proto::{
+    Decision, KvError, LockRequest, PassLocksRequest, Response, UnlockNumbersRequest, UnlockRequest,
+};
 
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
@@ -32,6 +34,14 @@ pub(crate) fn unlock_numbers(core: &Core, request: &UnlockNumbersRequest) -> Res
     core.chain.check()?;
     core.locks.release_numbers(request.txn, &request.keys, request.numbers);
     // A split may have taken some of the locks to another range. The router then asks there.
+    core.check_span(&request.keys, [])?;
+    Ok(Response::Done)
+}
+
+pub(crate) fn pass(core: &Core, request: &PassLocksRequest) -> Result<Response, KvError> {
+    core.chain.check()?;
+    core.locks.pass(request.from, &request.to);
+    // As in `unlock_numbers`.
     core.check_span(&request.keys, [])?;
     Ok(Response::Done)
 }

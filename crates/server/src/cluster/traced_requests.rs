@@ -68,6 +68,7 @@ pub(super) fn name(request: &Request) -> &'static str {
         Request::Validate(_) => "Validate",
         Request::Lock(_) => "Lock",
         Request::Unlock(_) | Request::UnlockNumbers(_) => "Unlock",
+        Request::PassLocks(_) => "PassLocks",
         Request::Announce(_) => "Announce",
         Request::Commit(_) | Request::DeferredCommit(_) => "Commit",
         Request::Update(_) => "Update",

@@ -46,6 +46,7 @@ fn calls_of_version_4_keep_their_bytes() {
         "Batch",
         "ExportShards",
         "Load",
+        "PassLocks",
     ]);
     recorded.has_variants::<Response>(&[
         "Duplicate",
@@ -104,7 +105,7 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<Answer>(recorded, "answer");
 
     // As for version 4, a later variant is listed here once its sender checks the cluster version.
-    recorded.has_variants::<proto::Request>(&["ExportShards", "Load"]);
+    recorded.has_variants::<proto::Request>(&["ExportShards", "Load", "PassLocks"]);
     recorded.has_variants::<Response>(&["Duplicate"]);
     recorded.has_variants::<KvError>(&[]);
     recorded.has_variants::<table_locks::Message>(&[]);

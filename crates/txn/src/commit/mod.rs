@@ -22,6 +22,7 @@ mod answer;
 mod deferred;
 mod forward;
 pub mod machine;
+mod new_id;
 mod prepares;
 pub(crate) mod promises;
 pub(crate) mod shell;
@@ -252,4 +253,15 @@ pub enum Replan {
         /// The outcome if it may not.
         conflict: Error,
     },
+}
+
+impl Replan {
+    fn needs_new_id(&self) -> bool {
+        match self {
+            Replan::Open { fresh_id } | Replan::Ranges { fresh_id } | Replan::Settled { fresh_id } => {
+                *fresh_id
+            }
+            Replan::Earlier { .. } => false,
+        }
+    }
 }

@@ -109,14 +109,6 @@ async fn run(mut txn: Transaction, answer: Answer) {
         else {
             return;
         };
-        if let Replan::Open { fresh_id: true }
-        | Replan::Ranges { fresh_id: true }
-        | Replan::Settled { fresh_id: true } = replan
-        {
-            // Locks are held under the old id. Validation protects the rows instead.
-            txn.release_locks();
-            txn.txn = coordinator.fresh_ref(txn.txn.age);
-        }
         match replan {
             Replan::Open { .. } => openly = true,
             Replan::Settled { .. } => txn.deferred.must_settle = true,
@@ -183,7 +175,7 @@ async fn drive(
     let (mut ahead, mut divisions) = (ReadAhead::default(), BTreeMap::<Sent, Division>::new());
     let settle = || lease.iter().for_each(|lease| lease.settle());
     let mut pending: FuturesUnordered<Pending> = FuturesUnordered::new();
-    let mut replan = None;
+    let (mut replan, mut cleanup) = (None, None);
     let mut event = Event::Start;
     loop {
         let now = match coordinator.clock.wait_now().await {
@@ -307,8 +299,12 @@ async fn drive(
                     settle();
                     replan = Some(how);
                 }
-                Action::Clean(cleanup) => IntentResolver::take(coordinator, cleanup),
+                Action::Clean(intents) => cleanup = Some(intents),
                 Action::Done => {
+                    if replan.as_ref().is_some_and(Replan::needs_new_id) {
+                        Box::pin(super::new_id::take(txn)).await;
+                    }
+                    cleanup.into_iter().for_each(|intents| IntentResolver::take(coordinator, intents));
                     drop(live);
                     return replan;
                 }
