@@ -89,15 +89,19 @@ fn fold_stable(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {
     }
 }
 
-/// Whether a leaseholder can evaluate an expression (after `fold`). During an upgrade it may run version 0.2.0.
+/// Whether a leaseholder can evaluate an expression (after `fold`). During an upgrade it may run an older release.
 pub fn can_send(expr: &Expr, node: &Node) -> bool {
-    expr.is_immutable() && (node.version.is_active(Version::RELEASE_0_3) || released::has_expression(expr))
+    expr.is_immutable()
+        && (node.version.is_active(Version::RELEASE_0_3) || released::has_expression(expr))
+        && (node.version.is_active(Version::RELEASE_0_4) || !sql_eval::recent::is_expression(expr))
 }
 
 /// Whether a leaseholder can compute the partial states of an aggregate.
 pub fn can_send_aggregate(call: &AggregateCall, node: &Node) -> bool {
     let is_released = || released::has_function(call.function.oid, call.function.name);
-    call.has_partial() && (node.version.is_active(Version::RELEASE_0_3) || is_released())
+    call.has_partial()
+        && (node.version.is_active(Version::RELEASE_0_3) || is_released())
+        && (node.version.is_active(Version::RELEASE_0_4) || !sql_eval::recent::is_function(call.function.oid))
 }
 
 /// The two parts of a filter.

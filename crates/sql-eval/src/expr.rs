@@ -196,6 +196,8 @@ pub trait Session: Send + Sync {
     }
     /// The binder has met something that version 0.2.0 lacks. Below cluster version 6 the text must not be stored.
     fn note_new_feature(&self, _what: &str) {}
+    /// The same for version 0.3.0 and cluster version 7: see [`crate::recent`].
+    fn note_recent_feature(&self, _what: &str) {}
     /// 55000 if a feature needs a cluster version that is not active yet.
     fn require_version(&self, _needed: base::version::Version, _feature: &'static str) -> Result<()> {
         Ok(())

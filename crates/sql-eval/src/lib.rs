@@ -25,6 +25,7 @@ mod kernels;
 pub mod key_bound;
 pub mod operand;
 pub mod program;
+pub mod recent;
 pub mod released;
 pub mod routine;
 pub mod search;

@@ -44,7 +44,11 @@ const FUNCTION_NAMES: &[&str] = &[
 
 /// Whether version 0.2.0 has this function, aggregate or window function.
 pub fn has_function(oid: u32, name: &str) -> bool {
-    if oid == 0 { FUNCTION_NAMES.contains(&name) } else { is_listed("functions", oid) }
+    if oid == 0 {
+        return FUNCTION_NAMES.contains(&name);
+    }
+    // Its `pg_proc` also has input and output functions that it cannot call.
+    is_listed("functions", oid) && !crate::recent::is_function(oid)
 }
 
 /// Whether it has this type, and all types that it is made of.
@@ -114,19 +118,33 @@ fn has_node(node: &Expr) -> bool {
 }
 
 fn is_listed(list: &str, oid: u32) -> bool {
-    static LISTS: LazyLock<Vec<(&str, Vec<RangeInclusive<u32>>)>> = LazyLock::new(|| {
-        let range = |word: &str| {
+    static LISTS: LazyLock<OidLists> = LazyLock::new(|| OidLists::parse(OIDS));
+    LISTS.contains(list, oid)
+}
+
+/// Named lists of OIDs.
+pub(crate) struct OidLists(Vec<(&'static str, Vec<RangeInclusive<u32>>)>);
+
+impl OidLists {
+    /// Reads paragraphs such as `types: 16-21 23`.
+    pub(crate) fn parse(text: &'static str) -> OidLists {
+        let range = |word: &str| -> Option<RangeInclusive<u32>> {
             let (first, last) = word.split_once('-').unwrap_or((word, word));
             Some(first.parse().ok()?..=last.parse().ok()?)
         };
-        let lists = OIDS.split("\n\n").filter_map(|paragraph| paragraph.split_once(':'));
-        lists.map(|(name, words)| (name, words.split_whitespace().filter_map(range).collect())).collect()
-    });
-    LISTS.iter().filter(|(name, _)| *name == list).any(|(_, ranges)| {
-        ranges
-            .get(ranges.partition_point(|range| *range.end() < oid))
-            .is_some_and(|range| range.contains(&oid))
-    })
+        let lists = text.split("\n\n").filter_map(|paragraph| paragraph.split_once(':'));
+        OidLists(
+            lists.map(|(name, words)| (name, words.split_whitespace().filter_map(range).collect())).collect(),
+        )
+    }
+
+    pub(crate) fn contains(&self, list: &str, oid: u32) -> bool {
+        self.0.iter().filter(|(name, _)| *name == list).any(|(_, ranges)| {
+            ranges
+                .get(ranges.partition_point(|range| *range.end() < oid))
+                .is_some_and(|range| range.contains(&oid))
+        })
+    }
 }
 
 #[cfg(test)]

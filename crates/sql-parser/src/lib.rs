@@ -73,6 +73,8 @@ pub struct Parsed {
     pub param_domains: Vec<(u32, i32)>,
     /// It is the query of a routine's cursor, which WHERE CURRENT OF can name.
     pub is_cursor: bool,
+    /// See [`Parser::recent_syntax`].
+    pub recent_syntax: Option<&'static str>,
 }
 
 impl Parsed {
@@ -87,6 +89,7 @@ impl Parsed {
             params,
             fingerprint: OnceLock::new(),
             is_cursor: false,
+            recent_syntax: None,
             param_domains: Vec::new(),
         }
     }
@@ -212,6 +215,7 @@ fn parse_bytes(text: &str) -> Result<Vec<Parsed>> {
         let fingerprint = fingerprint::fingerprint(text, tokens).into();
         out.push(Parsed {
             fingerprint,
+            recent_syntax: parser.recent_syntax.take(),
             ..Parsed::new(statement, source.clone(), start, end, parser.max_param)
         });
     }

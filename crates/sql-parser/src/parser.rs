@@ -20,6 +20,8 @@ pub struct Parser<'a> {
     /// is a sum in a sum. The depth is limited because all code that walks a tree recurses, `drop` included.
     pub(crate) height: u32,
     pub max_param: u32,
+    /// Syntax of the statement that version 0.3.0 cannot read. It must not be stored below cluster version 7.
+    pub recent_syntax: Option<&'static str>,
     /// `$0` is a name: that of the result variable of PL/pgSQL.
     pub has_result_variable: bool,
     /// The first AS OF SYSTEM TIME behind a FROM of the statement.
@@ -39,6 +41,7 @@ impl<'a> Parser<'a> {
             depth: 0,
             height: 0,
             max_param: 0,
+            recent_syntax: None,
             has_result_variable: false,
             system_time: None,
             closing: Default::default(),

@@ -238,6 +238,10 @@ impl sql_eval::expr::Session for StatementSession {
     fn note_new_feature(&self, what: &str) {
         self.new_feature.lock().get_or_insert_with(|| what.to_owned());
     }
+
+    fn note_recent_feature(&self, what: &str) {
+        self.recent_feature.lock().get_or_insert_with(|| what.to_owned());
+    }
 }
 
 const _: () = assert!(FIRST_USER_ID > system::INFORMATION_SCHEMA.0);

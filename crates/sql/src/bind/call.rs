@@ -162,8 +162,8 @@ impl Binder<'_> {
         self.function_by_name(name, args, pos)
     }
 
-    /// A call as written.
-    pub(crate) fn call(&mut self, call: &FunctionCall, pos: Pos) -> Result<Expr> {
+    /// A call of what its name finds.
+    pub(super) fn named_call(&mut self, call: &FunctionCall, pos: Pos) -> Result<Expr> {
         let (schema, name) = match call.name.as_slice() {
             [name] => (None, name),
             [schema, name] | [_, schema, name] => (Some(schema), name),
@@ -176,7 +176,8 @@ impl Binder<'_> {
             || schema.is_none_or(|s| s.text == "pg_catalog" || s.text == "information_schema");
         // A built-in aggregate is tried before the user's functions of its name.
         let may_aggregate = known_schema
-            && !(function::aggregates(name).is_empty() && function::window_functions(name).is_empty());
+            && !(function::aggregates(name).is_empty() && function::window_functions(name).is_empty())
+            && !self.prefers_routines(call)?;
         if let Some(found) = self.user_aggregate(call, may_aggregate, pos)? {
             return Ok(found);
         }

@@ -43,6 +43,7 @@ mod populate;
 mod prepare;
 mod query;
 mod ranges;
+mod recent;
 mod repeated_subqueries;
 pub(crate) mod replication;
 mod result_types;
@@ -331,6 +332,9 @@ impl<'a> Binder<'a> {
         if table.id.0 < catalog::FIRST_USER_ID && !sql_eval::released::has_relation(table.id.0) {
             self.ctx.session.note_new_feature(&format!("relation {}", table.name));
         }
+        if table.id.0 < catalog::FIRST_USER_ID && sql_eval::recent::is_relation(table.id.0) {
+            self.note_recent(&format!("relation {}", table.name));
+        }
         if !self.depends.iter().any(|(id, _)| *id == table.id) {
             self.depends.push((table.id, table.version));
         }
@@ -467,6 +471,9 @@ pub(crate) fn statement(
     binder.routine.variables = variables;
     binder.xmin = xmin::XminState::of(parsed.text());
     binder.param_domains.clone_from(&parsed.param_domains);
+    if let Some(what) = parsed.recent_syntax {
+        binder.note_recent(what);
+    }
     let bound =
         binder.bind_statement(&parsed.statement, parsed).map_err(|e| to_characters(e, &parsed.source))?;
     Ok((bound, binder.finish_uses()))

@@ -280,12 +280,13 @@ impl Binder<'_> {
         if call.args.iter().any(|arg| arg.name.is_some()) {
             return Ok(None);
         }
-        let scalars = function::functions(name)
-            .iter()
-            .filter(|f| self.sees_function(f.oid))
-            .map(|f| (f.args, f.variadic));
-        let sets =
-            set_functions(name).iter().filter(|f| self.sees_function(f.oid)).map(|f| (f.args, f.variadic));
+        let types: Vec<Type> = args.iter().map(|(arg, _)| arg.ty()).collect();
+        let has_own = !matches!(choose(own, &types, false), Choice::None);
+        let competes =
+            |oid: u32| self.sees_function(oid) && !(has_own && sql_eval::recent::yields_to_routines(oid));
+        let scalars =
+            function::functions(name).iter().filter(|f| competes(f.oid)).map(|f| (f.args, f.variadic));
+        let sets = set_functions(name).iter().filter(|f| competes(f.oid)).map(|f| (f.args, f.variadic));
         let built_in =
             scalars.chain(sets).map(|(args, variadic)| Candidate { args, variadic, index: usize::MAX });
         let mut built_in: Vec<Candidate<'_>> = built_in.collect();
@@ -307,7 +308,6 @@ impl Binder<'_> {
             all.extend(built_in.iter().all(|other| other.args != candidate.args).then_some(*candidate));
         }
         all.extend(built_in);
-        let types: Vec<Type> = args.iter().map(|(arg, _)| arg.ty()).collect();
         if matches!(choose(&all, &types, false), Choice::One(index) if index != usize::MAX) {
             return Ok(None);
         }

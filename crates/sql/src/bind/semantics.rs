@@ -62,6 +62,9 @@ impl Binder<'_> {
 
     /// Notes that the text uses a built-in function. One that is new must not be stored during an upgrade.
     pub(crate) fn note_built_in(&self, oid: u32, name: &str) {
+        if sql_eval::recent::is_function(oid) {
+            self.note_recent(&format!("function {name}"));
+        }
         if !released::has_function(oid, name) {
             self.ctx.session.note_new_feature(&format!("function {name}"));
         }
@@ -93,9 +96,7 @@ fn may_differ(body: &str) -> bool {
 }
 
 fn is_built_in(name: &str) -> bool {
-    !function::functions(name).is_empty()
-        || !function::set_functions(name).is_empty()
-        || !function::aggregates(name).is_empty()
+    sql_eval::recent::overloads(name).any(|oid| !sql_eval::recent::is_function(oid))
         || !function::window_functions(name).is_empty()
         || Type::from_name(name).is_some()
 }

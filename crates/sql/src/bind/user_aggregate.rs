@@ -220,6 +220,7 @@ impl Binder<'_> {
                 FunctionCall { name: vec![named("pg_catalog", pos), last.clone()], ..call.clone() };
             match self.call(&built_in, pos) {
                 Err(error) if error.code() == sqlstate::UNDEFINED_FUNCTION => {}
+                Ok(found) if self.is_recent_aggregate(&found) => {}
                 found => return found.map(Some),
             }
         }

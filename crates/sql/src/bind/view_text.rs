@@ -94,6 +94,8 @@ pub(crate) struct Mentions {
     casts: BTreeMap<Pos, (Type, bool)>,
     /// Aliases of functions in FROM that name no columns, with the list of these.
     function_columns: BTreeMap<Pos, String>,
+    /// Calls without a schema of built-in functions that a user's later routine would replace.
+    recent_calls: BTreeSet<Pos>,
 }
 
 type Edit = (Range<usize>, String);
@@ -108,6 +110,9 @@ impl Mentions {
     ) -> Result<String> {
         let mut edits = self.star_edits(text)?;
         edits.extend(self.object_edits(&tokens(text)?, name));
+        edits.extend(
+            self.recent_calls.iter().map(|pos| (*pos as usize..*pos as usize, "pg_catalog.".to_owned())),
+        );
         Ok(splice(text, part, edits))
     }
 
@@ -539,6 +544,12 @@ impl Binder<'_> {
         if let Some(mentions) = self.noted().filter(|_| !cols.is_empty()) {
             let names: Vec<String> = cols.iter().map(|col| quote_identifier(&col.name)).collect();
             mentions.function_columns.insert(alias, format!("({})", names.join(", ")));
+        }
+    }
+
+    pub(super) fn note_recent_call(&mut self, pos: Pos) {
+        if let Some(mentions) = self.noted().filter(|_| pos != NO_POS) {
+            mentions.recent_calls.insert(pos);
         }
     }
 

@@ -31,6 +31,11 @@ pub fn expression(expr: &Expr, names: Names<'_>) -> String {
 pub fn explained(expr: &Expr, names: Names<'_>) -> String {
     let mut text = expression(expr, names);
     expr.walk(&mut |part| {
+        if let Expr::Call { function, .. } = part
+            && sql_eval::recent::yields_to_routines(function.oid)
+        {
+            text = text.replace(&format!("pg_catalog.{}(", function.name), &format!("{}(", function.name));
+        }
         if let (Some(id), Expr::Call { function, args, .. }) = (sql_eval::routine::called(part), part) {
             let name = quote_identifier(sql_eval::routine::shown(function.name, args).0);
             text = text.replace(&crate::stored_routine_name(catalog::DescriptorId(id)), &name);
@@ -194,6 +199,9 @@ impl Show<'_> {
                 }
                 (_, name, args) if let Some(extension) = datum::extensions::of_member(function.oid) => {
                     self.call(&format!("{}.{}", extension.qualifier(), quote_identifier(name)), args);
+                }
+                (_, name, args) if sql_eval::recent::yields_to_routines(function.oid) => {
+                    self.call(&format!("pg_catalog.{}", quote_identifier(name)), args);
                 }
                 (_, "timezone", [zone, time]) => self.infix(time, " AT TIME ZONE ", zone),
                 (_, "extract", [Expr::Const(Datum::Text(field), _), from]) => {

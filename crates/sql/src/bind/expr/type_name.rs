@@ -32,6 +32,9 @@ impl Binder<'_> {
             None => self.user_type(&ty.name)?.ok_or_else(missing)?,
         };
         let base = named.ty;
+        if sql_eval::recent::is_type(base) {
+            self.note_recent(&format!("type {base}"));
+        }
         if !sql_eval::released::has_type(base) {
             self.ctx.session.note_new_feature(&format!("type {base}"));
         }

@@ -1,0 +1,58 @@
+//! Functions and syntax that are newer than version 0.3.0 ([`sql_eval::recent`]).
+//!
+//! Many applications for PostgreSQL 15 define a `uuidv7` or an `any_value` of their own. A call that fits such a
+//! routine keeps its meaning. Any other call gets the built-in function.
+
+use datum::Result;
+use datum::error::sqlstate;
+use sql_eval::{Expr, function, recent};
+
+use super::Binder;
+use crate::parse::ast::{FunctionCall, Name, Pos};
+
+impl Binder<'_> {
+    /// Notes that the text has something that must not be stored below cluster version 7.
+    pub(crate) fn note_recent(&self, what: &str) {
+        self.ctx.session.note_recent_feature(what);
+    }
+
+    /// A call as written.
+    pub(crate) fn call(&mut self, call: &FunctionCall, pos: Pos) -> Result<Expr> {
+        let name = match call.name.as_slice() {
+            [name] if recent::overloads(name).any(recent::yields_to_routines) => name,
+            _ => return self.named_call(call, pos),
+        };
+        let has_routines = !self.routines_named(&call.name)?.is_empty();
+        if !has_routines && recent::overloads(name).all(recent::yields_to_routines) {
+            self.note_recent_call(name.pos);
+        }
+        match self.named_call(call, pos) {
+            Err(error) if has_routines && is_undefined_at(&error, pos) => {
+                let name = vec![Name { text: "pg_catalog".into(), pos }, name.clone()];
+                let built_in = self.named_call(&FunctionCall { name, ..call.clone() }, pos);
+                built_in.map_err(|other| if is_undefined_at(&other, pos) { error } else { other })
+            }
+            bound => bound,
+        }
+    }
+
+    /// Whether a user's routine has the name of a call, and only recent built-in functions have it too.
+    pub(super) fn prefers_routines(&self, call: &FunctionCall) -> Result<bool> {
+        let [name] = call.name.as_slice() else { return Ok(false) };
+        let is_recent = recent::overloads(name).all(recent::yields_to_routines)
+            && function::window_functions(name).is_empty();
+        Ok(is_recent && !self.routines_named(&call.name)?.is_empty())
+    }
+
+    /// Whether a value is the result of a recent aggregate, such as `max(bytea)`.
+    pub(super) fn is_recent_aggregate(&self, value: &Expr) -> bool {
+        let Expr::Column(id, _) = value else { return false };
+        let mut calls = self.levels.iter().flat_map(|level| &level.aggs.calls);
+        calls.any(|call| call.0 == *id && recent::yields_to_routines(call.1.function.oid))
+    }
+}
+
+/// Whether an error says that the function at this position does not exist, and not one in its arguments.
+pub(super) fn is_undefined_at(error: &datum::Error, pos: Pos) -> bool {
+    error.code() == sqlstate::UNDEFINED_FUNCTION && error.fields().position == Some(pos as usize)
+}
