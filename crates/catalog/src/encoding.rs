@@ -9,6 +9,7 @@ mod distribution;
 mod first_release;
 mod publication;
 mod reader;
+mod regions;
 mod restore;
 mod routine;
 mod second_release;
@@ -33,6 +34,7 @@ const VERSION: u8 = 1;
 pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
     let mut w = Writer::new(VERSION);
     match descriptor {
+        Descriptor::Database(d) if d.regions.is_some() => w.regional_database(d),
         Descriptor::Database(d) if d.large_objects != d.id.0 => w.restored_database(d),
         Descriptor::Reservation(d) => w.reservation(d),
         Descriptor::Publication(d) => w.publication(d),
@@ -174,10 +176,12 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
                     collation,
                     large_objects: id.0,
                     change_order: r.change_order()?,
+                    regions: None,
                 }
                 .into(),
             )
         }
+        regions::REGIONAL_DATABASE_KIND => Descriptor::Database(r.regional_database()?.into()),
         restore::DATABASE_KIND => Descriptor::Database(r.restored_database()?.into()),
         kind @ (restore::RESERVATION_KIND | restore::SHARDED_RESERVATION_KIND) => {
             Descriptor::Reservation(r.reservation(kind)?.into())
@@ -378,6 +382,7 @@ mod tests {
             collation: Some(collation.collation().unwrap()),
             large_objects: 2,
             change_order: ChangeOrder::Net,
+            regions: None,
         };
         for (descriptor, bytes) in [
             (Descriptor::Collation(collation.into()), &b"\x28\x01\x02\x03\x01n\x01o\x07id|||sv\x01\x01v"[..]),

@@ -4,6 +4,7 @@
 //!   02 a c <node>                  the challenge of a node that has advisory locks and does not answer
 //!   02 a b                         only deleted: the fence for commits that are dated back (`txn::backdating`)
 //!   02 a d                         the nodes that leave or have left the cluster
+//!   02 a f <id>                    the values that a sequence in a database with regions has given as fresh
 //!   02 a g                         the cluster settings
 //!   02 a h                         the secret that seals the handles of unknown commits
 //!   02 a i                         the next free id
@@ -209,7 +210,9 @@ pub fn replication_slot(name: &str) -> Key {
 
 /// The key that a transaction deletes when it moves the row with this key to another one.
 pub fn moved_row(row: &Key) -> Key {
-    Key::from([apart(b'v').as_slice(), row.as_bytes()].concat())
+    crate::Marker::Moved
+        .beside(row, row.as_bytes())
+        .unwrap_or_else(|| Key::from([apart(b'v').as_slice(), row.as_bytes()].concat()))
 }
 
 /// The same for any number of rows in the table of this row.
@@ -259,6 +262,13 @@ pub fn all_rows() -> Span {
 pub fn sequence(id: DescriptorId) -> Key {
     let mut key = apart(b'q');
     put_u32(&mut key, id.0);
+    Key::from(key)
+}
+
+/// The least and the greatest value that a sequence has given as fresh (MR11). It outlasts restarts of the sequence.
+pub fn fresh_values(sequence: DescriptorId) -> Key {
+    let mut key = apart(b'f');
+    put_u32(&mut key, sequence.0);
     Key::from(key)
 }
 

@@ -22,7 +22,7 @@ pub const SYSTEM_PREFIX: u8 = 0x02;
 /// First byte of user tables' keys.
 pub const TABLE_PREFIX: u8 = 0x03;
 /// First byte of their keys in shards.
-pub const SHARD_PREFIX: u8 = 0x04;
+pub const SHARD_PREFIX: u8 = Shards::FIRST_KEY_BYTE;
 
 /// The prefix of all keys of an index outside of shards.
 pub fn index_prefix(storage_id: u32, index: IndexId) -> Bytes {
@@ -42,8 +42,18 @@ pub fn table_prefix(storage_id: u32) -> Bytes {
 }
 
 /// Ids of the columns of the primary index, in key order. A table without a primary key has its hidden rowid here.
+/// Together they find a row, so the region follows them in a table that is regional by row.
 pub fn primary_key(table: &TableDescriptor) -> Vec<ColumnId> {
-    table.indexes.first().map(key_columns).unwrap_or_default()
+    let mut key = table.indexes.first().map(key_columns).unwrap_or_default();
+    let region = table.region_column().filter(|region| !key.contains(region));
+    key.extend(region);
+    key
+}
+
+/// The same as positions in `table.columns`, and without a region that the key does not name.
+pub fn declared_key_ordinals(table: &TableDescriptor) -> Vec<usize> {
+    let key = table.indexes.first().map(key_columns).unwrap_or_default();
+    key.into_iter().filter_map(|id| table.column_ordinal(id)).collect()
 }
 
 /// Positions of the columns of the primary index in `table.columns`.
@@ -137,6 +147,12 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
     let mut value = Vec::new();
     let mut unique_prefix = None;
     if primary {
+        if let Some(region) = table.region_ordinal().filter(|at| key.iter().all(|k| k.ordinal != *at as u32))
+        {
+            // So equal keys of two regions differ only in their place.
+            unique_prefix = Some(key.len() as u32);
+            key.push(KeyColumn::plain(region as u32, table.columns[region].ty.ty));
+        }
         for (ordinal, column) in table.columns.iter().enumerate() {
             if !key.iter().any(|k| k.ordinal == ordinal as u32) {
                 value.push(ValueColumn {
@@ -169,14 +185,22 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
     }
     let columns = descriptor.keys.len() as u32;
     let buckets = descriptor.buckets.map(|count| Buckets { count, columns });
-    let sharding = table.sharding.zip(table.shard_key(descriptor));
+
     Some(RowLayout {
         prefix: table.index_spans(index).start().bytes().clone(),
-        shards: sharding.map(|(sharding, at)| Shards { count: sharding.shard_count, column: at as u32 }),
+        shards: shards(table, descriptor, &key),
         buckets,
         key,
         unique_prefix,
         value,
         width,
     })
+}
+
+fn shards(table: &TableDescriptor, index: &IndexDescriptor, key: &[KeyColumn]) -> Option<Shards> {
+    if let Some(region) = table.region_ordinal() {
+        let column = key.iter().position(|column| column.ordinal == region as u32)? as u32;
+        return Some(Shards { count: datum::regions::REGIONS_MAX, column, regions: table.row_regions() });
+    }
+    Some(Shards { count: table.sharding?.shard_count, column: table.shard_key(index)? as u32, regions: None })
 }

@@ -77,6 +77,7 @@ fn describe(table: &SystemTable) -> TableDescriptor {
         referenced_by: Vec::new(),
         storage_id: 0,
         sharding: None,
+        locality: None,
         inheritance: Default::default(),
         materialized: None,
         comments: Vec::new(),
@@ -141,6 +142,7 @@ pub fn first_descriptors() -> Vec<(DescriptorId, Descriptor)> {
             collation: None,
             large_objects: id.0,
             change_order: crate::ChangeOrder::Net,
+            regions: None,
         };
         out.push((id, Descriptor::Database(Arc::new(database))));
     }

@@ -30,15 +30,20 @@ pub struct TableSpans {
 impl TableDescriptor {
     /// All keys of the table, with all indexes that it has or had.
     pub fn spans(&self) -> TableSpans {
-        TableSpans { storage: self.storage_id, index: None, unsharded: true, group: self.shard_group() }
+        TableSpans {
+            storage: self.storage_id,
+            index: None,
+            unsharded: self.locality.is_none(),
+            group: self.shard_group(),
+        }
     }
 
     /// All keys of an index. If the descriptor lacks it, these are all spans that it can have.
     pub fn index_spans(&self, index: IndexId) -> TableSpans {
         let all = TableSpans { index: Some(index), ..self.spans() };
-        match self.index(index).map(|index| self.shard_key(index)) {
-            Some(Some(_)) => TableSpans { unsharded: false, ..all },
-            Some(None) => TableSpans { group: None, ..all },
+        match self.index(index).map(|index| self.is_in_group(index)) {
+            Some(true) => TableSpans { unsharded: false, ..all },
+            Some(false) => TableSpans { group: None, ..all },
             None => all,
         }
     }
@@ -132,10 +137,10 @@ impl Place {
         Some((Place::Shard(group, u16::from_be_bytes(*shard)), rest))
     }
 
-    /// The span of the shard in which a key lies.
+    /// The span of the shard in which a key lies. The place of a region does not count: it is split like any table.
     pub fn shard_around(key: &Key) -> Option<Span> {
         Place::of(key.as_bytes())
-            .filter(|(place, _)| *place != Place::Unsharded)
+            .filter(|(place, _)| matches!(place, Place::Shard(group, _) if !group.is_regional()))
             .map(|(place, _)| place.span())
     }
 

@@ -71,6 +71,7 @@ pub fn table() -> TableDescriptor {
         referenced_by: vec![DescriptorId(16384)],
         storage_id: 16386,
         sharding: None,
+        locality: None,
         inheritance: Default::default(),
         materialized: None,
         comments: vec![(0, "hello".into())],

@@ -33,6 +33,7 @@ pub mod partition_hash;
 mod planner_settings;
 pub mod planted;
 pub mod regexp_engine;
+pub mod regions;
 pub mod row;
 pub mod search;
 pub mod semantics;

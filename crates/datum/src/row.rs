@@ -20,6 +20,7 @@ use bytes::Bytes;
 use crate::batch::Batch;
 use crate::collation::{self, Rules};
 use crate::error::{Error, Result, sqlstate};
+use crate::regions::{RegionSet, in_region};
 use crate::shards::{Shards, stored_hash};
 use crate::types::Type;
 use crate::value::Datum;
@@ -151,7 +152,8 @@ pub struct RowLayout {
     /// Columns in the key, in order.
     pub key: Vec<KeyColumn>,
     /// How many of the key columns make the key unique where none of them is NULL. Fewer than `key.len()` only in
-    /// unique secondary indexes: then the rest of `key` lies in the value, unless one of the first is NULL.
+    /// unique secondary indexes, and in a primary one that ends with the region: then the rest of `key` lies in the
+    /// value, unless one of the first is NULL.
     pub unique_prefix: Option<u32>,
     /// Columns in the value.
     pub value: Vec<ValueColumn>,
@@ -189,7 +191,9 @@ impl RowLayout {
     pub fn encode_key_prefix(&self, values: &[Datum]) -> Result<Vec<u8>> {
         let mut out = Vec::with_capacity(self.prefix.len() + 9 * values.len() + 8);
         out.extend_from_slice(&self.prefix);
-        self.encode_columns(values.iter(), &mut out)?;
+        let unique = self.regions().and(self.unique_prefix).and_then(|count| values.get(..count as usize));
+        let in_key = unique.filter(|unique| !unique.iter().any(Datum::is_null)).unwrap_or(values);
+        self.encode_columns(in_key.iter(), &mut out)?;
         if self.shards.is_some() {
             let unknown = || Error::internal("the shard of an incomplete key is unknown");
             set_shard(&mut out, self.shard_of(values)?.ok_or_else(unknown)?);
@@ -215,7 +219,7 @@ impl RowLayout {
             vec![columns]
         };
         let mut prefixes = Vec::new();
-        for shard in self.shard_of(values)?.map_or(0..self.span_count(), |shard| shard..shard + 1) {
+        for shard in self.shard_of(values)?.map_or_else(|| self.shards_in_use(), |shard| vec![shard]) {
             let prefix = self.prefix_in(shard);
             prefixes.extend(endings.iter().map(|ending| [&prefix[..], &ending[..]].concat()));
         }
@@ -224,7 +228,7 @@ impl RowLayout {
 
     /// All keys of the index, in their order: one span, or one in each shard.
     pub fn spans(&self) -> Vec<Span> {
-        (0..self.span_count()).map(|shard| Span::prefix(Key::from(self.prefix_in(shard)))).collect()
+        self.shards_in_use().into_iter().map(|shard| Span::prefix(Key::from(self.prefix_in(shard)))).collect()
     }
 
     /// Whether the key is one of this index.
@@ -253,8 +257,45 @@ impl RowLayout {
         prefix
     }
 
-    fn span_count(&self) -> u16 {
-        self.shards.map_or(1, |shards| shards.count)
+    /// The regions, if the table is regional by row.
+    #[inline]
+    pub fn regions(&self) -> Option<RegionSet> {
+        self.shards?.regions
+    }
+
+    /// The regions, if the first `known` key columns do not say which of them has a row.
+    #[inline]
+    pub fn open_regions(&self, known: usize) -> Option<RegionSet> {
+        self.shards.filter(|shards| shards.column as usize >= known)?.regions
+    }
+
+    /// The regions, if the index is unique and each of its keys may lie in any of them.
+    #[inline]
+    pub fn unique_across(&self) -> Option<RegionSet> {
+        self.open_regions(self.unique_prefix? as usize)
+    }
+
+    /// As [`RowLayout::encode_key_prefix`]. If the values do not decide the region, it is the first one.
+    pub fn first_key_prefix(&self, values: &[Datum]) -> Result<Vec<u8>> {
+        let Some(first) = self.open_regions(values.len()).and_then(|regions| regions.iter().next()) else {
+            return self.encode_key_prefix(values);
+        };
+        let mut out = self.prefix_in(first);
+        self.encode_columns(values.iter(), &mut out)?;
+        Ok(out)
+    }
+
+    /// A span of keys that share their first `known` columns, in each region that can have such keys.
+    pub fn in_each_region(&self, span: Span, known: usize) -> Vec<Span> {
+        let Some(regions) = self.open_regions(known) else { return vec![span] };
+        regions
+            .iter()
+            .map(|region| Span::new(in_region(&span.start, region), in_region(&span.end, region)))
+            .collect()
+    }
+
+    fn shards_in_use(&self) -> Vec<u16> {
+        self.shards.map_or_else(|| vec![0], |shards| shards.in_use().collect())
     }
 
     /// Appends the bucket and the first key columns.

@@ -8,8 +8,9 @@
 //! | an array | those of its elements |
 //! | all others | the ascending key |
 
-use crate::error::Result;
+use crate::error::{Error, Result, sqlstate};
 use crate::planted::{self, Bug};
+use crate::regions::{RegionSet, region_of_rank};
 use crate::row::KeyColumn;
 use crate::{Datum, Type, collation, key};
 
@@ -20,6 +21,8 @@ pub struct Shards {
     pub count: u16,
     /// The position of the distribution column among the key columns.
     pub column: u32,
+    /// For a table that is regional by row: its regions. The column then names the shard, and is not hashed.
+    pub regions: Option<RegionSet>,
 }
 
 impl Shards {
@@ -29,9 +32,25 @@ impl Shards {
     pub const DEFAULT: u16 = 64;
     /// The two bytes of a key that have the number of its shard, big endian.
     pub const KEY_BYTES: std::ops::Range<usize> = 9..11;
+    /// The first byte of the keys in shards.
+    pub const FIRST_KEY_BYTE: u8 = 0x04;
+
+    /// The shards that can have rows, in ascending order.
+    pub fn in_use(self) -> impl Iterator<Item = u16> {
+        (0..self.count).filter(move |shard| self.regions.is_none_or(|regions| regions.contains(*shard)))
+    }
 
     /// The shard of the rows that have this value in the distribution column.
     pub fn of(self, value: &Datum, column: &KeyColumn) -> Result<u16> {
+        if let Some(regions) = self.regions {
+            return match value {
+                Datum::Int8(rank) if regions.contains(region_of_rank(*rank)) => Ok(region_of_rank(*rank)),
+                Datum::Null => {
+                    Err(Error::new(sqlstate::NOT_NULL_VIOLATION, "the region of a row cannot be null"))
+                }
+                _ => Err(Error::new(sqlstate::UNDEFINED_OBJECT, "the region of a row has been dropped")),
+            };
+        }
         let mut bytes = Vec::with_capacity(24);
         match column.order {
             None => put_hashed(value, &mut bytes)?,

@@ -97,6 +97,7 @@ impl Ddl<'_> {
             referenced_by: Vec::new(),
             storage_id: id.0,
             sharding: None,
+            locality: None,
             inheritance: Default::default(),
             materialized: None,
             comments: Vec::new(),

@@ -44,6 +44,7 @@ impl Ddl<'_> {
             collation,
             large_objects: id.0,
             change_order: catalog::ChangeOrder::Net,
+            regions: None,
         };
         self.put(id, Descriptor::Database(Arc::new(database)))?;
         let public = self.next_id().await?;

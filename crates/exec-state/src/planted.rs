@@ -19,6 +19,18 @@ base::planted_bugs! {
     SkipRecheck,
     /// A scan of several shards leaves out its last span.
     ScanSkipsShard,
+    /// Against MR2: a new region is published before its ranges are there.
+    WriteBeforePlaced,
+    /// Against MR9: a lookup that finds nothing in the gateway's region asks no other one.
+    MissReadsOneRegion,
+    /// Against MR10: a new unique key is checked only in the region of its row.
+    UniqueOnlyAtHome,
+    /// Against MR11: a value of a serial column that is not fresh leaves no marker.
+    NoMarker,
+    /// Against MR11: values count as fresh although their sequence has given them before.
+    SetvalStaysFresh,
+    /// Against MR12: a given value of a column with random ones leaves no marker.
+    RandomKeyUnguarded,
     /// Against J4: dropped rows are cleared although a job needs them.
     ClearIgnoresProtection,
     /// Against PV2: a private load leaves out the last index of its table.

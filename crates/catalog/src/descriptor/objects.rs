@@ -21,6 +21,8 @@ pub struct DatabaseDescriptor {
     pub large_objects: u32,
     /// What its replication slots get of a transaction.
     pub change_order: ChangeOrder,
+    /// Its regions, if it has any.
+    pub regions: Option<std::sync::Arc<super::DatabaseRegions>>,
 }
 
 /// Whether the writers of a database note the order of their changes. They do while it has a replication slot.

@@ -51,10 +51,18 @@ impl TableDescriptor {
         self.sharding.filter(|sharding| sharding.group != Sharding::FORCED_GROUP)
     }
 
-    /// Its group, if it has a distribution column.
+    /// Its group, if it has a distribution column or a locality.
     pub fn shard_group(&self) -> Option<ShardGroup> {
+        if let Some(locality) = self.locality {
+            return Some(locality.first_place().group(self.database));
+        }
         let Sharding { group, shard_count, .. } = self.sharding?;
         Some(ShardGroup { database: self.database, number: group, shard_count })
+    }
+
+    /// Whether an index lies in the table's group. With a locality all do.
+    pub fn is_in_group(&self, index: &IndexDescriptor) -> bool {
+        self.locality.is_some() || self.shard_key(index).is_some()
     }
 
     /// The position of the distribution column among the keys of an index, if that index lies in the shards.

@@ -62,6 +62,8 @@ pub struct TableDescriptor {
     pub storage_id: u32,
     /// Its distribution column and group.
     pub sharding: Option<super::Sharding>,
+    /// Where its rows lie, if it has got its storage in a database with regions. Never together with `sharding`.
+    pub locality: Option<super::Locality>,
     /// Its parents, children and partitions.
     pub inheritance: super::Inheritance,
     /// The query, if it is a materialized view.

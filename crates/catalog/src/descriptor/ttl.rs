@@ -85,10 +85,10 @@ impl RowTtl {
 }
 
 impl ColumnDescriptor {
-    /// Whether statements can write and index it by its name, and pg_attribute has it. [`EXPIRATION_COLUMN`] is the
-    /// only such column that is hidden: it is no part of `*` or of the row type.
+    /// Whether statements can write and index it by its name, and pg_attribute has it. [`EXPIRATION_COLUMN`] and
+    /// [`super::REGION_COLUMN`] are the only such columns that are hidden: they are no part of `*` or of the row type.
     pub fn is_addressable(&self) -> bool {
-        !self.hidden || self.name == EXPIRATION_COLUMN
+        !self.hidden || self.name == EXPIRATION_COLUMN || self.name == super::REGION_COLUMN
     }
 }
 

@@ -196,6 +196,7 @@ impl<'a> Reader<'a> {
             referenced_by: self.list(|r| r.id())?,
             storage_id: self.small()?,
             sharding: None,
+            locality: None,
             inheritance: Default::default(),
             materialized: None,
             comments: self.list(|r| Ok((r.small()?, r.text()?)))?,

@@ -52,6 +52,7 @@ impl Reader<'_> {
             collation: self.option(Reader::collation)?,
             large_objects: self.small()?,
             change_order: self.change_order()?,
+            regions: None,
         })
     }
 

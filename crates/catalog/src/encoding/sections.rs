@@ -45,6 +45,9 @@ impl Writer {
             self.uint(u64::from(sharding.group));
             self.uint(u64::from(sharding.shard_count));
         }
+        if let Some(locality) = table.locality {
+            self.locality(locality);
+        }
         Ok(())
     }
 }
@@ -63,6 +66,7 @@ impl Reader<'_> {
                 tag @ (NOT_VALID | DELETE_COLUMNS) => self.constraint_option(tag, &mut table)?,
                 ROW_TTL => table.ttl.options = self.pairs()?,
                 REPLICA_IDENTITY => table.replica_identity = self.replica_identity()?,
+                super::regions::LOCALITY_SECTION => table.locality = Some(self.locality()?),
                 SHARDING => table.sharding = Some(self.sharding()?),
                 COUNTERS => {
                     for id in self.list(|r| r.small())? {

@@ -217,6 +217,7 @@ mod tests {
             collation: None,
             large_objects: 102,
             change_order: crate::ChangeOrder::Net,
+            regions: None,
         };
         catalog.remove(DescriptorId(102));
         catalog.put(id, Descriptor::Database(database.into()));

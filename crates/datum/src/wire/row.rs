@@ -5,6 +5,7 @@ use base::encoding::DecodeError;
 use super::{Decoded, Wire, put_list};
 use crate::Shards;
 use crate::collation::Rules;
+use crate::regions::{REGIONS_MAX, RegionSet};
 use crate::row::{Buckets, KeyCollation, KeyColumn, RowLayout, ValueColumn};
 
 /// Stands before the direction of a column that has a collation. Earlier versions refuse it: it is no Boolean.
@@ -53,7 +54,10 @@ impl Wire for RowLayout {
         self.unique_prefix.put(out);
         put_list(&self.value, out);
         if let Some(shards) = self.shards {
-            (SHARDED, u32::from(shards.count), shards.column).put(out);
+            match shards.regions {
+                Some(regions) => (IN_REGIONS, regions.0, shards.column).put(out),
+                None => (SHARDED, u32::from(shards.count), shards.column).put(out),
+            }
         }
         (self.width | buckets_to_bits(self.buckets)).put(out);
     }
@@ -68,15 +72,17 @@ impl Wire for RowLayout {
             value: Wire::take(input)?,
             width: Wire::take(input)?,
         };
-        if layout.width == SHARDED {
+        if [SHARDED, IN_REGIONS].contains(&layout.width) {
             let (count, column, width): (u32, u32, u32) = Wire::take(input)?;
+            let regions = (layout.width == IN_REGIONS).then_some(RegionSet(count));
+            let count = if regions.is_some() { u32::from(REGIONS_MAX) } else { count };
             if !(1..=u32::from(Shards::MAX)).contains(&count)
                 || column as usize >= layout.key.len()
                 || layout.prefix.len() < Shards::KEY_BYTES.end
             {
                 return Err(DecodeError("invalid shards"));
             }
-            layout.shards = Some(Shards { count: count as u16, column });
+            layout.shards = Some(Shards { count: count as u16, column, regions });
             layout.width = width;
         }
         layout.buckets = buckets_from_bits(layout.width);
@@ -100,6 +106,8 @@ impl Wire for RowLayout {
 
 /// Stands for the width if the shards and the real width follow. Earlier versions refuse a table that is so wide.
 const SHARDED: u32 = u32::MAX;
+/// The same with a set of regions in place of the number of shards.
+const IN_REGIONS: u32 = u32::MAX - 1;
 
 /// More columns than any table or index has.
 const WIDTH_MAX: u32 = 1 << 16;

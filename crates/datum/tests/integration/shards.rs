@@ -28,7 +28,7 @@ fn misplaced() -> Vec<&'static str> {
     ];
     let shard = |ty: Type, text: &str| {
         let value = datum::text::from_text(text, ty.into(), &FormatSettings::default()).unwrap();
-        Shards { count: 4096, column: 0 }.of(&value, &KeyColumn::plain(0, ty)).unwrap()
+        Shards { count: 4096, column: 0, regions: None }.of(&value, &KeyColumn::plain(0, ty)).unwrap()
     };
     recorded.iter().filter(|(ty, text, expected)| shard(*ty, text) != *expected).map(|it| it.1).collect()
 }
@@ -50,7 +50,7 @@ fn one_of_the_prefixes_has_each_key() {
     for buckets in [None, Some(Buckets { count: 3, columns: 3 })] {
         let sent = RowLayout {
             prefix: [&[4_u8; 9][..], &[0_u8; 2][..], &[7_u8; 8][..]].concat().into(),
-            shards: Some(Shards { count: 300, column: 1 }),
+            shards: Some(Shards { count: 300, column: 1, regions: None }),
             buckets,
             key: (0..3).map(|at| KeyColumn::plain(at, Type::Int4)).collect(),
             unique_prefix: None,

@@ -131,7 +131,8 @@ impl Mapper<'_> {
     }
 
     fn database(&self, old: &DatabaseDescriptor) -> Result<DatabaseDescriptor> {
-        let DatabaseDescriptor { id, name, owner, collation, large_objects, change_order: _ } = old.clone();
+        let DatabaseDescriptor { id, name, owner, collation, large_objects, change_order: _, regions } =
+            old.clone();
         let (selection, new_id) = (self.restore.selection, self.ids.object(id));
         Ok(DatabaseDescriptor {
             id: new_id,
@@ -140,6 +141,7 @@ impl Mapper<'_> {
             collation: collation.map(|collation| self.ids.collation(collation)),
             // A backup has no slots.
             change_order: catalog::ChangeOrder::Net,
+            regions,
             // A database that only holds restored tables has none.
             large_objects: if selection.objects.contains(&id) {
                 self.plan.storage(large_objects)?

@@ -131,6 +131,7 @@ impl TestCatalog {
             referenced_by: Vec::new(),
             storage_id: id.0,
             sharding: None,
+            locality: None,
             inheritance: Default::default(),
             materialized: None,
             comments: Vec::new(),
@@ -306,6 +307,7 @@ impl CatalogView for TestCatalog {
                 collation: None,
                 large_objects: DATABASE.0,
                 change_order: catalog::ChangeOrder::Net,
+                regions: None,
             })
         })
     }
