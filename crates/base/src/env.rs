@@ -19,6 +19,7 @@ use rand::rngs::OsRng;
 use rand::{Rng as _, RngCore, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
+use crate::topology::Topology;
 pub use cpu::{Cpu, CpuReading, ModelCpu};
 pub use net::{Io, Listener, Net, NoNet, Stream};
 pub use socket::{Keepalive, Socket};
@@ -61,6 +62,7 @@ pub struct Env {
     lag: Option<Arc<dyn Lag>>,
     net: Arc<dyn Net>,
     cpu: Arc<dyn Cpu>,
+    topology: Topology,
 }
 
 impl Env {
@@ -74,6 +76,7 @@ impl Env {
             lag: None,
             net: Arc::new(NoNet),
             cpu: Arc::new(ModelCpu::new(1.0)),
+            topology: Topology::default(),
         }
     }
 
@@ -95,6 +98,16 @@ impl Env {
     /// The same environment with these processors.
     pub fn with_cpu(self, cpu: Arc<dyn Cpu>) -> Env {
         Env { cpu, ..self }
+    }
+
+    /// The same environment at this place.
+    pub fn with_topology(self, topology: Topology) -> Env {
+        Env { topology, ..self }
+    }
+
+    /// Where this node and the others are.
+    pub fn topology(&self) -> &Topology {
+        &self.topology
     }
 
     /// The processors.

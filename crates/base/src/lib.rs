@@ -19,6 +19,7 @@ pub mod planted;
 pub mod read_sources;
 pub mod round_trips;
 pub mod thresholds;
+pub mod topology;
 pub mod trace;
 pub mod version;
 

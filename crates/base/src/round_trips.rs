@@ -17,7 +17,13 @@ tokio::task_local! {
 
 /// A counter of round trips. Its clones share the count.
 #[derive(Clone, Debug, Default)]
-pub struct RoundTrips(Arc<AtomicU64>);
+pub struct RoundTrips(Arc<Counts>);
+
+#[derive(Debug, Default)]
+struct Counts {
+    all: AtomicU64,
+    far: AtomicU64,
+}
 
 /// A future whose calls are counted.
 pub type Counted<F> = TaskLocalFuture<RefCell<Option<RoundTrips>>, F>;
@@ -25,7 +31,12 @@ pub type Counted<F> = TaskLocalFuture<RefCell<Option<RoundTrips>>, F>;
 impl RoundTrips {
     /// The count so far.
     pub fn count(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
+        self.0.all.load(Ordering::Relaxed)
+    }
+
+    /// The count of waits for other regions so far.
+    pub fn far_count(&self) -> u64 {
+        self.0.far.load(Ordering::Relaxed)
     }
 
     /// Counts the calls of a future.
@@ -64,8 +75,30 @@ impl RoundTrip {
 impl Drop for RoundTrip {
     fn drop(&mut self) {
         if let Some((counter, before)) = &self.0 {
-            counter.0.fetch_max(*before + 1, Ordering::Relaxed);
+            counter.0.all.fetch_max(*before + 1, Ordering::Relaxed);
         }
+    }
+}
+
+/// A call that waits for other regions. It counts when it is dropped. Of nested ones, the longest counts.
+pub struct FarWait {
+    counter: RoundTrips,
+    count_after: u64,
+}
+
+impl FarWait {
+    /// Call this before a message is sent whose answer takes so many round trips between regions.
+    pub fn begin(round_trips: u64) -> Option<FarWait> {
+        if round_trips == 0 {
+            return None;
+        }
+        current().map(|counter| FarWait { count_after: counter.far_count() + round_trips, counter })
+    }
+}
+
+impl Drop for FarWait {
+    fn drop(&mut self) {
+        self.counter.0.far.fetch_max(self.count_after, Ordering::Relaxed);
     }
 }
 

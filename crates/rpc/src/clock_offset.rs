@@ -6,6 +6,9 @@
 //! Otherwise it could move the HLC of a healthy node so far ahead that a third node refuses that node's messages.
 //! A wide interval can prove a clock wrong, but not right.
 //!
+//! MR1: it also stops if that is true of most clocks in its own region, and of at least two. With three regions, most
+//! intervals are too wide to prove a small error.
+//!
 //! CL2: a node sends no calls to a node whose interval lies beyond max_offset. The slower of the two refuses all packets
 //! of the other (T12). If it led a range, each new connection would still deliver a heartbeat: it would commit nothing,
 //! and its followers would never elect another leader.
@@ -14,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::NodeId;
+use base::topology::Topology;
 use hybrid_clock::Offset;
 use parking_lot::Mutex;
 
@@ -57,11 +61,17 @@ impl Sample {
 pub(crate) struct ClockOffset {
     max_offset: Duration,
     state: Mutex<State>,
+    topology: Topology,
 }
 
 impl ClockOffset {
     pub fn new(max_offset: Duration) -> ClockOffset {
-        ClockOffset { max_offset, state: Mutex::default() }
+        ClockOffset { max_offset, state: Mutex::default(), topology: Topology::default() }
+    }
+
+    /// The same for a node that knows the regions of the others.
+    pub fn with_topology(self, topology: Topology) -> ClockOffset {
+        ClockOffset { topology, ..self }
     }
 
     /// Adds a sample: the node's clock showed `there` at a time between `asked` and `answered` on this clock. `known`
@@ -90,7 +100,17 @@ impl ClockOffset {
             return None;
         }
         state.samples.insert(node, sample);
+        if let Some(ahead) = self.offset_in_region(state) {
+            state.median = saturated(ahead);
+            // Far samples repeat no evidence.
+            state.signs = state.signs.saturating_add(u32::from(self.topology.is_near(node)));
+            return (state.signs >= SIGNS).then(|| Duration::from_nanos(state.median.unsigned_abs()));
+        }
         if state.samples.len() < known / 2 || state.samples.len() < 2 {
+            if self.topology.region().is_some() {
+                // The clocks of the region agree again.
+                state.signs = 0;
+            }
             // Too few clocks to say which one is wrong. The only other clock is still worth reporting.
             state.median = saturated(offset.middle());
             return None;
@@ -104,6 +124,24 @@ impl ClockOffset {
         let is_wrong = on_side(1) * 2 >= all.len() || on_side(-1) * 2 > all.len();
         state.signs = if is_wrong { state.signs.saturating_add(1) } else { 0 };
         (state.signs >= SIGNS).then(|| Duration::from_nanos(state.median.unsigned_abs()))
+    }
+
+    /// MR1: how far the clocks of this region are ahead, if most of them are out of bounds. That does not count if most
+    /// far clocks prove those to be wrong.
+    fn offset_in_region(&self, state: &State) -> Option<i128> {
+        self.topology.region()?;
+        let offsets = |is_near: bool| -> Vec<Offset> {
+            let chosen = state.samples.iter().filter(|(node, _)| self.topology.is_near(**node) == is_near);
+            chosen.map(|(_, sample)| sample.offset).collect()
+        };
+        let (near, far) = (offsets(true), offsets(false));
+        let ahead = [1, -1].into_iter().find_map(|side| {
+            let beyond = near.iter().filter(|offset| self.side(**offset) == side);
+            let is_most = beyond.clone().count() * 2 > near.len() + 1;
+            beyond.map(|offset| offset.middle()).min_by_key(|middle| middle.abs()).filter(|_| is_most)
+        })?;
+        let objecting = far.iter().filter(|offset| offset.distance_from(ahead) > self.bound());
+        (objecting.count() * 2 <= far.len()).then_some(ahead)
     }
 
     /// CL2: whether this node may send calls to that one, which has just answered a greeting.
@@ -248,6 +286,26 @@ mod tests {
                 }
             }
             assert_eq!(last, off_ms.map(Duration::from_millis), "{there:?}");
+        }
+    }
+
+    #[test]
+    fn mr1_the_near_clocks_prove_what_the_far_ones_cannot() {
+        let region = |name: &str| vec![("region".to_owned(), name.to_owned())];
+        // How far two near clocks and all far ones are ahead. The far round trip takes 220 ms.
+        for (near, far, stops) in
+            [([150_u64, 150], 150_u64, true), ([150, 0], 0, false), ([240, 240], 0, false)]
+        {
+            let topology = Topology::new(region("eu"));
+            let clock_offset = ClockOffset::new(Duration::from_millis(250)).with_topology(topology.clone());
+            let mut last = None;
+            for node in (0..8_usize).rev().cycle().take(80) {
+                let (name, half, ahead) =
+                    near.get(node).map_or(("us", 110_u64, far), |ahead| ("eu", 1, *ahead));
+                topology.set_locality(NodeId(node as u64), &region(name));
+                last = clock_offset.sample(NodeId(node as u64), 0, (half + ahead) * MS, 2 * half * MS, 9);
+            }
+            assert_eq!(last.is_some(), stops, "{near:?}");
         }
     }
 

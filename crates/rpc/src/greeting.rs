@@ -4,6 +4,7 @@
 //!   frame 1   Hello      all releases. `protocol` is the sender's minimum version
 //!   frame 2   Versions   absent from a node of the first release, which also ignores it
 //!   frame 3   max_offset absent from a node before version 6, which also ignores it
+//!   frame 4   locality   only from a node with a region, since version 7. Older nodes ignore it
 //! ```
 //!
 //! Two nodes exchange it before they have agreed on a version, so these frames never change. A later release may
@@ -38,13 +39,17 @@ pub(crate) struct Greeting {
     pub versions: Versions,
     /// The sender's `--max-offset`, if it tells it.
     pub max_offset: Option<Duration>,
+    /// The sender's `--locality`, if that has a region.
+    pub locality: Vec<(String, String)>,
 }
 
 impl Greeting {
     /// The packet. For `remembered`, see [`packet::greeting`].
     pub fn to_packet(&self, remembered: u64) -> Vec<u8> {
-        let frames = [encode(&self.hello), encode(&self.versions), encode(&self.max_offset)];
-        packet::greeting(Kind::Hello, &frames.each_ref().map(Vec::as_slice), remembered)
+        let frames =
+            [encode(&self.hello), encode(&self.versions), encode(&self.max_offset), encode(&self.locality)];
+        let count = frames.len() - usize::from(self.locality.is_empty());
+        packet::greeting(Kind::Hello, &frames.each_ref().map(Vec::as_slice)[..count], remembered)
     }
 
     /// Reads the frames of the first packet. A refusal is an error of the kind `PermissionDenied`.
@@ -60,7 +65,11 @@ impl Greeting {
                     Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
                     None => None,
                 };
-                Ok(Greeting { hello, versions, max_offset })
+                let locality = match rest.get(2) {
+                    Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
+                    None => Vec::new(),
+                };
+                Ok(Greeting { hello, versions, max_offset, locality })
             }
             [Frame { kind: Kind::Refusal, body, .. }, ..] => {
                 let why = String::from_utf8_lossy(body).into_owned();

@@ -242,7 +242,9 @@ impl Link {
         let known = routes.borrow_and_update().get(&self.node).copied();
         let route = known.filter(|route| route.process >= entry.process).map(|route| route.addr.to_string());
         let (name, route) = (entry.addr.as_str(), route.as_deref());
-        let deadline = Instant::now() + shared.timing.silent_max;
+        // TCP, TLS and the greeting take one round trip each.
+        let deadline =
+            Instant::now() + shared.timing.silent_max + shared.env.topology().round_trip(self.node) * 3;
         let (addr, stream) = tokio::select! {
             biased;
             dialed = timeout_at(deadline, dial(shared, name, route)) => dialed??,
@@ -375,6 +377,7 @@ impl Link {
                         let round_trip =
                             Duration::from_nanos(shared.clock.physical().saturating_sub(frame.id));
                         conn.round_trips.lock().record(round_trip);
+                        shared.env.topology().set_round_trip(self.node, conn.round_trips.lock().shortest());
                         shared.compare_clocks(self.node, frame.id, physical(&frame.body)?);
                     }
                     Kind::NodeDirectory => shared.learn(decode(&frame.body).map_err(io::Error::other)?),

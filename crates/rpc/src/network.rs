@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use base::env::{Env, Stream};
 use base::metrics::Counter;
+use base::topology::Topology;
 use base::version::{ClusterVersion, Version};
 use base::{NodeId, ProcessId};
 use bytes::Bytes;
@@ -197,13 +198,15 @@ impl Shared {
             physical: self.clock.physical(),
             directory: self.directory.all(),
         };
-        Greeting { hello, versions, max_offset: Some(self.clock.max_offset()) }
+        let topology = self.env.topology();
+        let locality = if topology.region().is_some() { topology.locality().to_vec() } else { Vec::new() };
+        Greeting { hello, versions, max_offset: Some(self.clock.max_offset()), locality }
     }
 
     /// Checks a greeting. If it is valid, learns the addresses in it, and returns its sender and the version of the
     /// connection. Otherwise says what is wrong.
     pub fn check_greeting(&self, greeting: Greeting) -> Result<(NodeEntry, Version), String> {
-        let Greeting { hello, versions, max_offset } = greeting;
+        let Greeting { hello, versions, max_offset, locality } = greeting;
         let known = self.directory.get(hello.me.node);
         if hello.cluster != self.cluster {
             return Err(format!("the node at {} belongs to another cluster", hello.me.addr));
@@ -218,6 +221,7 @@ impl Shared {
         if self.directory.is_removed(hello.me.node) {
             return Err(removal(hello.me.node));
         }
+        self.env.topology().set_locality(hello.me.node, &locality);
         self.learn(hello.directory);
         self.directory.met(hello.me.clone());
         if let Some(there) = max_offset {
@@ -359,12 +363,14 @@ impl Shared {
 impl Network {
     /// Starts connecting to the other nodes.
     pub fn start(parts: Parts) -> Network {
+        parts.env.topology().set_locality(parts.me.node, parts.env.topology().locality());
         let known = parts.known.into_iter().chain([parts.me.clone()]);
         let cuts = watch::Sender::new(Cuts::default());
         let shared = Arc::new(Shared {
             directory: NodeDirectory::new(known, parts.earlier_runs),
             routes: Routes::default(),
-            clock_offset: ClockOffset::new(parts.clock.max_offset()),
+            clock_offset: ClockOffset::new(parts.clock.max_offset())
+                .with_topology(parts.env.topology().clone()),
             env: parts.env,
             clock: parts.clock,
             cluster: parts.cluster,
@@ -502,6 +508,11 @@ impl Network {
         Some(conn.round_trips.lock().shortest())
     }
 
+    /// The regions of the nodes, and how far they are.
+    pub fn topology(&self) -> &Topology {
+        self.0.shared.env.topology()
+    }
+
     /// The cluster version, which says what formats may be written.
     pub fn version(&self) -> &ClusterVersion {
         &self.0.shared.cluster_version
@@ -557,6 +568,7 @@ impl Network {
     /// Removes a node from the cluster: it is not listed any more, and can never connect again.
     pub fn remove(&self, node: NodeId) {
         self.0.shared.directory.remove(node);
+        self.topology().set_round_trip(node, Duration::ZERO);
     }
 
     /// Stops listing a node that was lost, until it connects again. `process` is the last run of its process.

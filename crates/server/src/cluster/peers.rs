@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::metrics::Registry;
-use base::round_trips::RoundTrip;
+use base::round_trips::{FarWait, RoundTrip};
 use base::version::Version;
 use base::{NodeId, ProcessId};
 use bytes::Bytes;
@@ -107,6 +107,7 @@ impl Peers {
         call: &Call,
     ) -> Result<T, CallError> {
         let _trip = RoundTrip::begin();
+        let _far = FarWait::begin(u64::from(self.network.topology().is_far(to)));
         if has_bulk_answer(call) {
             return decode_reply(to, &self.network.call_bulk(to, since, &encode(call)).await?);
         }
@@ -134,7 +135,9 @@ impl Peers {
 
     /// Calls another node with a short timeout.
     pub async fn look_up<T: DeserializeOwned>(&self, at: NodeId, call: &Call) -> Option<T> {
-        tokio::time::timeout(LOOK_UP_WITHIN, self.call_around(at, call)).await.ok()?.ok()
+        // The other node may have to renew a lease with a far quorum.
+        let within = LOOK_UP_WITHIN + self.network.topology().farthest() * 2;
+        tokio::time::timeout(within, self.call_around(at, call)).await.ok()?.ok()
     }
 
     /// Calls all other nodes at once, and says which ones have not answered.

@@ -104,6 +104,7 @@ impl Listening {
     /// # Errors
     /// If a port or the audit file cannot be opened.
     pub async fn open(env: Env, config: Config) -> Result<Listening, StartError> {
+        let env = env.with_topology(base::topology::Topology::new(config.locality.tiers().to_vec()));
         let plain_net = env.net().clone();
         let env = match &config.security {
             Some(security) => {
