@@ -195,6 +195,11 @@ impl Coordinator {
         self.intent_resolver.settled().await;
     }
 
+    /// [`Settings::wait_older_max`], and the far round trips of a commit: two for its prepares, and two for its record.
+    pub(crate) fn wait_older_max(&self) -> Duration {
+        self.settings.wait_older_max + self.env.topology().farthest() * 4
+    }
+
     /// The pause before try number `tries`. It doubles each time, and half of it is random.
     pub(crate) fn pause(&self, tries: u32) -> Duration {
         let backoff = Backoff { first: self.settings.backoff_min, max: self.settings.backoff_max };

@@ -56,6 +56,8 @@ struct State {
     unknown_until: Timestamp,
     /// No lease is requested before this time.
     pause: Option<Instant>,
+    /// The round trip to the leaseholder, if that is in another region. A lease is renewed so much earlier.
+    round_trip: Duration,
 }
 
 struct Lease {
@@ -99,8 +101,8 @@ impl LeasedKey {
         if !state.lease.covers(read_ts, read_ts) {
             return None;
         }
-        if state.lease.until < read_ts.add(RENEW_AT) && !state.pauses() {
-            state.pause = Some(Instant::now() + PAUSE);
+        if state.lease.until < read_ts.add(RENEW_AT + state.round_trip) && !state.pauses() {
+            state.pause = Some(Instant::now() + PAUSE + state.round_trip / 4);
             let this = self.clone();
             self.coordinator.env.spawn("read-lease", async move { this.ask().await });
         }
@@ -130,8 +132,12 @@ impl LeasedKey {
         let before = self.state.lock().given_back;
         let Coordinator { node: holder, process, .. } = *self.coordinator;
         let request = Request::ReadLease(ReadLeaseRequest { key: self.key.clone(), holder, process });
-        let answer = tokio::time::timeout(ASK_MAX, self.coordinator.send(request)).await;
+        let topology = self.coordinator.env.topology();
+        let answer =
+            tokio::time::timeout(ASK_MAX + topology.farthest() * 2, self.coordinator.send(request)).await;
+        let leaseholder = self.coordinator.sender.far_leaseholder(&self.key);
         let mut state = self.state.lock();
+        state.round_trip = leaseholder.map_or(Duration::ZERO, |node| topology.round_trip(node));
         let pause = if matches!(answer, Ok(Ok(_))) { PAUSE } else { PAUSE_UNAVAILABLE };
         state.pause = Some(Instant::now() + pause);
         if let Ok(Ok(Response::ReadLease(Some(lease)))) = answer
@@ -172,7 +178,7 @@ impl LeasedKey {
                 changed.await;
             }
         };
-        tokio::time::timeout(COMMITS_MAX, idle).await.ok()?;
+        tokio::time::timeout(COMMITS_MAX + self.coordinator.env.topology().farthest(), idle).await.ok()?;
         // Above the commit timestamps of all these commits.
         let now = self.coordinator.clock.now().ok()?;
         (self.state.lock().unknown_until < now).then_some(now)

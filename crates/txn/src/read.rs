@@ -471,7 +471,8 @@ impl Transaction {
                 let settings = &self.coordinator.settings;
                 // An intent belongs to a commit, which ends soon. Without this wait the transaction would fail at
                 // every row that another one is committing in several ranges.
-                let older_max = if self.holds_locks() { settings.wait_older_max } else { settings.wait_max };
+                let older_max =
+                    if self.holds_locks() { self.coordinator.wait_older_max() } else { settings.wait_max };
                 let waiter = Waiter { txn: self.txn.clone(), older_max };
                 self.coordinator.push(intents, &waiter).await.map_err(|e| e.into_error(read_ts))
             }

@@ -16,7 +16,10 @@ pub(crate) async fn execute(core: &Core, request: ReadLeaseRequest) -> Result<Re
     if core.settings.read_lease.is_zero() {
         return Ok(Response::ReadLease(None));
     }
-    let until = Timestamp::new(core.clock.physical(), 0).add(core.settings.read_lease);
+    let now = Timestamp::new(core.clock.physical(), 0);
+    // DI2: with a far quorum, the range's own lease ends sooner. A shorter read lease is better than a wait for it.
+    let ends = [10_u32, 9, 8, 7, 6].map(|tenths| now.add(core.settings.read_lease * tenths / 10));
+    let until = ends.into_iter().find(|end| core.proposer.lease_covers(*end)).unwrap_or(ends[0]);
     // T7: if this node alone elects the leader, it may be the next leader after a restart. The persisted bound of its
     // clock then keeps writes above `until`.
     let until = core.clock.cover(until);
