@@ -7,14 +7,17 @@
 //! ```
 
 mod constraints;
+mod home;
 mod map;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
 pub use constraints::{Constraints, Filter, LeasePreferences};
+pub use home::{Goal, HOME_SETTING, Home};
 pub use map::ZoneMap;
 
 use crate::DescriptorId;
@@ -51,6 +54,12 @@ pub struct ZoneConfig {
     pub constraints: Option<Constraints>,
     /// `lease_preferences`
     pub lease_preferences: Option<LeasePreferences>,
+    /// `num_voters`
+    pub num_voters: Option<u64>,
+    /// `voter_constraints`
+    pub voter_constraints: Option<Constraints>,
+    /// Replaces all settings about replicas. It follows from the regions of a database.
+    pub home: Option<Home>,
 }
 
 /// All settings for some keys, after inheritance.
@@ -62,7 +71,7 @@ pub struct Zone {
     pub range_max_bytes: u64,
     /// How long old versions of rows are kept.
     pub gc_ttl: Duration,
-    /// The number of voters, if there are enough nodes.
+    /// The number of voters and non-voters, if there are enough nodes.
     pub num_replicas: usize,
     /// So many of them are no reason to keep a node in the cluster.
     pub spare_replicas: usize,
@@ -70,6 +79,16 @@ pub struct Zone {
     pub constraints: Constraints,
     /// Where the leaseholder should be.
     pub lease_preferences: LeasePreferences,
+    /// How many of the replicas vote. `None` is all.
+    pub num_voters: Option<usize>,
+    /// Where the voters must be.
+    pub voter_constraints: Constraints,
+    /// What the settings about replicas follow from, in a database with regions.
+    pub home: Option<Home>,
+    /// Each of these regions gets a non-voter if it has no voter.
+    pub regions: BTreeSet<String>,
+    /// DI1: the voters outside of any one region are a quorum.
+    pub survives_region: bool,
 }
 
 impl Default for Zone {
@@ -82,6 +101,11 @@ impl Default for Zone {
             spare_replicas: 0,
             constraints: Constraints::default(),
             lease_preferences: LeasePreferences::default(),
+            num_voters: None,
+            voter_constraints: Constraints::default(),
+            home: None,
+            regions: BTreeSet::new(),
+            survives_region: false,
         }
     }
 }
@@ -116,16 +140,38 @@ impl ZoneConfig {
                         .detail("A range with two replicas is unavailable if either of them fails."));
                 }
             }
+            "num_voters" => {
+                self.num_voters = number(1, REPLICAS_MAX)?;
+                if self.num_voters == Some(2) {
+                    return Err(invalid("num_voters cannot be 2")
+                        .detail("A range with two voters is unavailable if either of them fails."));
+                }
+            }
+            "voter_constraints" => self.voter_constraints = text.map(Constraints::parse).transpose()?,
+            HOME_SETTING => self.home = text.map(Home::parse).transpose()?,
             "constraints" => self.constraints = text.map(Constraints::parse).transpose()?,
             "lease_preferences" => self.lease_preferences = text.map(LeasePreferences::parse).transpose()?,
             _ => {
                 return Err(invalid(format!("unrecognized zone setting \"{name}\"")).hint(
-                    "The settings are num_replicas, constraints, lease_preferences, gc.ttlseconds, \
-                     range_min_bytes and range_max_bytes.",
+                    "The settings are num_replicas, num_voters, constraints, voter_constraints, lease_preferences, \
+                     gc.ttlseconds, range_min_bytes and range_max_bytes.",
                 ));
             }
         }
         Ok(())
+    }
+
+    /// Whether it says by hand how many replicas there are, or where.
+    pub fn places_replicas(&self) -> bool {
+        self.num_replicas.or(self.num_voters).is_some()
+            || self.constraints.is_some()
+            || self.voter_constraints.is_some()
+            || self.lease_preferences.is_some()
+    }
+
+    /// Whether an object with these settings inherits this home.
+    fn keeps(&self, home: &Home) -> bool {
+        home.goal == Goal::Restricted || !self.places_replicas()
     }
 
     /// These settings, and those of a parent that they do not set.
@@ -137,6 +183,9 @@ impl ZoneConfig {
             num_replicas: self.num_replicas.or(parent.num_replicas),
             constraints: self.constraints.as_ref().or(parent.constraints.as_ref()).cloned(),
             lease_preferences: self.lease_preferences.as_ref().or(parent.lease_preferences.as_ref()).cloned(),
+            num_voters: self.num_voters.or(parent.num_voters),
+            voter_constraints: self.voter_constraints.as_ref().or(parent.voter_constraints.as_ref()).cloned(),
+            home: self.home.as_ref().or(parent.home.as_ref().filter(|home| self.keeps(home))).cloned(),
         }
     }
 
@@ -152,6 +201,9 @@ impl ZoneConfig {
             ("num_replicas", text(self.num_replicas.as_ref())),
             ("constraints", text(self.constraints.as_ref())),
             ("lease_preferences", text(self.lease_preferences.as_ref())),
+            ("num_voters", text(self.num_voters.as_ref())),
+            ("voter_constraints", text(self.voter_constraints.as_ref())),
+            (HOME_SETTING, text(self.home.as_ref())),
         ];
         all.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?))).collect()
     }
@@ -161,7 +213,10 @@ impl Zone {
     /// The zone of an object with these settings that inherits from this zone.
     pub fn with(&self, config: Option<&ZoneConfig>) -> Zone {
         let Some(config) = config else { return self.clone() };
-        Zone {
+        if self.home.as_ref().is_some_and(|home| !config.keeps(home)) {
+            return self.without_home().with(Some(config));
+        }
+        let zone = Zone {
             range_min_bytes: config.range_min_bytes.or(self.range_min_bytes),
             range_max_bytes: config.range_max_bytes.unwrap_or(self.range_max_bytes),
             gc_ttl: config.gc_ttl_seconds.map_or(self.gc_ttl, Duration::from_secs),
@@ -169,6 +224,13 @@ impl Zone {
             spare_replicas: 0,
             constraints: config.constraints.as_ref().unwrap_or(&self.constraints).clone(),
             lease_preferences: config.lease_preferences.as_ref().unwrap_or(&self.lease_preferences).clone(),
+            num_voters: config.num_voters.map(|count| count as usize).or(self.num_voters),
+            voter_constraints: config.voter_constraints.as_ref().unwrap_or(&self.voter_constraints).clone(),
+            ..Zone::default()
+        };
+        match config.home.as_ref().or(self.home.as_ref()) {
+            Some(home) => zone.at_home(home.clone()),
+            None => zone,
         }
     }
 
@@ -186,6 +248,10 @@ impl Zone {
             num_replicas: Some(self.num_replicas as u64),
             constraints: Some(self.constraints.clone()),
             lease_preferences: Some(self.lease_preferences.clone()),
+            num_voters: self.num_voters.map(|count| count as u64),
+            voter_constraints: Some(self.voter_constraints.clone())
+                .filter(|all| *all != Constraints::default()),
+            home: self.home.clone(),
         }
     }
 
@@ -196,6 +262,12 @@ impl Zone {
     pub fn check(&self) -> Result<()> {
         if self.merge_below() >= self.range_max_bytes {
             return Err(invalid("range_min_bytes must be less than range_max_bytes"));
+        }
+        if self.num_voters.is_some_and(|voters| voters > self.num_replicas) {
+            return Err(invalid("num_voters cannot be greater than num_replicas"));
+        }
+        if self.voter_constraints.counted() > self.voters() {
+            return Err(invalid(format!("the voter_constraints place more than {} voters", self.voters())));
         }
         let counted = self.constraints.counted();
         if counted > self.num_replicas {

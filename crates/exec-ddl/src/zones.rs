@@ -32,6 +32,16 @@ impl Ddl<'_> {
                 new.set(name, value.as_deref())?;
                 config.set(name, value.as_deref())?;
             }
+            if new.home.is_some() {
+                return Err(Error::new(
+                    sqlstate::INVALID_PARAMETER_VALUE,
+                    "a zone's home cannot be set directly",
+                )
+                .hint("Use ALTER TABLE ... SET LOCALITY."));
+            }
+            if new.num_voters.is_some() || new.voter_constraints.is_some() {
+                self.node.require_version(Version::RELEASE_0_4, "a zone with non-voters")?;
+            }
             self.node.check_localities(&new).await?;
         }
         let before = self.tx.catalog.clone();

@@ -1,5 +1,6 @@
 //! Reads the zone configurations: for SHOW ZONE CONFIGURATION, and for the node, which places the ranges.
 
+use base::Span;
 use catalog::zone::{self, Filter, Zone, ZoneConfig, ZoneMap};
 use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
@@ -22,6 +23,22 @@ impl Node {
         })
     }
 
+    /// MR2: returns when the ranges of these spans are split off, and lie where the committed catalog wants them.
+    ///
+    /// # Errors
+    /// 57P03 if they make no progress. The planner then moves them when it can.
+    pub fn settle_ranges(&self, spans: Vec<Span>) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.ranges.settle(spans).await.map_err(|why| {
+                Error::new(
+                    sqlstate::CANNOT_CONNECT_NOW,
+                    format!("could not move ranges to their regions: {why}"),
+                )
+                .hint("`holdfast node status` shows whether the nodes of each region are live.")
+            })
+        })
+    }
+
     /// The settings of ranges where no zone configuration says otherwise.
     pub fn default_zone(&self) -> Zone {
         let flags = &self.config.zone;
@@ -31,8 +48,11 @@ impl Node {
     /// A condition that no node meets is most likely misspelled.
     pub fn check_localities<'a>(&'a self, config: &'a ZoneConfig) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let constraints =
-                config.constraints.iter().flat_map(|all| all.needs(1).map(|(filter, _)| filter));
+            let constraints = config
+                .constraints
+                .iter()
+                .chain(&config.voter_constraints)
+                .flat_map(|all| all.needs(1).map(|(filter, _)| filter));
             let preferences = config.lease_preferences.iter().flat_map(|all| all.filters());
             let filters: Vec<&Filter> = constraints.chain(preferences).collect();
             if filters.is_empty() {
@@ -77,6 +97,7 @@ impl Node {
                     Ok(number) => format!("{name} = {number}"),
                     Err(_) => format!("{name} = '{}'", value.replace('\'', "''")),
                 };
+                let config = ZoneConfig { home: None, ..config };
                 let settings: Vec<String> = config.settings().into_iter().map(setting).collect();
                 let statement = format!("ALTER {target} CONFIGURE ZONE USING {}", settings.join(", "));
                 rows.push([Datum::text(target), Datum::text(statement)]);

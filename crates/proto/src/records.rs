@@ -31,6 +31,11 @@ impl RangeDescriptor {
         self.replicas.iter().filter(|replica| replica.voter).map(|replica| replica.node)
     }
 
+    /// The nodes whose replicas do not vote: for good, or while the voters change.
+    pub fn non_voters(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.replicas.iter().filter(|replica| !replica.voter).map(|replica| replica.node)
+    }
+
     /// Whether this node has a replica that votes.
     pub fn has_voter(&self, node: NodeId) -> bool {
         self.voters().any(|voter| voter == node)

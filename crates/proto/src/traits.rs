@@ -233,6 +233,12 @@ pub trait RangeAdmin: Send + Sync + 'static {
         Box::pin(std::future::ready(()))
     }
 
+    /// MR2: returns when each range of these spans lies in one zone of the committed catalog, and has its replicas and
+    /// its leaseholder where that zone wants them. The error says what is in the way. Needs cluster version 7.
+    fn settle(&self, _spans: Vec<Span>) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
     /// Lets the ranges that begin in this span be merged into their left neighbours. Returns their first keys.
     fn unsplit<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<Key>, KvError>>;
 

@@ -2,12 +2,10 @@
 
 use std::fmt;
 
+use base::topology::{REGION_TIER, Tiers};
 use datum::{Error, Result};
 
 use super::invalid;
-
-/// The locality of a node: `region=eu,zone=a` as pairs.
-type Tiers = [(String, String)];
 
 /// Conditions that one node must all meet: `+region=eu, -zone=a`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +32,10 @@ fn inside(text: &str, open: char, close: char) -> Option<&str> {
 }
 
 impl Filter {
+    fn region(name: &str) -> Filter {
+        Filter(vec![Condition { required: true, tier: (REGION_TIER.to_owned(), name.to_owned()) }])
+    }
+
     fn parse(text: &str) -> Option<Filter> {
         let condition = |text: &str| {
             let text = text.trim_matches(|c: char| c.is_whitespace() || c == '"' || c == '\'');
@@ -52,6 +54,16 @@ impl Filter {
 }
 
 impl Constraints {
+    /// So many replicas are in this region, or else all.
+    pub(super) fn in_region(name: &str, count: Option<usize>) -> Constraints {
+        Constraints(vec![(Filter::region(name), count)])
+    }
+
+    /// Whether a node meets the conditions that hold for all replicas.
+    pub fn allow(&self, locality: &Tiers) -> bool {
+        self.0.iter().all(|(filter, count)| count.is_some() || filter.matches(locality))
+    }
+
     pub(super) fn parse(text: &str) -> Result<Constraints> {
         let parsed = match (inside(text, '[', ']'), inside(text, '{', '}')) {
             (Some(""), _) | (_, Some("")) => Some(Vec::new()),
@@ -90,12 +102,16 @@ impl Constraints {
     }
 
     /// The sum of the counts.
-    pub(super) fn counted(&self) -> usize {
+    pub fn counted(&self) -> usize {
         self.0.iter().filter_map(|(_, count)| *count).sum()
     }
 }
 
 impl LeasePreferences {
+    pub(super) fn in_region(name: &str) -> LeasePreferences {
+        LeasePreferences(vec![Filter::region(name)])
+    }
+
     pub(super) fn parse(text: &str) -> Result<LeasePreferences> {
         let filter = |part: &str| Filter::parse(inside(part.trim_start().trim_start_matches(','), '[', ']')?);
         let parsed = inside(text, '[', ']').and_then(|all| all.split_inclusive(']').map(filter).collect());
