@@ -145,7 +145,7 @@ pub struct Node {
     pub catalog: Arc<StoredCatalog>,
     pub(crate) cluster_settings: crate::cluster_settings::ClusterSettings,
     pub layouts: LayoutCache,
-    pub sequences: Sequences,
+    pub sequences: Arc<Sequences>,
     pub channels: Channels,
     pub advisory: Arc<Manager>,
     pub(crate) gateways: OnceLock<Arc<dyn Gateways>>,

@@ -2,7 +2,8 @@
 //! blocks of values and gives them to its sessions.
 //!
 //! `nextval` is evaluated without waiting: [`Sequences::draw`] returns a reserved value, or `None`. Then the caller
-//! reserves the next block ([`Sequences::fetch`]).
+//! reserves the next block ([`Sequences::fetch`]). If other regions are far, that would take long. A node then
+//! reserves larger blocks, each before the last one is used up.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,6 +39,22 @@ const BLOCK_LASTS: Duration = Duration::from_secs(1);
 /// The size of the largest block.
 const BLOCK_MAX: i64 = 8192;
 
+/// The smallest and the largest block of a node that fetches ahead.
+const BLOCK_AHEAD: (i64, i64) = (256, 1 << 16);
+/// Such a block is meant to last this long.
+const BLOCK_AHEAD_LASTS: Duration = Duration::from_secs(60);
+/// A sequence with fewer values cannot afford to lose such blocks.
+const AHEAD_VALUES_MIN: i128 = 1 << 30;
+
+/// The values of one sequence that this node has reserved.
+struct Stock {
+    block: Block,
+    /// The block that was fetched ahead.
+    next: Option<Block>,
+    /// The next block is fetched when so many values are left. Zero is never.
+    refill_at: u64,
+}
+
 #[derive(Clone, Copy)]
 struct Block {
     next: i64,
@@ -58,7 +75,7 @@ type LastBlock = Arc<tokio::sync::Mutex<Option<(i64, Duration)>>>;
 pub struct Sequences {
     coordinator: Arc<Coordinator>,
     env: Env,
-    blocks: Mutex<HashMap<DescriptorId, Block>>,
+    blocks: Mutex<HashMap<DescriptorId, Stock>>,
     /// A task holds the sequence's mutex while it fetches a block. The mutex contains the size and the time of the
     /// last block.
     last_blocks: Mutex<HashMap<DescriptorId, LastBlock>>,
@@ -66,53 +83,96 @@ pub struct Sequences {
 
 impl Sequences {
     /// Sequences without reserved values.
-    pub(crate) fn new(coordinator: &Arc<Coordinator>, env: &Env) -> Sequences {
-        Sequences {
+    pub(crate) fn new(coordinator: &Arc<Coordinator>, env: &Env) -> Arc<Sequences> {
+        Arc::new(Sequences {
             coordinator: coordinator.clone(),
             env: env.clone(),
             blocks: Mutex::default(),
             last_blocks: Mutex::default(),
-        }
+        })
     }
 
     /// The next value, if one is cached.
-    pub(crate) fn draw(&self, sequence: DescriptorId) -> Option<i64> {
+    pub(crate) fn draw(self: &Arc<Self>, sequence: &SequenceDescriptor) -> Option<i64> {
         let mut blocks = self.blocks.lock();
-        let block = blocks.get_mut(&sequence)?;
-        let value = block.next;
-        block.left -= 1;
-        if block.left == 0 {
-            blocks.remove(&sequence);
-        } else {
-            block.next = value.wrapping_add(block.increment);
+        let stock = blocks.get_mut(&sequence.counter)?;
+        let value = stock.block.next;
+        stock.block.left -= 1;
+        stock.block.next = value.wrapping_add(stock.block.increment);
+        if stock.block.left == 0 {
+            if let Some(block) = stock.next {
+                *stock = Stock { block, next: None, refill_at: block.left / 2 };
+            } else {
+                blocks.remove(&sequence.counter);
+            }
+        } else if stock.block.left == stock.refill_at && stock.next.is_none() {
+            // The next attempt, in case this one fails.
+            stock.refill_at /= 2;
+            let (this, sequence, after) = (self.clone(), sequence.clone(), stock.block.last());
+            self.env.spawn("sequence", async move {
+                if let Err(error) = this.refill(&sequence, Some(after)).await {
+                    tracing::debug!(%error, "cannot fetch values of a sequence ahead");
+                }
+            });
         }
         Some(value)
     }
 
-    /// Drops the cached values, because the sequence was changed.
-    async fn forget(&self, sequence: DescriptorId) {
-        let Some(last_block) = self.last_blocks.lock().get(&sequence).cloned() else { return };
+    /// Drops the cached values, because the sequence was changed. Returns those that were next.
+    async fn forget(&self, sequence: DescriptorId) -> Option<Block> {
+        let last_block = self.last_blocks.lock().get(&sequence).cloned()?;
         // A block that is being fetched may have been taken before the change.
         let _fetched = last_block.lock().await;
-        self.blocks.lock().remove(&sequence);
+        self.blocks.lock().remove(&sequence).map(|stock| stock.block)
     }
 
     /// Reserves the next block of values, unless some are left.
     pub async fn fetch(&self, sequence: &SequenceDescriptor) -> Result<()> {
+        self.refill(sequence, None).await
+    }
+
+    /// Reserves the next block if `after` is still the last cached value.
+    async fn refill(&self, sequence: &SequenceDescriptor, after: Option<i64>) -> Result<()> {
         let id = sequence.counter;
         let last_block = self.last_blocks.lock().entry(id).or_default().clone();
         let mut last = last_block.lock().await;
-        // Another task may have fetched a block meanwhile.
-        if self.blocks.lock().contains_key(&id) {
+        // Another task may have fetched a block meanwhile, or the sequence may have changed.
+        if self.blocks.lock().get(&id).map(|stock| stock.next.unwrap_or(stock.block).last()) != after {
             return Ok(());
         }
+        let values = (i128::from(sequence.max) - i128::from(sequence.min)) / i128::from(sequence.increment);
+        let is_ahead = self.env.topology().is_distant() && values.abs() >= AHEAD_VALUES_MIN;
         let now = self.env.clock().monotonic();
         let size = match *last {
+            Some((size, at)) if is_ahead => size_ahead(size, now.saturating_sub(at)),
+            None if is_ahead => BLOCK_AHEAD.0,
             Some((size, at)) if now.saturating_sub(at) < BLOCK_LASTS => (size * 2).min(BLOCK_MAX),
             _ => BLOCK,
         };
         *last = Some((size, now));
-        let want = sequence.cache.max(size);
+        let block = self.reserve(sequence, sequence.cache.max(size)).await?;
+        let refill_at = if is_ahead { block.left / 2 } else { 0 };
+        let mut blocks = self.blocks.lock();
+        match blocks.get_mut(&id) {
+            Some(stock)
+                if stock.block.increment != block.increment
+                    || stock.block.last().checked_add(block.increment) != Some(block.next) =>
+            {
+                stock.next = Some(block)
+            }
+            Some(stock) => {
+                stock.block.left += block.left;
+                stock.refill_at = refill_at;
+            }
+            None => {
+                blocks.insert(id, Stock { block, next: None, refill_at });
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes up to so many values from the stored state.
+    async fn reserve(&self, sequence: &SequenceDescriptor, want: i64) -> Result<Block> {
         let taken = self
             .coordinator
             .run(TxnOptions::default(), |txn| {
@@ -132,13 +192,13 @@ impl Sequences {
             })
             .await;
         let (first, count) = taken.map_err(|error| from_txn(&error))?;
-        let block = Block { next: first, left: count as u64, increment: sequence.increment };
-        self.blocks.lock().insert(id, block);
-        Ok(())
+        Ok(Block { next: first, left: count as u64, increment: sequence.increment })
     }
 
     /// Changes a sequence's state immediately, outside of the user's transaction.
     pub async fn set(&self, id: DescriptorId, state: SequenceState) -> Result<()> {
+        // A block that is being fetched ahead must not take the first values of the new state.
+        self.forget(id).await;
         let done = self
             .coordinator
             .run(TxnOptions::default(), |txn| {
@@ -156,7 +216,7 @@ impl Sequences {
     /// Before a change of a sequence's options: drops the cached values, and returns them to the sequence unless another
     /// block was taken after them. Other sessions may take values meanwhile.
     pub async fn give_back(&self, sequence: &SequenceDescriptor) -> Result<()> {
-        let block = self.blocks.lock().remove(&sequence.counter);
+        let block = self.forget(sequence.counter).await;
         let done = self.coordinator.run(TxnOptions::default(), |txn| {
             let sequence = sequence.clone();
             Box::pin(async move {
@@ -187,7 +247,7 @@ impl Sequences {
             Some(bytes) => decode(bytes)?,
             None => return Ok(initial(sequence)),
         };
-        let block = self.blocks.lock().get(&id).copied();
+        let block = self.blocks.lock().get(&id).map(|stock| stock.block);
         Ok(seen(sequence, stored, block))
     }
 }
@@ -195,7 +255,9 @@ impl Sequences {
 impl Node {
     /// Drops the values that this node has cached for the sequence with this counter.
     pub fn forget_sequence_here(&self, counter: u32) -> BoxFuture<'_, ()> {
-        Box::pin(self.sequences.forget(DescriptorId(counter)))
+        Box::pin(async move {
+            self.sequences.forget(DescriptorId(counter)).await;
+        })
     }
 
     /// After a change of a sequence: makes the other nodes drop their cached values.
@@ -206,6 +268,12 @@ impl Node {
             }
         })
     }
+}
+
+/// The size of a block that is fetched ahead, if the last one had `size` values and was fetched so long ago.
+fn size_ahead(size: i64, ago: Duration) -> i64 {
+    let growth = (BLOCK_AHEAD_LASTS.as_secs_f64() / ago.as_secs_f64()).min(4.0);
+    ((size as f64 * growth) as i64).clamp(BLOCK_AHEAD.0, BLOCK_AHEAD.1)
 }
 
 /// A stored state without the values that are left in this node's block.
@@ -324,6 +392,12 @@ mod tests {
         let whole = sequence(1, i64::MIN, i64::MAX, false);
         let end = SequenceState { last: i64::MAX - 1, called: true };
         assert_eq!(take(&whole, end, 32).expect("one"), (i64::MAX, 1));
+    }
+
+    #[test]
+    fn a_block_that_is_fetched_ahead_lasts_a_minute() {
+        let sizes = [0, 30, 120, 9999].map(|seconds| size_ahead(1000, Duration::from_secs(seconds)));
+        assert_eq!(sizes, [4000, 2000, 500, 256]);
     }
 
     #[test]

@@ -312,7 +312,7 @@ impl StatementSession {
     pub(crate) fn nextval(&self, id: DescriptorId) -> Result<i64> {
         self.check_writable("nextval()", id)?;
         self.shared.table_locks.keep_locks();
-        let Some(counter) = self.catalog.snapshot.sequence_by_id(id).map(|sequence| sequence.counter) else {
+        let Some(sequence) = self.catalog.snapshot.sequence_by_id(id) else {
             return Err(match self.catalog.snapshot.table_by_id(id) {
                 Some(table) => {
                     Error::new(sqlstate::WRONG_OBJECT_TYPE, format!("\"{}\" is not a sequence", table.name))
@@ -320,7 +320,7 @@ impl StatementSession {
                 None => crate::sequence::undefined(id),
             });
         };
-        let Some(value) = self.recorded.next(counter, || self.node.sequences.draw(counter)) else {
+        let Some(value) = self.recorded.next(sequence.counter, || self.node.sequences.draw(sequence)) else {
             return Err(self.wait_for(AsyncOperation::Next(id)));
         };
         self.note_current_value(id, value)?;
