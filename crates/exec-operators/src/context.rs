@@ -216,7 +216,9 @@ impl<'e> Cx<'e> {
     /// The reads so far that EXPLAIN ANALYZE has not counted for a node.
     fn unprofiled_reads(&self) -> ReadCounts {
         let round_trips = self.state.session.shared.round_trips.count();
-        ReadCounts { rows: self.txn.rows_read(), round_trips }.since(self.state.profiled_reads)
+        let far_round_trips = self.state.session.shared.round_trips.far_count();
+        ReadCounts { rows: self.txn.rows_read(), round_trips, far_round_trips }
+            .since(self.state.profiled_reads)
     }
 
     /// Returns an error if the statement was cancelled, and yields to other tasks from time to time.

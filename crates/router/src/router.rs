@@ -1,6 +1,7 @@
 //! [`Router`]: splits requests by range, finds leaseholders, joins answers.
 
 mod batch;
+mod far_waits;
 mod forward;
 
 use std::sync::Arc;
@@ -519,6 +520,7 @@ impl Router {
             *count += 1;
             let again = *count;
             self.note_destination(node);
+            let _far = self.far_wait(node, request);
             match self.0.sender.send_to(node, range.id, request.clone()).await {
                 Err(KvError::NotLeader { hint, .. }) => {
                     self.0.cache.set_leaseholder(range.id, hint);

@@ -45,12 +45,18 @@ pub struct ReadCounts {
     pub rows: u64,
     /// Waits for other nodes.
     pub round_trips: u64,
+    /// Waits for other regions.
+    pub far_round_trips: u64,
 }
 
 impl ReadCounts {
     /// The sum of both.
     pub fn plus(self, other: ReadCounts) -> ReadCounts {
-        ReadCounts { rows: self.rows + other.rows, round_trips: self.round_trips + other.round_trips }
+        ReadCounts {
+            rows: self.rows + other.rows,
+            round_trips: self.round_trips + other.round_trips,
+            far_round_trips: self.far_round_trips + other.far_round_trips,
+        }
     }
 
     /// What was counted after `earlier`.
@@ -58,11 +64,13 @@ impl ReadCounts {
         ReadCounts {
             rows: self.rows.saturating_sub(earlier.rows),
             round_trips: self.round_trips.saturating_sub(earlier.round_trips),
+            far_round_trips: self.far_round_trips.saturating_sub(earlier.far_round_trips),
         }
     }
 
-    fn named(self) -> [(&'static str, u64); 2] {
-        [("Rows Read", self.rows), ("Round Trips", self.round_trips)]
+    fn named(self) -> impl Iterator<Item = (&'static str, u64)> {
+        let far = (self.far_round_trips > 0).then_some(("Far Round Trips", self.far_round_trips));
+        [("Rows Read", self.rows), ("Round Trips", self.round_trips)].into_iter().chain(far)
     }
 }
 
@@ -197,7 +205,7 @@ impl Output<'_> {
         if self.explain.summary || self.explain.buffers {
             let actual = node.plans.iter().filter_map(|plan| (self.actual)(plan));
             let reads = actual.fold(ReadCounts::default(), |sum, actual| sum.plus(actual.reads));
-            let shown = reads.named().into_iter().filter(|(_, count)| *count > 0);
+            let shown = reads.named().filter(|(_, count)| *count > 0);
             out.extend(shown.map(|(name, count)| (name.to_owned(), Value::Number(count as f64))));
             for actual in node.plans.iter().filter_map(|plan| (self.actual)(plan)) {
                 if actual.removed_by_keys > 0 {

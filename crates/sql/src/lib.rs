@@ -77,6 +77,7 @@ pub use crate::statement::{Statement, StatementKind};
 pub const SESSION_FUNCTIONS: &[&str] = &[
     "cluster_logical_timestamp",
     "follower_read_timestamp",
+    "holdfast_far_round_trips",
     "holdfast_last_read",
     "holdfast_round_trips",
     "pg_get_publication_tables",

@@ -20,6 +20,9 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("follower_read_timestamp", |call| Ok(call.session.follower_read_timestamp())),
     function("getpgusername", |call| Ok(Datum::text(&call.session.user))),
     function("holdfast_last_read", |call| Ok(call.session.last_read())),
+    function("holdfast_far_round_trips", |call| {
+        Ok(Datum::Int8(call.session.shared.round_trips.far_count().cast_signed()))
+    }),
     function("holdfast_round_trips", |call| {
         Ok(Datum::Int8(call.session.shared.round_trips.count().cast_signed()))
     }),

@@ -18,6 +18,7 @@ impl Router {
         let Some((node, commit)) = self.address(validate, &commands).await else {
             return ForwardOutcome::Declined;
         };
+        let _far: Vec<_> = commands.iter().filter_map(|command| self.far_wait(node, command)).collect();
         match self.0.sender.forward_to(node, commit).await {
             ForwardOutcome::Answered(answers) if answers.len() == commands.len() => {
                 let mut completing = Vec::with_capacity(commands.len());

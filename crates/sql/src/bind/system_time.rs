@@ -72,6 +72,9 @@ static FUNCTIONS: &[Function] = &[
     function("holdfast_round_trips", &[], Type::Int8, Volatility::Volatile, |args, context| {
         context.session.call("holdfast_round_trips", args)
     }),
+    function("holdfast_far_round_trips", &[], Type::Int8, Volatility::Volatile, |args, context| {
+        context.session.call("holdfast_far_round_trips", args)
+    }),
     function("cluster_logical_timestamp", &[], Type::Numeric, Volatility::Volatile, |args, context| {
         context.session.call("cluster_logical_timestamp", args)
     }),
