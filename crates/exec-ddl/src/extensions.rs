@@ -139,11 +139,16 @@ impl Ddl<'_> {
     }
 
     /// The type of an extension shares its namespace with other types and with relations.
-    fn check_type_is_free(&self, name: &str, schema: DescriptorId) -> Result<()> {
-        let is_taken =
-            self.catalog().user_type(schema, name).is_some() || self.catalog().table(schema, name).is_some();
-        if is_taken && extensions::type_named(name).is_some() {
-            return Err(Error::new(sqlstate::DUPLICATE_OBJECT, format!("type \"{name}\" already exists")));
+    fn check_type_is_free(&self, extension: &str, schema: DescriptorId) -> Result<()> {
+        for name in available(extension)?.types().map(|ty| ty.facts().name) {
+            if self.catalog().user_type(schema, name).is_some()
+                || self.catalog().table(schema, name).is_some()
+            {
+                return Err(Error::new(
+                    sqlstate::DUPLICATE_OBJECT,
+                    format!("type \"{name}\" already exists"),
+                ));
+            }
         }
         Ok(())
     }
@@ -155,6 +160,7 @@ impl Ddl<'_> {
         version: Option<&str>,
     ) -> Result<()> {
         check_version(extension, version)?;
+        self.node.require_version(extension.since, "this extension")?;
         let (name, schema, rights) = (extension.name, self.schema_for_extension(schema)?, self.rights());
         let is_allowed = extension.is_trusted && rights.require(self.database(), Privileges::CREATE).is_ok();
         if !is_allowed && !rights.user.unrestricted {

@@ -35,8 +35,8 @@ impl Ddl<'_> {
     /// Returns 42710 if a type or a relation has this name: every relation has a type of the same name.
     fn type_is_free(&self, schema: DescriptorId, name: &str) -> Result<()> {
         let relation = self.catalog().table(schema, name).is_some();
-        let extension =
-            datum::extensions::type_named(name).and(self.catalog().extension(self.database(), name));
+        let extension = datum::extensions::of_type_named(name)
+            .and_then(|owner| self.catalog().extension(self.database(), owner.name));
         if relation
             || extension.is_some_and(|e| e.schema == schema)
             || self.catalog().user_type(schema, name).is_some()

@@ -21,6 +21,7 @@ use datum::value_limit::{too_large, value_bytes_max};
 use smol_str::SmolStr;
 
 use crate::expr::{EvalContext, Expr};
+use crate::extensions::vector::average::Average;
 use crate::function::{ArgType, ReturnType};
 use crate::functions::arithmetic::{add8, overflow};
 use crate::functions::json_build::{key_text, push_json, to_jsonb_value};
@@ -140,6 +141,8 @@ pub enum AggregateKind {
     AvgFloat,
     /// Average of interval.
     AvgInterval,
+    /// Average of vectors of this type.
+    AvgVector(datum::builtin::Builtin),
     /// min
     Min,
     /// max
@@ -174,7 +177,7 @@ pub enum AggregateKind {
     JsonObjectAgg,
     /// jsonb_object_agg
     JsonbObjectAgg,
-    /// Sum of money, range_intersect_agg.
+    /// Sum of money or of vectors, range_intersect_agg.
     Combine,
     /// range_agg, xmlagg
     Collect,
@@ -219,6 +222,7 @@ impl AggregateCall {
             CountStar | Count => vec![Type::Int8],
             SumInt | SumInt8 | AvgInt => vec![Type::Int8, Type::Numeric],
             SumNumeric | AvgNumeric => vec![Type::Int8, Type::Numeric],
+            AvgVector(_) => Average::PARTIAL_TYPES.to_vec(),
             SumFloat4 | SumFloat8 | AvgFloat | SpreadFloat(_) => {
                 vec![Type::Int8, Type::Float8, Type::Float8]
             }
@@ -281,6 +285,7 @@ enum State {
     /// min, max, bool_*, bit_*: the value so far.
     Best(Datum),
     Moments(Moments),
+    Vectors(Average),
     Text {
         text: String,
         any: bool,
@@ -319,6 +324,7 @@ impl Accumulator {
             SumNumeric | AvgNumeric => State::Decimal { n: 0, sum: Sum::ZERO },
             SpreadNumeric(_) => State::Numeric { n: 0, sum: Numeric::ZERO, squares: Numeric::ZERO },
             SumFloat8 | AvgFloat | SpreadFloat(_) => State::Float { n: 0, sum: 0.0, squares: 0.0 },
+            AvgVector(ty) => State::Vectors(Average::new(ty)),
             SumFloat4 => State::Float4 { n: 0, sum: 0.0 },
             SumInterval | AvgInterval => State::Interval { n: 0, sum: Interval::default() },
             Min | Max | BoolAnd | BoolOr | BitAnd | BitOr | BitXor | Combine => State::Best(Datum::Null),
@@ -505,6 +511,7 @@ impl Accumulator {
                 *sum = sum.add(*value)?;
                 *n += 1;
             }
+            State::Vectors(average) => average.add(first)?,
             State::Moments(moments) => {
                 if let [y, x] = args
                     && let (Some(y), Some(x)) = (y.as_f64(), x.as_f64())
@@ -647,6 +654,7 @@ impl Accumulator {
             State::Float4 { n, sum } => out.extend([Int8(*n), Float8(f64::from(*sum)), Float8(0.0)]),
             State::Interval { n, sum } => out.extend([Int8(*n), Datum::Interval(*sum)]),
             State::Best(best) => out.push(best.clone()),
+            State::Vectors(average) => out.extend(average.partial()),
             State::Moments(m) => {
                 out.push(Int8(m.n));
                 out.extend([m.sx, m.sxx, m.sy, m.syy, m.sxy].map(Float8));
@@ -661,6 +669,7 @@ impl Accumulator {
         let wrong = || Error::new(sqlstate::DATA_CORRUPTED, "a partial aggregate has another shape");
         match (&mut self.state, partial) {
             (State::Count(n), [Datum::Int8(more)]) => *n += more,
+            (State::Vectors(average), [Datum::Int8(count), sums]) => average.merge(*count, sums)?,
             (State::Int { n, sum }, [Datum::Int8(more), Datum::Numeric(value)]) => {
                 *n += more;
                 *sum += to_i128(value).ok_or_else(wrong)?;
@@ -771,6 +780,7 @@ impl Accumulator {
                 _ => Datum::Interval(*sum),
             },
             State::Best(best) => best.clone(),
+            State::Vectors(average) => average.result()?,
             State::Moments(m) => match self.kind {
                 Regression(what) => m.result(what),
                 _ => Datum::Null,
@@ -812,6 +822,7 @@ impl Accumulator {
             State::Text { text, .. } | State::JsonText { text } => text.capacity(),
             State::Bytes { bytes, .. } => bytes.capacity(),
             State::Best(best) => best.memory_size(),
+            State::Vectors(average) => average.heap_size(),
             State::Decimal { sum, .. } => sum.heap_size(),
             State::Numeric { sum, squares, .. } => sum.heap_size() + squares.heap_size(),
             _ => self.bytes,

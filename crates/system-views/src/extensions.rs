@@ -88,6 +88,7 @@ pub(super) fn member_name(catalog: &SessionCatalog, oid: u32) -> Option<String> 
 /// The OID of an extension's type, by a name that may have a schema.
 pub(super) fn type_oid(catalog: &SessionCatalog, name: &str) -> Option<u32> {
     let (name, is_array) = name.trim().strip_suffix("[]").map_or((name, false), |element| (element, true));
+    let name = name.strip_suffix(')').and_then(|name| name.rsplit_once('(')).map_or(name, |(name, _)| name);
     let (schema, name) = name.rsplit_once('.').map_or((None, name), |(schema, name)| (Some(schema), name));
     let part = |text: &str| catalog::names::split_identifiers(text).pop();
     let ty = extensions::type_named(&part(name)?)?;
@@ -131,7 +132,7 @@ pub(super) fn procedure(catalog: &SessionCatalog, text: &str) -> Option<u32> {
 pub(super) fn members(extension: &Extension) -> impl Iterator<Item = (u32, u32)> {
     let functions = super::procs::PROCS.iter().map(|function| (1255, function.oid));
     let operators = sql_eval::function::all_operators().iter().map(|operator| (2617, operator.oid));
-    let types = extensions::type_named(extension.name).into_iter().flat_map(|ty| [Some(ty), ty.array_of()]);
+    let types = extension.types().flat_map(|ty| [Some(ty), ty.array_of()]);
     let types = types.flatten().map(|ty| (1247, ty.oid()));
     let dictionary = [(3600, datum::search::names::DICTIONARY_OID)];
     functions.chain(operators).chain(types).chain(dictionary).filter(|(_, oid)| extension.has(*oid))

@@ -130,7 +130,7 @@ fn measures(ty: ColumnType) -> Measures {
             out.characters = ty.length().and_then(|n| i32::try_from(n).ok());
             out.octets = Some(out.characters.map_or(OCTETS_MAX, |n| n.saturating_mul(4)));
         }
-        Type::Builtin(found) if found.definition().modifier.is_some() => {
+        Type::Builtin(datum::builtin::Builtin::Bit | datum::builtin::Builtin::Varbit) => {
             out.characters = Some(ty.typmod).filter(|length| *length > 0);
         }
         Type::Text => out.octets = Some(OCTETS_MAX),

@@ -263,7 +263,7 @@ impl Needs<'_> {
                     ty.or(catalog.table(schema, name).map(|it| it.id))
                         .into_iter()
                         .for_each(|id| self.add(id, tie));
-                    self.extension(extensions::type_named(name).map(|_| name.as_str()), Tie::Existence);
+                    self.extension(extensions::of_type_named(name).map(|it| it.name), Tie::Existence);
                 }
                 Named::Word(_) if tie != Tie::Word => {}
                 Named::Call(name) => self.word(&name, true),
@@ -297,7 +297,7 @@ impl Needs<'_> {
             }
         }
         let Some(name) = parts.last() else { return };
-        self.extension(extensions::type_named(name).map(|_| name.as_str()), Tie::Word);
+        self.extension(extensions::of_type_named(name).map(|it| it.name), Tie::Word);
         let overloads = if is_call { function::functions(name) } else { &[] };
         if overloads.iter().all(|overload| extensions::of_member(overload.oid).is_some()) {
             for extension in overloads.iter().filter_map(|overload| extensions::of_member(overload.oid)) {

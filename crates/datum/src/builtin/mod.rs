@@ -91,6 +91,9 @@ builtins! {
     Citext => crate::extensions::citext::CITEXT,
     Hstore => crate::extensions::hstore::HSTORE,
     Xid8 => xid8::XID8,
+    Vector => crate::extensions::vector::VECTOR,
+    Halfvec => crate::extensions::vector::HALFVEC,
+    Sparsevec => crate::extensions::vector::SPARSEVEC,
 }
 
 /// An input function: from text to the bytes of a value.

@@ -6,6 +6,9 @@
 
 pub mod citext;
 pub mod hstore;
+pub mod vector;
+
+use base::version::Version;
 
 use crate::builtin::Builtin;
 use crate::types::Type;
@@ -15,7 +18,7 @@ use crate::types::Type;
 pub struct Extension {
     /// Its name.
     pub name: &'static str,
-    /// Its only version, which is that of PostgreSQL 15.
+    /// Its only version.
     pub version: &'static str,
     /// A role with CREATE on the database may create it.
     pub is_trusted: bool,
@@ -23,17 +26,40 @@ pub struct Extension {
     pub comment: &'static str,
     /// The first OID of its block.
     pub first_oid: u32,
+    /// The size of its block.
+    pub oids: u32,
+    /// The cluster version from which it can be created.
+    pub since: Version,
 }
 
 const FIRST_OID: u32 = 14_000;
 const BLOCK: u32 = 100;
 
 const fn trusted(block: u32, name: &'static str, version: &'static str, comment: &'static str) -> Extension {
-    Extension { name, version, is_trusted: true, comment, first_oid: FIRST_OID + block * BLOCK }
+    Extension {
+        name,
+        version,
+        is_trusted: true,
+        comment,
+        first_oid: FIRST_OID + block * BLOCK,
+        oids: BLOCK,
+        since: Version::INITIAL,
+    }
 }
 
 /// The extension that each database has from its creation.
 pub const PLPGSQL: Extension = trusted(8, "plpgsql", "1.0", "PL/pgSQL procedural language");
+
+/// pgvector. Its members need two blocks.
+pub const VECTOR: Extension = Extension {
+    oids: 2 * BLOCK,
+    since: Version::RELEASE_0_4,
+    ..trusted(10, "vector", "0.8.1", "vector data type and ivfflat and hnsw access methods")
+};
+
+/// The types of all extensions.
+const TYPES: [Builtin; 5] =
+    [Builtin::Citext, Builtin::Hstore, Builtin::Vector, Builtin::Halfvec, Builtin::Sparsevec];
 
 /// All extensions, in the order of their blocks.
 #[rustfmt::skip]
@@ -48,6 +74,7 @@ pub static EXTENSIONS: &[Extension] = &[
     trusted(7, "btree_gist", "1.7", "support for indexing common datatypes in GiST"),
     PLPGSQL,
     Extension { is_trusted: false, ..trusted(9, "pg_stat_statements", "1.10", "track planning and execution statistics of all SQL statements executed") },
+    VECTOR,
 ];
 
 /// What a [`Extension::qualifier`] begins with. No schema can have such a name.
@@ -56,7 +83,12 @@ const QUALIFIER: &str = "pg_extension:";
 impl Extension {
     /// Whether the function, operator or type with this OID is its member.
     pub fn has(&self, oid: u32) -> bool {
-        oid.wrapping_sub(self.first_oid) < BLOCK
+        oid.wrapping_sub(self.first_oid) < self.oids
+    }
+
+    /// Its types, without their arrays.
+    pub fn types(&self) -> impl Iterator<Item = Type> {
+        TYPES.into_iter().map(Type::Builtin).filter(move |ty| self.has(ty.oid()))
     }
 
     /// What stored expressions have in place of its schema, as SQL. So they stay valid when the schema changes.
@@ -78,15 +110,16 @@ pub fn with_qualifier(schema: &str) -> Option<&'static Extension> {
 /// The extension of a function, operator or type.
 #[inline]
 pub fn of_member(oid: u32) -> Option<&'static Extension> {
-    EXTENSIONS.get((oid.checked_sub(FIRST_OID)? / BLOCK) as usize)
+    if oid < FIRST_OID { None } else { EXTENSIONS.iter().find(|extension| extension.has(oid)) }
 }
 
-/// The type of an extension with this name, or its array type. It has the name of its extension.
+/// The type of an extension with this name, or its array type.
 pub fn type_named(name: &str) -> Option<Type> {
-    match name {
-        "citext" => Some(Type::Builtin(Builtin::Citext)),
-        "hstore" => Some(Type::Builtin(Builtin::Hstore)),
-        "_citext" | "_hstore" => type_named(&name[1..])?.array_of(),
-        _ => None,
-    }
+    let find = |name: &str| TYPES.into_iter().map(Type::Builtin).find(|ty| ty.facts().name == name);
+    find(name).or_else(|| find(name.strip_prefix('_')?)?.array_of())
+}
+
+/// The extension that has a type with this name.
+pub fn of_type_named(name: &str) -> Option<&'static Extension> {
+    of_member(type_named(name)?.oid())
 }

@@ -7,6 +7,7 @@ use datum::error::Result;
 
 use super::{money, range, xml};
 use crate::aggregate::AggregateKind;
+use crate::extensions::vector;
 
 /// Adds a value to the result so far: `bit_and`, `bit_or`, `bit_xor`, `sum` and `range_intersect_agg`.
 pub(crate) fn combine(kind: AggregateKind, so_far: &Datum, value: &Datum) -> Result<Datum> {
@@ -18,6 +19,7 @@ pub(crate) fn combine(kind: AggregateKind, so_far: &Datum, value: &Datum) -> Res
         (AggregateKind::BitOr, _) => bitwise("OR", |a, b| a | b),
         (AggregateKind::BitXor, _) => bitwise("XOR", |a, b| a ^ b),
         (_, Datum::Packed(Builtin::Money, _)) => money::sum(so_far, value),
+        (_, Datum::Packed(Builtin::Vector | Builtin::Halfvec, _)) => vector::arithmetic::sum(so_far, value),
         _ => range::functions::intersection_of(so_far, value),
     }
 }

@@ -30,6 +30,7 @@ pub(crate) static PARTS: &[&Part] = &[
     &crate::functions::internal::PART,
     &crate::functions::record_image::PART,
     &crate::functions::large_objects::PART,
+    &crate::extensions::vector::registry::PART,
     &crate::search::registry::PART,
     &crate::extensions::registry::PART,
 ];

@@ -9,6 +9,7 @@ pub(crate) mod registry;
 pub mod trigram;
 pub(crate) mod unaccent;
 mod uuid;
+pub(crate) mod vector;
 
 use datum::error::{Error, Result};
 use datum::value::Datum;

@@ -41,6 +41,8 @@ pub(super) fn aggregate_can_fail(call: &AggregateCall) -> bool {
         // The arrays or the bit strings have different lengths.
         "array_agg" => ty.element().is_some(),
         "bit_and" | "bit_or" | "bit_xor" => !ty.is_numeric(),
+        // Vectors have different dimensions.
+        "sum" | "avg" if datum::extensions::VECTOR.has(call.function.oid) => true,
         "sum" => ty == Type::Float4,
         _ => false,
     };

@@ -195,6 +195,10 @@ impl Binder<'_> {
             Choice::None => return Ok(None),
         };
         self.note_built_in(function.oid, function.name);
+        if datum::extensions::VECTOR.has(function.oid) {
+            let written = call.name.first().zip(call.name.last());
+            self.use_member(function.oid, written.map(|(first, last)| (first.pos, last.pos)));
+        }
         let wanted = resolve_polymorphic(function.args, &types)
             .ok_or_else(|| Error::internal("the chosen aggregate does not accept the arguments"))?;
         let mut bound = Vec::with_capacity(args.len());

@@ -173,6 +173,7 @@ impl Binder<'_> {
             return Ok(found);
         }
         let known_schema = self.is_member_set_function(&call.name)?
+            || self.is_member_aggregate(&call.name)
             || schema.is_none_or(|s| s.text == "pg_catalog" || s.text == "information_schema");
         // A built-in aggregate is tried before the user's functions of its name.
         let may_aggregate = known_schema

@@ -84,10 +84,10 @@ impl Binder<'_> {
             return;
         }
         // A dump has `OPERATOR(schema.=)` in place of `=`, with the precedence of `||`. That would change the meaning of
-        // `a = b || c` and `a || b - c` on hstore. No operator returns citext.
+        // `a = b || c` and `a || b - c` on hstore or vectors. No operator returns citext.
         let is_comparison = operator.function.comparison.is_some();
-        let needs_precedence = op.symbol == "-"
-            || (is_comparison && operator.right == ArgType::Exact(Type::Builtin(Builtin::Hstore)));
+        let needs_precedence = matches!(op.symbol.as_str(), "+" | "-" | "*")
+            || (is_comparison && operator.right != ArgType::Exact(Type::Builtin(Builtin::Citext)));
         let written = self.source.get(op.pos as usize..).unwrap_or_default();
         let is_replaceable =
             !needs_precedence && (written.starts_with(op.symbol.as_str()) || written.starts_with("!="));
@@ -127,6 +127,13 @@ impl Binder<'_> {
             Some(function) if name.len() > 1 || all.len() == 1 => self.use_named_member(function.oid, name),
             _ => Ok(false),
         }
+    }
+
+    /// Whether `schema.name` finds an aggregate of an extension, such as `public.avg` in the dump of a view.
+    pub(super) fn is_member_aggregate(&self, name: &[Name]) -> bool {
+        let [.., schema, name] = name else { return false };
+        let mut owners = function::aggregates(&name.text).iter().filter_map(|f| extensions::of_member(f.oid));
+        owners.any(|extension| self.reached(extension, Some(schema.text.as_str())).is_some())
     }
 
     /// Binds `schema.function(…)` if it calls a scalar function of an extension.

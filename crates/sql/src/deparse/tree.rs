@@ -553,15 +553,22 @@ impl<'a> Printer<'a> {
                     &datum::ColumnType::with_typmod(known, (ty.interval_fields << 16) | 0xffff).to_string(),
                 );
             }
-            None => match self.style.names.and_then(|names| names.user_type(&ty.name)) {
-                Some(shown) => self.push(&shown),
-                None => match ty.name.as_slice() {
-                    [name] if let Some(extension) = datum::extensions::named(name) => {
-                        self.extension_member(extension, name)
-                    }
-                    name => self.qname(name),
-                },
-            },
+            None => {
+                match self.style.names.and_then(|names| names.user_type(&ty.name)) {
+                    Some(shown) => self.push(&shown),
+                    None => match ty.name.as_slice() {
+                        [name] if let Some(extension) = datum::extensions::of_type_named(name) => {
+                            self.extension_member(extension, name)
+                        }
+                        name => self.qname(name),
+                    },
+                }
+                if let [modifier] = ty.modifiers.as_slice()
+                    && let ExprKind::Integer(digits) = &modifier.kind
+                {
+                    self.push(&format!("({digits})"));
+                }
+            }
         }
         if ty.array {
             self.push("[]");

@@ -340,6 +340,10 @@ pub fn type_name_with(catalog: &SessionCatalog, id: u32, modifier: Option<i32>) 
         (Some(known), Some(typmod)) if datum::extensions::of_member(id).is_none() => {
             ColumnType::with_typmod(known, typmod).to_string()
         }
+        // The type of an extension may need its schema: `tools.vector(3)[]`.
+        (Some(known), Some(typmod @ 0..)) if let Some(name) = type_name(catalog, known.innermost().oid()) => {
+            format!("{name}({typmod}){}", if known.element().is_some() { "[]" } else { "" })
+        }
         _ => type_name(catalog, id).unwrap_or_else(|| "???".to_owned()),
     }
 }
