@@ -34,6 +34,13 @@ impl Ddl<'_> {
                 format!("cannot create index on partitioned table \"{}\" concurrently", table.name),
             ));
         }
+        if catalog::is_vector_method(&create.index.method.name) {
+            let message = format!(
+                "an index with the method \"{}\" stores nothing: searches are exact, and read all rows",
+                create.index.method.name
+            );
+            self.notice(sqlstate::SUCCESSFUL_COMPLETION, message);
+        }
         let mut next = (*table).clone();
         let index = self.make_index(&mut next, &create.index, None, false).await?;
         let (id, oid) = (index.id, index.oid);

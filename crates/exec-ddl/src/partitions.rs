@@ -418,6 +418,7 @@ fn translated(
 fn without_marks(index: &IndexDescriptor) -> IndexDescriptor {
     let mut index = index.clone();
     index.texts_mut().for_each(|text| *text = datum::semantics::unmarked(text).to_owned());
+    index.method.parameters.clear();
     // The same definition has entries for ranges and networks only since cluster version 6.
     if index.method.entries == catalog::IndexEntries::None {
         index.method.entries = catalog::IndexEntries::Inverted;

@@ -133,9 +133,10 @@ fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-fn am(_: &VirtualContext<'_>) -> Result<Batch> {
+fn am(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_AM);
     let indexes = catalog::INDEX_METHODS.iter().map(|(name, oid)| (*oid, *name, "i"));
+    let indexes = indexes.filter(|method| super::extensions::schema_of(ctx.catalog, method.0).is_some());
     for (oid, name, kind) in [(2, "heap", "t")].into_iter().chain(indexes) {
         rows.push([("oid", Datum::Oid(oid)), ("amname", text(name)), ("amtype", text(kind))]);
     }
@@ -264,7 +265,7 @@ fn opclass(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-fn opfamily(_: &VirtualContext<'_>) -> Result<Batch> {
+fn opfamily(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_OPFAMILY);
     let mut families: Vec<(u32, &str)> = operator_classes().map(|c| (c.family, c.family_name)).collect();
     families.extend([(ARRAY_OPERATORS.1, "array_ops"), (ENUM_OPERATORS.1, "enum_ops")]);
@@ -275,6 +276,10 @@ fn opfamily(_: &VirtualContext<'_>) -> Result<Batch> {
     let others = catalog::OPERATOR_CLASSES.iter().map(|class| (class.oid, class.name, class.method));
     for (oid, name, method) in families.into_iter().map(|(oid, name)| (oid, name, "btree")).chain(others) {
         let method = catalog::INDEX_METHODS.iter().find(|(name, _)| *name == method);
+        let is_missing = |oid: u32| super::extensions::schema_of(ctx.catalog, oid).is_none();
+        if is_missing(oid) || method.is_some_and(|(_, method)| is_missing(*method)) {
+            continue;
+        }
         rows.push([
             ("oid", Datum::Oid(oid)),
             ("opfmethod", method.map_or(BTREE, |(_, oid)| Datum::Oid(*oid))),

@@ -8,7 +8,7 @@ use super::{IndexDescriptor, IndexKeyKind, TableDescriptor};
 /// The access method of an index. The default is a B-tree with default operator classes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct IndexMethod {
-    /// `gin`, `gist`, `spgist`, `brin` or `hash`; empty for a B-tree, also if it has buckets.
+    /// `gin`, `gist`, `spgist`, `brin`, `hash`, `hnsw` or `ivfflat`; empty for a B-tree, also if it has buckets.
     pub name: String,
     /// What the index stores.
     pub entries: IndexEntries,
@@ -18,6 +18,8 @@ pub struct IndexMethod {
     pub exclusion: Vec<String>,
     /// The collations of the keys.
     pub collations: super::KeyCollations,
+    /// The storage parameters of a [vector index](is_vector_method), with their values.
+    pub parameters: Vec<(String, String)>,
 }
 
 /// What an index stores.
@@ -92,11 +94,45 @@ pub const OPERATOR_CLASSES: &[OperatorClass] = &[
     class(("spgist", "range_ops", 10079), ("anyrange", 3831), true, None, Some(TermClass::Ranges)),
     class(("spgist", "inet_ops", 10020), ("inet", 869), true, None, Some(TermClass::Networks)),
     class(("brin", "range_inclusion_ops", 10170), ("anyrange", 3831), true, None, Some(TermClass::Ranges)),
+    class(("hnsw", "vector_l2_ops", 10210), ("vector", 15_194), false, Some("vector"), None),
+    class(("hnsw", "vector_ip_ops", 10211), ("vector", 15_194), false, Some("vector"), None),
+    class(("hnsw", "vector_cosine_ops", 10212), ("vector", 15_194), false, Some("vector"), None),
+    class(("hnsw", "vector_l1_ops", 10213), ("vector", 15_194), false, Some("vector"), None),
+    class(("hnsw", "halfvec_l2_ops", 10214), ("halfvec", 15_196), false, Some("vector"), None),
+    class(("hnsw", "halfvec_ip_ops", 10215), ("halfvec", 15_196), false, Some("vector"), None),
+    class(("hnsw", "halfvec_cosine_ops", 10216), ("halfvec", 15_196), false, Some("vector"), None),
+    class(("hnsw", "halfvec_l1_ops", 10217), ("halfvec", 15_196), false, Some("vector"), None),
+    class(("hnsw", "sparsevec_l2_ops", 10218), ("sparsevec", 15_198), false, Some("vector"), None),
+    class(("hnsw", "sparsevec_ip_ops", 10219), ("sparsevec", 15_198), false, Some("vector"), None),
+    class(("hnsw", "sparsevec_cosine_ops", 10220), ("sparsevec", 15_198), false, Some("vector"), None),
+    class(("hnsw", "sparsevec_l1_ops", 10221), ("sparsevec", 15_198), false, Some("vector"), None),
+    class(("hnsw", "bit_hamming_ops", 10222), ("bit", 1560), false, Some("vector"), None),
+    class(("hnsw", "bit_jaccard_ops", 10223), ("bit", 1560), false, Some("vector"), None),
+    class(("ivfflat", "vector_l2_ops", 10224), ("vector", 15_194), true, Some("vector"), None),
+    class(("ivfflat", "vector_ip_ops", 10225), ("vector", 15_194), false, Some("vector"), None),
+    class(("ivfflat", "vector_cosine_ops", 10226), ("vector", 15_194), false, Some("vector"), None),
+    class(("ivfflat", "halfvec_l2_ops", 10227), ("halfvec", 15_196), false, Some("vector"), None),
+    class(("ivfflat", "halfvec_ip_ops", 10228), ("halfvec", 15_196), false, Some("vector"), None),
+    class(("ivfflat", "halfvec_cosine_ops", 10229), ("halfvec", 15_196), false, Some("vector"), None),
+    class(("ivfflat", "bit_hamming_ops", 10230), ("bit", 1560), false, Some("vector"), None),
 ];
 
 /// The names and OIDs of the access methods of indexes.
-pub const INDEX_METHODS: &[(&str, u32)] =
-    &[("btree", 403), ("hash", 405), ("gist", 783), ("gin", 2742), ("spgist", 4000), ("brin", 3580)];
+pub const INDEX_METHODS: &[(&str, u32)] = &[
+    ("btree", 403),
+    ("hash", 405),
+    ("gist", 783),
+    ("gin", 2742),
+    ("spgist", 4000),
+    ("brin", 3580),
+    ("hnsw", 15_186),
+    ("ivfflat", 15_187),
+];
+
+/// Whether an access method belongs to pgvector. Its indexes store nothing, because searches are exact.
+pub fn is_vector_method(name: &str) -> bool {
+    matches!(name, "hnsw" | "ivfflat")
+}
 
 impl OperatorClass {
     /// The class of this name for a method. Without a name: the default class for the type.

@@ -30,6 +30,12 @@ impl Writer {
                 IndexEntries::Exclusion => 3,
             });
             self.list(&index.method.classes, |w, class| w.text(class));
+            if is_vector_method(&index.method.name) {
+                self.list(&index.method.parameters, |w, (name, value)| {
+                    w.text(name);
+                    w.text(value);
+                });
+            }
             if index.is_exclusion() {
                 self.byte(EXCLUSION);
                 self.uint(u64::from(index.id));
@@ -131,12 +137,14 @@ impl Reader<'_> {
             }
             INDEX_METHOD => {
                 let id = self.small()?;
+                let name = self.text()?;
+                let has_parameters = is_vector_method(&name);
                 let index = table.indexes.iter_mut().find(|index| index.id == id);
                 index.ok_or_else(|| corrupt("descriptor has the method of an unknown index"))?.method =
                     IndexMethod {
                         exclusion: Vec::new(),
                         collations: KeyCollations::default(),
-                        name: self.text()?,
+                        name,
                         entries: self.choice(&[
                             IndexEntries::Ordered,
                             IndexEntries::Inverted,
@@ -144,6 +152,11 @@ impl Reader<'_> {
                             IndexEntries::Exclusion,
                         ])?,
                         classes: self.list(|r| r.text())?,
+                        parameters: if has_parameters {
+                            self.list(|r| Ok((r.text()?, r.text()?)))?
+                        } else {
+                            Vec::new()
+                        },
                     };
             }
             INHERITANCE => {

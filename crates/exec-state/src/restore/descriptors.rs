@@ -535,8 +535,15 @@ impl Mapper<'_> {
         let key =
             |IndexKey { what, desc, nulls_first }| IndexKey { what: self.key(what, home), desc, nulls_first };
         let method = {
-            let IndexMethod { name, entries, classes, exclusion, collations } = method;
-            IndexMethod { name, entries, classes, exclusion, collations: self.collations(collations) }
+            let IndexMethod { name, entries, classes, exclusion, parameters, collations } = method;
+            IndexMethod {
+                name,
+                entries,
+                classes,
+                exclusion,
+                parameters,
+                collations: self.collations(collations),
+            }
         };
         let (oid, keys) = (self.ids.id(oid), keys.into_iter().map(key).collect());
         let predicate = predicate.map(|text| self.expression(&text, home));

@@ -236,6 +236,8 @@ pub struct CreateIndex {
     pub method: Option<Name>,
     /// Keys.
     pub keys: Vec<IndexElement>,
+    /// WITH (…)
+    pub parameters: Vec<(String, String)>,
     /// USING HASH behind the keys: the number of buckets
     pub buckets: Option<u16>,
     /// INCLUDE

@@ -107,6 +107,7 @@ impl Parser<'_> {
             method,
             keys,
             buckets: None,
+            parameters: Vec::new(),
             include,
             predicate,
         };
@@ -223,6 +224,12 @@ impl Parser<'_> {
 
     /// Behind the keys of an index: [USING HASH] [WITH (bucket_count = …)]. `None` if it has no buckets.
     pub(super) fn buckets(&mut self) -> Result<Option<u16>> {
+        Ok(self.buckets_and_parameters()?.0)
+    }
+
+    /// The same, together with all storage parameters.
+    pub(super) fn buckets_and_parameters(&mut self) -> Result<(Option<u16>, Vec<(String, String)>)> {
+        let mut options = Vec::new();
         let mut buckets = None;
         if self.is(K::USING) && self.is_word(1, "hash") {
             self.next();
@@ -232,7 +239,7 @@ impl Parser<'_> {
         if self.is(K::WITH) && self.is_punct_at(1, b'(') {
             self.next();
             let pos = self.pos();
-            let options = self.relation_options()?;
+            options = self.relation_options()?;
             if let Some((name, value)) = options.iter().find(|(name, _)| name == BUCKET_COUNT) {
                 let count = value.parse::<i64>().map_err(|_| {
                     let message = format!("invalid value for integer option \"{name}\": {value}");
@@ -247,6 +254,6 @@ impl Parser<'_> {
                 })?);
             }
         }
-        Ok(buckets)
+        Ok((buckets, options))
     }
 }

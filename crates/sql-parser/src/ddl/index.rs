@@ -24,7 +24,7 @@ impl Parser<'_> {
         let keys = self.paren_list(Self::index_element)?;
         let include = if self.eat(K::INCLUDE) { self.name_list()? } else { Vec::new() };
         let nulls_not_distinct = self.nulls_not_distinct();
-        let buckets = self.buckets()?;
+        let (buckets, parameters) = self.buckets_and_parameters()?;
         if self.eat(K::TABLESPACE) {
             self.col_id()?;
         }
@@ -40,6 +40,7 @@ impl Parser<'_> {
             method,
             keys,
             buckets,
+            parameters,
             include,
             predicate,
         })))

@@ -58,7 +58,11 @@ impl Binder<'_> {
             self.require_immutable(&bound.expr, message, ast::NO_POS)?;
             predicate = Some(bound);
         }
-        if let Some(name) = index.method.as_ref().filter(|name| name.text == "gin" || name.text == "brin") {
+        if let Some(name) = index
+            .method
+            .as_ref()
+            .filter(|name| matches!(name.text.as_str(), "gin" | "brin" | "hnsw" | "ivfflat"))
+        {
             let message = format!("access method \"{}\" does not support exclusion constraints", name.text);
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
         }

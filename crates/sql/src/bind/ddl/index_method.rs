@@ -1,7 +1,7 @@
 //! USING and the operator classes of CREATE INDEX.
 
 use base::version::Version;
-use catalog::{INDEX_METHODS, IndexEntries, IndexMethod, OperatorClass, is_scalar_key};
+use catalog::{INDEX_METHODS, IndexEntries, IndexMethod, OperatorClass, is_scalar_key, is_vector_method};
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
 use datum::{Error, Result, Type};
@@ -14,7 +14,8 @@ impl Binder<'_> {
     /// The method of an index whose keys have these types.
     pub(super) fn index_method(&self, create: &ast::CreateIndex, types: &[Type]) -> Result<IndexMethod> {
         let name = create.method.as_ref().map_or("btree", |method| method.text.as_str());
-        if !INDEX_METHODS.iter().any(|(known, _)| *known == name) {
+        let extension = |oid: u32| datum::extensions::of_member(oid).map(|extension| extension.name);
+        if !INDEX_METHODS.iter().any(|(known, oid)| *known == name && self.has_classes(extension(*oid))) {
             let message = format!("access method \"{name}\" does not exist");
             return Err(Error::new(sqlstate::UNDEFINED_OBJECT, message));
         }
@@ -34,6 +35,9 @@ impl Binder<'_> {
             return Ok(method);
         }
         method.name = name.to_owned();
+        if is_vector_method(name) {
+            method.parameters = super::vector_index::parameters(name, &create.parameters)?;
+        }
         let terms: Option<Vec<TermClass>> =
             types.iter().enumerate().map(|(at, ty)| method.terms(at, *ty)).collect();
         method.entries = match terms {
@@ -128,8 +132,8 @@ fn check_features(method: &str, create: &ast::CreateIndex) -> Result<()> {
     let missing = match method {
         "btree" => return Ok(()),
         _ if create.unique => "unique indexes",
-        "gin" | "brin" if !create.include.is_empty() => "included columns",
-        "spgist" if create.keys.len() > 1 => "multicolumn indexes",
+        "gin" | "brin" | "hnsw" | "ivfflat" if !create.include.is_empty() => "included columns",
+        "spgist" | "hnsw" | "ivfflat" if create.keys.len() > 1 => "multicolumn indexes",
         _ if create.keys.iter().any(|key| key.desc) => "ASC/DESC options",
         _ if create.keys.iter().any(|key| key.nulls_first.is_some()) => "NULLS FIRST/LAST options",
         _ if create.buckets.is_some() => "buckets",

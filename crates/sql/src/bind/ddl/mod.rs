@@ -32,6 +32,7 @@ mod schema;
 mod sequence;
 mod trigger;
 mod types;
+mod vector_index;
 mod view;
 
 pub use constraint::comparable;

@@ -1,0 +1,34 @@
+//! The storage parameters of `USING hnsw` and `USING ivfflat`. These indexes store nothing, so the parameters are only
+//! checked and kept for dumps.
+
+use std::ops::RangeInclusive;
+
+use datum::Result;
+use datum::error::invalid;
+
+/// Each parameter with its method and the values that pgvector allows.
+const PARAMETERS: [(&str, &str, RangeInclusive<i64>); 3] =
+    [("hnsw", "m", 2..=100), ("hnsw", "ef_construction", 4..=1000), ("ivfflat", "lists", 1..=32_768)];
+
+/// The parameters of an index with this method, with their values as plain numbers.
+pub(super) fn parameters(method: &str, written: &[(String, String)]) -> Result<Vec<(String, String)>> {
+    let mut checked: Vec<(String, String)> = Vec::new();
+    for (name, value) in written {
+        let known = PARAMETERS.into_iter().find(|known| known.0 == method && known.1 == name.as_str());
+        let (_, _, allowed) = known.ok_or_else(|| invalid(format!("unrecognized parameter \"{name}\"")))?;
+        if checked.iter().any(|(earlier, _)| earlier == name) {
+            return Err(invalid(format!("parameter \"{name}\" specified more than once")));
+        }
+        let number: i64 = value
+            .trim()
+            .parse()
+            .map_err(|_| invalid(format!("invalid value for integer option \"{name}\": {value}")))?;
+        if !allowed.contains(&number) {
+            let detail =
+                format!("Valid values are between \"{}\" and \"{}\".", allowed.start(), allowed.end());
+            return Err(invalid(format!("value {number} out of bounds for option \"{name}\"")).detail(detail));
+        }
+        checked.push((name.clone(), number.to_string()));
+    }
+    Ok(checked)
+}
