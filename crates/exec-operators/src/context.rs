@@ -122,6 +122,8 @@ pub struct Profile {
     pub reads: ReadCounts,
     /// The rows of a scan that the key filters of joins have dropped.
     pub(crate) removed_by_keys: u64,
+    /// The rows of a scan that its ranges have left out for ORDER BY with LIMIT.
+    pub(crate) removed_by_top: u64,
     /// It has run as a part of the program of a scan.
     pub(crate) is_in_scan: bool,
     /// The shards whose leaseholders have run this join.

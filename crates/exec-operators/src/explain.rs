@@ -55,6 +55,7 @@ pub fn render(
             total: profile.total,
             reads: profile.reads,
             removed_by_keys: profile.removed_by_keys,
+            removed_by_top: profile.removed_by_top,
             is_in_scan: profile.is_in_scan,
             joined_shards: profile.joined_shards,
         })

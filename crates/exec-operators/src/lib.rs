@@ -64,6 +64,7 @@ mod sort;
 mod sorted_states;
 pub mod spill;
 mod stack;
+mod top_n;
 pub mod triggers;
 mod values;
 mod virtual_scan;
@@ -142,7 +143,11 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
             Box::new(limit::Limit::new(build(input), limit.as_ref(), offset.as_ref(), with_ties.as_deref()))
         }
         PlanKind::Sort { input, keys, presorted, limit } => {
-            Box::new(sort::Sort::new(build(input), input.columns.len(), keys, *presorted, limit.as_ref()))
+            let rows = match limit {
+                Some(limit) if *presorted == 0 => top_n::input(input, keys, limit),
+                _ => build(input),
+            };
+            Box::new(sort::Sort::new(rows, input.columns.len(), keys, *presorted, limit.as_ref()))
         }
         PlanKind::Distinct { input } => Box::new(set_op::SetOp::distinct(build(input), plan)),
         PlanKind::DistinctOn { input, on } => Box::new(distinct::DistinctOn::new(build(input), on)),

@@ -18,11 +18,11 @@ use exec_state::counters::ScanTarget;
 use exec_state::hot_rows::Guard;
 use exec_state::{bounds, pushdown};
 use proto::BoxFuture;
-use sql::plan::{Plan, Scan};
+use sql::plan::{Plan, Scan, SortKey};
 use sql_eval::Expr;
 use sql_eval::aggregate::AggregateCall;
 use sql_eval::join::{ColumnFilter, JoinTable, KeyFilter};
-use sql_eval::program::{FAN_OUT_MAX, Output, Probe, ProbeKind, STEPS_MAX, Step};
+use sql_eval::program::{FAN_OUT_MAX, Output, Probe, ProbeKind, STEPS_MAX, Step, TopN};
 
 use self::pages::Pages;
 use super::key_filters::{key_column, narrow_spans};
@@ -218,11 +218,6 @@ impl Pipeline {
     pub(super) fn add_projection(&mut self, exprs: &[Expr], cx: &Cx<'_>) -> Result<bool> {
         let is_small =
             |expr: &Expr| expr.is_const() || key_column(expr).is_some() || has_small_values(expr.ty());
-        let is_short = |expr: &Expr| {
-            let mut parts = 0;
-            expr.walk(&mut |_| parts += 1);
-            parts <= EXPRESSION_PARTS_MAX
-        };
         match all_over_row(exprs, &self.columns, cx)? {
             Some(columns) if exprs.iter().all(is_small) && columns.iter().all(is_short) => {
                 self.columns = columns;
@@ -310,6 +305,25 @@ impl Pipeline {
         Box::new(Pages::new(self, output, wanted, cx))
     }
 
+    /// The operator of the rows that can be among the first ones in an order. If the leaseholders cannot compute the
+    /// keys, these are all rows.
+    pub(super) fn into_first_rows(
+        mut self,
+        order: &[SortKey],
+        limit: u64,
+        cx: &Cx<'_>,
+    ) -> Result<BoxOperator<'static>> {
+        let mut keys = Vec::with_capacity(order.len());
+        for key in order {
+            let Some(expr) = over_row(&key.expr, &self.columns, cx)? else {
+                return Ok(self.into_rows(u64::MAX, cx));
+            };
+            keys.push((expr, key.desc, key.nulls_first));
+        }
+        let output = Output::Top(std::mem::take(&mut self.columns), Arc::new(TopN { keys, limit }));
+        Ok(self.into_states(output, cx))
+    }
+
     /// The operator of the partial states, for the result of [`Pipeline::fit_aggregate`].
     pub(super) fn into_states(mut self, output: Output, cx: &Cx<'_>) -> BoxOperator<'static> {
         self.first_rows = None;
@@ -335,6 +349,13 @@ fn over_row(expr: &Expr, columns: &[Expr], cx: &Cx<'_>) -> Result<Option<Expr>> 
 fn all_over_row(exprs: &[Expr], columns: &[Expr], cx: &Cx<'_>) -> Result<Option<Vec<Expr>>> {
     let all = exprs.iter().map(|expr| over_row(expr, columns, cx)).collect::<Result<Vec<Option<Expr>>>>()?;
     Ok(all.into_iter().collect())
+}
+
+/// Whether further projections may be substituted into an expression.
+pub(super) fn is_short(expr: &Expr) -> bool {
+    let mut parts = 0;
+    expr.walk(&mut |_| parts += 1);
+    parts <= EXPRESSION_PARTS_MAX
 }
 
 /// Numbers, times and the like.

@@ -8,6 +8,7 @@ use base::memory::Reservation;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Result};
 use sql::plan::SortKey;
+pub(crate) use sql_eval::program::sort_order as compare;
 use sql_eval::{EvalContext, Expr};
 
 use super::chunks::Chunks;
@@ -16,19 +17,6 @@ use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_count, eval_into, 
 
 /// The fewest rows that are sorted at once, if the input is sorted by the first keys.
 const CHUNK_ROWS: usize = 8;
-
-/// The order of two values under a sort key.
-pub(crate) fn compare(a: &Datum, b: &Datum, desc: bool, nulls_first: bool) -> Ordering {
-    match (a.is_null(), b.is_null()) {
-        (true, true) => Ordering::Equal,
-        (true, false) if nulls_first => Ordering::Less,
-        (true, false) => Ordering::Greater,
-        (false, true) if nulls_first => Ordering::Greater,
-        (false, true) => Ordering::Less,
-        (false, false) if desc => b.compare(a),
-        (false, false) => a.compare(b),
-    }
-}
 
 /// The order of two rows' sort keys.
 pub(crate) fn compare_keys(a: &[Datum], b: &[Datum], keys: &[SortKey]) -> Ordering {

@@ -344,6 +344,7 @@ impl Router {
     async fn scan(&self, request: ScanRequest) -> Answer {
         let groups = match request.program.as_ref().map(|program| program.output.after_joins()) {
             Some(Output::Partial { group_by, .. }) => Some(group_by.len()),
+            Some(Output::Top(..)) => Some(0),
             _ => None,
         };
         // The partial states of a range are mostly far below the byte limit.

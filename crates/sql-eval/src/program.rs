@@ -5,6 +5,7 @@ mod batches;
 mod colocated;
 mod joins;
 mod runner;
+mod top;
 
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ pub use self::batches::{BatchRunner, KeyUnpacker, Limits};
 pub use self::colocated::{ColocatedJoin, ColocatedRunner, ColocatedScan};
 pub use self::joins::{FAN_OUT_MAX, JoinCounts, Joins, Probe, ProbeKind, STEPS_MAX, Step};
 pub use self::runner::ProgramRunner;
+pub use self::top::{TopN, sort_order};
 use crate::aggregate::AggregateCall;
 use crate::expr::{EvalContext, Expr};
 use crate::grouping::Grouping;
@@ -51,6 +53,8 @@ pub enum Output {
     /// The stored key and value, as two `bytea`, of about so many in 2<sup>32</sup> rows. A hash of the key chooses them,
     /// so equal tables give equal samples. Since cluster version 7.
     Sample(u32),
+    /// Like [`Output::Rows`], but only for the first rows in an order. Since cluster version 7.
+    Top(Vec<Expr>, Arc<TopN>),
 }
 
 impl Output {
@@ -59,15 +63,15 @@ impl Output {
         if let Output::Joined(joins) = self { &joins.output } else { self }
     }
 
-    /// Whether partial states come out.
+    /// Whether a summary of the rows comes out, which the gateway merges with others: partial states or first rows.
     pub fn is_partial(&self) -> bool {
-        matches!(self.after_joins(), Output::Partial { .. })
+        matches!(self.after_joins(), Output::Partial { .. } | Output::Top(..))
     }
 
     /// How many values, or keys and aggregates, a row has. The state of an aggregate may take several columns.
     pub fn width(&self) -> usize {
         match self {
-            Output::Rows(columns) => columns.len(),
+            Output::Rows(columns) | Output::Top(columns, _) => columns.len(),
             Output::Partial { group_by, aggregates } => group_by.len() + aggregates.len(),
             Output::Joined(joins) => joins.output.width(),
             Output::Sample(_) => 2,

@@ -32,6 +32,8 @@ pub struct Actual {
     pub reads: ReadCounts,
     /// Rows of a scan that the key filters of joins have dropped, in total.
     pub removed_by_keys: u64,
+    /// Rows of a scan that its ranges have left out for ORDER BY with LIMIT, in total.
+    pub removed_by_top: u64,
     /// It has run as a part of the program of a scan.
     pub is_in_scan: bool,
     /// The shards whose leaseholders have run this join, in total.
@@ -211,6 +213,10 @@ impl Output<'_> {
                 if actual.removed_by_keys > 0 {
                     let removed = actual.removed_by_keys as f64 / actual.loops.max(1) as f64;
                     out.push(("Rows Removed by Join Keys".to_owned(), Value::Number(removed.round())));
+                }
+                if actual.removed_by_top > 0 {
+                    let removed = actual.removed_by_top as f64 / actual.loops.max(1) as f64;
+                    out.push(("Rows Removed by Top-N".to_owned(), Value::Number(removed.round())));
                 }
                 if actual.joined_shards > 0 {
                     out.push(("Joined In Shards".to_owned(), Value::Number(actual.joined_shards as f64)));

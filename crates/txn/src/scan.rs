@@ -201,6 +201,11 @@ impl ScanStream {
         self.options.lock = lock;
     }
 
+    /// The next pages ask one range after the other, as they do under any row limit.
+    pub fn read_in_order(&mut self) {
+        self.rows_left.get_or_insert(u64::MAX);
+    }
+
     /// The span that was not scanned yet.
     pub fn remaining(&self) -> Option<&Span> {
         self.left.as_ref()

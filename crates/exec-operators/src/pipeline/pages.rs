@@ -53,6 +53,8 @@ pub(super) struct Pages {
     /// See [`Pipeline::nodes`] and [`Pipeline::scan`].
     nodes: Vec<(usize, usize)>,
     scan: usize,
+    /// The limit of an [`Output::Top`].
+    top_rows: Option<u64>,
     is_counted: bool,
     has_begun: bool,
     /// The memory of the tables. `None` at the end.
@@ -64,6 +66,7 @@ impl Pages {
     pub fn new(pipeline: Pipeline, output: Output, wanted: u64, cx: &Cx<'_>) -> Pages {
         let Pipeline { layout, mut spans, reverse, filter, key_filters, steps, .. } = pipeline;
         let is_counted = cx.state.profile.is_some();
+        let top_rows = if let Output::Top(_, top) = &output { Some(top.limit) } else { None };
         let output = match is_counted || !key_filters.is_empty() || !steps.is_empty() {
             true => Output::Joined(Arc::new(Joins { key_filters, steps, output, is_counted })),
             false => output,
@@ -105,6 +108,7 @@ impl Pages {
             target: pipeline.target,
             nodes: pipeline.nodes,
             scan: pipeline.scan,
+            top_rows,
             is_counted,
             has_begun: false,
             budgets: Some(pipeline.budgets),
@@ -162,6 +166,13 @@ impl Pages {
             match cx.txn.next_page(stream).await? {
                 Some(ScanRows::Program(page)) => {
                     cx.counters().scanned(self.target, 0, stream.last_examined());
+                    // If the first rows of one range fill a page, the router drops the answers of the later ranges.
+                    if self
+                        .top_rows
+                        .is_some_and(|rows| page.len() as u64 <= rows + u64::from(self.is_counted))
+                    {
+                        stream.read_in_order();
+                    }
                     return Ok(Some(page));
                 }
                 Some(ScanRows::Raw(rows)) => {
@@ -187,6 +198,10 @@ impl Pages {
         };
         let (rows, counts) = JoinCounts::take_from(page)?;
         self.note(&counts, took, cx);
+        if let Some(profile) = cx.profile_of(self.scan).filter(|_| self.top_rows.is_some()) {
+            profile.removed_by_top +=
+                counts.rows.last().map_or(0, |all| all.saturating_sub(rows.len() as u64));
+        }
         Ok(Some(rows))
     }
 

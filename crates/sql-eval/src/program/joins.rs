@@ -109,6 +109,7 @@ impl Joins {
         }
         match &self.output {
             Output::Rows(exprs) => exprs.iter().for_each(add),
+            Output::Top(exprs, top) => exprs.iter().chain(top.exprs()).for_each(add),
             Output::Partial { group_by, aggregates } => {
                 group_by.iter().chain(aggregates.iter().flat_map(|call| call.exprs())).for_each(add);
             }

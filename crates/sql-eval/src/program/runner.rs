@@ -8,6 +8,7 @@ use datum::row::Decoder;
 use datum::value::Datum;
 
 use super::joins::JoinRunner;
+use super::top::TopRows;
 use super::{Output, Program};
 use crate::expr::{EvalContext, Expr};
 use crate::grouping::Grouping;
@@ -44,6 +45,8 @@ enum Out {
     Groups(Grouping),
     /// With the share of [`Output::Sample`].
     Sample(Batch, u32),
+    /// With the decoder of the sort keys. The other columns are decoded only for the rows that are kept.
+    Top(Box<TopRows>, Box<Decoder>),
 }
 
 impl ProgramRunner {
@@ -72,6 +75,10 @@ impl ProgramRunner {
                 return Err(Error::internal("a program has nested joins"));
             }
             Output::Sample(share) => (Out::Sample(Batch::new(2), *share), decoder(&|_| false)),
+            Output::Top(exprs, top) => {
+                let rows = Box::new(TopRows::new(top.clone(), exprs.len()));
+                (Out::Top(rows, Box::new(others(&mut top.exprs()))), others(&mut exprs.iter()))
+            }
             Output::Rows(exprs) if joins.is_some() => {
                 (Out::Rows(Batch::new(exprs.len())), others(&mut exprs.iter()))
             }
@@ -103,6 +110,7 @@ impl ProgramRunner {
         self.for_output.needs_key()
             || self.for_filter.as_ref().is_some_and(Decoder::needs_key)
             || matches!(self.sink.out, Out::Sample(_, 1..))
+            || matches!(&self.sink.out, Out::Top(_, for_order) if for_order.needs_key())
     }
 
     /// Adds a row. Returns whether it passed the filter and the key filters. Without joins, it then is part of the
@@ -125,7 +133,9 @@ impl ProgramRunner {
         if self.joins.is_some() {
             return self.join(key, value, false).map(|_| ());
         }
-        if let (Some(decoder), Out::Rows(_) | Out::Groups(_)) = (&self.for_filter, &self.sink.out) {
+        if let (Some(decoder), Out::Rows(_) | Out::Groups(_) | Out::Top(..)) =
+            (&self.for_filter, &self.sink.out)
+        {
             decoder.decode_over(key, value, &mut self.row)?;
         }
         self.output(key, value)
@@ -147,6 +157,15 @@ impl ProgramRunner {
             if (datum::stored_hash(columns) >> 32) < u64::from(*share) {
                 self.sink.bytes += key.len() + value.len() + 2 * size_of::<Datum>();
                 batch.push([Datum::bytea(key), Datum::bytea(value)]);
+            }
+            return Ok(());
+        }
+        if let (Out::Top(rows, for_order), Output::Top(exprs, _)) = (&mut self.sink.out, &self.program.output)
+        {
+            for_order.decode_over(key, value, &mut self.row)?;
+            if rows.admits(&self.row)? {
+                self.for_output.decode_over(key, value, &mut self.row)?;
+                rows.add(exprs, &self.row)?;
             }
             return Ok(());
         }
@@ -186,7 +205,11 @@ impl ProgramRunner {
     /// Approximate size of the output in bytes.
     #[inline]
     pub fn bytes(&self) -> usize {
-        if let Out::Groups(groups) = &self.sink.out { groups.memory_estimate() } else { self.sink.bytes }
+        match &self.sink.out {
+            Out::Groups(groups) => groups.memory_estimate(),
+            Out::Top(rows, _) => rows.bytes(),
+            _ => self.sink.bytes,
+        }
     }
 
     /// The output.
@@ -194,6 +217,7 @@ impl ProgramRunner {
         let rows = match self.sink.out {
             Out::Columns(batch) | Out::Rows(batch) | Out::Sample(batch, _) => batch,
             Out::Groups(groups) => groups.finish_partial()?,
+            Out::Top(rows, _) => rows.finish(),
         };
         Ok(match self.joins {
             Some(joins) => joins.finish(rows),
@@ -237,6 +261,13 @@ impl Sink {
                     }
                 };
                 groups.update(key, row, &ctx)
+            }
+            (Out::Top(rows, _), Output::Top(exprs, _)) => {
+                if rows.admits(row)? {
+                    rows.add(exprs, row)
+                } else {
+                    Ok(())
+                }
             }
             _ => Err(Error::internal("the output of a program does not match its rows")),
         }

@@ -3,7 +3,7 @@
 use base::encoding::{DecodeError, take_u8};
 use datum::wire::{Decoded, Wire, put_list};
 
-use crate::program::{ColocatedJoin, OnRow, Output, Program, RowCheck, RowUpdate};
+use crate::program::{ColocatedJoin, OnRow, Output, Program, RowCheck, RowUpdate, TopN};
 
 /// The tag of [`Output::Joined`], which earlier versions refuse.
 pub(super) const JOINED: u8 = 2;
@@ -11,6 +11,8 @@ pub(super) const JOINED: u8 = 2;
 const COLOCATED: u8 = 3;
 /// The same for [`Output::Sample`].
 const SAMPLE: u8 = 4;
+/// The same for [`Output::Top`].
+pub(super) const TOP: u8 = 5;
 
 impl Wire for Output {
     fn put(&self, out: &mut Vec<u8>) {
@@ -36,6 +38,12 @@ impl Wire for Output {
                 out.push(SAMPLE);
                 share.put(out);
             }
+            Output::Top(columns, top) => {
+                out.push(TOP);
+                put_list(columns, out);
+                put_list(&top.keys, out);
+                top.limit.put(out);
+            }
         }
     }
 
@@ -46,6 +54,10 @@ impl Wire for Output {
             JOINED => Ok(Output::Joined(Wire::take(input)?)),
             COLOCATED => Ok(Output::Colocated(ColocatedJoin { scans: Wire::take(input)? }.into())),
             SAMPLE => Ok(Output::Sample(Wire::take(input)?)),
+            TOP => {
+                let (columns, keys, limit) = Wire::take(input)?;
+                Ok(Output::Top(columns, TopN { keys, limit }.into()))
+            }
             _ => Err(DecodeError("unknown kind of output")),
         }
     }

@@ -68,9 +68,11 @@ pub(super) fn pays(request: &ScanRequest, bytes: u64, byte_limit: u64) -> bool {
 }
 
 /// Whether each part adds its own share of the output: rows, or groups that follow the order of the keys. Other groups
-/// may get a state from each part.
+/// may get a state from each part, and each part has its own first rows for a sort.
 fn grows_steadily(program: &Program) -> bool {
-    let Output::Partial { group_by, .. } = program.output.after_joins() else { return true };
+    let Output::Partial { group_by, .. } = program.output.after_joins() else {
+        return !program.output.is_partial();
+    };
     let is_first = |column: u32| program.layout.key.first().is_some_and(|first| first.ordinal == column);
     group_by.iter().any(|key| matches!(key, Expr::Column(column, _) if is_first(*column)))
 }
