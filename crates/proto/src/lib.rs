@@ -15,6 +15,7 @@ mod load;
 mod locks;
 mod merge;
 pub mod records;
+pub mod replica_leases;
 mod roster;
 pub mod traits;
 pub mod wire;

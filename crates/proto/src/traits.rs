@@ -53,6 +53,16 @@ pub trait KvSender: Send + Sync + 'static {
         Box::pin(std::future::ready(None))
     }
 
+    /// Whether the leaseholder of a global key is in another region, and a follower in this one is likely to serve it.
+    fn has_near_holder(&self, _key: &Key) -> bool {
+        false
+    }
+
+    /// Whether the cluster has regions, and this node cannot reach a quorum of the range of a key. It waits for no far node.
+    fn is_cut_off<'a>(&'a self, _key: &'a Key) -> BoxFuture<'a, bool> {
+        Box::pin(std::future::ready(false))
+    }
+
     /// Answers as much of a batch as is possible at once, in any number of ranges. Needs cluster version 6.
     fn read_batch(&self, _batch: BatchRequest) -> BoxFuture<'_, BatchResponse> {
         Box::pin(std::future::ready(BatchResponse::default()))
@@ -108,6 +118,11 @@ pub trait RangeSender: Send + Sync + 'static {
     /// Sends a forwarded commit to another node.
     fn forward_to(&self, _node: NodeId, _commit: ForwardedCommit) -> BoxFuture<'_, ForwardOutcome> {
         Box::pin(std::future::ready(ForwardOutcome::Declined))
+    }
+
+    /// [`RangeSender::closed_here`] of any node. `None` also if it does not answer.
+    fn closed_at(&self, _node: NodeId, _spans: Vec<Span>) -> BoxFuture<'_, Option<Timestamp>> {
+        Box::pin(std::future::ready(None))
     }
 
     /// The newest timestamp at which the replicas on this node can serve reads of all these spans, leaseholder or

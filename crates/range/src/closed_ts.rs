@@ -36,21 +36,7 @@ pub async fn read_closed(
     decided: &Arc<Decided>,
     request: Request,
 ) -> Result<Response, KvError> {
-    let failed = |e: storage::Error| e.into_kv(range);
-    let snapshot = data.snapshot().map_err(failed)?;
-    // The descriptor must be from the same moment as the data.
-    let descriptor =
-        snapshot.get(Space::Local, &range_state_key(range, RangeState::Descriptor)).map_err(failed)?;
-    let descriptor = descriptor.ok_or(KvError::RangeChanged { newer: Vec::new() })?;
-    let descriptor = RangeDescriptor::decode(&descriptor).map_err(|e| KvError::Corrupt(e.to_string()))?;
-    if snapshot.get(Space::Local, &range_state_key(range, RangeState::Replication)).map_err(failed)?.is_some()
-    {
-        // A snapshot of the range is being installed here, piece by piece.
-        return Err(KvError::RangeChanged { newer: Vec::new() });
-    }
-    let served_span = ServedSpan::new(descriptor);
-    let thresholds = Thresholds::load(|key| snapshot.get(Space::Local, key), range).map_err(failed)?;
-    let reader = Reader::new(snapshot).with_decided(decided.clone());
+    let AppliedState { served_span, thresholds, reader } = AppliedState::load(range, data, decided)?;
     match request {
         Request::Get(GetRequest { keys, read }) => {
             if !served_span.covers(&keys, []) {
@@ -91,6 +77,41 @@ pub async fn read_closed(
             export::answer(reader, None, request, Some(&filter), settings, range).await
         }
         _ => Err(KvError::NotLeader { range, hint: None }),
+    }
+}
+
+/// One snapshot of what a replica has applied.
+pub(crate) struct AppliedState {
+    pub served_span: ServedSpan,
+    pub thresholds: Thresholds,
+    pub reader: Reader,
+}
+
+impl AppliedState {
+    pub(crate) fn load(
+        range: RangeId,
+        data: &dyn Engine,
+        decided: &Arc<Decided>,
+    ) -> Result<AppliedState, KvError> {
+        let failed = |e: storage::Error| e.into_kv(range);
+        let snapshot = data.snapshot().map_err(failed)?;
+        // The descriptor must be from the same moment as the data.
+        let descriptor =
+            snapshot.get(Space::Local, &range_state_key(range, RangeState::Descriptor)).map_err(failed)?;
+        let descriptor = descriptor.ok_or(KvError::RangeChanged { newer: Vec::new() })?;
+        let descriptor = RangeDescriptor::decode(&descriptor).map_err(|e| KvError::Corrupt(e.to_string()))?;
+        if snapshot
+            .get(Space::Local, &range_state_key(range, RangeState::Replication))
+            .map_err(failed)?
+            .is_some()
+        {
+            // A snapshot of the range is being installed here, piece by piece.
+            return Err(KvError::RangeChanged { newer: Vec::new() });
+        }
+        let served_span = ServedSpan::new(descriptor);
+        let thresholds = Thresholds::load(|key| snapshot.get(Space::Local, key), range).map_err(failed)?;
+        let reader = Reader::new(snapshot).with_decided(decided.clone());
+        Ok(AppliedState { served_span, thresholds, reader })
     }
 }
 

@@ -50,6 +50,8 @@ use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
 use crate::promises::Promises;
 use crate::proposer::{Effect, Fate};
+use crate::read_leases::Suspended;
+use crate::replica_leases::Announcement;
 use crate::serving_checker;
 use crate::watches::Watched;
 
@@ -196,6 +198,33 @@ impl Drop for TemporaryLocks<'_> {
     }
 }
 
+/// Keeps other nodes from serving the keys of a command under their leases.
+#[derive(Default)]
+struct Recall<'a> {
+    _suspended: Option<Suspended<'a>>,
+    announcement: Option<Arc<Announcement>>,
+}
+
+impl Recall<'_> {
+    /// Whether the command may be evaluated.
+    fn is_enough(&self, core: &Core, footprint: &Footprint) -> bool {
+        !core.read_leases.cover(footprint) && !self.must_announce(core, footprint)
+    }
+
+    fn must_announce(&self, core: &Core, footprint: &Footprint) -> bool {
+        self.announcement.is_none() && core.replica_leases.cover(footprint)
+    }
+
+    /// Lets the announcement last until the fate of the command is known, even if its request is dropped.
+    fn until_settled(&self, applied: Option<Box<dyn FnOnce() + Send>>) -> Option<Box<dyn FnOnce() + Send>> {
+        let Some(announcement) = self.announcement.clone() else { return applied };
+        Some(Box::new(move || {
+            applied.into_iter().for_each(|applied| applied());
+            drop(announcement);
+        }))
+    }
+}
+
 /// The result of one evaluation.
 enum Step {
     Proposed {
@@ -212,7 +241,7 @@ enum Step {
     Broken,
     /// Another transaction has locked a key that it would write.
     Locked,
-    /// Read leases cover what it would write.
+    /// Read leases or replica leases cover what it would write.
     UnderReadLease,
     /// Its validation needs something that cannot be done under latches.
     Detour(Detour),
@@ -224,7 +253,7 @@ impl Core {
     pub(crate) async fn write<W: Write>(self: &Arc<Core>, command: &W) -> Result<Response, KvError> {
         let mut attempts = 0;
         let mut temporary = TemporaryLocks { core: self, txn: TxnId::default(), keys: Vec::new() };
-        let mut _suspended = None;
+        let mut recall = Recall::default();
         let (mut promises, mut watches) = (Promises::default(), Vec::new());
         let admission = &self.settings.admission;
         let is_bulk = admission.is_bulk(command.cost());
@@ -232,6 +261,11 @@ impl Core {
             self.chain.check()?;
             let mut passes = false;
             if let Some(wanted) = command.wanted_locks() {
+                // Readers in other regions must not wait while this command waits for a lock.
+                recall.announcement.take_if(|_| {
+                    self.locks.blocker(wanted.txn.id, wanted.keys.iter().copied()).is_some()
+                        && !matches!(self.was_sent_before(&wanted), Ok(true))
+                });
                 passes = self.wait_for_locks(&wanted, &mut temporary).await?;
             }
             let mut permit = if is_bulk { Some(Box::pin(admission.turn()).await) } else { None };
@@ -249,7 +283,7 @@ impl Core {
                 permit = None;
                 inspection.await?;
             }
-            let step = self.evaluate(command, latches, passes, &promises)?;
+            let step = self.evaluate(command, latches, passes, &promises, &recall)?;
             permit.take_if(|_| !planted::on(Bug::PermitHeldWhileWaiting));
             if matches!(step, Step::Proposed { .. }) {
                 command.when_proposed(self);
@@ -260,7 +294,7 @@ impl Core {
                 Step::Locked => continue,
                 Step::Proposed { response, fate, span, bytes } => match fate.await.unwrap_or(Fate::Unknown) {
                     Fate::Applied => {
-                        drop((span, temporary));
+                        drop((span, temporary, recall.announcement.take()));
                         if is_bulk {
                             // A5: afterwards, when no lock is held for it. The sender waits with its next command.
                             Box::pin(admission.write(bytes)).await;
@@ -308,8 +342,7 @@ impl Core {
                     }
                 }
                 Step::UnderReadLease => {
-                    let _span = trace::span(Kind::LockWait);
-                    _suspended = Some(self.take_back(&command.footprint()).await);
+                    recall = self.recall(recall, command.footprint(), command.writer()).await;
                     continue;
                 }
             }
@@ -319,6 +352,32 @@ impl Core {
         Err(self.unavailable("the commands before this one were not applied, several times in a row"))
     }
 
+    /// Asks the holders of both kinds of leases at once.
+    fn recall<'a>(
+        self: &'a Arc<Core>,
+        mut recall: Recall<'a>,
+        footprint: Footprint,
+        writer: Option<TxnId>,
+    ) -> BoxFuture<'a, Recall<'a>> {
+        Box::pin(async move {
+            let _span = trace::span(Kind::LockWait);
+            let must_announce = recall.must_announce(self, &footprint);
+            let Recall { _suspended: suspended, announcement } = &mut recall;
+            let taking_back = async {
+                if self.read_leases.cover(&footprint) {
+                    *suspended = Some(self.take_back(&footprint).await);
+                }
+            };
+            let announcing = async {
+                if must_announce {
+                    *announcement = Some(Arc::new(self.announce_write(&footprint, writer).await));
+                }
+            };
+            futures::future::join(taking_back, announcing).await;
+            recall
+        })
+    }
+
     /// One evaluation, from the registration in `in_flight` to the place in the chain.
     fn evaluate<W: Write>(
         self: &Arc<Core>,
@@ -326,6 +385,7 @@ impl Core {
         latches: LatchGuard,
         passes_locks: bool,
         promises: &Promises,
+        recall: &Recall<'_>,
     ) -> Result<Step, KvError> {
         let footprint = command.footprint();
         self.check_span(
@@ -341,7 +401,7 @@ impl Core {
         {
             return Ok(Step::Locked);
         }
-        if !command.is_upkeep() && self.read_leases.cover(registered.command().footprint()) {
+        if !command.is_upkeep() && !recall.is_enough(self, registered.command().footprint()) {
             return Ok(Step::UnderReadLease);
         }
         let Some(View { snapshot, epoch }) = self.chain.view()? else { return Ok(Step::Broken) };
@@ -386,7 +446,8 @@ impl Core {
                 let applied = effect.split.clone().map(|split| self.after_split(split));
                 let applied = applied.or_else(|| command.when_applied(self));
                 let applied = serving_checker::accepts(self, command, registered.command()).or(applied);
-                let after = After { applied, release: command.release(), hold };
+                let after =
+                    After { applied: recall.until_settled(applied), release: command.release(), hold };
                 let patient = effect.patient.then(|| registered.command().clone());
                 patient.iter().for_each(|command| command.set_patient());
                 let span = trace::span(Kind::Propose);

@@ -33,6 +33,7 @@ use crate::planted::{self, Bug};
 use crate::proposer::{Fate, Proposer};
 use crate::read::Extent;
 use crate::read_leases::ReadLeases;
+use crate::replica_leases::ReplicaLeases;
 use crate::roster::Reporting;
 use crate::served_span::ServedSpan;
 use crate::settings::Settings;
@@ -82,6 +83,7 @@ pub(crate) struct Core {
     pub in_flight: Arc<InFlight>,
     pub locks: Arc<LockTable>,
     pub read_leases: ReadLeases,
+    pub replica_leases: ReplicaLeases,
     pub handoffs: Arc<HandoffStates>,
     pub chain: Arc<Chain>,
     pub thresholds: Mutex<Thresholds>,
@@ -145,6 +147,7 @@ impl Leaseholder {
             in_flight,
             locks,
             read_leases: ReadLeases::default(),
+            replica_leases: ReplicaLeases::default(),
             handoffs,
             chain,
             thresholds: Mutex::new(thresholds),
@@ -270,7 +273,8 @@ impl Leaseholder {
     /// A timestamp at or above every read that this incarnation has served: the mark of a hand-off (T7). Call it when
     /// no new requests can arrive.
     pub fn highest_read(&self) -> Timestamp {
-        self.0.highest_read()
+        // In this order: the reads of a holder are in the timestamp cache before its lease is forgotten.
+        self.0.replica_leases.latest().max(self.0.highest_read())
     }
 
     /// The row locks that are held here, for the next leaseholder. Call it before [`Leaseholder::close`].
@@ -288,10 +292,10 @@ impl Leaseholder {
         self.0.locks.report(room, out);
     }
 
-    /// Takes back all read leases, and grants none from now on. Needed before a hand-off, whose mark must not lie in
+    /// Takes back all read leases and replica leases, and grants none from now on. Needed before a hand-off, whose mark must not lie in
     /// the future.
     pub async fn take_back_leases(&self) {
-        self.0.take_back_all().await;
+        futures::future::join(self.0.take_back_all(), self.0.take_back_replica_leases()).await;
     }
 
     /// Other replicas may have served reads up to `mark`: no write at or below it will be accepted.
@@ -341,7 +345,7 @@ impl Leaseholder {
 }
 
 impl Core {
-    /// See [`Leaseholder::highest_read`].
+    /// [`Leaseholder::highest_read`] without the replica leases. That is enough after a freeze, which was announced.
     pub(crate) fn highest_read(&self) -> Timestamp {
         let (promised, closed) = (self.read_leases.latest(), self.thresholds.lock().closed);
         self.ts_cache.highest().max(promised).max(closed)

@@ -71,6 +71,16 @@ base::planted_bugs! {
     IgnoreLostLock,
     /// Read leases: a key is written without taking back the leases on it.
     WriteUnderReadLease,
+    /// MR5: a write is not announced to the holders of replica leases.
+    WriteUnannounced,
+    /// MR5: a write ignores the reads that these holders report.
+    WriteBelowReplicaReads,
+    /// MR6: a holder serves reads before it has applied the log of its grant.
+    ReplicaReadsBeforeApplied,
+    /// MR6: a holder serves reads after the end of its lease.
+    ReplicaLeaseNeverEnds,
+    /// MR8: a leadership transfer does not take back the replica leases.
+    TransferKeepsReplicaLeases,
     /// A3: a command keeps its permit until it is applied.
     PermitHeldWhileWaiting,
     /// A7: writes are not noted in watches.

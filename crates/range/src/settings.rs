@@ -108,15 +108,17 @@ pub struct Settings {
     /// The duration of a read lease. A writer of the key waits for so long if the holder does not answer. Zero: no read
     /// leases are granted.
     pub read_lease: Duration,
+    /// Notified when a range has grants of replica leases that should be sent at once.
+    pub grants_due: Arc<tokio::sync::Notify>,
     /// The cluster version, which says what the other replicas can apply.
     pub version: ClusterVersion,
 }
 
 base::threshold! {
     /// The keys whose last read a range remembers exactly.
-    TS_CACHE_POINTS_MAX: usize = 16_384, Count "contention.timestamp_cache_keys", drawn 8..=256;
+    pub(crate) TS_CACHE_POINTS_MAX: usize = 16_384, Count "contention.timestamp_cache_keys", drawn 8..=256;
     /// The spans whose last read a range remembers exactly.
-    TS_CACHE_SPANS_MAX: usize = 1_024, Count "contention.timestamp_cache_spans", drawn 8..=64;
+    pub(crate) TS_CACHE_SPANS_MAX: usize = 1_024, Count "contention.timestamp_cache_spans", drawn 8..=64;
     /// The size at which a range ends a page, whatever limit the request has.
     ANSWER_BYTES_MAX: u64 = 4 << 20, Bytes "range.answer_bytes", drawn 256..=(16 << 10);
     /// The keys that a scan looks at before other tasks may run.
@@ -159,6 +161,7 @@ impl Default for Settings {
             admission: Admission::default(),
             coordinators: Arc::new(SingleNode),
             read_lease: Duration::ZERO,
+            grants_due: Arc::default(),
             version: ClusterVersion::new(Version::OLDEST),
         }
     }

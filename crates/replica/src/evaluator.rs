@@ -3,8 +3,9 @@
 
 use std::sync::Arc;
 
-use base::{RangeId, Timestamp};
+use base::{NodeId, RangeId, Span, Timestamp};
 use hybrid_clock::Clock;
+use proto::replica_leases::{LeaseAnswer, LeaseGrant};
 use proto::wire::replication::HeldLock;
 use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response, RowLockStatus};
 use range::{
@@ -12,6 +13,7 @@ use range::{
 };
 use storage::Engine;
 use storage::mvcc::Decided;
+use tokio::sync::Notify;
 
 /// Evaluates requests in one incarnation of one range.
 pub trait Evaluator: Send + Sync + 'static {
@@ -59,6 +61,19 @@ pub trait Evaluator: Send + Sync + 'static {
         Box::pin(async {})
     }
 
+    /// See [`Leaseholder::grant_replica_leases`].
+    fn grant_replica_leases(
+        &self,
+        _spans: &[Span],
+        _followers: &[NodeId],
+        _until: Timestamp,
+    ) -> Vec<(NodeId, LeaseGrant)> {
+        Vec::new()
+    }
+
+    /// See [`Leaseholder::note_lease_answer`].
+    fn note_lease_answer(&self, _from: NodeId, _answer: &LeaseAnswer) {}
+
     /// Accepts no more writes at or below `ts`. Returns once the accepted ones are applied.
     fn close_timestamp(&self, _ts: Timestamp) -> BoxFuture<'_, Result<(), KvError>> {
         Box::pin(async { Ok(()) })
@@ -105,6 +120,21 @@ pub trait Evaluators: Send + Sync + 'static {
         _request: Request,
     ) -> BoxFuture<'a, Result<Response, KvError>> {
         Box::pin(async move { Err(KvError::NotLeader { range, hint: None }) })
+    }
+
+    /// See [`range::read_leased`].
+    fn read_leased<'a>(
+        &'a self,
+        _range: RangeId,
+        _data: &'a dyn Engine,
+        _request: Request,
+    ) -> BoxFuture<'a, Option<Result<Response, KvError>>> {
+        Box::pin(async { None })
+    }
+
+    /// See [`Settings::grants_due`].
+    fn grants_due(&self) -> Arc<Notify> {
+        Arc::default()
     }
 
     /// Where the replicas note their terms for exports.
@@ -171,6 +201,19 @@ impl Evaluators for Ranges {
         Box::pin(range::read_closed(range, data, &self.settings, &self.decided, request))
     }
 
+    fn read_leased<'a>(
+        &'a self,
+        range: RangeId,
+        data: &'a dyn Engine,
+        request: Request,
+    ) -> BoxFuture<'a, Option<Result<Response, KvError>>> {
+        Box::pin(range::read_leased(range, data, &self.settings, &self.decided, request))
+    }
+
+    fn grants_due(&self) -> Arc<Notify> {
+        self.settings.grants_due.clone()
+    }
+
     fn roster(&self) -> Option<Arc<Roster>> {
         Some(self.settings.roster.clone())
     }
@@ -227,6 +270,19 @@ impl Evaluator for Leaseholder {
 
     fn revoke_read_leases(&self) -> BoxFuture<'_, ()> {
         Box::pin(Leaseholder::take_back_leases(self))
+    }
+
+    fn grant_replica_leases(
+        &self,
+        spans: &[Span],
+        followers: &[NodeId],
+        until: Timestamp,
+    ) -> Vec<(NodeId, LeaseGrant)> {
+        Leaseholder::grant_replica_leases(self, spans, followers, until)
+    }
+
+    fn note_lease_answer(&self, from: NodeId, answer: &LeaseAnswer) {
+        Leaseholder::note_lease_answer(self, from, answer);
     }
 
     fn close_timestamp(&self, ts: Timestamp) -> BoxFuture<'_, Result<(), KvError>> {

@@ -220,25 +220,30 @@ impl Lease {
 
     /// Whether the lease of `term` covers `read_ts` at this moment.
     pub(crate) fn covers(&self, term: u64, read_ts: Timestamp) -> bool {
+        self.end(term).is_some_and(|end| read_ts <= end)
+    }
+
+    /// The last timestamp that the lease of `term` covers at this moment.
+    pub(crate) fn end(&self, term: u64) -> Option<Timestamp> {
         let basis = {
             let state = self.state.read();
             if state.term != term {
-                return false;
+                return None;
             }
             state.basis
         };
         let wall = match basis {
-            Basis::None => return false,
+            Basis::None => return None,
             Basis::Now => self.clock.wall(),
             Basis::Since(stamp) => {
                 if !self.is_recent(stamp) {
-                    return false;
+                    return None;
                 }
                 stamp.wall
             }
         };
         let length = u64::try_from(self.length.as_nanos()).unwrap_or(u64::MAX);
-        read_ts <= Timestamp::new(wall.saturating_add(length), u32::MAX)
+        Some(Timestamp::new(wall.saturating_add(length), u32::MAX))
     }
 
     /// The other voters that have acknowledged no recent message, for an error message.

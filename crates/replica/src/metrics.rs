@@ -25,6 +25,8 @@ pub(crate) struct Metrics {
     pub(crate) log_sync_seconds: Histogram,
     pub(crate) reads: Counter,
     pub(crate) writes: Counter,
+    pub(crate) leased_reads: Counter,
+    pub(crate) declined_reads: Counter,
     pub(crate) snapshots_installed: Counter,
     pub(crate) snapshot_sent_bytes: Counter,
 }
@@ -40,9 +42,15 @@ impl Metrics {
                 "Requests to ranges that this node leads.",
             )
         };
+        let leased = |result| {
+            let help = "Reads of global tables and of the catalog at followers with a replica lease.";
+            registry.counter("range_leased_reads_total", &[("result", result)], help)
+        };
         Metrics {
             reads: requests("read"),
             writes: requests("write"),
+            leased_reads: leased("served"),
+            declined_reads: leased("declined"),
             log_sync_seconds: registry.histogram(
                 "raft_log_sync_duration_seconds",
                 &[],

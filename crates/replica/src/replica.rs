@@ -54,6 +54,7 @@ mod heartbeats;
 pub mod lease_checker;
 mod liveness;
 mod progress;
+mod replica_leases;
 mod transfer;
 
 use check_quorum::CheckQuorum;
@@ -95,6 +96,8 @@ pub(crate) struct Replica {
     pub(crate) has_missed_split: AtomicBool,
     /// Up to which timestamp this replica may serve reads, whether it leads or not.
     closed_ts: ClosedTs,
+    /// Lets this replica serve reads of the present while it follows.
+    held_lease: std::sync::OnceLock<Box<replica_leases::HeldLease>>,
     /// Since when the range has not been written, for the next incarnation.
     pub(crate) last_write: LastWrite,
     /// The requests to this leaseholder.
@@ -222,6 +225,7 @@ impl Replica {
             requested: Notify::new(),
             has_missed_split: AtomicBool::new(false),
             closed_ts: ClosedTs::default(),
+            held_lease: Default::default(),
             load: LoadRecorder::default(),
             lock_gate: LockGate::default(),
             size: Mutex::default(),

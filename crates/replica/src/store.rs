@@ -64,6 +64,7 @@ mod merge;
 mod neighbours;
 mod quarantine;
 mod removal;
+mod replica_leases;
 
 use descriptor_index::DescriptorIndex;
 pub use followers::Followers;
@@ -574,6 +575,11 @@ impl Store {
     ) -> Result<Response, KvError> {
         let replica = self.find(range).await.ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         if let Some(answer) = replica.read_closed(&request).await {
+            return answer;
+        }
+        if replica.may_hold_lease(&request)
+            && let Some(answer) = Box::pin(self.read_leased(&replica, &request)).await
+        {
             return answer;
         }
         if let Request::Export(export) | Request::ExportShards(export, _) = &request {

@@ -47,6 +47,7 @@ pub mod range_status;
 pub mod range_transport;
 pub mod rediscovery;
 pub mod replica_gc;
+pub(crate) mod replica_leases;
 pub mod replication;
 mod sizes;
 mod slot_peers;

@@ -163,6 +163,8 @@ impl Handlers {
             Call::Descriptors => encode(&store.descriptors().unwrap_or_default()),
             Call::Statuses(span) => encode(&self.ranges.local(&span).await.unwrap_or_default()),
             Call::Closed(closed) => encode(&store.learn_closed(&closed)),
+            Call::ClosedOver(spans) => encode(&store.closed_over(&spans).ok().flatten()),
+            Call::ReplicaLeases(grants) => encode(&store.accept_leases(grants)),
             Call::NodeHeartbeat(heartbeat) => encode(&store.receive_heartbeat(from, &heartbeat)),
             Call::RollCall(call) => encode(&txn::Peers::roll_call(&*self.txns, store.node(), call).await),
             Call::Waits => encode(&self.waits.all()),

@@ -177,6 +177,10 @@ pub enum Call {
     RangeCosts(Vec<RangeId>),
     /// `Option<RosterPage>`: the terms of the node's replicas and the reports of its idle ranges, as far as they have changed.
     RollCall(proto::RollCall),
+    /// `Vec<(RangeId, LeaseAnswer)>`: replica leases for the node's replicas of ranges that the sender leads.
+    ReplicaLeases(proto::replica_leases::LeaseGrants),
+    /// `Option<Timestamp>`: the newest timestamp at which the node can read all of these spans without a leaseholder.
+    ClosedOver(Vec<Span>),
 }
 
 impl Call {
@@ -238,6 +242,7 @@ impl Call {
             | Call::Batches { .. }
             | Call::ForwardedCommit { .. }
             | Call::Guarded { .. } => Version::RELEASE_0_3,
+            Call::ReplicaLeases(_) | Call::ClosedOver(_) => Version::RELEASE_0_4,
             Call::Bundle(_) => Version::RELEASE_0_4,
             Call::Committed(_) => Version::RELEASE_0_4,
             Call::NodeHeartbeat(_) | Call::RollCall(_) => Version::RELEASE_0_4,

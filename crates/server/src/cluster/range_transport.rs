@@ -103,6 +103,15 @@ impl RangeSender for RangeTransport {
         Box::pin(forwarded_commits::call(&self.peers, node, commit))
     }
 
+    fn closed_at(&self, node: NodeId, spans: Vec<Span>) -> BoxFuture<'_, Option<Timestamp>> {
+        Box::pin(async move {
+            if node == self.store.node() {
+                return self.closed_here(&spans);
+            }
+            self.peers.look_up::<Option<Timestamp>>(node, &Call::ClosedOver(spans)).await.flatten()
+        })
+    }
+
     fn closed_here(&self, spans: &[Span]) -> Option<Timestamp> {
         self.store.closed_over(spans).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read closed timestamps");

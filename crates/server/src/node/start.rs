@@ -793,6 +793,9 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             "analyze",
             async move { admission.paced(std::pin::Pin::new(&mut analyzing)).await },
         );
+        let granting =
+            crate::cluster::replica_leases::run(self.env.clone(), store.clone(), peers.clone(), node.clone());
+        self.spawn_until_stop("replica-leases", granting);
         self.spawn_until_stop("secret for handles", node.clone().await_handle_secret());
         let (saving, stopping) = (node.clone(), stop.clone());
         self.spawn("counters", async move {
