@@ -163,7 +163,7 @@ impl StoredCatalog {
     /// The committed catalog as of the transaction's snapshot. The reads for it do not go into the read set.
     /// Its temporary tables are those that this node knows, which may be of an earlier or a later time.
     pub async fn at(&self, txn: &mut Txn) -> Result<Arc<Snapshot>> {
-        let version = match self.version.read_at(txn.read_ts()).await {
+        let version = match self.version.read_nearby(txn.read_ts()).await {
             Some(value) => read_version(Some(value))?,
             None => read_version(txn.peek(&[keys::catalog_version()]).await?.pop())?,
         };

@@ -3,6 +3,7 @@
 mod batch;
 mod far_waits;
 mod forward;
+mod near;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -48,6 +49,8 @@ struct Inner {
     settings: Settings,
     env: Env,
     given_up: GivenUp,
+    /// The ranges that were just looked up for a replica in this region.
+    refreshed: parking_lot::Mutex<HashMap<RangeId, tokio::time::Instant>>,
     /// See [`KvSender::is_spread`].
     is_spread: AtomicBool,
 }
@@ -76,6 +79,7 @@ impl Router {
             settings,
             env,
             given_up,
+            refreshed: Default::default(),
             is_spread,
         }))
     }
@@ -487,6 +491,16 @@ impl Router {
         if !any_replica && let Some(why) = self.is_given_up(range).await {
             return Err(KvError::Unavailable { range: range.id, why });
         }
+        if self.has_regions() {
+            if any_replica {
+                // The search below begins there. If there is none, this looks for one.
+                self.near_replica(range);
+            } else if request.suits_replica_lease()
+                && let Some(answer) = Box::pin(self.ask_near_holder(range, request)).await
+            {
+                return answer;
+            }
+        }
         let mut candidates = self.candidates(range, any_replica);
         let mut tried: HashMap<NodeId, u32> = HashMap::default();
         let mut rounds = 0;
@@ -541,7 +555,9 @@ impl Router {
                 }
                 // The node has no such replica, or not yet, because a split is just being applied there. Try the
                 // other nodes.
-                Err(KvError::RangeChanged { newer }) if newer.is_empty() && !candidates.is_empty() => {}
+                Err(KvError::RangeChanged { newer }) if newer.is_empty() && !candidates.is_empty() => {
+                    self.refresh_soon(range);
+                }
                 Err(KvError::Unknown(_)) if request.is_read() && again < 3 => candidates.insert(0, node),
                 answer => {
                     if !any_replica && !matches!(answer, Err(KvError::Unknown(_))) {
@@ -565,18 +581,23 @@ impl Router {
 
     /// If a range has no quorum: a text with the nodes that cannot be reached.
     fn without_quorum(&self, range: &RangeDescriptor) -> Option<String> {
-        let away = range.voters().filter(|node| !self.0.view.is_live(*node));
-        let away: Vec<String> = away.map(|node| node.to_string()).collect();
+        let away: Vec<NodeId> = range.voters().filter(|node| !self.0.view.is_live(*node)).collect();
         let all = range.voters().count();
-        (all - away.len() < all / 2 + 1)
-            .then(|| format!("it has no quorum, since {} cannot be reached", away.join(" and ")))
+        (all - away.len() < all / 2 + 1).then(|| {
+            let nodes: Vec<String> = away.iter().map(NodeId::to_string).collect();
+            format!(
+                "it has no quorum, since {} cannot be reached{}",
+                nodes.join(" and "),
+                self.regions_of(&away)
+            )
+        })
     }
 
     /// The reason not to search at all: a recent search has failed, and the same nodes are still missing.
     async fn is_given_up(&self, range: &RangeDescriptor) -> Option<String> {
         // There is hardly ever such a reason, so most requests need not check the nodes.
         let known = self.0.given_up.lately()?;
-        let check_quorum = |range| self.without_quorum(range).filter(|why| *why == known);
+        let check_quorum = |range| self.without_quorum(range).filter(|why| known.contains(why));
         check_quorum(range)?;
         // The replicas may be on other nodes by now.
         let found = self.find(&Seek::At(range.span.start.clone()), true).await.ok();
@@ -586,6 +607,9 @@ impl Router {
     /// The nodes to try, the best one last: the leaseholder, or the nearest node if any replica may answer.
     fn candidates(&self, range: &RangeDescriptor, any_replica: bool) -> Vec<NodeId> {
         let mut nodes: Vec<NodeId> = range.voters().collect();
+        if any_replica && self.has_regions() {
+            nodes.extend(range.replicas.iter().filter(|replica| !replica.voter).map(|replica| replica.node));
+        }
         if nodes.is_empty() {
             // A descriptor without replicas (a single node before the first write of replicas): the range can only be
             // here.
@@ -599,7 +623,16 @@ impl Router {
         }
         let leads = |node: &NodeId| Some(*node) == leaseholder;
         if any_replica {
-            nodes.sort_by_key(|node| (node == here, view.is_live(*node), view.closeness(*node), leads(node)));
+            let topology = self.0.env.topology();
+            nodes.sort_by_key(|node| {
+                (
+                    node == here,
+                    view.is_live(*node),
+                    topology.is_near(*node),
+                    view.closeness(*node),
+                    leads(node),
+                )
+            });
         } else {
             nodes.sort_by_key(|node| (leads(node), node == here));
         }
@@ -660,7 +693,23 @@ impl KvSender for Router {
 
     fn closed_over<'a>(&'a self, spans: &'a [Span], at_least: Timestamp) -> BoxFuture<'a, Option<Timestamp>> {
         let closed = self.0.sender.closed_here(spans).filter(|ts| *ts >= at_least);
-        Box::pin(std::future::ready(closed))
+        if closed.is_some() || !self.has_regions() {
+            return Box::pin(std::future::ready(closed));
+        }
+        Box::pin(async move { self.closed_nearby(spans).await.filter(|ts| *ts >= at_least) })
+    }
+
+    fn has_near_holder(&self, key: &Key) -> bool {
+        self.has_regions()
+            && self
+                .0
+                .cache
+                .get(&Seek::At(key.clone()))
+                .is_some_and(|range| self.near_holder(&range).is_some())
+    }
+
+    fn is_cut_off<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, bool> {
+        Box::pin(self.lacks_quorum(key))
     }
 
     fn read_batch(&self, batch: BatchRequest) -> BoxFuture<'_, BatchResponse> {

@@ -36,21 +36,23 @@ impl Search {
 /// wrong.
 const GIVEN_UP_FOR: Duration = Duration::from_secs(5);
 
-/// Why the last search failed: too few nodes can be reached. While that stays the same, later requests fail at once.
+/// Why the last searches failed: too few nodes can be reached. While that stays the same, later requests fail at once.
 /// Otherwise a statement that uses several ranges would wait for each of them.
 #[derive(Default)]
-pub(crate) struct GivenUp(Mutex<Option<(String, Instant)>>);
+pub(crate) struct GivenUp(Mutex<Vec<(String, Instant)>>);
 
 impl GivenUp {
     /// A search has failed for this reason.
     pub(crate) fn remember(&self, why: &str) {
-        *self.0.lock() = Some((why.to_owned(), Instant::now()));
+        let mut known = self.0.lock();
+        known.retain(|(other, _)| other != why);
+        known.push((why.to_owned(), Instant::now()));
     }
 
-    /// The reason, if a search has failed recently.
-    pub(crate) fn lately(&self) -> Option<String> {
+    /// The reasons, if searches have failed recently. Ranges with other voters have other reasons.
+    pub(crate) fn lately(&self) -> Option<Vec<String>> {
         let mut known = self.0.lock();
-        known.take_if(|(_, at)| at.elapsed() >= GIVEN_UP_FOR);
-        known.as_ref().map(|(why, _)| why.clone())
+        known.retain(|(_, at)| at.elapsed() < GIVEN_UP_FOR);
+        (!known.is_empty()).then(|| known.iter().map(|(why, _)| why.clone()).collect())
     }
 }

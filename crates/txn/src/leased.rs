@@ -123,6 +123,20 @@ impl LeasedKey {
         self.value_at(read_ts)
     }
 
+    /// [`LeasedKey::read_at`] that does not wait for another region if a follower in this one can serve the key. The lease is
+    /// then requested for later transactions.
+    pub async fn read_nearby(self: &Arc<Self>, read_ts: Timestamp) -> Option<Option<Bytes>> {
+        if !self.coordinator.sender.has_near_holder(&self.key) {
+            return self.read_at(read_ts).await;
+        }
+        let known = self.value_at(read_ts);
+        if known.is_none() && self.asking.try_lock().is_ok() && !self.state.lock().pauses() {
+            let this = self.clone();
+            self.coordinator.env.spawn("read-lease", async move { drop(this.read_at(read_ts).await) });
+        }
+        known
+    }
+
     /// Whether the key is known to keep its value in this interval.
     pub(crate) fn covers(&self, from: Timestamp, to: Timestamp) -> bool {
         self.state.lock().lease.covers(from, to)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base::trace::{self, Kind};
 use base::{Key, Span, Timestamp, TxnId, round_trips};
+use datum::regions::is_global;
 use proto::{KvError, Request, Response, UpdateRequest, UpdateResponse, ValidateRequest, Validation};
 use sql_eval::RowUpdate;
 
@@ -203,8 +204,8 @@ impl Coordinator {
                     elsewhere = self.reads_elsewhere(&request, false).await;
                     continue;
                 }
-                // Another transaction has changed the row in between.
-                Judgement::Final if moved && moves < MOVES_MAX => {
+                // Another transaction has changed the row in between. Readers would overtake a global row each time.
+                Judgement::Final if moved && moves < MOVES_MAX && !is_global(request.key.as_bytes()) => {
                     moves += 1;
                     continue;
                 }

@@ -10,6 +10,7 @@ use base::read_sources::ReadSources;
 use base::{Key, NodeId, RangeId, Span};
 use bytes::Bytes;
 use futures::future::join_all;
+use proto::replica_leases::is_global;
 use proto::{
     BatchAnswer, BatchPage, BatchRequest, BatchResponse, BatchScan, KvError, RangeDescriptor, ScanRows,
 };
@@ -32,6 +33,8 @@ struct Part {
     range: RangeDescriptor,
     /// The node to ask, if a replica has named it.
     hint: Option<NodeId>,
+    /// The follower to ask first, if its keys are global.
+    holder: Option<NodeId>,
     /// Positions among the keys of the batch.
     keys: Vec<usize>,
     /// Positions in [`Answers::pieces`].
@@ -67,7 +70,10 @@ impl Router {
         for _ in 0..TRIES_MAX {
             let mut by_node: BTreeMap<NodeId, Vec<Part>> = BTreeMap::new();
             for part in std::mem::take(&mut parts) {
-                let node = part.hint.or_else(|| self.candidates(&part.range, batch.read.stale_ok).pop());
+                let node = part
+                    .hint
+                    .or(part.holder)
+                    .or_else(|| self.candidates(&part.range, batch.read.stale_ok).pop());
                 by_node.entry(node.unwrap_or(self.0.here)).or_default().push(part);
             }
             let mut calls = Vec::with_capacity(by_node.len());
@@ -131,7 +137,8 @@ impl Router {
             return Ok(known);
         }
         let range = self.find(seek, false).await?;
-        parts.push(Part { range, hint: None, keys: Vec::new(), pieces: Vec::new() });
+        let holder = if is_global(seek.key()) { self.near_holder(&range) } else { None };
+        parts.push(Part { range, hint: None, holder, keys: Vec::new(), pieces: Vec::new() });
         Ok(Some(parts.len() - 1))
     }
 
@@ -161,7 +168,7 @@ impl Router {
         let range = part.range.id;
         match response {
             Some(Ok(BatchResponse { values, pages, rows, .. })) => {
-                if !batch.read.stale_ok {
+                if !batch.read.stale_ok && part.holder != Some(node) {
                     self.0.cache.set_leaseholder(range, Some(node));
                 }
                 let note = |key: &Key, range| ReadSources::note(key, batch.read.read_ts, range, node);

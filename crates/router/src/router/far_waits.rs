@@ -8,7 +8,8 @@ use super::Router;
 use crate::source::Seek;
 
 impl Router {
-    /// For a request that is about to go to `node`: one wait if that is far, and one if it then needs a far quorum.
+    /// For a request that is about to go to `node`: one wait if that is far, one if it announces a write of global keys,
+    /// and one if it needs a far quorum.
     pub(super) fn far_wait(&self, node: NodeId, request: &Request) -> Option<FarWait> {
         let topology = self.0.env.topology();
         topology.region()?;
@@ -23,6 +24,10 @@ impl Router {
         let key = request.route_key().filter(|_| is_replicated);
         let range = key.and_then(|key| self.0.cache.get(&Seek::At(key.clone())));
         let voters: Vec<NodeId> = range.map(|range| range.voters().collect()).unwrap_or_default();
-        FarWait::begin(u64::from(topology.is_far(node)) + u64::from(topology.has_far_quorum(node, &voters)))
+        let is_announced = self.has_regions()
+            && key.is_some_and(proto::replica_leases::is_global)
+            && !matches!(request, Request::Record(_));
+        let waits = [topology.is_far(node), is_announced, topology.has_far_quorum(node, &voters)];
+        FarWait::begin(waits.into_iter().map(u64::from).sum())
     }
 }

@@ -546,6 +546,12 @@ async fn plan(
     let mut plan = Plan { form, parts, elsewhere, reads: !txn.reads.is_empty() };
     if let Some(part) = carrier {
         Box::pin(deferred::anchor(txn, &mut plan, part)).await;
+    } else if form == Form::OneRange
+        && !plan.elsewhere.is_empty()
+        && datum::regions::is_global(plan.parts[0].first.as_bytes())
+    {
+        // Each attempt at an exact timestamp would be announced to all regions, and fail if one has read the row meanwhile.
+        plan.form = Form::Staged;
     }
     Ok(Some((plan, lease)))
 }
