@@ -46,6 +46,10 @@ impl Node {
     /// The catalog now. Without a quorum the past can still be read, so then it is the last known one.
     pub fn catalog_for_privileges(&self) -> BoxFuture<'_, Result<Arc<Snapshot>>> {
         Box::pin(async move {
+            let is_cut_off = self.coordinator.sender().is_cut_off(&catalog::keys::catalog_version()).await;
+            if is_cut_off && self.catalog.latest().version > 0 {
+                return Ok(self.catalog.latest());
+            }
             match self.load_catalog().await {
                 Err(error) if error.code() == sqlstate::CANNOT_CONNECT_NOW => {
                     Some(self.catalog.latest()).filter(|known| known.version > 0).ok_or(error)

@@ -16,6 +16,7 @@ mod backup;
 mod changefeed;
 pub mod clause;
 mod cluster_settings;
+mod connection_test;
 mod copy;
 mod cursor;
 mod ddl;

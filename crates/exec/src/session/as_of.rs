@@ -149,6 +149,9 @@ impl Session {
             self.suspend_tx(*tx);
             return Ok(());
         }
+        if matches!(portal.progress, Progress::New) && self.tests_connection(&portal.prepared) {
+            return self.enter_connection_test().await;
+        }
         if !matches!(portal.progress, Progress::New) || !portal.prepared.reads_as_of() {
             return Ok(());
         }
@@ -176,6 +179,9 @@ impl Session {
     /// Before a statement is bound without running: gives it a transaction at its time, if that is known already.
     /// [`Session::leave_as_of`] ends it.
     pub(super) async fn enter_as_of_to_bind(&mut self, prepared: &Prepared) -> Result<()> {
+        if self.tests_connection(prepared) {
+            return self.enter_connection_test().await;
+        }
         match self.block {
             Block::None | Block::Implicit => self.enter_as_of_if_known(prepared).await,
             Block::Explicit | Block::Failed => Ok(()),
@@ -254,7 +260,7 @@ impl Session {
         }
     }
 
-    fn suspend_tx(&mut self, past: Tx) {
+    pub(super) fn suspend_tx(&mut self, past: Tx) {
         let read_only = self.shared.is_read_only();
         self.shared.set_read_only(true);
         self.suspended = Some(SuspendedTx { tx: self.tx.replace(past), read_only });

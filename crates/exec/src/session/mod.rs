@@ -17,6 +17,7 @@ mod audit;
 mod backup_names;
 mod catalog_changes;
 mod causality;
+mod connection_test;
 mod control;
 mod counted;
 mod cursor;

@@ -49,7 +49,8 @@ impl Session {
         if prepared.has_past_source() {
             return self.bind_with_past_source(prepared, None).await;
         }
-        let has_snapshot = self.suspended.is_some() || !prepared.reads_as_of();
+        let has_snapshot =
+            self.suspended.is_some() || !(prepared.reads_as_of() || self.tests_connection(prepared));
         match has_snapshot {
             true => self.bind_here(prepared).await,
             false => Box::pin(self.bind_as_of(prepared)).await,
