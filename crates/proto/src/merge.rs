@@ -22,11 +22,9 @@ impl Merge {
         &self.left.span.start
     }
 
-    /// Whether the ranges are neighbours with the same voters and no learners.
+    /// Whether the ranges are neighbours with the same voters and non-voters.
     pub fn is_possible(&self) -> bool {
-        self.left.span.end == self.right.span.start
-            && self.left.replicas == self.right.replicas
-            && self.left.replicas.iter().all(|replica| replica.voter)
+        self.left.span.end == self.right.span.start && self.left.replicas == self.right.replicas
     }
 
     /// The left range after the merge.

@@ -191,6 +191,12 @@ impl ElectionTimer {
     }
 }
 
+/// An [`ElectionTimer::election_delay`] for voters that are a round trip apart. The request of one candidate must reach
+/// the next before that stands too.
+pub(crate) fn stretched(delay: Duration, round_trip: Duration) -> Duration {
+    delay + round_trip * 3 / 4 * (delay.as_millis() / STAGGER.as_millis()) as u32
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -66,7 +66,7 @@ pub use raft_faults::misbehave;
 #[cfg(debug_assertions)]
 pub use replica::lease_checker;
 pub use store::{
-    Followers, LogSizes, OpenError, Parts, RangeSelection, Store, bootstrap, damaged_engine, descriptors,
-    join, lost_quorum,
+    Followers, LogSizes, Members, OpenError, Parts, RangeSelection, Store, bootstrap, damaged_engine,
+    descriptors, join, lost_quorum,
 };
 pub use write_throttle::HIGH_BACKLOG;

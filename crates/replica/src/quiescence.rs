@@ -14,6 +14,9 @@ use crate::election_timer::QUIESCENT_MAX;
 
 /// Beats without a request after which a range becomes quiescent.
 const IDLE: u32 = 5;
+/// A range with a replica in a distant region stays awake for so many beats more. Waking it costs a far round trip, and
+/// its far replicas serve reads only while it closes timestamps often.
+const LINGER: u32 = 300;
 /// Beats without a request after which a range with one voter counts as unused. Its measured load has faded by then.
 const UNUSED: u32 = 30;
 /// A quiescent range sends heartbeats at one of this many beats …
@@ -26,6 +29,8 @@ const SENDERS_MAX: usize = 15;
 pub(crate) struct Quiescence {
     used: AtomicBool,
     idle: AtomicU32,
+    /// The beats that are left of [`LINGER`].
+    lingering: AtomicU32,
     /// See [`Quiescence::beat_alone`].
     unused_beats: AtomicU32,
     /// Sent to the followers with every message.
@@ -68,6 +73,7 @@ impl Quiescence {
         self.quiescent.store(false, Ordering::Release);
         self.used.store(false, Ordering::Release);
         self.idle.store(IDLE - 1, Ordering::Relaxed);
+        self.lingering.store(0, Ordering::Relaxed);
         self.unused_beats.store(0, Ordering::Relaxed);
     }
 
@@ -86,6 +92,17 @@ impl Quiescence {
     /// Records a request for [`Quiescence::is_unused`], and returns what that said until now.
     pub(crate) fn end_unused(&self) -> bool {
         self.unused_beats.load(Ordering::Relaxed) > 0 && self.unused_beats.swap(0, Ordering::AcqRel) >= UNUSED
+    }
+
+    /// [`Quiescence::beat`] for an awake range with a replica in a distant region.
+    pub(crate) fn beat_distant(&self) -> Beat {
+        if self.used.load(Ordering::Acquire) {
+            self.lingering.store(LINGER, Ordering::Relaxed);
+        } else if let Some(left) = self.lingering.load(Ordering::Relaxed).checked_sub(1) {
+            self.lingering.store(left, Ordering::Relaxed);
+            return Beat::Active;
+        }
+        self.beat()
     }
 
     /// Call this about once a second while the range is led here.
@@ -141,6 +158,13 @@ mod tests {
         assert!(!quiescence.touch());
         assert_eq!(quiescence.beat(), Active);
         assert!(!quiescence.flag().load(Ordering::Relaxed));
+    }
+
+    #[test]
+    fn a_range_with_a_distant_replica_stays_awake_for_minutes() {
+        let quiescence = Quiescence::default();
+        quiescence.touch();
+        assert_eq!((0..).find(|_| quiescence.beat_distant() != Beat::Active), Some(LINGER + IDLE));
     }
 
     #[test]

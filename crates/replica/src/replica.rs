@@ -43,7 +43,7 @@ use crate::raft::{
     Changes, Group, GroupConfig, Leadership, Listeners, LogStore, LogWriter, Message, Reply, Staging,
     StateMachine,
 };
-use crate::store::Shared;
+use crate::store::{Members, Shared};
 
 mod check_quorum;
 mod closed_ts;
@@ -709,7 +709,8 @@ impl Replica {
         let mut status = self.status.subscribe();
         let led = |status: &Status| !matches!(status, Status::Following(None));
         // After this long the election timers of the other replicas have expired too.
-        let deadline = tokio::time::Instant::now() + self.shared.config.lease;
+        let deadline =
+            tokio::time::Instant::now() + self.shared.config.lease + self.group.voter_distance() * 2;
         while tokio::time::Instant::now() < deadline {
             if !self.elect().await {
                 return;
@@ -722,9 +723,18 @@ impl Replica {
 
     /// Makes these nodes the voters. The caller may drop this at any time and repeat it.
     pub(crate) async fn change_voters(&self, voters: &BTreeSet<NodeId>) -> Result<(), KvError> {
-        let failed = |e: crate::raft::GroupError| self.unavailable(&e.why);
         // An incarnation exists only once an entry of its term is applied.
         let term = self.incarnation().ok_or_else(|| self.unavailable("it does not lead"))?.term;
+        self.change_members(term, &Members { voters: voters.clone(), non_voters: BTreeSet::new() }).await
+    }
+
+    /// The same with non-voters. It fails unless this replica leads in `term`.
+    pub(crate) async fn change_members(&self, term: u64, members: &Members) -> Result<(), KvError> {
+        let failed = |e: crate::raft::GroupError| self.unavailable(&e.why);
+        let voters = &members.voters;
+        if self.leader_term() != Some(term) {
+            return Err(self.unavailable("it does not lead"));
+        }
         if self.frozen().is_some() {
             // M1: the descriptor of a frozen range does not change.
             return Err(self.unavailable("it is being merged with its neighbour"));
@@ -736,7 +746,9 @@ impl Replica {
         let before = self.descriptor()?;
         // Each step renews the lease: that of a quiescent range has expired, and then openraft refuses a change.
         self.has_quorum().await;
-        self.group.add_learners(term, voters).await.map_err(failed)?;
+        // MR4: no change waits for a non-voter that the range has already.
+        let awaited = voters | &(&members.non_voters - &self.group.members());
+        self.group.add_learners(term, &awaited).await.map_err(failed)?;
         // This leader has applied the log. It can be new itself: a joint configuration may have elected it.
         let is_new = |node: NodeId| node != self.shared.node && !before.has_voter(node);
         for node in voters.iter().filter(|node| is_new(**node)) {
@@ -746,7 +758,7 @@ impl Replica {
         }
         // A member is not told of its removal. It notices the silence of the leader, unless it was last told that the range
         // is quiescent.
-        if !self.group.members().is_subset(voters) && self.wake() {
+        if !self.group.members().is_subset(&members.all()) && self.wake() {
             self.quorum.reset();
             self.tell_followers().await;
         }
@@ -754,7 +766,7 @@ impl Replica {
         // T7a: before these voters can elect a leader.
         self.lease.expect_voters(voters.clone());
         self.withdraw_idle_report();
-        let changed = self.group.change_voters(term, voters).await;
+        let changed = self.group.change_members(term, members).await;
         if changed.is_err() {
             if let Some(incarnation) = self.incarnation() {
                 self.follow_voters(incarnation.term);

@@ -16,6 +16,7 @@ mod logins;
 mod nodes;
 mod ranges;
 mod recent;
+mod regions;
 mod request;
 mod sessions;
 mod statements;

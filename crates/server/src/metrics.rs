@@ -5,6 +5,7 @@ use gateway::Gateway;
 use storage::{EngineStats, Engines};
 
 use crate::cluster::range_status::RangeStatuses;
+use crate::cluster::regions;
 use crate::placement::range_log::Action;
 
 /// Reads metrics from the parts of a node at each scrape.
@@ -47,6 +48,7 @@ impl Sampler {
         self.gauge("storage_volume_free_bytes", &[], help, data.volume_free_bytes);
         self.ranges();
         self.placement();
+        self.regions();
         let help = "Violations of internal invariants that this node has detected.";
         self.counter("invariant_violations_total", &[], help, base::invariant::violations());
         let traffic = self.ranges.peers.network().traffic();
@@ -97,6 +99,25 @@ impl Sampler {
         self.metrics.float_gauge("range_busiest_request_rate", &[], help).set(busiest);
         let help = "Replicas on this node that wait to be rebuilt.";
         self.gauge("range_replicas_quarantined", &[], help, store.quarantined().len() as u64);
+    }
+
+    fn regions(&self) {
+        let (store, network) = (&self.ranges.store, self.ranges.peers.network());
+        let help = "The most committed entries that another replica of a range led by this node lacks.";
+        self.gauge("range_replica_lag_entries", &[], help, store.follower_lag());
+        let help = "Age of the oldest closed timestamp among this node's followers of awake ranges.";
+        self.metrics
+            .float_gauge("range_follower_staleness_seconds", &[], help)
+            .set(store.staleness().as_secs_f64());
+        let all = regions::nodes(network);
+        let lost = all.values().filter(|nodes| !nodes.iter().any(|node| network.is_live(*node))).count();
+        self.gauge("regions_unreachable", &[], "Regions of which this node reaches no node.", lost as u64);
+        for (region, round_trip) in regions::distances(network) {
+            let help = "The last measured round trip to another region.";
+            self.metrics
+                .float_gauge("region_round_trip_seconds", &[("to", region.as_str())], help)
+                .set(round_trip.as_secs_f64());
+        }
     }
 
     fn placement(&self) {

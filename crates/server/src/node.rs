@@ -307,6 +307,11 @@ impl Node {
         let next_leader = |range: &RangeDescriptor| {
             let live = |node: &NodeId| *node != self.identity.node && self.network.is_live(*node);
             let mut live: Vec<NodeId> = range.voters().filter(live).collect();
+            // A leadership stays in its region if it can.
+            let is_near = |node: &NodeId| self.network.topology().is_near(*node);
+            if live.iter().any(is_near) {
+                live.retain(is_near);
+            }
             // Depends on the range, so that the leaderships are distributed over the nodes.
             let chosen = range.id.0 as usize % live.len().max(1);
             (!live.is_empty()).then(|| live.swap_remove(chosen))

@@ -6,6 +6,8 @@
 //!                         reporter     tells the planner its usage, and which of its ranges have changed
 //!   every leaseholder     splitter     splits its ranges that are large or busy, or lie in two zones
 //!                         mover        moves a replica or a leadership, or merges two ranges, as the planner asks
+//!                         settle       moves ranges to their regions at once, for a statement that waits
+//!                         residency    refuses a replica outside of a restricted home
 //!                         frozen       ends merges that were interrupted
 //!   the planner           balancer     survey ──► cost ──► groups, trials ──► plan ──► queue ──► the leaseholders
 //! ```
@@ -26,6 +28,8 @@ pub mod plan;
 pub mod queue;
 pub mod range_log;
 pub mod reporter;
+pub mod residency;
+pub mod settle;
 pub mod shards;
 pub mod splitter;
 pub mod spread;

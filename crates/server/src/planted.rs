@@ -19,4 +19,8 @@ base::planted_bugs! {
     LeaseSurvivesClockStep,
     /// Against CL5: a node that starts does not ask the others for their time.
     StartWithoutComparingClocks,
+    /// Against MR3: a restricted range with too few replicas gets one in another region.
+    RepairLeavesRegion,
+    /// Against DI1: a range that must survive a region gets most of its voters in one.
+    QuorumInOneRegion,
 }

@@ -15,7 +15,7 @@ use txn::{Coordinator, TxnOptions};
 
 use crate::cluster::range_lookup::RangeLookup;
 use crate::cluster::range_status::RangeStatuses;
-use crate::placement::spread;
+use crate::placement::{settle, spread};
 
 /// The only range of a new cluster. All other ranges are made by splits and get their ids from a counter.
 pub const FIRST_RANGE: RangeId = RangeId(1);
@@ -178,6 +178,10 @@ impl RangeAdmin for Ranges {
                 tracing::debug!(%error, "a load leaves its splits to the placement");
             }
         })
+    }
+
+    fn settle(&self, spans: Vec<Span>) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(settle::run(self, &self.statuses, spans))
     }
 
     fn unsplit<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<Key>, KvError>> {

@@ -133,6 +133,16 @@ impl ZoneMap {
         self.over(span).get(1).map(|(start, _)| start)
     }
 
+    /// The zones that overlap a span, in key order.
+    pub fn zones_in(&self, span: &Span) -> impl Iterator<Item = &Zone> {
+        self.over(span).iter().map(|(_, zone)| &**zone)
+    }
+
+    /// All keys inside a span at which another zone begins.
+    pub fn boundaries_in(&self, span: &Span) -> Vec<Key> {
+        self.over(span).iter().skip(1).map(|(start, _)| start.clone()).collect()
+    }
+
     /// How long old versions must be kept in a range with this span.
     pub fn gc_ttl(&self, span: &Span) -> Duration {
         self.over(span).iter().map(|(_, zone)| zone.gc_ttl).max().unwrap_or(Duration::MAX)

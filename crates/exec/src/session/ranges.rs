@@ -23,7 +23,7 @@ use super::Session;
 
 const SPLIT_COLUMNS: [(&str, Type); 2] = [("key", Type::Bytea), ("pretty", Type::Text)];
 const ZONE_COLUMNS: [(&str, Type); 2] = [("target", Type::Text), ("raw_config_sql", Type::Text)];
-const RANGE_COLUMNS: [(&str, Type); 12] = [
+const RANGE_COLUMNS: [(&str, Type); 13] = [
     ("range_id", Type::Int8),
     ("start_key", Type::Text),
     ("end_key", Type::Text),
@@ -36,6 +36,7 @@ const RANGE_COLUMNS: [(&str, Type); 12] = [
     ("hot_key", Type::Text),
     ("replica_localities", Type::Text),
     ("not_split", Type::Text),
+    ("non_voters", Type::Text),
 ];
 const LOG_COLUMNS: [(&str, Type); 6] = [
     ("time", Type::TimestampTz),
@@ -199,8 +200,10 @@ impl Session {
         let mut rows = Batch::new(RANGE_COLUMNS.len());
         for range in ranges {
             let show = |key: &Key| Datum::text(pretty(key, &catalog, &state.session.format));
-            // Only voters are shown: a learner that is still catching up does not protect the data yet.
+            // Only voters count here: a learner that is still catching up does not protect the data yet.
             let replicas: Vec<String> = range.descriptor.voters().map(|node| node.0.to_string()).collect();
+            let non_voters: Vec<String> =
+                range.descriptor.non_voters().map(|node| node.0.to_string()).collect();
             let rate = |of: fn(&RangeLoad) -> f64| {
                 let rounded = |load: &RangeLoad| Datum::Float8((of(load) * 10.0).round() / 10.0);
                 range.load.as_ref().map_or(Datum::Null, rounded)
@@ -225,6 +228,7 @@ impl Session {
                     .as_ref()
                     .and_then(|load| load.not_split.as_deref())
                     .map_or(Datum::Null, Datum::text),
+                Datum::text(format!("{{{}}}", non_voters.join(","))),
             ]);
         }
         Ok(rows)

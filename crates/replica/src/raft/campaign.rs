@@ -68,6 +68,11 @@ impl Campaign {
         self.deferred_until = self.deferred_until.max(until);
     }
 
+    /// Whether the replica has become a candidate of `term` since [`Campaign::awaits_votes`] was last called.
+    pub fn is_new(&self, term: Option<u64>) -> bool {
+        term.is_some_and(|term| term != self.term)
+    }
+
     /// See [`Voting`].
     pub fn is_voting(&self) -> bool {
         self.voting > 0

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use base::env::{Env, Rng};
 use base::metrics::Gauge;
+use base::topology::DISTANT_FROM;
 use base::{NodeId, RangeId};
 use futures::FutureExt;
 use openraft::async_runtime::WatchReceiver;
@@ -38,6 +39,7 @@ use super::types::{Completion, RaftVote, SharedProposal, SnapshotMeta, Types, Ve
 use crate::config::Config;
 use crate::lease::Lease;
 use crate::planted::{Bug, Bugs};
+use crate::store::Members;
 
 /// New members have caught up once a round takes no longer than this. Writes may have to wait for them this long.
 const ROUND_MAX: Duration = Duration::from_millis(200);
@@ -335,6 +337,22 @@ impl Group {
         round_trips.get((voters.len() / 2).checked_sub(1)?).copied()
     }
 
+    /// The round trip to the farthest voter; zero if all are in this region.
+    pub(crate) fn voter_distance(&self) -> Duration {
+        let topology = self.env.topology();
+        if !topology.has_far_nodes() {
+            return Duration::ZERO;
+        }
+        self.all_voters().into_iter().map(|node| topology.round_trip(node)).max().unwrap_or_default()
+    }
+
+    /// Whether a member is in a distant region.
+    pub(crate) fn has_distant_member(&self) -> bool {
+        let topology = self.env.topology();
+        topology.has_far_nodes()
+            && self.members().into_iter().any(|node| topology.round_trip(node) >= DISTANT_FROM)
+    }
+
     /// Whether this replica is the only voter.
     pub(crate) fn is_sole_voter(&self) -> bool {
         self.voters() == [BTreeSet::from([self.node])]
@@ -366,7 +384,7 @@ impl Group {
     }
 
     /// Adds these nodes as learners, unless they are voters, and lets them catch up. Returns once they have nearly
-    /// everything. For `term` see [`Group::change_voters`].
+    /// everything. For `term` see [`Group::change_members`].
     pub(crate) async fn add_learners(&self, term: u64, nodes: &BTreeSet<NodeId>) -> Result<(), GroupError> {
         self.check_member()?;
         for node in nodes.difference(&self.members()) {
@@ -382,7 +400,7 @@ impl Group {
         for _ in 0..ROUNDS {
             let begun = tokio::time::Instant::now();
             self.catch_up(&new).await?;
-            if begun.elapsed() < ROUND_MAX {
+            if begun.elapsed() < ROUND_MAX + self.env.topology().farthest() {
                 break;
             }
         }
@@ -420,21 +438,23 @@ impl Group {
         Ok(())
     }
 
-    /// Makes these members the voters, and removes all other members. Returns once that is done. This replica leads in
+    /// Gives these members their roles, and removes all other members. Returns once that is done. This replica leads in
     /// `term`, and has applied an entry of it.
-    pub(crate) async fn change_voters(&self, term: u64, voters: &BTreeSet<NodeId>) -> Result<(), GroupError> {
+    pub(crate) async fn change_members(&self, term: u64, wanted: &Members) -> Result<(), GroupError> {
+        let Members { voters, non_voters } = wanted;
+        let kept: BTreeSet<u64> = non_voters.iter().map(|node| node.0).collect();
         self.check_member()?;
         let vote_now: BTreeSet<NodeId> = self.all_voters().into_iter().collect();
         let learn =
             self.members().into_iter().filter(|node| !vote_now.contains(node) && !voters.contains(node));
-        let learn: BTreeSet<u64> = learn.map(|node| node.0).collect();
+        let learn: BTreeSet<u64> = learn.map(|node| node.0).filter(|node| !kept.contains(node)).collect();
         let voters: BTreeSet<u64> = voters.iter().map(|node| node.0).collect();
         let raft = self.raft().await?;
         let reading = raft.with_raft_state(|state| state.membership_state.effective().clone());
         let first = self.scoped(reading).await.map_err(|e| self.error(e))?;
         let (mut since, mut members) = (*first.log_id(), first.membership().clone());
         loop {
-            members = membership::towards(&members, &voters).map_err(|e| self.error(e))?;
+            members = membership::towards(&members, &voters, &kept).map_err(|e| self.error(e))?;
             self.proposal_gate.wait(&raft).await;
             let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: since };
             let step =
@@ -536,7 +556,14 @@ impl Group {
         if self.is_voting_suspended() || self.is_bound() || self.is_promised() || self.awaits_votes() {
             return Ok(());
         }
+        let answered = self.votes_due();
+        self.campaign.lock().defer(answered);
         self.scoped(raft.trigger().elect(true)).await.map_err(|e| self.error(e))
+    }
+
+    /// When the voters of other regions can have answered a request that is sent now.
+    fn votes_due(&self) -> tokio::time::Instant {
+        tokio::time::Instant::now() + self.voter_distance() * 5 / 4
     }
 
     /// Stands for election, as openraft does by itself after a successful pre-vote.
@@ -548,7 +575,8 @@ impl Group {
 
     /// Another candidate is about to win: does not stand for election for half a lease.
     pub(crate) fn defer_campaign(&self) {
-        self.campaign.lock().defer(tokio::time::Instant::now() + self.lease.length() / 2);
+        let until = self.votes_due() + self.lease.length() / 2;
+        self.campaign.lock().defer(until);
     }
 
     /// A voter is reachable again.
@@ -562,7 +590,12 @@ impl Group {
         let term = self
             .instance
             .role(|role| (role.state == ServerState::Candidate).then_some(role.vote.leader_id.term));
-        self.campaign.lock().awaits_votes(term, is_led, &self.rng)
+        let answered = self.votes_due();
+        let mut campaign = self.campaign.lock();
+        if campaign.is_new(term) {
+            campaign.defer(answered);
+        }
+        campaign.awaits_votes(term, is_led, &self.rng)
     }
 
     /// Asks every follower to acknowledge this leader, which renews its lease.

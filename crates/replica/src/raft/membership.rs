@@ -8,8 +8,13 @@ use std::collections::BTreeSet;
 
 use super::types::RaftMembership;
 
-/// The next membership on the way to these voters. Voters that lose their vote are removed, and learners stay.
-pub(super) fn towards(from: &RaftMembership, voters: &BTreeSet<u64>) -> Result<RaftMembership, String> {
+/// The next membership on the way to these voters. Voters that lose their vote are removed unless they are `kept`.
+/// Learners stay.
+pub(super) fn towards(
+    from: &RaftMembership,
+    voters: &BTreeSet<u64>,
+    kept: &BTreeSet<u64>,
+) -> Result<RaftMembership, String> {
     let mut configs = vec![voters.clone()];
     let before = from.get_joint_config();
     if let Some(newest) = before.last().filter(|_| !before.contains(voters)) {
@@ -17,7 +22,8 @@ pub(super) fn towards(from: &RaftMembership, voters: &BTreeSet<u64>) -> Result<R
     }
     let votes = |configs: &[BTreeSet<u64>], node: &u64| configs.iter().any(|config| config.contains(node));
     let nodes = from.nodes().map(|(node, _)| *node);
-    let nodes: BTreeSet<u64> = nodes.filter(|node| votes(&configs, node) || !votes(before, node)).collect();
+    let nodes: BTreeSet<u64> =
+        nodes.filter(|node| votes(&configs, node) || !votes(before, node) || kept.contains(node)).collect();
     RaftMembership::new(configs, nodes).map_err(|e| e.to_string())
 }
 
@@ -32,11 +38,22 @@ mod tests {
 
     #[test]
     fn each_change_has_a_joint_configuration_of_two_sets() {
-        let joint = towards(&members(&[&[1, 2, 3]], &[1, 2, 3, 4]), &[1, 2].into()).unwrap();
+        let joint =
+            towards(&members(&[&[1, 2, 3]], &[1, 2, 3, 4]), &[1, 2].into(), &BTreeSet::new()).unwrap();
         assert_eq!(joint, members(&[&[1, 2, 3], &[1, 2]], &[1, 2, 3, 4]));
-        assert_eq!(towards(&joint, &[1, 2].into()), Ok(members(&[&[1, 2]], &[1, 2, 4])));
-        assert_eq!(towards(&joint, &[1, 2, 3].into()), Ok(members(&[&[1, 2, 3]], &[1, 2, 3, 4])));
-        assert_eq!(towards(&joint, &[1, 4].into()), Ok(members(&[&[1, 2], &[1, 4]], &[1, 2, 4])));
-        assert!(towards(&joint, &[1, 5].into()).is_err(), "5 is no learner");
+        assert_eq!(towards(&joint, &[1, 2].into(), &BTreeSet::new()), Ok(members(&[&[1, 2]], &[1, 2, 4])));
+        assert_eq!(
+            towards(&joint, &[1, 2, 3].into(), &BTreeSet::new()),
+            Ok(members(&[&[1, 2, 3]], &[1, 2, 3, 4]))
+        );
+        assert_eq!(
+            towards(&joint, &[1, 4].into(), &BTreeSet::new()),
+            Ok(members(&[&[1, 2], &[1, 4]], &[1, 2, 4]))
+        );
+        assert!(towards(&joint, &[1, 5].into(), &BTreeSet::new()).is_err(), "5 is no learner");
+        assert_eq!(
+            towards(&joint, &[1, 2].into(), &BTreeSet::from([3])),
+            Ok(members(&[&[1, 2]], &[1, 2, 3, 4]))
+        );
     }
 }

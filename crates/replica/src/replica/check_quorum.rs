@@ -60,7 +60,8 @@ impl Replica {
                 let storing = Duration::from_secs(
                     leader.proposer.bytes_in_flight() as u64 / STORED_BYTES_PER_SECOND_MIN,
                 );
-                self.quorum.lease_is_missing(self.shared.config.lease / 2 + storing)
+                self.quorum
+                    .lease_is_missing(self.shared.config.lease / 2 + storing + self.group.voter_distance())
             }
             _ => self.quorum.reset(),
         }

@@ -1,5 +1,7 @@
 //! Closed timestamps, at the leaseholder and at the followers ([`crate::closed_ts`]).
 
+use std::time::Duration;
+
 use base::{NodeId, Timestamp};
 use proto::{KvError, Request, Response};
 
@@ -18,6 +20,9 @@ impl Replica {
         }
         followers.then(|| {
             self.progress.committed(self.applied_index().unwrap_or(0));
+            if !self.is_quiescent() && self.group.has_distant_member() {
+                return self.quiescence.beat_distant();
+            }
             self.quiescence.beat()
         })
     }
@@ -71,6 +76,14 @@ impl Replica {
     /// Up to which timestamp this replica may serve reads, whether it leads or not.
     pub(crate) fn closed_ts(&self) -> Timestamp {
         self.closed_ts.ts(*self.applied.borrow())
+    }
+
+    /// How old the newest reads of this follower are. `None` in a quiescent range, which closes timestamps rarely.
+    pub(crate) fn staleness(&self) -> Option<Duration> {
+        let closed_ts = self.closed_ts();
+        let is_awake = !self.is_leading() && self.election_timer.quiescent_leader().is_none();
+        (is_awake && closed_ts > Timestamp::ZERO)
+            .then(|| Duration::from_nanos(self.shared.clock.physical().saturating_sub(closed_ts.wall)))
     }
 
     /// Answers a read at a closed timestamp; `None` if the timestamp is not closed here.

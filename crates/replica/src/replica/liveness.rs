@@ -9,6 +9,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::{Replica, Status};
+use crate::election_timer::stretched;
 use crate::raft::{Leadership, Message, Reply};
 use crate::store::Shared;
 
@@ -107,12 +108,16 @@ impl Replica {
         }
         let declines = self.election_timer.quiescent_leader().is_some_and(|leader| leader != candidate);
         if declines && let Some(leader) = self.election_timer.expect_heartbeat() {
-            let Shared { transport, env, node, config, .. } = &*self.shared;
-            let asking = transport.call(leader, self.range, Message::here(*node), config.lease);
-            // The answer is the heartbeat.
-            env.spawn("ask-leader", async move { drop(asking.await) });
+            self.ask_for_heartbeat(leader);
         }
         declines
+    }
+
+    fn ask_for_heartbeat(&self, leader: NodeId) {
+        let Shared { transport, env, node, config, .. } = &*self.shared;
+        let asking = transport.call(leader, self.range, Message::here(*node), config.lease);
+        // The answer is the heartbeat.
+        env.spawn("ask-leader", async move { drop(asking.await) });
     }
 
     /// Whether this replica leads, or has a leader that sends heartbeats.
@@ -177,6 +182,10 @@ impl Replica {
         } else if !self.is_led() {
             self.group.reset_campaign();
             self.election_timer.retry_now();
+            if self.leaseholder() == Some(node) && self.group.is_leaving() {
+                // A non-voter asks for no votes, so a quiescent leader would not learn that it is missed.
+                self.ask_for_heartbeat(node);
+            }
         }
     }
 
@@ -221,7 +230,8 @@ impl Replica {
                 }
                 continue;
             }
-            let mut pause = self.election_timer.election_delay(self.range, self.shared.node, &voters);
+            let delay = self.election_timer.election_delay(self.range, self.shared.node, &voters);
+            let mut pause = stretched(delay, self.group.voter_distance());
             while self.election_timer.silent_since(since) {
                 tokio::select! {
                     biased;
@@ -253,7 +263,9 @@ impl Replica {
             permit = urgent => permit,
         };
         let Ok(_permit) = permit else { return };
-        for _ in 0..ATTEMPTS {
+        // Most attempts only wait if the voters are far.
+        let waiting = self.group.voter_distance().as_millis() * 6 / RETRY_PAUSE.as_millis();
+        for _ in 0..ATTEMPTS + waiting as u32 {
             if !self.election_timer.silent_since(since) {
                 return;
             }

@@ -80,6 +80,21 @@ impl Replica {
         self.group.behind(index)
     }
 
+    /// If this replica leads: the most committed entries that a voter or non-voter has not acknowledged.
+    pub(crate) fn follower_lag(&self) -> Option<u64> {
+        let (term, applied) = (self.leader_term()?, self.applied_index()?);
+        self.group
+            .acknowledged(term)
+            .into_iter()
+            .map(|(_, has)| applied.saturating_sub(has.unwrap_or(0)))
+            .max()
+    }
+
+    /// The term in which this replica leads.
+    pub(crate) fn leader_term(&self) -> Option<u64> {
+        self.incarnation().map(|incarnation| incarnation.term)
+    }
+
     /// The voters: one set, or two while they change.
     pub(crate) fn voters(&self) -> Vec<BTreeSet<NodeId>> {
         self.group.voters()

@@ -69,7 +69,13 @@ impl Replica {
                 return;
             }
             // Requests in flight may still be answered: no other replica can lead yet.
-            drop(tokio::time::timeout(DRAIN_MAX, range::Proposer::quiet(&*incarnation.proposer)).await);
+            drop(
+                tokio::time::timeout(
+                    DRAIN_MAX + self.group.voter_distance(),
+                    range::Proposer::quiet(&*incarnation.proposer),
+                )
+                .await,
+            );
             locks = incarnation.evaluator.held_locks();
             incarnation.end();
         }
@@ -82,7 +88,8 @@ impl Replica {
             {
                 tracing::debug!(range = %self.range, to = %target, %error, "cannot transfer the leadership");
             }
-            if tokio::time::timeout(self.shared.config.lease / 2, status.wait_for(led)).await.is_ok() {
+            let within = self.shared.config.lease / 2 + self.group.voter_distance() * 2;
+            if tokio::time::timeout(within, status.wait_for(led)).await.is_ok() {
                 base::sometimes!("a leadership was transferred");
                 return;
             }
@@ -123,6 +130,6 @@ impl Replica {
             // After the timeout the receiver is gone.
             let _ = done.send(());
         });
-        drop(tokio::time::timeout(DRAIN_MAX, applied).await);
+        drop(tokio::time::timeout(DRAIN_MAX + self.group.voter_distance(), applied).await);
     }
 }

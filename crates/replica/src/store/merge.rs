@@ -30,6 +30,10 @@ impl Store {
     ) -> Result<(), KvError> {
         let (range, other) = (left.id, right.id);
         let failed = |why: &str| KvError::Unavailable { range, why: why.to_owned() };
+        // M2: a descriptor does not tell non-voters from the voters of a joint configuration.
+        if left.non_voters().next().is_some() && (self.is_changing(&left) || self.is_changing(&right)) {
+            return Err(failed("its replicas are being changed"));
+        }
         let begun = self.0.shared.clock.wait_now().await.map_err(|error| failed(&error.to_string()))?;
         let merge = Box::new(Merge { left, right, begun });
         // Before the freeze too: then a slow replica or a large flush makes no request wait.

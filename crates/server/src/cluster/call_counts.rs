@@ -100,6 +100,8 @@ impl CallCounts {
             | Call::PlacementChanges(..)
             | Call::KeySamples(_)
             | Call::Move(_)
+            | Call::Settle(_)
+            | Call::RefreshZones
             | Call::ReadyToMerge(..)
             | Call::Locality
             | Call::Ties => &self.placement,
@@ -109,6 +111,7 @@ impl CallCounts {
             Call::Signal(..) | Call::Sessions | Call::ForgetSequence(_) => &self.session,
             Call::Statuses(_)
             | Call::Loads
+            | Call::Distances
             | Call::RangeCosts(_)
             | Call::RangeLog
             | Call::Inspect(_)

@@ -193,6 +193,11 @@ impl Handlers {
                 survey::answer(&self.mover, summary, || survey::report(&self.mover, since, commits))
             }
             Call::KeySamples(range) => encode(&survey::key_samples(&self.mover, range)),
+            Call::RefreshZones => {
+                encode(&self.mover.overview.refresh_zones(self.mover.peers.network()).await.is_ok())
+            }
+            Call::Settle(range) => encode(&self.mover.settle(range).await),
+            Call::Distances => encode(&super::regions::distances(self.mover.peers.network())),
             Call::Move(step) => encode(&self.mover.execute(&step).await),
             Call::ReadyToMerge(merge, frozen) => encode(&store.is_ready_to_merge(&merge, frozen).await),
             Call::Locality => encode(self.mover.overview.locality()),

@@ -181,6 +181,12 @@ pub enum Call {
     ReplicaLeases(proto::replica_leases::LeaseGrants),
     /// `Option<Timestamp>`: the newest timestamp at which the node can read all of these spans without a leaseholder.
     ClosedOver(Vec<Span>),
+    /// `bool`: whether the node has read the zones anew.
+    RefreshZones,
+    /// `Result<settle::Step, String>`: brings a range that the node leads a step closer to its zone.
+    Settle(RangeId),
+    /// `Distances`: the round trips from the node to the other regions.
+    Distances,
 }
 
 impl Call {
@@ -243,6 +249,7 @@ impl Call {
             | Call::ForwardedCommit { .. }
             | Call::Guarded { .. } => Version::RELEASE_0_3,
             Call::ReplicaLeases(_) | Call::ClosedOver(_) => Version::RELEASE_0_4,
+            Call::RefreshZones | Call::Settle(_) | Call::Distances => Version::RELEASE_0_4,
             Call::Bundle(_) => Version::RELEASE_0_4,
             Call::Committed(_) => Version::RELEASE_0_4,
             Call::NodeHeartbeat(_) | Call::RollCall(_) => Version::RELEASE_0_4,

@@ -9,6 +9,8 @@ use replica::Store;
 
 use super::calls::Call;
 use super::peers::Peers;
+use super::replication::plan::NodeCondition;
+use super::replication::{look, next_members};
 use crate::placement::overview::Overview;
 use crate::placement::{Locality, fit};
 
@@ -82,6 +84,9 @@ impl RangeStatuses {
                 if node == self.store.node() {
                     return self.overview.locality().clone();
                 }
+                if let Some(greeted) = Locality::greeted(self.peers.network().topology(), node) {
+                    return greeted;
+                }
                 // The planner may not have seen the node yet.
                 self.peers.look_up(node, &Call::Locality).await.or(known).unwrap_or_default()
             }
@@ -108,7 +113,12 @@ impl RangeStatuses {
         let known: BTreeMap<NodeId, String> =
             known.into_iter().map(|node| (node.node, node.locality.to_string())).collect();
         for range in ranges {
-            let at = range.descriptor.voters().map(|node| known.get(&node).cloned().unwrap_or_default());
+            let greeted =
+                |node| Locality::greeted(self.peers.network().topology(), node).map(|at| at.to_string());
+            let at = range
+                .descriptor
+                .voters()
+                .map(|node| greeted(node).or_else(|| known.get(&node).cloned()).unwrap_or_default());
             range.localities = at.collect();
         }
     }
@@ -119,7 +129,7 @@ impl RangeStatuses {
     /// If they cannot be read.
     pub async fn local(&self, span: &Span) -> Result<Vec<RangeStatus>, KvError> {
         let mut all = self.store.statuses(span).await?;
-        let nodes = self.peers.live().len() + 1;
+        let nodes = &look(self.peers.network(), &self.overview, &BTreeMap::new());
         for range in &mut all {
             let behind = self.store.behind(range.descriptor.id);
             range.mode = self.mode(&range.descriptor, range.leaseholder.is_some(), &behind, nodes);
@@ -131,7 +141,7 @@ impl RangeStatuses {
     /// those without a leader of which it has a replica.
     pub fn modes(&self) -> [usize; RangeMode::ALL.len()] {
         let mut counts = [0; RangeMode::ALL.len()];
-        let nodes = self.peers.live().len() + 1;
+        let nodes = &look(self.peers.network(), &self.overview, &BTreeMap::new());
         let led = self.store.led_ranges().unwrap_or_default();
         let led = led.iter().map(|range| self.mode(range, true, &self.store.behind(range.id), nodes));
         for mode in led.chain(self.store.leaderless().iter().map(|_| RangeMode::Floor)) {
@@ -140,28 +150,49 @@ impl RangeStatuses {
         counts
     }
 
-    /// The number of replicas that the zone of a range asks for.
+    /// The number of voters that the zone of a range asks for.
     pub(crate) fn configured_replicas(&self, range: &RangeDescriptor) -> usize {
         let zone = self.overview.zones().filter(|zones| zones.boundary_in(&range.span).is_none());
-        zone.map_or(Zone::default().num_replicas, |zones| zones.at(&range.span).num_replicas)
+        zone.map_or(Zone::default().num_replicas, |zones| match zones.at(&range.span) {
+            // Its region may have fewer nodes than the cluster.
+            zone if zone.is_restricted() => {
+                let network = self.peers.network();
+                let places = network
+                    .nodes()
+                    .into_iter()
+                    .filter_map(|entry| network.topology().locality_of(entry.node));
+                places.filter(|at| zone.admits(at)).count().min(zone.voters())
+            }
+            zone => zone.voters(),
+        })
     }
 
-    /// `behind` are the voters that do not keep up; `nodes` is the number of live nodes.
+    /// `behind` are the voters that do not keep up.
     fn mode(
         &self,
         range: &RangeDescriptor,
         is_led: bool,
         behind: &BTreeSet<NodeId>,
-        nodes: usize,
+        nodes: &[NodeCondition],
     ) -> RangeMode {
         let all = range.voters().count();
         let live = range.voters().filter(|node| self.peers.is_live(*node) && !behind.contains(node)).count();
-        let configured = self.configured_replicas(range);
+        let is_incomplete =
+            || match self.overview.zones().filter(|zones| fit::has_roles(zones.at(&range.span))) {
+                Some(zones) => {
+                    self.store.is_leading(range.id)
+                        && next_members(&self.store, range, Some(&*zones), nodes).is_some()
+                }
+                None => {
+                    let live = nodes.iter().filter(|seen| seen.live).count();
+                    all < fit::wanted(self.configured_replicas(range), live) || range.replicas.len() > all
+                }
+            };
         if !is_led || live < all / 2 + 1 {
             RangeMode::Floor
         } else if live < all {
             RangeMode::Degraded
-        } else if all < fit::wanted(configured, nodes) || range.replicas.len() > all {
+        } else if is_incomplete() {
             RangeMode::Recovery
         } else {
             RangeMode::Target
@@ -175,7 +206,8 @@ impl ClusterView for RangeStatuses {
     }
 
     fn closeness(&self, node: NodeId) -> u32 {
-        self.overview.closeness(node)
+        let greeted = Locality::greeted(self.peers.network().topology(), node);
+        greeted.map_or_else(|| self.overview.closeness(node), |at| at.closeness(self.overview.locality()))
     }
 }
 

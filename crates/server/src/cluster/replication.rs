@@ -3,22 +3,24 @@
 //! [`plan`] decides on the next change and does no I/O; [`run`] carries it out. This works without the planner, which
 //! later moves replicas to better places ([`crate::placement`]).
 
-mod plan;
+pub(crate) mod plan;
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::NodeId;
-use proto::{KvError, RangeEvent};
-use replica::{RangeSelection, Store};
+use catalog::zone::ZoneMap;
+use proto::{KvError, RangeDescriptor, RangeEvent};
+use replica::{Members, RangeSelection, Store};
 use rpc::Network;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::placement::overview::Overview;
 use crate::placement::range_log::Action;
-use plan::{NodeCondition, plan};
+use crate::placement::{Locality, fit, residency};
+use plan::{NodeCondition, members, plan};
 
 /// Interval between two passes. A pass is cheap: it asks no other node.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -28,6 +30,8 @@ const IDLE_EVERY: u32 = 5;
 const GONE_AFTER: Duration = Duration::from_secs(5);
 /// How long to wait for a new replica. After that it continues to catch up while other ranges get their replicas.
 const WAIT_MAX: Duration = Duration::from_secs(60);
+/// A pass begins to change non-voters only for so long. Then it looks again for ranges that lack voters.
+const NON_VOTERS_FOR: Duration = Duration::from_secs(5);
 /// How long other nodes are preferred after a new replica on a node did not catch up.
 const UNFIT_FOR: Duration = Duration::from_secs(600);
 
@@ -82,7 +86,11 @@ pub async fn run(store: Store, network: Network, overview: Overview, stop: Cance
 }
 
 /// The state of all nodes.
-fn look(network: &Network, overview: &Overview, unfit: &BTreeMap<NodeId, Instant>) -> Vec<NodeCondition> {
+pub(crate) fn look(
+    network: &Network,
+    overview: &Overview,
+    unfit: &BTreeMap<NodeId, Instant>,
+) -> Vec<NodeCondition> {
     let (nodes, summary) = (network.nodes(), overview.summary());
     let seen = |entry: &rpc::NodeEntry| {
         let known = summary.node(entry.node);
@@ -96,7 +104,9 @@ fn look(network: &Network, overview: &Overview, unfit: &BTreeMap<NodeId, Instant
                 || nodes.iter().any(|other| other.addr == entry.addr && other.node > entry.node),
             unfit: unfit.get(&entry.node).is_some_and(|since| since.elapsed() < UNFIT_FOR),
             leaving,
-            locality: known.map(|known| known.locality.clone()).unwrap_or_default(),
+            locality: Locality::greeted(network.topology(), entry.node)
+                .or_else(|| known.map(|known| known.locality.clone()))
+                .unwrap_or_default(),
             bytes: known.map_or(0, |known| known.bytes),
         }
     };
@@ -124,8 +134,41 @@ fn reason(before: &BTreeSet<NodeId>, after: &BTreeSet<NodeId>, broken: &BTreeSet
         _ if !broken.is_empty() => "a replica is damaged or has lost a part of its log",
         Ordering::Greater => "the range has too few replicas",
         Ordering::Less => "the range has too many replicas",
+        Ordering::Equal if before == after => "the range needs other non-voters",
         Ordering::Equal => "a node is lost",
     }
+}
+
+/// The members that a range should have instead, if a change is needed and possible. Voters change first, and alone.
+pub(crate) fn next_members(
+    store: &Store,
+    range: &RangeDescriptor,
+    zones: Option<&ZoneMap>,
+    nodes: &[NodeCondition],
+) -> Option<Members> {
+    // A range that lies in two zones is about to be split.
+    let zone = zones.filter(|zones| zones.boundary_in(&range.span).is_none());
+    let zone = zone.map(|zones| &**zones.at(&range.span));
+    let broken = store.lost_log(range.id);
+    let planned = plan(range, store.node(), zone, nodes, &broken);
+    let has_roles = match zone {
+        Some(zone) => fit::has_roles(zone),
+        None => zones.is_none_or(|zones| zones.zones().any(fit::has_roles)),
+    };
+    if !has_roles {
+        return planned.map(|voters| Members { voters, non_voters: BTreeSet::new() });
+    }
+    let had = Members::of(range);
+    let non_voters = |voters: &BTreeSet<NodeId>| match zone {
+        Some(zone) => members::non_voters(range, voters, zone, nodes),
+        None => &had.non_voters - voters,
+    };
+    if store.is_changing(range) || planned.as_ref().is_some_and(|voters| *voters != had.voters) {
+        let voters = planned?;
+        return Some(Members { non_voters: &(&non_voters(&voters) & &had.all()) - &broken, voters });
+    }
+    Some(Members { non_voters: non_voters(&had.voters), voters: had.voters.clone() })
+        .filter(|next| *next != had)
 }
 
 /// Checks each range once. `unfit` records the nodes on which a new replica did not catch up, and when.
@@ -139,13 +182,17 @@ async fn pass(
 ) -> Result<bool, KvError> {
     let mut is_settled = true;
     let (mut nodes, zones) = (look(network, overview, unfit), overview.zones());
+    let begun = Instant::now();
     for range in store.led_ranges_among(among)? {
-        // A range that lies in two zones is about to be split.
-        let zone = zones.as_ref().filter(|zones| zones.boundary_in(&range.span).is_none());
-        let zone = zone.map(|zones| &**zones.at(&range.span));
-        let (broken, before) = (store.lost_log(range.id), range.voters().collect::<BTreeSet<NodeId>>());
-        let Some(voters) = plan(&range, store.node(), zone, &nodes, &broken) else { continue };
+        let Some(next) = next_members(store, &range, zones.as_deref(), &nodes) else { continue };
         is_settled = false;
+        let (broken, shown, voters) = (store.lost_log(range.id), Members::of(&range), next.voters.clone());
+        // The leader votes, even if the descriptor of a joint configuration shows it as a learner.
+        let before = &shown.voters | &BTreeSet::from([store.node()]);
+        let only_non_voters = voters == before && !next.non_voters.is_empty();
+        if only_non_voters && begun.elapsed() > NON_VOTERS_FOR {
+            continue;
+        }
         // A move in progress adds a replica that is no voter yet.
         let Some(_claim) = overview.claim(range.id) else { continue };
         let shrinks = voters.len() < before.len();
@@ -155,15 +202,23 @@ async fn pass(
         {
             continue;
         }
+        let term = match residency::permit(store, network, overview, &range, &next).await {
+            Ok(term) => term,
+            Err(why) => {
+                tracing::debug!(range = %range.id, why, "the replicas of a range stay as they are");
+                continue;
+            }
+        };
         tracing::info!(range = %range.id, ?voters, "changing the voters of a range");
         // A replica that is broken or not needed is removed even if its node is live.
         let usable: BTreeSet<NodeId> =
             before.iter().copied().filter(|node| voters.contains(node) || !broken.contains(node)).collect();
         let had = if shrinks { &voters } else { &usable };
-        let obsolete = obsolete(network, had, &voters);
+        let awaited = &voters | &(&next.non_voters - &shown.all());
+        let obsolete = obsolete(network, had, &awaited);
         let changed = tokio::select! {
             biased;
-            changed = store.change_voters(range.id, &voters) => Some(changed),
+            changed = store.change_members(range.id, term, &next) => Some(changed),
             () = obsolete => None,
             () = tokio::time::sleep(WAIT_MAX) => None,
         };
@@ -177,7 +232,12 @@ async fn pass(
                     at: store.wall_time(),
                     node: store.node(),
                     range: range.id,
-                    change: format!("move replicas from nodes {} to nodes {}", list(&before), list(&voters)),
+                    change: match only_non_voters {
+                        true => format!("keep non-voters on nodes {}", list(&next.non_voters)),
+                        false => {
+                            format!("move replicas from nodes {} to nodes {}", list(&before), list(&voters))
+                        }
+                    },
                     key: None,
                     reason: reason(&before, &voters, &broken).to_owned(),
                     error: changed.as_ref().err().map(ToString::to_string),
@@ -188,7 +248,7 @@ async fn pass(
             Some(Ok(())) => tracing::info!(range = %range.id, ?voters, "changed the voters of a range"),
             Some(Err(error)) => {
                 tracing::info!(range = %range.id, %error, "cannot change the voters of a range yet");
-                unfit.extend(voters.difference(had).map(|node| (*node, Instant::now())));
+                unfit.extend(awaited.difference(had).map(|node| (*node, Instant::now())));
             }
             None => {
                 tracing::info!(range = %range.id, "a new replica is still catching up, or no longer needed")

@@ -8,7 +8,7 @@ use proto::RangeMode;
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, optional, table, text};
 use super::layout::{note, tile};
-use super::{Visit, ranges, units};
+use super::{Visit, ranges, regions, units};
 use crate::cluster::calls::Call;
 use crate::cluster::inspection::{Inspection, NodeFacts};
 
@@ -29,6 +29,7 @@ pub async fn page(visit: &Visit<'_>) -> Html {
     let facts: BTreeMap<NodeId, NodeFacts> =
         others.found.into_iter().chain([(me, visit.here().facts())]).collect();
     let all = listed.as_deref().unwrap_or_default();
+    let regions = regions::section(&status.peers, all).await;
     let mut shares: BTreeMap<NodeId, Share> = BTreeMap::new();
     for range in all {
         for replica in &range.descriptor.replicas {
@@ -115,11 +116,12 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         Number("Version"),
     ];
     html!(
-        r#"{}{}<div class="tiles">{}</div>{}{}"#,
+        r#"{}{}<div class="tiles">{}</div>{}{}{}"#,
         ranges::warnings(&listed),
         visit.missing(&others.missing, "Its load, sessions and memory are not known."),
         tiles.into_iter().collect::<Html>(),
         table(columns, rows, "There are no nodes."),
+        regions,
         note(format!(
             "The cluster version is {}. Sizes are estimates of the data on disk.",
             network.versions().active

@@ -102,6 +102,9 @@ fn replicas(visit: &Visit<'_>, range: &RangeStatus) -> Html {
     let is_live = |node: NodeId| node == status.store.node() || status.peers.network().is_live(node);
     let replica = |replica: &proto::ReplicaDescriptor| match replica.node {
         node if !is_live(node) => Tone::Bad.badge(format!("{} silent", node.0)),
+        node if !replica.voter && range.mode == RangeMode::Target => {
+            Tone::Plain.badge(format!("{} non-voter", node.0))
+        }
         node if !replica.voter => Tone::Warn.badge(format!("{} new", node.0)),
         node => Tone::Plain.badge(node.0),
     };

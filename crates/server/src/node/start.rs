@@ -460,7 +460,8 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             write_pressure::run(self.admission.clone(), self.engines.clone(), store.clone(), peers.clone());
         self.spawn_until_stop("write-pressure", pressure);
         let reporter = Reporter::new(self.env.cpu().clone(), self.config.range_limits);
-        let overview = Overview::new(self.config.locality.clone(), self.config.dead_after, reporter);
+        let overview =
+            Overview::new(self.config.locality.clone(), self.config.dead_after, reporter, txns.sql.clone());
         let status = RangeStatuses { peers: peers.clone(), store: store.clone(), overview: overview.clone() };
         let gateways = OtherGateways::new(status.clone());
         let repair = Repair::new(repair::Parts {

@@ -403,12 +403,12 @@ fn retry_after(step: &Move) -> Duration {
 
 fn has_replicas(view: &View, node: NodeId) -> bool {
     // While a range changes, it can have replicas that are not voters.
-    view.ranges.values().any(|range| range.changing || range.voters.contains(&node))
+    view.ranges.values().any(|range| range.changing || range.is_on(node))
 }
 
 fn summary(view: &View, departures: &Departures, memory: &Memory) -> Summary {
     let nodes = view.nodes.iter().map(|(node, seen)| {
-        let here = view.ranges.values().filter(|range| range.voters.contains(node));
+        let here = view.ranges.values().filter(|range| range.is_on(*node));
         let (replicas, bytes) = here.fold((0, 0), |(count, bytes), range| (count + 1, bytes + range.bytes));
         let leaders = view.ranges.values().filter(|range| range.leader == *node).count() as u64;
         let locality = seen.locality.clone();

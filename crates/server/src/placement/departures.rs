@@ -144,14 +144,29 @@ pub fn set_leaving(
 
 /// Whether the nodes `after` can hold as many replicas of a zone as the nodes `before`.
 fn check(zone: &Zone, before: &[&Member], after: &[&Member]) -> Result<(), String> {
-    let (needed, left) = (fit::wanted(zone.num_replicas - zone.spare_replicas, before.len()), after.len());
+    if zone.home.as_ref().is_some_and(|home| home.regions.is_empty()) {
+        // The region was dropped. Its range stays there only while it has nodes.
+        return Ok(());
+    }
+    let has = |nodes: &[&Member], region: &str| nodes.iter().any(|at| at.locality.region() == Some(region));
+    if let Some(region) = zone.regions.iter().find(|region| has(before, region) && !has(after, region)) {
+        return Err(format!(
+            "a database uses region \"{region}\", and no node would be left there. Add nodes first, or drop the region"
+        ));
+    }
+    if zone.home.is_some() && zone.survives_region {
+        // One node in each region is enough.
+        return Ok(());
+    }
+    let (needed, left) =
+        (fit::wanted(zone.voters().min(zone.num_replicas - zone.spare_replicas), before.len()), after.len());
     if left < needed {
         let or = if needed > Zone::default().num_replicas { ", or lower num_replicas" } else { "" };
         return Err(format!(
             "some ranges need {needed} nodes, and only {left} would be left. Add nodes first{or}"
         ));
     }
-    for (filter, count) in zone.constraints.needs(needed) {
+    for (filter, count) in zone.constraints.needs(needed).chain(zone.voter_constraints.needs(needed)) {
         let matching =
             |nodes: &[&Member]| nodes.iter().filter(|at| filter.matches(at.locality.tiers())).count();
         let (needed, left) = (count.min(matching(before)), matching(after));

@@ -1,5 +1,7 @@
 //! [`Locality`]: where a node is, from the largest area to the smallest.
 
+use base::NodeId;
+use base::topology::{Topology, region_in};
 use serde::{Deserialize, Serialize};
 
 /// The location of a node, such as `region=eu,zone=a`.
@@ -27,6 +29,16 @@ impl Locality {
     /// The keys and values, the largest area first.
     pub fn tiers(&self) -> &[(String, String)] {
         &self.0
+    }
+
+    /// The value of the tier `region`.
+    pub fn region(&self) -> Option<&str> {
+        region_in(&self.0)
+    }
+
+    /// The locality of a node with a region, as its greeting has told it. The planner's summary comes seconds later.
+    pub(crate) fn greeted(topology: &Topology, node: NodeId) -> Option<Locality> {
+        topology.locality_of(node).map(Locality)
     }
 
     /// How close two locations are: 0 if they share no area, [`Locality::SAME`] if they are equal. An unknown location is

@@ -1,14 +1,14 @@
 //! [`Mover`]: the leaseholder of a range carries out a [`Move`].
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::{NodeId, RangeId};
 use proto::{Merge, RangeDescriptor};
-use replica::Store;
+use replica::{Members, Store};
 
 use super::overview::{Claim, Overview};
 use super::plan::{Change, Move, Reason};
+use super::residency;
 use crate::cluster::calls::Call;
 use crate::cluster::peers::Peers;
 
@@ -17,7 +17,7 @@ const TRANSFER_MAX: Duration = Duration::from_secs(10);
 /// How long an elected replica may need to begin as leaseholder.
 const BEGINS_WITHIN: Duration = Duration::from_secs(1);
 /// How long a node may need to confirm a step of a merge, with the flush of its data. Requests may wait this long.
-const CONFIRMED_WITHIN: Duration = Duration::from_secs(2);
+pub(super) const CONFIRMED_WITHIN: Duration = Duration::from_secs(2);
 
 /// Moves replicas and leaderships of ranges that this node leads, and merges them. Cheap to clone.
 #[derive(Clone)]
@@ -83,8 +83,13 @@ impl Mover {
                 merged.await.map_err(|error| error.to_string())
             }
             Change::Replica { from, to } => {
-                let mut voters: BTreeSet<NodeId> = range.voters().collect();
-                voters.insert(to);
+                let mut next = Members::of(&range);
+                if next.non_voters.remove(&from) {
+                    next.non_voters.insert(to);
+                } else {
+                    next.non_voters.remove(&to);
+                    next.voters.insert(to);
+                }
                 if from != here {
                     // A replica that is removed before it applies a split never creates the new range, which then has
                     // one replica less. A node that leaves may not be able to apply anything.
@@ -92,21 +97,29 @@ impl Mover {
                     if step.reason != Reason::Leaving {
                         applied.map_err(|error| error.to_string())?;
                     }
-                    voters.remove(&from);
+                    next.voters.remove(&from);
                 }
-                let changed = self.store.change_voters(step.range, &voters).await;
-                changed.map_err(|error| error.to_string())?;
+                self.change_members(&range, &next).await?;
                 // The next leaseholder removes the replica here.
                 if from == here { self.transfer(step, to).await } else { Ok(()) }
             }
         }
     }
 
+    /// Gives a claimed range these members, if they may have its rows.
+    pub(super) async fn change_members(&self, range: &RangeDescriptor, next: &Members) -> Result<(), String> {
+        let term = residency::permit(&self.store, self.peers.network(), &self.overview, range, next).await?;
+        Box::pin(self.store.change_members(range.id, term, next)).await.map_err(|error| error.to_string())
+    }
+
     /// A range that is led here and has this generation. Its replicas do not change while the claim exists.
-    fn claim(&self, id: RangeId, generation: u64) -> Result<(RangeDescriptor, Claim), String> {
+    pub(super) fn claim(&self, id: RangeId, generation: u64) -> Result<(RangeDescriptor, Claim), String> {
         let claim =
             self.overview.claim(id).ok_or_else(|| format!("the replicas of {id} are being changed"))?;
         match self.store.led_range(id).map_err(|error| error.to_string())? {
+            Some(range) if range.non_voters().next().is_some() && self.store.is_changing(&range) => {
+                Err(format!("the replicas of {id} are being changed"))
+            }
             Some(range) if range.generation == generation => Ok((range, claim)),
             Some(_) => Err(format!("{id} has changed")),
             None => Err(format!("node {} does not lead {id}", self.store.node().0)),
@@ -116,10 +129,11 @@ impl Mover {
     /// M2: asks the nodes of all replicas whether they can apply a merge.
     async fn all_ready(&self, merge: Merge, frozen: bool) -> bool {
         let call = Call::ReadyToMerge(Box::new(merge.clone()), frozen);
-        let asking = merge.left.voters().map(async |node| match node == self.store.node() {
-            true => self.store.is_ready_to_merge(&merge, frozen).await,
-            false => self.peers.call(node, &call).await.unwrap_or(false),
-        });
+        let asking =
+            Members::of(&merge.left).all().into_iter().map(async |node| match node == self.store.node() {
+                true => self.store.is_ready_to_merge(&merge, frozen).await,
+                false => self.peers.call(node, &call).await.unwrap_or(false),
+            });
         let answers =
             tokio::time::timeout(CONFIRMED_WITHIN, futures::future::join_all(asking.collect::<Vec<_>>()));
         answers.await.is_ok_and(|answers| answers.into_iter().all(|ready| ready))
@@ -127,7 +141,7 @@ impl Mover {
 
     /// A follower that lacks the log cannot take over, and the range would have no leaseholder until an election. A node
     /// that leaves accepts that.
-    async fn check_target(&self, step: &Move, to: NodeId) -> Result<(), String> {
+    pub(super) async fn check_target(&self, step: &Move, to: NodeId) -> Result<(), String> {
         let confirming = self.store.wait_until_confirmed(step.range, to);
         match tokio::time::timeout(CONFIRMED_WITHIN, confirming).await {
             Err(_) if step.reason != Reason::Leaving => {
@@ -137,7 +151,7 @@ impl Mover {
         }
     }
 
-    async fn transfer(&self, step: &Move, to: NodeId) -> Result<(), String> {
+    pub(super) async fn transfer(&self, step: &Move, to: NodeId) -> Result<(), String> {
         let transferring = self.store.transfer_leadership(step.range, to);
         tokio::time::timeout(TRANSFER_MAX, transferring)
             .await

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::{NodeId, ProcessId, RangeId};
@@ -17,6 +17,7 @@ use super::locality::Locality;
 use super::range_log::RangeLog;
 use super::reporter::Reporter;
 use super::ties::TieRecorder;
+use crate::cluster::txn_status::LocalSql;
 
 /// The cores that ranges take on the nodes of their leaseholders.
 pub type RangeCosts = BTreeMap<RangeId, f64>;
@@ -93,7 +94,10 @@ struct Inner {
     locality: Locality,
     dead_after: Duration,
     summary: RwLock<Summary>,
-    zones: RwLock<Option<Arc<ZoneMap>>>,
+    /// With the number of the read that has brought them.
+    zones: RwLock<(u64, Option<Arc<ZoneMap>>)>,
+    zone_reads: AtomicU64,
+    sql: LocalSql,
     /// Whether this node has left the cluster.
     left: watch::Sender<bool>,
     draining: AtomicBool,
@@ -118,12 +122,14 @@ impl Drop for Claim {
 
 impl Overview {
     /// For a node at this place. A node is lost when it has been silent for `dead_after`.
-    pub fn new(locality: Locality, dead_after: Duration, reporter: Reporter) -> Overview {
+    pub fn new(locality: Locality, dead_after: Duration, reporter: Reporter, sql: LocalSql) -> Overview {
         Overview(Arc::new(Inner {
             locality,
             dead_after,
             summary: RwLock::default(),
             zones: RwLock::default(),
+            zone_reads: AtomicU64::new(0),
+            sql,
             left: watch::Sender::new(false),
             draining: AtomicBool::new(false),
             moving: Mutex::default(),
@@ -182,12 +188,23 @@ impl Overview {
 
     /// The zones as they were read last; `None` until the catalog was available.
     pub fn zones(&self) -> Option<Arc<ZoneMap>> {
-        self.0.zones.read().clone()
+        self.0.zones.read().1.clone()
     }
 
-    /// Replaces the zones.
-    pub fn set_zones(&self, zones: ZoneMap) {
-        *self.0.zones.write() = Some(Arc::new(zones));
+    /// Reads the zones from the catalog as it is now, and keeps them.
+    ///
+    /// # Errors
+    /// If the catalog is unavailable.
+    pub async fn refresh_zones(&self, network: &Network) -> Result<Arc<ZoneMap>, String> {
+        let sql = self.0.sql.get().ok_or("the node is starting or stopping")?;
+        let number = self.0.zone_reads.fetch_add(1, Ordering::Relaxed);
+        let zones = Arc::new(sql.zones(network.nodes().len()).await.map_err(|error| error.to_string())?);
+        let mut kept = self.0.zones.write();
+        // A slow read must not replace a later one.
+        if number >= kept.0 {
+            *kept = (number, Some(zones.clone()));
+        }
+        Ok(zones)
     }
 
     /// [`Locality::closeness`] of another node and this one; 0 if its place is not known.
@@ -208,6 +225,12 @@ impl Overview {
 
     /// Stops listing the nodes that have left or were replaced, and lists those again that have returned.
     pub fn apply(&self, network: &Network, summary: &Summary) {
+        // This run may never have been greeted by a node that is down.
+        for known in summary.nodes.iter().filter(|known| !network.is_live(known.node)) {
+            if network.topology().region_of(known.node).is_none() {
+                network.topology().set_locality(known.node, known.locality.tiers());
+            }
+        }
         for node in &summary.left {
             if *node == network.me().node {
                 self.0.left.send_replace(true);

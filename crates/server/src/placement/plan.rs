@@ -151,8 +151,10 @@ pub struct NodeView {
 pub struct RangeView {
     /// The version of its descriptor.
     pub generation: u64,
-    /// The nodes of its replicas.
+    /// The nodes of its voters.
     pub voters: BTreeSet<NodeId>,
+    /// The nodes of the replicas that its zone keeps without a vote.
+    pub non_voters: BTreeSet<NodeId>,
     /// It has replicas that are not voters yet.
     pub changing: bool,
     /// The leaseholder.
@@ -178,6 +180,11 @@ pub struct RangeView {
 }
 
 impl RangeView {
+    /// Whether a node has a voter or a non-voter.
+    pub fn is_on(&self, node: NodeId) -> bool {
+        self.voters.contains(&node) || self.non_voters.contains(&node)
+    }
+
     /// Whether its load matters.
     pub fn is_busy(&self) -> bool {
         self.load.requests >= BUSY || self.cost().is_hot

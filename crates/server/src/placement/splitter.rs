@@ -150,13 +150,8 @@ impl Splitter {
 
     async fn split_between(&mut self, zones: &ZoneMap) -> Result<(), KvError> {
         for range in self.store.led_ranges()? {
-            let (mut rest, mut boundaries) = (range.span, Vec::new());
-            while let Some(at) = zones.boundary_in(&rest) {
-                rest.start = at.clone();
-                boundaries.push(at.clone());
-            }
             // From the right, so that each of them is a split of this range.
-            for at in boundaries.into_iter().rev() {
+            for at in zones.boundaries_in(&range.span).into_iter().rev() {
                 self.split(range.id, at, "another zone configuration begins".to_owned()).await?;
             }
         }

@@ -13,7 +13,7 @@ use proto::{
 };
 use txn::Coordinator;
 
-use super::fit::Misfit;
+use super::fit::{self, Misfit};
 use super::mover::Mover;
 use super::overview::NodeSummary;
 use super::plan::{Change, Move, Reason};
@@ -95,7 +95,7 @@ fn next_move(range: &RangeDescriptor, leader: NodeId, nodes: &[NodeSummary], zon
     turn.rotate_left(range.id.0 as usize % nodes.len());
     let votes = |at: &usize| range.voters().any(|voter| voter == turn[*at].node);
     let (voters, others): (Vec<usize>, Vec<usize>) = (0..turn.len()).partition(votes);
-    if voters.len() < range.replicas.len() {
+    if voters.len() < if fit::has_roles(zone) { range.voters().count() } else { range.replicas.len() } {
         return None;
     }
     let step =
@@ -145,7 +145,7 @@ mod tests {
     use proto::ReplicaDescriptor;
 
     use super::*;
-    use crate::placement::{Locality, fit};
+    use crate::placement::Locality;
 
     /// The replicas and leases of six nodes, after twelve ranges were split off on the first three.
     fn spread(zone: &Zone) -> ([u32; 6], [u32; 6]) {

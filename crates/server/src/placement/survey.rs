@@ -1,6 +1,6 @@
 //! [`Survey`]: what the nodes report to the planner, and the [`View`] that it makes of that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::version::Version;
@@ -8,7 +8,7 @@ use base::{Key, NodeId, RangeId, Span};
 use catalog::zone::ZoneMap;
 use proto::wire::message::encode;
 use proto::{KvError, RangeLoad};
-use replica::{KeySample, RangeCpu};
+use replica::{KeySample, Members, RangeCpu};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -19,7 +19,7 @@ use super::overview::{LedRange, NodeReport, Summary};
 use super::plan::{NodeView, RangeView, View};
 use super::reporter::{Changes, Cursor, LedRanges};
 use super::usage::Usage;
-use super::{Limits, Locality, cost};
+use super::{Limits, Locality, cost, fit};
 use crate::cluster::calls::Call;
 
 /// A full node answers late, and needs the planner most.
@@ -224,14 +224,20 @@ impl Survey {
                 *quiet_since = Instant::now();
             }
             let span = descriptor.span.clone();
+            let place = |node: NodeId| view.nodes.get(&node).map(|node| &node.locality);
+            let zone = zones.at(&span).clone();
+            let Members { voters, non_voters } = Members::of(descriptor);
+            let by_region = fit::regions_without(&zone, voters.iter().copied().filter_map(place)).len();
+            let changing = non_voters.len() > by_region.max(fit::counted_non_voters(&zone));
             let range = RangeView {
                 generation: descriptor.generation,
-                voters: descriptor.voters().collect(),
-                changing: descriptor.replicas.iter().any(|replica| !replica.voter),
+                voters,
+                non_voters: if changing { BTreeSet::new() } else { non_voters },
+                changing,
                 leader,
                 bytes: *bytes,
                 load,
-                zone: zones.at(&span).clone(),
+                zone,
                 quiet: quiet_since.elapsed() >= limits.merge_after && zones.boundary_in(&span).is_none(),
                 mergeable: *mergeable,
                 group: None,

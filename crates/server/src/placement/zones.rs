@@ -34,9 +34,8 @@ impl Zones {
     pub async fn run(self, overview: Overview, stop: CancellationToken) {
         let reading = async {
             loop {
-                match self.read().await {
-                    Ok(zones) => overview.set_zones(zones),
-                    Err(error) => tracing::debug!(%error, "cannot read the zone configurations now"),
+                if let Err(error) = overview.refresh_zones(&self.network).await {
+                    tracing::debug!(%error, "cannot read the zone configurations now");
                 }
                 tokio::time::sleep(READ_EVERY).await;
             }

@@ -1,5 +1,7 @@
 //! [`plan`]: which voters a range should have. It does no I/O.
 
+pub mod members;
+
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -27,6 +29,13 @@ pub struct NodeCondition {
     pub locality: Locality,
     /// The size of its replicas.
     pub bytes: u64,
+}
+
+impl NodeCondition {
+    /// Where it is; `None` if it has had no chance to say that.
+    fn place(&self) -> Option<&Locality> {
+        (self.live || !self.locality.tiers().is_empty()).then_some(&self.locality)
+    }
 }
 
 /// The voters that a range should have instead, if a change is needed and possible. `broken` are the Raft voters
@@ -61,14 +70,15 @@ fn next_voters(
         return Some(voters.iter().copied().filter(|node| Some(node) != one).collect());
     }
     let usual = Zone::default();
-    let configured = zone.map_or(usual.num_replicas.max(voters.len()), |zone| zone.num_replicas);
-    let choice = Choice { range, zone: zone.unwrap_or(&usual), nodes };
-    let wanted = fit::wanted(configured, nodes.iter().filter(|seen| !seen.lost && !seen.leaving).count());
+    let unknown = Zone { num_replicas: usual.num_replicas.max(voters.len()), ..Zone::default() };
+    let choice = Choice { range, zone: zone.unwrap_or(&unknown), nodes };
+    let wanted = choice.wanted();
     // The planner moves a range with one replica by adding the second one.
     let has_moved = voters.len() == 2 && choice.among(&voters).any(|seen| seen.leaving);
-    // Otherwise lost nodes do not bring a range below three voters: they may have the only other copies.
-    let kept = if has_moved { wanted } else { wanted.max(configured.min(usual.num_replicas)) };
+    let kept = if has_moved { wanted } else { choice.kept(&voters) };
+    // A leader stays a voter, so one outside of a restricted home would remove those at home.
     if voters.len() > kept
+        && choice.among(&voters).all(|seen| seen.node != leader || choice.admits(seen))
         && let Some(fewer) = choice.reduce(voters.clone(), kept, leader)
     {
         return Some(fewer);
@@ -82,7 +92,7 @@ fn next_voters(
     if voters.len() < wanted {
         // All missing voters at once: two voters are worse than one, because the range needs both.
         let is_urgent = voters.len() < usual.num_replicas;
-        let possible = fit::wanted(wanted, voters.len() + choice.free(&voters, is_urgent).count());
+        let possible = choice.possible(&voters, is_urgent);
         if possible > voters.len() || is_urgent {
             return choice
                 .extend(voters.clone(), possible, is_urgent)
@@ -101,6 +111,29 @@ struct Choice<'a> {
 }
 
 impl Choice<'_> {
+    /// The number of voters, if all nodes that are silent return.
+    fn wanted(&self) -> usize {
+        let staying = self.nodes.iter().filter(|seen| !seen.lost && !seen.leaving);
+        fit::voter_count(self.zone, &staying.map(NodeCondition::place).collect::<Vec<_>>())
+    }
+
+    /// The same with these voters and the nodes that answer.
+    fn possible(&self, voters: &BTreeSet<NodeId>, also_unfit: bool) -> usize {
+        let place = |node: &NodeId| self.nodes.iter().find(|seen| seen.node == *node)?.place();
+        let places = voters.iter().map(place).chain(self.free(voters, also_unfit).map(NodeCondition::place));
+        fit::voter_count(self.zone, &places.collect::<Vec<_>>()).min(self.wanted())
+    }
+
+    /// So many voters are not too many. Lost nodes do not bring a range below three: they may have the only other copies.
+    fn kept(&self, voters: &BTreeSet<NodeId>) -> usize {
+        let admitted = voters.len() - self.among(voters).filter(|seen| !self.admits(seen)).count();
+        self.wanted().max(self.zone.voters().min(Zone::default().num_replicas).min(admitted))
+    }
+
+    fn admits(&self, seen: &NodeCondition) -> bool {
+        seen.place().is_none_or(|at| fit::admits(self.zone, at))
+    }
+
     fn among(&self, voters: &BTreeSet<NodeId>) -> impl Iterator<Item = &NodeCondition> + Clone {
         self.nodes.iter().filter(|seen| voters.contains(&seen.node))
     }
@@ -108,7 +141,9 @@ impl Choice<'_> {
     /// The nodes that can get a replica.
     fn free(&self, voters: &BTreeSet<NodeId>, also_unfit: bool) -> impl Iterator<Item = &NodeCondition> {
         let usable = self.nodes.iter().filter(|seen| seen.live && !seen.lost && !seen.leaving);
-        usable.filter(move |seen| !voters.contains(&seen.node) && (also_unfit || !seen.unfit))
+        usable.filter(move |seen| {
+            self.admits(seen) && !voters.contains(&seen.node) && (also_unfit || !seen.unfit)
+        })
     }
 
     fn misfit<'s>(&self, replicas: impl Iterator<Item = &'s NodeCondition> + Clone) -> Misfit {
@@ -127,7 +162,9 @@ impl Choice<'_> {
         while voters.len() < count {
             let best = self.free(&voters, also_unfit).min_by_key(|seen| {
                 let misfit = self.misfit(self.among(&voters).chain([*seen]));
-                (seen.unfit, !is_learner(seen.node), misfit, seen.bytes)
+                // A non-voter is a learner too, but it may be far away.
+                let demands = fit::has_roles(self.zone).then(|| misfit.demands());
+                (seen.unfit, demands, !is_learner(seen.node), misfit, seen.bytes)
             });
             voters.insert(best?.node);
         }
@@ -139,7 +176,7 @@ impl Choice<'_> {
         while voters.len() > count {
             let worst = self.among(&voters).filter(|seen| seen.node != leader).min_by_key(|seen| {
                 let misfit = self.misfit(self.among(&voters).filter(|other| other.node != seen.node));
-                (!seen.lost, seen.live, !seen.leaving, misfit, Reverse(seen.bytes))
+                (self.admits(seen), !seen.lost, seen.live, !seen.leaving, misfit, Reverse(seen.bytes))
             });
             let worst = worst?.node;
             voters.remove(&worst);

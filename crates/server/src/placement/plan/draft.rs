@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::{NodeId, RangeId};
 
 use super::{Capacity, Change, FITS_UP_TO, Move, NodeView, RangeView, Reason, View};
-use crate::placement::fit::Misfit;
+use crate::placement::fit::{self, Misfit};
 use crate::settings::{ARRIVING_MAX, TRANSFERS_MAX};
 
 /// What a replica costs besides its data. With it, nodes also get equal numbers of small replicas.
@@ -22,6 +22,8 @@ pub(super) struct Draft<'v> {
     pub capacity: Capacity,
     /// Ranges that have no other move.
     pub free: BTreeSet<RangeId>,
+    /// Ranges with a home that have no move, and a voter on a silent node. Only their leadership may move.
+    pub degraded: BTreeSet<RangeId>,
     /// The size of all replicas of a node.
     stored: BTreeMap<NodeId, u64>,
     /// The cores that the process of a node uses.
@@ -43,9 +45,12 @@ impl<'v> Draft<'v> {
         let is_live = |node: &NodeId| view.nodes.get(node).is_some_and(|node| node.live);
         let whole = |range: &RangeView| !range.changing && range.voters.iter().all(is_live);
         let free = view.ranges.iter().filter(|(_, range)| whole(range)).map(|(id, _)| *id).collect();
+        let is_degraded = |range: &RangeView| range.zone.home.is_some() && !range.changing && !whole(range);
+        let degraded =
+            view.ranges.iter().filter(|(_, range)| is_degraded(range)).map(|(id, _)| *id).collect();
         let mut stored: BTreeMap<NodeId, u64> = BTreeMap::new();
         for range in view.ranges.values() {
-            for node in &range.voters {
+            for node in range.voters.union(&range.non_voters) {
                 *stored.entry(*node).or_default() += weight(range);
             }
         }
@@ -54,6 +59,7 @@ impl<'v> Draft<'v> {
             ranges: view.ranges.clone(),
             capacity: view.capacity(),
             free,
+            degraded,
             stored,
             used: view.nodes.iter().map(|(id, node)| (*id, node.usage.used)).collect(),
             arriving: BTreeMap::new(),
@@ -71,6 +77,7 @@ impl<'v> Draft<'v> {
     /// Changes the view as this move will.
     fn apply(&mut self, step: &Move) {
         self.free.remove(&step.range);
+        self.degraded.remove(&step.range);
         match step.change {
             Change::Replica { to, .. } => *self.arriving.entry(to).or_default() += 1,
             Change::Leader { .. } => self.transfers += 1,
@@ -89,11 +96,13 @@ impl<'v> Draft<'v> {
                 if range.leader == from {
                     range.leader = step.via.unwrap_or(to);
                 }
-                if range.voters.remove(&from) {
+                let moved =
+                    if range.non_voters.contains(&from) { &mut range.non_voters } else { &mut range.voters };
+                if moved.remove(&from) {
                     let stored = self.stored.entry(from).or_default();
                     *stored = stored.saturating_sub(weight);
                 }
-                if range.voters.insert(to) {
+                if moved.insert(to) {
                     *self.stored.entry(to).or_default() += weight;
                 }
             }
@@ -186,9 +195,28 @@ impl<'v> Draft<'v> {
     /// Whether a replica can move now, and the range fits its zone no worse afterwards.
     pub fn can_move(&self, range: &RangeView, from: NodeId, to: NodeId) -> bool {
         range.voters.contains(&from)
-            && !range.voters.contains(&to)
+            && !range.is_on(to)
+            && self.admits(range, to)
             && self.has_room(to)
             && self.misfit(range, Some((from, to))) <= self.misfit(range, None)
+    }
+
+    /// MR3: whether a node may get a replica of a range.
+    pub fn admits(&self, range: &RangeView, node: NodeId) -> bool {
+        self.nodes.get(&node).is_none_or(|node| fit::admits(&range.zone, &node.locality))
+    }
+
+    /// Whether a non-voter can move to a live node that serves its zone as well.
+    pub fn can_move_non_voter(&self, range: &RangeView, from: NodeId, to: NodeId) -> bool {
+        let (Some(old), Some(new)) = (self.nodes.get(&from), self.nodes.get(&to)) else { return false };
+        let mut filters = range.zone.constraints.needs(1).map(|(filter, _)| filter);
+        range.non_voters.contains(&from)
+            && !range.is_on(to)
+            && old.live
+            && new.live
+            && (range.zone.regions.is_empty() || old.locality.region() == new.locality.region())
+            && filters
+                .all(|filter| filter.matches(new.locality.tiers()) || !filter.matches(old.locality.tiers()))
     }
 
     /// How well a node suits as the leaseholder of a range. Less is better.

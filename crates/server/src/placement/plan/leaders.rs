@@ -33,7 +33,7 @@ pub(super) fn is_planner(range: &RangeView) -> bool {
 
 impl Draft<'_> {
     pub(super) fn lead_where_preferred(&mut self) {
-        for id in self.free.clone() {
+        for id in &self.free | &self.degraded {
             let Some(range) = self.ranges.get(&id).filter(|_| self.can_transfer()) else { continue };
             let suitable = || range.voters.iter().copied().filter(|node| self.may_lead(range, *node));
             let near = suitable().find(|node| range.is_busy() && range.load.gateway == Some(*node));

@@ -68,6 +68,15 @@ impl Draft<'_> {
             // GR4: it would leave its group, and be brought back.
             return None;
         }
+        if !range.non_voters.iter().all(|node| self.nodes.get(node).is_some_and(|node| node.live)) {
+            // M2: each replica must confirm a merge.
+            return None;
+        }
+        if range.voters == other.voters && range.non_voters != other.non_voters {
+            let from = *range.non_voters.difference(&other.non_voters).next()?;
+            let to = other.non_voters.iter().copied().find(|to| self.can_move_non_voter(range, from, *to))?;
+            return Some((id, Change::Replica { from, to }));
+        }
         if range.voters == other.voters {
             return Some(match range.leader == other.leader {
                 true => (left_id, Change::Merge { right: right_id, generation: right.generation }),

@@ -132,7 +132,7 @@ fn candidates<'v>(view: &'v View, barred: &BTreeSet<RangeId>) -> Vec<(RangeId, &
     all.retain(|(id, range)| {
         let burdens = |node: &NodeId| range.cost_at(*node) > 0.0 && view.usage(*node).utilization > mean;
         // In the middle of a change, the descriptor names only some of the voters.
-        let is_joint = range.changing && range.voters.len() < range.zone.num_replicas;
+        let is_joint = range.changing && range.voters.len() < range.zone.voters();
         !is_joint && !barred.contains(id) && range.voters.iter().any(burdens)
     });
     all.sort_by(|a, b| b.1.cost().lead.total_cmp(&a.1.cost().lead));

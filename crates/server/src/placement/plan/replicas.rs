@@ -15,7 +15,7 @@ impl Draft<'_> {
     /// The best place for a replica that leaves `from`, and how the range fits then. The place may have no room now: a
     /// worse one would cost a second move.
     fn best_target(&self, range: &RangeView, from: NodeId) -> Option<(Misfit, NodeId)> {
-        let free = self.staying().filter(|to| !range.voters.contains(to));
+        let free = self.staying().filter(|to| !range.voters.contains(to) && self.admits(range, *to));
         let rated = free.map(|to| (self.misfit(range, Some((from, to))), to));
         rated.min_by_key(|(misfit, to)| (*misfit, self.stored(*to)))
     }
@@ -56,7 +56,7 @@ impl Draft<'_> {
             });
             let Some((after, _, _, from, to)) = better.min() else { continue };
             let reason = match after {
-                _ if after.violations < now.violations => Reason::Constraints,
+                _ if after.demands() < now.demands() => Reason::Constraints,
                 _ if after.crowding < now.crowding => Reason::Locality,
                 _ => Reason::Preference,
             };
@@ -98,7 +98,7 @@ impl Draft<'_> {
                 weight(range) + slack < more
                     && (is_clear || !self.is_moving())
                     && !((range.is_busy() || range.group.is_some()) && range.leader == from)
-                    && self.can_move(range, from, to)
+                    && (self.can_move(range, from, to) || self.can_move_non_voter(range, from, to))
                     && self.fits(to, range.cost().follow())
                     && !self.strains_leader(range)
             };

@@ -49,6 +49,7 @@ pub fn can_join(left: &RangeView, right: &RangeView, bytes: u64) -> bool {
         && left.zone == right.zone
         && left.zone.merge_below() > 0
         && left.voters.len() == right.voters.len()
+        && left.non_voters == right.non_voters
         && bytes < left.zone.range_max_bytes / 10 * 9
 }
 

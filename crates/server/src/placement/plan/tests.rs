@@ -26,6 +26,7 @@ fn range(voters: &[u64], leader: u64, bytes: u64) -> RangeView {
     RangeView {
         generation: 1,
         voters: voters.iter().copied().map(NodeId).collect(),
+        non_voters: Default::default(),
         changing: false,
         leader: NodeId(leader),
         bytes,

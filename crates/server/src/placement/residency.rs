@@ -1,0 +1,48 @@
+//! MR3: no replica of a restricted range leaves its region.
+//!
+//! Plans follow zones that are seconds old, and a node that has just started has none. So they cannot guarantee that.
+//! The leaseholder does: before the first replica of a range leaves its region, it reads the present zones.
+
+use base::NodeId;
+use base::version::Version;
+use proto::RangeDescriptor;
+use replica::{Members, Store};
+use rpc::Network;
+
+use super::overview::Overview;
+use super::{Locality, fit};
+
+/// Returns the term in which a range that is led here may get these members. The caller has claimed the range, so it
+/// cannot be confirmed as settled ([`super::settle`]) between this check and the change.
+///
+/// # Errors
+/// If the range has changed, or a new member may lie outside of its restricted home.
+pub async fn permit(
+    store: &Store,
+    network: &Network,
+    overview: &Overview,
+    range: &RangeDescriptor,
+    next: &Members,
+) -> Result<u64, String> {
+    let term = store.leader_term(range.id).filter(|_| store.descriptor(range.id).as_ref() == Some(range));
+    let term = term.ok_or_else(|| format!("{} has changed", range.id))?;
+    let topology = network.topology();
+    let had = Members::of(range).all();
+    let leaving: Vec<NodeId> =
+        next.all().into_iter().filter(|node| !had.contains(node) && !topology.is_near(*node)).collect();
+    // So the repair of a range that spans regions, like that of the catalog, does not depend on the catalog.
+    let may_be_restricted = topology.region().is_some()
+        && network.version().is_active(Version::RELEASE_0_4)
+        && !had.iter().any(|node| topology.is_far(*node));
+    if leaving.is_empty() || !may_be_restricted {
+        return Ok(term);
+    }
+    let zones = overview.refresh_zones(network).await?;
+    let places: Vec<Locality> =
+        leaving.iter().map(|node| Locality::greeted(topology, *node).unwrap_or_default()).collect();
+    let is_refused = zones.zones_in(&range.span).any(|zone| places.iter().any(|at| !fit::admits(zone, at)));
+    if is_refused {
+        return Err(format!("{} must stay in its region", range.id));
+    }
+    Ok(term)
+}
