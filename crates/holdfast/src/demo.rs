@@ -1,6 +1,7 @@
 //! `holdfast demo`: a cluster of child processes on loopback, for trying Holdfast out.
 
 mod log_file;
+pub mod regions;
 
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::process::ExitStatusExt as _;
@@ -23,6 +24,9 @@ const SLOW_START: Duration = Duration::from_secs(20);
 pub fn run(options: &DemoOptions) -> Result<()> {
     if options.nodes == 0 {
         return Err(WrongOption("--nodes must be at least 1".to_owned()).into());
+    }
+    if options.regions && usize::from(options.nodes) < regions::NAMES.len() {
+        return Err(WrongOption("--regions needs at least 3 nodes".to_owned()).into());
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let done = runtime.block_on(demo(options));
@@ -101,13 +105,16 @@ fn print_cluster(nodes: &[Node], dir: &Path, temporary: bool) {
     };
     println!("\nHoldfast is running: {count} on this machine.");
     let mut by_id: Vec<&Node> = nodes.iter().collect();
-    by_id.sort_by_key(|node| &node.id);
+    by_id.sort_by_key(|node| (node.region, &node.id));
     by_id.into_iter().for_each(Node::print);
     println!("  console   http://{}/", nodes[0].http_addr);
     println!("  metrics   http://{}/metrics", nodes[0].http_addr);
     println!("  logs      {}", dir.join(LOGS).display());
     if nodes.len() > 1 {
         println!("  kill      type `kill N` here, where N is the number or the SQL port of a node");
+    }
+    if nodes[0].region.is_some() {
+        println!("  regions   round trips: {}. `kill asia` kills a whole region", regions::describe());
     }
     println!("  stop      Ctrl-C");
     if temporary {
@@ -117,15 +124,17 @@ fn print_cluster(nodes: &[Node], dir: &Path, temporary: bool) {
     }
 }
 
-/// Sends SIGKILL to the node with this id or SQL port.
+/// Sends SIGKILL to the node with this id or SQL port, or to all nodes of this region.
 fn kill(nodes: &mut [Node], name: &str) -> Result<()> {
     let port = format!(":{name}");
-    let mut serving = nodes.iter_mut().filter(|node| !node.ended && !node.id.is_empty());
-    match serving.find(|node| node.id == name || node.sql_addr.ends_with(&port)) {
-        Some(node) => node.child.kill().context("cannot kill the node")?,
-        None => println!("`kill` needs the number or the SQL port of a running node, as in `kill 2`."),
+    let serving = nodes.iter_mut().filter(|node| !node.ended && !node.id.is_empty());
+    let named: Vec<&mut Node> = serving
+        .filter(|node| node.id == name || node.sql_addr.ends_with(&port) || node.region == Some(name))
+        .collect();
+    if named.is_empty() {
+        println!("`kill` needs the number or the SQL port of a running node, as in `kill 2`.");
     }
-    Ok(())
+    named.into_iter().try_for_each(|node| node.child.kill().context("cannot kill the node"))
 }
 
 /// Receives each line that is typed on the terminal.
@@ -150,6 +159,7 @@ struct NodeSpec {
     sql_addr: String,
     rpc_addr: String,
     http_addr: String,
+    region: Option<&'static str>,
 }
 
 fn specs(options: &DemoOptions, dir: &Path) -> Result<Vec<NodeSpec>> {
@@ -177,6 +187,7 @@ fn specs(options: &DemoOptions, dir: &Path) -> Result<Vec<NodeSpec>> {
             sql_addr: addr(sql_port),
             rpc_addr: addr(port(7433)?),
             http_addr: addr(port(8433)?),
+            region: options.regions.then(|| regions::of(usize::from(number))),
         })
     };
     (0..options.nodes).map(spec).collect()
@@ -201,6 +212,7 @@ struct Node {
     sql_addr: String,
     http_addr: String,
     ended: bool,
+    region: Option<&'static str>,
 }
 
 impl Node {
@@ -223,6 +235,10 @@ impl Node {
         if all.len() > 1 {
             let join: Vec<&str> = all.iter().map(|spec| spec.rpc_addr.as_str()).collect();
             command.args(["--join", &join.join(",")]);
+            if spec.region.is_some() {
+                command.args(["--locality", &regions::locality(spec.number)]);
+                command.env(regions::VARIABLE, regions::round_trips(spec.number, &join));
+            }
         }
         let log = LogFile::open(&spec.log)?;
         command.stderr(log.writer()?);
@@ -239,12 +255,13 @@ impl Node {
             let _over = events.send((number, Event::Ended));
         });
         let (id, sql_addr, http_addr) = Default::default();
-        Ok(Node { id, child, log, sql_addr, http_addr, ended: false })
+        Ok(Node { id, child, log, sql_addr, http_addr, ended: false, region: spec.region })
     }
 
     fn print(&self) {
         let (id, addr, pid) = (&self.id, &self.sql_addr, self.child.id());
-        println!("  node {id}    psql postgres://root@{addr}/holdfast     to kill it: kill -9 {pid}");
+        let region = self.region.map(|region| format!("{region:6}")).unwrap_or_default();
+        println!("  node {id}    {region}psql postgres://root@{addr}/holdfast     to kill it: kill -9 {pid}");
     }
 
     /// SIGTERM.

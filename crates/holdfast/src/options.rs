@@ -286,8 +286,11 @@ pub struct StartOptions {
 #[derive(Args, Debug)]
 pub struct DemoOptions {
     /// Number of nodes.
-    #[arg(long, default_value_t = 3, value_name = "N")]
+    #[arg(long, default_value_t = 3, default_value_if("regions", "true", "9"), value_name = "N")]
     pub nodes: u16,
+    /// Put the nodes into the regions eu, us and asia, with delays between them. The default is then 9 nodes.
+    #[arg(long)]
+    pub regions: bool,
     /// Keep the data in this directory. Without it, the data are deleted at the end.
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,

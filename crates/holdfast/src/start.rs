@@ -212,6 +212,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let processors =
         crate::processors::Processors::new(tokio::runtime::Handle::current().metrics().num_workers());
     let env = base::env::os::env().with_cpu(std::sync::Arc::new(processors));
+    let env = crate::demo::regions::with_delays(env)?;
     let external = settings.external_io_dir.as_deref();
     let entry = external.and_then(|dir| external_io::entry_of_data_dir(dir, &settings.data_dir));
     let guests: Vec<PathBuf> = settings.audit_file.clone().into_iter().chain(entry).collect();
