@@ -35,6 +35,8 @@ class Options(TypedDict, total=False):
     env: Mapping[str, str]
     # One for each node, such as "zone=a".
     localities: Sequence[str]
+    # Instead, the nodes take these regions in turn, each in a zone of its own. `delay_ms` then applies only between regions.
+    regions: Sequence[str]
     # TLS and authentication, with new certificates or with the given ones.
     secure: bool
     certs: Certs | None
@@ -106,6 +108,9 @@ class Cluster(Sequence[Node]):
         if start:
             node.start()
         return node
+
+    def region(self, name: str) -> list[Node]:
+        return [node for node in self if node.region == name]
 
     def urls(self, database: str = "holdfast") -> list[str]:
         return [node.url(database) for node in self]
@@ -190,6 +195,8 @@ class Cluster(Sequence[Node]):
         has_peers = count > 1 or has_network or options.get("relays", False)
         for _, locality in zip(range(count), options.get("localities", [""] * count), strict=True):
             self._new_node(locality, has_peers).founders = count
+        for node, region in zip(self, itertools.cycle(options.get("regions", []))):
+            node.region, node.locality = region, f"region={region},zone={region}{node.number}"
         if has_network:
             self.network = Network(self._unused("network{}"), self.nodes, options.get("delay_ms", 0))
             self._cleanup.callback(self.network.close)

@@ -14,7 +14,7 @@ from .node import Node
 # The proxy counts how often it can read this text. With TLS it never can.
 MARKER = "in-clear-text"
 # `proxy.c` has the same two constants.
-WIDTH = 8
+WIDTH = 16
 HOLD = -1
 
 
@@ -25,6 +25,7 @@ class Network:
         assert len(nodes) < WIDTH, f"the proxy has rules for {WIDTH - 1} nodes"
         self._nodes = list(nodes)
         self._delay_ms = delay_ms
+        self._distances = {frozenset([node.region]): 0 for node in nodes if node.region}
         rules.write_bytes(bytes(4 * WIDTH**2 + 16))
         with open(rules, "r+b") as file:
             self._rules = mmap.mmap(file.fileno(), 0)
@@ -46,6 +47,11 @@ class Network:
         for source, target in itertools.permutations(self._nodes, 2):
             self.delay(source, target, ms)
 
+    def set_distance(self, region: str, other: str, ms: int) -> None:
+        """Gives each direction between two regions this delay from now on. It also ends all partitions."""
+        self._distances[frozenset([region, other])] = ms
+        self.heal()
+
     def cut(self, source: Node, target: Node) -> None:
         """Holds back the bytes that one node sends to another. The opposite direction still works."""
         self.delay(source, target, HOLD)
@@ -60,7 +66,8 @@ class Network:
     def heal(self) -> None:
         """Ends all partitions, and returns to the delay that the cluster was created with."""
         for source, target in itertools.product(self._nodes, repeat=2):
-            self.delay(source, target, 0 if source is target else self._delay_ms)
+            usual = self._distances.get(frozenset([source.region, target.region]), self._delay_ms)
+            self.delay(source, target, 0 if source is target else usual)
 
     def seen(self) -> tuple[int, int]:
         """How many bytes have passed, and how often `MARKER` could be read in them."""

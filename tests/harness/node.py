@@ -49,6 +49,8 @@ class Node(SqlEndpoint, HttpEndpoint):
         self.libraries: set[pathlib.Path] = set()
         self.cpu_limit: CpuLimit | None = None
         self.locality = ""
+        # It is set with the option `regions`.
+        self.region = ""
         self.advertise_addr = ""
         self.join: list[str] = []
         # How many nodes create the cluster together. It is 0 for a node that only joins.

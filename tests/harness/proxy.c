@@ -1,6 +1,6 @@
 // The network between the nodes: `proxy RULES HOST PORT…` listens once for each node's port and prints where.
 //
-// RULES is a mapped file of numbers, [from][to] in rows of 8: how many milliseconds bytes of that direction are late, or
+// RULES is a mapped file of numbers, [from][to] in rows of 16: how many milliseconds bytes of that direction are late, or
 // HOLD: they wait, as in a cable that is pulled out, and come late if anybody still listens. Nodes are counted from 1 and
 // come from 127.0.0.10 + N; 0 is everybody else.
 //
@@ -22,7 +22,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { WIDTH = 8, HOLD = -1, PIECE_MAX = 1 << 16, WAITING_MAX = 8 << 20 };
+enum { WIDTH = 16, HOLD = -1, PIECE_MAX = 1 << 16, WAITING_MAX = 8 << 20 };
 static _Atomic int32_t *rules;
 static _Atomic int64_t *counters;
 static in_addr_t host;

@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 use crate::cluster::{Cluster, NODES};
 use crate::journal::Journal;
 use crate::net::{Host, Network};
-use crate::session::{Failure, Rows, Session};
+use crate::session::{ANSWER_TIMEOUT, Failure, Rows, Session};
 use crate::time;
 use crate::webhook::Webhook;
 use crate::workload::Workload;
@@ -66,6 +66,8 @@ pub struct Shared {
     pub max_offset: Duration,
     /// Whether the cluster has begun at the oldest cluster version.
     pub upgrades: bool,
+    /// Whether the nodes are in regions.
+    pub has_regions: bool,
     /// The number of clients whose last transaction has not ended.
     working: Cell<usize>,
     splits: Splits,
@@ -93,6 +95,7 @@ impl Shared {
             clocks_right_since: cluster.clocks_right_since.clone(),
             max_offset: cluster.settings.max_offset,
             upgrades: cluster.settings.upgrades,
+            has_regions: cluster.settings.has_regions,
             working: Cell::new(0),
             splits,
             splits_done: Cell::new(0),
@@ -111,9 +114,11 @@ impl Shared {
 /// Creates the tables as soon as the first node serves.
 pub async fn create_tables(shared: Rc<Shared>, rng: Rng) {
     for sql in shared.workloads.iter().flat_map(|(_, workload)| workload.tables()) {
+        // A statement about regions waits until ranges have moved.
+        let patience = if shared.has_regions { FINISHES_WITHIN } else { ANSWER_TIMEOUT };
         loop {
             if let Some(session) = shared.session("begin", 0, &rng).await
-                && session.ask(&sql).await.is_ok()
+                && session.patient(patience).ask(&sql).await.is_ok()
             {
                 break;
             }

@@ -25,7 +25,7 @@ use crate::webhook::Webhook;
 use crate::{time, workload};
 
 /// The names of the nodes. The first three create the cluster. Each node has the same index as its host in the network.
-pub const NODES: [&str; 4] = ["n1", "n2", "n3", "n4"];
+pub const NODES: [&str; 9] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"];
 
 /// `--clock-step-wait`: short enough for a run.
 pub const CLOCK_STEP_WAIT: Duration = Duration::from_secs(8);
@@ -84,6 +84,8 @@ pub struct Settings {
     pub slice_keys: usize,
     /// See [`Config::log_bytes_max`].
     pub log_bytes_max: u64,
+    /// The nodes are in [`crate::regions`].
+    pub has_regions: bool,
 }
 
 /// A machine with its disk and clock, and the process of its node.
@@ -257,6 +259,9 @@ impl Cluster {
             config(&self.temp_dir.join(NODES[node]), self.settings, &self.bucket, &self.webhook),
             self.journal.clone(),
         );
+        if self.settings.has_regions {
+            config.locality = crate::regions::locality(node);
+        }
         if self.settings.upgrades && node == 0 && !machine.is_member.get() {
             config.hold_version = Some(Version::OLDEST);
         }

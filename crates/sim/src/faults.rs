@@ -24,6 +24,7 @@ mod kill;
 mod lone_learner;
 mod lossy;
 mod lost_answers;
+mod lost_region;
 mod one_way;
 mod outages;
 mod pause;
@@ -140,6 +141,9 @@ const BESIDE: &[(&str, fn(u64) -> bool, Draw)] = &[
     ("turncoat", |seed| seed % 61 % 15 == 11, turncoat::draw),
     ("system-split", |seed| seed % 71 % 4 == 3, system_split::draw),
     ("lone-learner", |seed| seed % 67 % 16 == 13, lone_learner::draw),
+    // Each run with regions has these.
+    ("region-cut", |_| false, lost_region::draw_cut),
+    ("region-kill", |_| false, lost_region::draw_kill),
 ];
 
 /// It needs a large `--max-offset` to do more than `kill`. So a run has it only if it is named.
@@ -204,6 +208,7 @@ impl Plan {
             return Err(format!("unknown fault `{unknown}`; the faults are {}", known.join(", ")));
         }
         let drawn = |name: &str| match only {
+            [] if name.starts_with("region") => crate::regions::node_count(options).is_some(),
             [] => match BESIDE.iter().find(|(beside, ..)| *beside == name) {
                 Some((_, runs, _)) => runs(options.seed) && !options.original,
                 None => name != FAST_LEADER && name != AMBUSH && dice.rng.below(3) == 0,

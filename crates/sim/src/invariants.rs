@@ -3,6 +3,7 @@
 mod leftovers;
 mod purged;
 mod replicated;
+mod resident;
 mod same_data;
 mod tiling;
 mod upgraded;
@@ -16,7 +17,8 @@ use storage::MemEngine;
 
 pub use leftovers::Leftovers;
 pub use purged::purged;
-pub use replicated::{replicated, stored_thrice};
+pub use replicated::{replicated, stored_as_listed, stored_thrice};
+pub use resident::resident;
 pub use same_data::{note_block, same_data, same_data_with_blocks};
 pub use tiling::tiling;
 pub use upgraded::upgraded;

@@ -27,6 +27,7 @@ mod planted;
 mod process;
 mod progress;
 mod record_collection;
+mod regions;
 mod scale;
 mod session;
 mod thresholds;
@@ -81,6 +82,10 @@ struct Options {
     /// The number of nodes. By default, the seed chooses.
     #[arg(long, value_parser = clap::value_parser!(u64).range(3..=4))]
     nodes: Option<u64>,
+    /// Three distant regions with so many nodes each, unless `--nodes` gives the total. A workload or fault whose name
+    /// begins with `region` implies regions.
+    #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u64).range(1..=3), conflicts_with_all = ["outage", "garbage", "record_collection", "scale"])]
+    regions: Option<u64>,
     /// The greatest latency of a packet without faults, in milliseconds. By default, the seed chooses.
     #[arg(long, value_name = "MS")]
     latency: Option<u64>,
@@ -151,7 +156,7 @@ fn processor_time() -> Duration {
 }
 
 fn main() -> ExitCode {
-    let options = Options::parse();
+    let options = regions::for_some_seeds(Options::parse());
     if !cfg!(debug_assertions) {
         eprintln!(
             "the simulator needs a build with debug assertions: some faults and checks exist only there"

@@ -35,6 +35,8 @@ pub struct Path {
     pub slow: Duration,
     /// The latency that comes from the distance between the hosts.
     pub distance: Duration,
+    /// The same for the regions of the hosts. It lasts for the whole run, and the greater of both counts.
+    pub between_regions: Duration,
     /// What a firewall does to the connections that are opened along this path.
     filter: Option<Filter>,
 }
@@ -214,8 +216,10 @@ impl Network {
 
 /// Draws the latency of a packet. Most packets are fast.
 fn latency(path: &Path, max: Duration, rng: &Rng) -> Duration {
-    let mut latency =
-        Duration::from_micros(100) + path.distance + path.slow + max.mul_f64(rng.next_f64().powi(4));
+    let mut latency = Duration::from_micros(100)
+        + path.distance.max(path.between_regions)
+        + path.slow
+        + max.mul_f64(rng.next_f64().powi(4));
     let mut retransmit_after = Duration::from_millis(200);
     while path.lossy > 0 && rng.below(100) < path.lossy && retransmit_after < Duration::from_secs(3) {
         latency += retransmit_after;

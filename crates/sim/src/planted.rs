@@ -256,6 +256,12 @@ const BUGS: &[(&str, &str, fn())] = &[
         "--faults isolation --fault-length 2000 --workloads register --nodes 3 --max-offset 100",
         || replica::plant(replica::Bug::SilenceRenewsLease),
     ),
+    ("repair-leaves-region", "--faults kill --workloads region-residency --regions 2", || {
+        server(server::planted::Bug::RepairLeavesRegion)
+    }),
+    ("quorum-in-one-region", "--faults region-kill --workloads region-survival --nodes 4", || {
+        server(server::planted::Bug::QuorumInOneRegion)
+    }),
     ("learners-renew-lease", "--faults lone-learner --workloads register --nodes 4", || {
         replica::plant(replica::Bug::LearnersRenewLease)
     }),

@@ -15,7 +15,7 @@ use crate::net::{Host, Network};
 use crate::time;
 
 /// How long a client waits for an answer. Its node may have lost power.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The host of the clients.
 pub const CLIENTS: Host = NODES.len();

@@ -19,7 +19,8 @@ static ARE_DRAWN: AtomicBool = AtomicBool::new(false);
 /// # Errors
 /// If a pin is wrong.
 pub fn draw(options: &Options) -> Result<(), DrawError> {
-    let is_fast = world::latency_max(options, &Rng::new(options.seed)) <= LATENCY_MAX;
+    let is_fast = world::latency_max(options, &Rng::new(options.seed)) <= LATENCY_MAX
+        && crate::regions::node_count(options).is_none();
     let are_drawn = is_fast && !options.default_thresholds && !options.original;
     ARE_DRAWN.store(are_drawn, Ordering::Relaxed);
     let pins = options.pin.clone().unwrap_or(Draw::from_environment()?.pins);

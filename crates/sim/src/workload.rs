@@ -26,6 +26,7 @@ mod online_ddl;
 mod payments;
 mod private_load;
 mod queue;
+mod region_goals;
 mod register;
 mod row_mutex;
 mod sequence;
@@ -139,6 +140,9 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("row-mutex", |seed| seed % 47 == 34, || Box::new(row_mutex::RowMutex::default())),
     ("shard-reads", |seed| seed % 59 == 37 && seed % 7 != 6, || Box::new(shard_reads::ShardReads)),
     ("tenants", |seed| seed % 53 % 6 == 5, || Box::new(tenants::Tenants::default())),
+    // These give the run regions, so they run only if they are named.
+    ("region-residency", |_| false, || Box::new(region_goals::RegionGoals::new(true))),
+    ("region-survival", |_| false, || Box::new(region_goals::RegionGoals::new(false))),
     // It needs the fault `ambush`, so it runs only if it is named.
     ("stranded", |_| false, || Box::new(stranded::Stranded::default())),
 ];

@@ -13,7 +13,7 @@ use crate::faults::{Dice, Outage, Plan, clock_jump};
 use crate::journal::Journal;
 use crate::net::Network;
 use crate::process::Process;
-use crate::{Options, invariants, panics, progress, thresholds, time, workload};
+use crate::{Options, invariants, panics, progress, regions, thresholds, time, workload};
 
 const CLIENTS: [&str; 5] = ["c1", "c2", "c3", "c4", "c5"];
 /// How long faults happen, after the tables have been created.
@@ -34,7 +34,11 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let hosts = NODES.into_iter().chain(["clients"]).collect();
     let network = Network::new(hosts, latency_max(options, &rng), rng.child());
     // A fourth node can replace one that is away for long.
-    let nodes = options.nodes.unwrap_or(3 + rng.below(2)) as usize;
+    let nodes = options.nodes.or(regions::node_count(options)).unwrap_or(3 + rng.below(2)) as usize;
+    let has_regions = regions::node_count(options).is_some();
+    if has_regions {
+        regions::spread(&network, nodes);
+    }
     let dead_after = Duration::from_secs([3, 300][rng.below(2) as usize]);
     // If clocks may differ by more than the time of a failover, the run tests whether a new leader respects earlier
     // reads (T7).
@@ -51,7 +55,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let range_limits = Limits { bytes, requests, merge_after: Duration::from_secs(1), ..Limits::default() };
     // The oldest cluster version has no distribution columns.
     let needs_shards = options.workloads.iter().any(|name| name == "shard-reads");
-    let upgrades = options.seed % 7 == 6 && !needs_shards && options.outage.is_none();
+    let upgrades = options.seed % 7 == 6 && !needs_shards && !has_regions && options.outage.is_none();
     // In most runs, replicas hibernate between two heartbeats, or between two writes.
     let hibernate_after = Duration::from_millis([5_000, 5, 5_000, 50, 20][(options.seed % 5) as usize]);
     // The other runs have the deadlines of a real node.
@@ -68,6 +72,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         cores,
         upgrades,
         collects,
+        has_regions,
         log_bytes_max: options.raft_log_bytes,
     };
     let settings = if options.garbage { crate::garbage::settings(settings) } else { settings };
@@ -123,6 +128,9 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     };
     let shared = Rc::new(Shared::new(workloads, nodes, splits, &cluster, journal.clone()));
     let mut clients = Process::new();
+    while has_regions && !(0..nodes).all(|node| cluster.has_served(node)) {
+        step(&mut cluster, &mut clients)?;
+    }
     clients.spawn(client::create_tables(shared.clone(), rng.child()));
     for name in CLIENTS {
         clients.spawn(client::work(name, shared.clone(), rng.child()));
@@ -167,7 +175,8 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         cluster.leftovers.ask();
     }
     let until = time::now() + invariants::WHOLE_WITHIN;
-    while let Err(why) = invariants::replicated(&cluster.disks())
+    let replicated = if has_regions { invariants::stored_as_listed } else { invariants::replicated };
+    while let Err(why) = replicated(&cluster.disks())
         .and_then(|()| invariants::upgraded(&cluster, nodes))
         .and_then(|()| cluster.leftovers.check())
         .and_then(|()| invariants::same_data_with_blocks(&cluster.disks()))
@@ -183,7 +192,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let summary = format!(
         "{names} with {drawn}faults {faults}: {succeeded} steps succeeded, {failed} failed, in {took} s"
     );
-    if options.original || !options.faults.is_empty() || !options.workloads.is_empty() {
+    if options.original || has_regions || !options.faults.is_empty() || !options.workloads.is_empty() {
         return Ok(summary);
     }
     // The clients of the workloads expect no more faults.
@@ -232,6 +241,9 @@ pub fn step(cluster: &mut Cluster, clients: &mut Process) -> Result<(), String> 
     if now.as_nanos().is_multiple_of(invariants::LOOK_EVERY.as_nanos()) {
         invariants::same_data(&cluster.disks())?;
         invariants::purged(cluster)?;
+        if cluster.settings.has_regions {
+            invariants::resident(&cluster.disks())?;
+        }
     }
     if now > LENGTH_MAX { Err("the run does not end".to_owned()) } else { Ok(()) }
 }

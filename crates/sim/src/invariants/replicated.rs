@@ -23,6 +23,14 @@ pub fn replicated(disks: &Disks<'_>) -> Result<(), String> {
 /// The first range that violates this.
 pub fn stored_thrice(disks: &Disks<'_>) -> Result<(), String> {
     replicated(disks)?;
+    stored_as_listed(disks)
+}
+
+/// Each voter and non-voter of each range has its replica.
+///
+/// # Errors
+/// The first range that violates this.
+pub fn stored_as_listed(disks: &Disks<'_>) -> Result<(), String> {
     let mut stored = Vec::new();
     for (node, data) in disks {
         stored.extend(replica::descriptors(*data).map_err(|error| format!("{node}: {error}"))?);
@@ -30,8 +38,12 @@ pub fn stored_thrice(disks: &Disks<'_>) -> Result<(), String> {
     for range in newest(disks)?.values() {
         let copies =
             stored.iter().filter(|own| own.id == range.id && own.generation == range.generation).count();
-        if copies < 3 {
-            return Err(format!("range {} must be on three disks, but is on {copies}", range.id));
+        if copies < range.replicas.len() {
+            return Err(format!(
+                "range {} must be on {} disks, but is on {copies}",
+                range.id,
+                range.replicas.len()
+            ));
         }
     }
     Ok(())

@@ -151,6 +151,7 @@ async fn connect(network: Network, from: Host, node: &'static str) -> Result<Rc<
 /// Background work has about the pace of a real node, because its calls are counted too.
 fn config(temp_dir: &Path, rng: &Rng) -> Config {
     let settings = Settings {
+        has_regions: false,
         dead_after: Duration::from_secs(300),
         max_offset: Duration::from_millis(250),
         hibernate_after: Duration::from_secs(5),

@@ -13,15 +13,14 @@ use futures::future::{LocalBoxFuture, join_all};
 
 use super::{Workload, linger, number};
 use crate::client::{Phase, Shared};
-use crate::cluster::NODES;
 use crate::net::Host;
 use crate::session::{Failure, Rows, Session};
 use crate::time;
 
 /// The first number of each lock. Other workloads have locks too.
 const CLASS: u32 = 70;
-/// One lock for each keeper, and two that the clients pass around.
-const LOCKS: u64 = NODES.len() as u64 + 2;
+/// One lock for each of four keepers, and two that the clients pass around.
+const LOCKS: u64 = 6;
 /// A node answers this even while it is cut off.
 const PING: &str = "SHOW application_name";
 
