@@ -262,6 +262,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("quorum-in-one-region", "--faults region-kill --workloads region-survival --nodes 4", || {
         server(server::planted::Bug::QuorumInOneRegion)
     }),
+    ("write-before-placed", "--faults kill --workloads region-residency --regions 1", || {
+        exec(exec::planted::Bug::WriteBeforePlaced)
+    }),
     ("learners-renew-lease", "--faults lone-learner --workloads register --nodes 4", || {
         replica::plant(replica::Bug::LearnersRenewLease)
     }),
