@@ -21,6 +21,41 @@ const BUGS: &[(&str, &str, fn())] = &[
         range(range::planted::Bug::SplitForgetsReads)
     }),
     ("write-under-read-lease", "--workloads ddl", || range(range::planted::Bug::WriteUnderReadLease)),
+    ("write-unannounced", "--faults region-cut --workloads register,region-tables --regions 1", || {
+        range(range::planted::Bug::WriteUnannounced)
+    }),
+    (
+        "write-below-replica-reads",
+        "--faults region-cut --workloads register,region-tables --regions 1",
+        || range(range::planted::Bug::WriteBelowReplicaReads),
+    ),
+    (
+        "replica-reads-before-applied",
+        "--faults slow-apply --workloads register,region-tables --regions 1",
+        || range(range::planted::Bug::ReplicaReadsBeforeApplied),
+    ),
+    (
+        "replica-lease-never-ends",
+        "--faults region-cut --workloads register,region-tables --regions 1",
+        || range(range::planted::Bug::ReplicaLeaseNeverEnds),
+    ),
+    (
+        "transfer-keeps-replica-leases",
+        "--faults hand-over --workloads register,region-tables --regions 1",
+        || range(range::planted::Bug::TransferKeepsReplicaLeases),
+    ),
+    ("miss-reads-one-region", "--faults clock-jump --workloads regions --regions 1", || {
+        exec(exec::planted::Bug::MissReadsOneRegion)
+    }),
+    ("unique-only-at-home", "--faults clock-jump --workloads regions --regions 1", || {
+        exec(exec::planted::Bug::UniqueOnlyAtHome)
+    }),
+    ("no-marker", "--faults clock-jump --workloads regions --regions 1", || {
+        exec(exec::planted::Bug::NoMarker)
+    }),
+    ("setval-stays-fresh", "--faults clock-jump --workloads regions --regions 1", || {
+        exec(exec::planted::Bug::SetvalStaysFresh)
+    }),
     ("dead-span-misses-in-flight", "--faults slow-disk --workloads queue", || {
         range(range::planted::Bug::DeadSpanMissesInFlight)
     }),

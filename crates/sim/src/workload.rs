@@ -27,6 +27,7 @@ mod payments;
 mod private_load;
 mod queue;
 mod region_goals;
+mod regions;
 mod register;
 mod row_mutex;
 mod sequence;
@@ -137,6 +138,8 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("advisory", |seed| seed % 43 % 4 == 3, || Box::new(advisory::Advisory::default())),
     ("temporary", |seed| seed % 53 % 13 == 8, || Box::new(temporary::Temporary::default())),
     ("private-load", |seed| seed % 61 % 20 == 17, || Box::new(private_load::PrivateLoad::default())),
+    ("regions", |_| false, || Box::new(regions::Regions::default())),
+    ("region-tables", |_| false, || Box::new(regions::Localities::default())),
     ("row-mutex", |seed| seed % 47 == 34, || Box::new(row_mutex::RowMutex::default())),
     ("shard-reads", |seed| seed % 59 == 37 && seed % 7 != 6, || Box::new(shard_reads::ShardReads)),
     ("tenants", |seed| seed % 53 % 6 == 5, || Box::new(tenants::Tenants::default())),
