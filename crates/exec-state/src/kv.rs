@@ -8,6 +8,7 @@ mod deferred;
 mod postponed;
 mod read_committed;
 mod row_identity;
+mod snapshot_isolation;
 mod span_scan;
 
 use std::sync::Arc;
@@ -497,7 +498,10 @@ impl Txn {
     pub async fn get_now_locked(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>> {
         self.before_lock().await?;
         let options = GetOptions { lock: Some(lock), own_writes: OwnWrites::All, ..GetOptions::default() };
-        self.begin_check()?;
+        // The caller is about to change these rows, unless it only keeps their keys (SI2).
+        if lock.strength == LockStrength::KeyShare || !self.inner.reads_kept_snapshot() {
+            self.begin_check()?;
+        }
         let got = self.inner.get_with(keys, options).await;
         self.inner.end_check();
         self.note_locking(got, Some(lock))
@@ -512,10 +516,9 @@ impl Txn {
     ) -> Result<Vec<Option<Bytes>>> {
         self.before_lock_of(keys, lock.purpose).await?;
         self.duplicate = None;
-        self.begin_check()?;
-        let claiming: proto::BoxFuture<'_, _> = Box::pin(self.inner.claim(keys, lock, row_of));
+        let claiming: proto::BoxFuture<'_, _> =
+            Box::pin(self.inner.claim_in_check(keys, lock, row_of, OwnWrites::All));
         let got = claiming.await;
-        self.inner.end_check();
         self.note_locking(got, Some(lock))
     }
 

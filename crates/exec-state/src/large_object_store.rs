@@ -145,7 +145,7 @@ pub struct Store<'t> {
 
 impl Store<'_> {
     async fn value(&mut self, key: Key) -> Result<Option<Bytes>> {
-        Ok(self.txn.get_now(&[key]).await?.pop().flatten())
+        Ok(self.txn.get_shown(&[key]).await?.pop().flatten())
     }
 
     async fn visit(

@@ -69,6 +69,7 @@ impl Transaction {
             }
             // The claim of one of the rows meets the same, and reports it.
             Ok(None) | Err(Error::Locked { .. } | Error::Conflict { .. }) => {
+                self.rules.has_lost_row = false;
                 self.give_up_locks(locked, lock.number).await;
                 Ok(false)
             }

@@ -54,6 +54,16 @@ struct Progress {
     ended: Timestamp,
     /// The latest one that has reached all nodes.
     complete: Timestamp,
+    /// The latest one that has missed at most one node.
+    nearly_complete: Timestamp,
+}
+
+/// The nodes that a round has reached.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reach {
+    All,
+    /// At least two, and all but one to which this node has no connection.
+    AllButOne,
 }
 
 impl Coordinator {
@@ -93,6 +103,20 @@ impl Coordinator {
             return Ok(self.clock.wait_now().await?);
         }
         Ok(now.add(self.clock.max_offset()))
+    }
+
+    /// Moves this node's clock above all commits that any node has acknowledged so far (SI1). Returns `false` if that
+    /// took a wait of max_offset, because a round was not enough.
+    ///
+    /// The round may miss one node: the replication of a commit has brought its timestamp to a second one.
+    pub(crate) async fn pass_all_commits(self: &Arc<Self>) -> Result<bool, Error> {
+        let now = self.clock.wait_now().await?;
+        self.round_since(now).await;
+        let is_enough = self.rounds.progress.borrow().nearly_complete >= now;
+        if !is_enough {
+            self.wait_until(now.add(self.clock.max_offset())).await?;
+        }
+        Ok(is_enough)
     }
 
     /// Waits until this node's clock has passed a timestamp. A read must not happen before that: it would move clocks.
@@ -165,10 +189,13 @@ impl Coordinator {
         let mut next = Some(first);
         while let Some(begun) = next {
             // After that time the timers have ended all waits.
-            let is_complete = tokio::time::timeout(self.clock.max_offset(), self.round()).await == Ok(true);
+            let reach = tokio::time::timeout(self.clock.max_offset(), self.round()).await.ok().flatten();
             self.rounds.progress.send_modify(|progress| {
                 progress.ended = progress.ended.max(begun);
-                if is_complete {
+                if reach.is_some() {
+                    progress.nearly_complete = progress.nearly_complete.max(begun);
+                }
+                if reach == Some(Reach::All) {
                     progress.complete = progress.complete.max(begun);
                 }
             });
@@ -186,19 +213,25 @@ impl Coordinator {
         Some(demand.begun)
     }
 
-    /// Calls each other node. Returns whether that has reached each run that any of them knows.
-    async fn round(&self) -> bool {
-        let Some(peers) = &self.peers else { return false };
-        let Some(own) = peers.known_runs() else { return false };
+    /// Calls each other node. Returns how far that has reached among the runs that any of them knows.
+    async fn round(&self) -> Option<Reach> {
+        let peers = self.peers.as_ref()?;
+        let own = peers.known_runs()?;
         let mut others: Vec<NodeId> = own.keys().copied().filter(|node| *node != self.node).collect();
+        let live = peers.live_nodes();
+        let absent: Vec<NodeId> = others.iter().copied().filter(|node| !live.contains(node)).collect();
+        let missed = absent.first().copied().filter(|_| absent.len() == 1 && others.len() > 1);
+        others.retain(|node| Some(*node) != missed);
         let skipped = if planted::on(Bug::WaitSkipsNode) { others.pop() } else { None };
         let calls: Vec<_> = others.iter().map(|node| peers.exchange_clocks(*node)).collect();
         let answers: Option<Vec<KnownRuns>> = join_all(calls).await.into_iter().collect();
-        let Some(answers) = answers else { return false };
+        let answers = answers?;
         let answered =
             others.iter().zip(&answers).filter_map(|(node, known)| Some((*node, *known.get(node)?)));
         let reached: KnownRuns = answered.chain([(self.node, self.process)]).collect();
         let mut known = answers.iter().chain([&own]).flatten();
-        known.all(|(node, run)| reached.get(node) >= Some(run) || Some(*node) == skipped)
+        let is_whole = known
+            .all(|(node, run)| reached.get(node) >= Some(run) || [skipped, missed].contains(&Some(*node)));
+        is_whole.then_some(if missed.is_some() { Reach::AllButOne } else { Reach::All })
     }
 }

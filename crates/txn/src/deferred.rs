@@ -131,7 +131,7 @@ impl Transaction {
     ) -> Result<bool, Error> {
         let is_known = self.coordinator.settings.version.is_active(Version::RELEASE_0_3);
         let fits = self.deferred.bytes + keys.len() * UPDATE_BYTES <= BYTES_MAX.get();
-        if self.read_only || self.stays || !is_known || !fits {
+        if self.read_only || self.stays || self.keeps_snapshot() || !is_known || !fits {
             return Ok(false);
         }
         let sequence = self.buffer.read_sequence(OwnWrites::All);

@@ -7,7 +7,7 @@
 //!   run_check ─── one check, which waits, and finds the violation
 //! ```
 
-use base::{Key, Span};
+use base::{Key, Span, Timestamp};
 use futures::future::join_all;
 use proto::{
     GetRequest, GuardKind, KvError, LockNumbers, LockOptions, LockPurpose, LockStrength, LockWait,
@@ -134,9 +134,7 @@ impl Transaction {
         let violations: Vec<bool> = if *kind == CheckKind::Unique {
             let lock = LockOptions::new(LockStrength::NoKeyUpdate, wait).with_purpose(LockPurpose::Claim);
             let row_of = |at: usize, value: &bytes::Bytes| row_of(positions[at], value);
-            self.begin_check()?;
-            let values = self.claim_with(keys, lock, &row_of, OwnWrites::Ignored).await;
-            self.end_check();
+            let values = self.claim_in_check(keys, lock, &row_of, OwnWrites::Ignored).await;
             values?.iter().map(Option::is_some).collect()
         } else {
             let lock =
@@ -162,7 +160,7 @@ impl Transaction {
         if self.is_dry_run() {
             return Ok(false);
         }
-        self.begin_check()?;
+        self.begin_locking_check()?;
         let held = self.check_together(checks).await;
         self.end_check();
         held
@@ -225,6 +223,8 @@ impl Transaction {
         // A claim looks at the newest versions, and the guard of a target finds a later deletion.
         if purpose != Some(LockPurpose::Await) {
             read.uncertainty_limit = read.read_ts;
+        } else if self.reads_kept_snapshot() {
+            read.uncertainty_limit = Timestamp::MAX;
         }
         let strength =
             if kind == CheckKind::Unique { LockStrength::NoKeyUpdate } else { LockStrength::KeyShare };

@@ -52,6 +52,7 @@ mod settings;
 mod settle;
 mod shard_reads;
 mod skip_locked;
+mod snapshot_isolation;
 mod sort;
 mod span_list;
 mod temp_room;

@@ -55,6 +55,10 @@ base::planted_bugs! {
     TokenMovesClock,
     /// Against T1a: a commit is dated back although a fence has followed its last statement.
     DateBelowFence,
+    /// Against SI1: a kept snapshot is taken from the node's own clock.
+    SnapshotWithoutRound,
+    /// Against SI2: a row that has changed since the kept snapshot is locked all the same.
+    LastUpdaterWins,
     /// Against K3a: a transaction without writes does not check its row locks.
     HoldsUnchecked,
 }

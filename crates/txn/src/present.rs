@@ -56,7 +56,10 @@ impl Transaction {
         }
         // Whether a key is absent is a read like any other.
         let others = unknown(&found);
-        if !others.is_empty() {
+        if !others.is_empty() && self.reads_kept_snapshot() {
+            // As in PostgreSQL, a row above a kept snapshot cannot be referenced.
+            others.into_iter().for_each(|key| self.track(Span::point(key), None));
+        } else if !others.is_empty() {
             let options = GetOptions { lock, own_writes, ..GetOptions::default() };
             self.begin_check()?;
             let values = Box::pin(self.get_with(&others, options)).await;
@@ -93,7 +96,7 @@ impl Transaction {
             self.count_locks(keys.len());
         }
         if self.is_relaxed() {
-            self.begin_check()?;
+            self.begin_locking_check()?;
         } else {
             self.mode = ReadMode::Pinned;
         }

@@ -14,8 +14,8 @@ use std::time::Duration;
 use base::{Key, Span, Timestamp, TxnId};
 use bytes::Bytes;
 use proto::{
-    GetRequest, Guard, GuardKind, KvError, LockOptions, LockRequest, LockWait, ReadOptions, Reading, Request,
-    Response, ValidateRequest,
+    GetRequest, Guard, GuardKind, KvError, LockOptions, LockPurpose, LockRequest, LockWait, ReadOptions,
+    Reading, Request, Response, ValidateRequest,
 };
 
 use crate::ahead::end_of_dry_run;
@@ -247,6 +247,15 @@ impl Transaction {
     /// # Errors
     /// If the keys are unavailable.
     pub async fn is_any_written_above(&mut self, keys: &[Key], since_ts: Timestamp) -> Result<bool, Error> {
+        Ok(self.written_above(keys, since_ts).await?.is_some())
+    }
+
+    /// One of the keys for which [`Transaction::is_any_written_above`] holds.
+    pub(crate) async fn written_above(
+        &mut self,
+        keys: &[Key],
+        since_ts: Timestamp,
+    ) -> Result<Option<Key>, Error> {
         // Each newer version counts as uncertain.
         let snapshot = Snapshot { read_ts: since_ts, limit: Timestamp::MAX };
         let read = ReadOptions { begun: None, stale_ok: false, ..self.read_options(snapshot) };
@@ -254,11 +263,11 @@ impl Transaction {
         let mut tries = Tries::start();
         while let Err(error) = self.coordinator.send(Request::Get(request.clone())).await {
             match self.absorb(error, since_ts, &mut tries).await {
-                Err(Error::Conflict { .. }) => return Ok(true),
+                Err(Error::Conflict { key, .. }) => return Ok(Some(key)),
                 absorbed => absorbed?,
             }
         }
-        Ok(false)
+        Ok(None)
     }
 
     /// Locks keys, with or without rows.
@@ -312,7 +321,8 @@ impl Transaction {
 
     /// Whether read_ts can move.
     fn can_move(&self) -> bool {
-        !self.fixed && !self.stays && !matches!(self.mode, ReadMode::Pinned)
+        let is_frozen = self.rules.is_frozen && !self.is_checking();
+        !self.fixed && !self.stays && !is_frozen && !matches!(self.mode, ReadMode::Pinned)
     }
 
     /// Moves read_ts to now, if there is a snapshot and it can move. The transaction then sees all commits so far.
@@ -391,10 +401,18 @@ impl Transaction {
         let mut tries = Tries::start();
         let mut refreshes = 0;
         let mut met_intents = false;
+        let is_kept = self.reads_kept_snapshot();
+        // SI2: a row that has changed fails the read before it waits for the lock.
+        let minds_newer = is_kept
+            && lock.is_some_and(|lock| {
+                lock.purpose.is_claim() || newest && lock.purpose != LockPurpose::Reference
+            });
         loop {
             let snapshot = self.snapshot()?;
             let (read_ts, mut read) = (snapshot.read_ts, self.read_options(snapshot));
-            if newest {
+            if minds_newer {
+                read.uncertainty_limit = Timestamp::MAX;
+            } else if newest {
                 read.uncertainty_limit = read_ts;
             }
             // After an intent, ask the leaseholder: other replicas learn later that it was resolved, or never.
@@ -411,7 +429,9 @@ impl Transaction {
                 Ok(response) => return Ok(response),
                 Err(KvError::Uncertain { key, at } | KvError::Conflict { key, at }) => {
                     refreshes += 1;
-                    if !self.can_move() || refreshes > self.coordinator.settings.refresh_count_max {
+                    self.rules.has_lost_row = is_kept && lock.is_some();
+                    if is_kept || !self.can_move() || refreshes > self.coordinator.settings.refresh_count_max
+                    {
                         return Err(Error::Conflict { key, read_ts, blocker: None });
                     }
                     // Move it up to now, so that a busy row does not need one move for each version.
@@ -422,6 +442,7 @@ impl Transaction {
                     let to = if is_short { at } else { now };
                     Box::pin(self.refresh(to)).await?;
                 }
+                Err(KvError::Waited { at }) if is_kept => self.coordinator.update_clock(at).await,
                 Err(KvError::Waited { at }) => {
                     self.coordinator.update_clock(at).await;
                     match Box::pin(self.catch_up()).await {

@@ -104,7 +104,8 @@ impl Transaction {
         self.guards.leased_since = since.map_or_else(Vec::new, |since| vec![since; self.leased_count()]);
     }
 
-    /// Whether each statement has a snapshot of its own.
+    /// Whether guards take the place of the read set. Each statement then has a snapshot of its own, unless the
+    /// transaction [keeps one](Transaction::keep_snapshot).
     pub fn is_read_committed(&self) -> bool {
         self.statements.is_some()
     }
@@ -148,6 +149,7 @@ impl Transaction {
 
     /// Under READ COMMITTED: the next read takes a new snapshot.
     pub(crate) fn next_statement(&mut self) {
+        self.rules.has_lost_row = false;
         self.end_check();
         let Some(statements) = &mut self.statements else { return };
         statements.last_number += 1;
@@ -169,10 +171,16 @@ impl Transaction {
     }
 
     fn replace_statement(&mut self, next: Statement, view: View, reads: ReadSet) {
-        let (view, reads) = (self.replace_view(view), std::mem::replace(&mut self.reads, reads));
+        let is_shared = self.keeps_snapshot();
+        let (view, reads) = match is_shared {
+            true => (View::default(), reads),
+            false => (self.replace_view(view), std::mem::replace(&mut self.reads, reads)),
+        };
         let Some(statements) = &mut self.statements else { return };
         let mut last = std::mem::replace(&mut statements.current, next);
-        last.memory = std::mem::replace(&mut self.memory, statements.current.memory.take());
+        if !is_shared {
+            last.memory = std::mem::replace(&mut self.memory, statements.current.memory.take());
+        }
         if last.marks > 0 {
             statements.suspended.insert(last.number, (last, view, reads));
         }
@@ -193,7 +201,7 @@ impl Transaction {
 
     /// When the statement began, if leaseholders are to ignore versions that they know to be newer.
     pub(crate) fn statement_began(&self) -> Option<Timestamp> {
-        self.statements.as_ref().filter(|_| !self.is_checking())?.current.began
+        self.statements.as_ref().filter(|_| !self.is_checking() && !self.keeps_snapshot())?.current.began
     }
 
     /// Until [`Transaction::end_check`], a READ COMMITTED transaction reads the latest commits, as the check of a
@@ -357,8 +365,10 @@ impl Transaction {
         self.undo_deferred(point.savepoint);
         self.buffer.resume_statement(point.sees);
         self.forget_guards_since(point.savepoint);
-        self.reads = ReadSet::new(self.coordinator.settings.read_set_spans_max);
-        self.snapshot = None;
+        if !self.keeps_snapshot() {
+            self.reads = ReadSet::new(self.coordinator.settings.read_set_spans_max);
+            self.snapshot = None;
+        }
         self.coordinator.metrics.statement_restarts.inc();
         base::sometimes!("a statement ran again under READ COMMITTED");
         self.snapshot().map(drop)

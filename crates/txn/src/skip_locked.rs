@@ -89,6 +89,15 @@ impl Transaction {
             self.track_locked(&keys[i], strength);
             kept[i] = true;
         }
+        if self.reads_kept_snapshot() && strength != LockStrength::KeyShare {
+            let skipped: Vec<Key> = keys
+                .iter()
+                .zip(&kept)
+                .filter(|(_, is_kept)| !**is_kept)
+                .map(|(key, _)| key.clone())
+                .collect();
+            Box::pin(self.require_unchanged(&skipped)).await?;
+        }
         Ok(kept)
     }
 

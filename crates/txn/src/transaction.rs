@@ -27,6 +27,7 @@ use crate::planted::{self, Bug};
 use crate::read_committed::{ReadMode, StatementMark, Statements};
 use crate::read_set::ReadSet;
 use crate::registry::Registration;
+use crate::snapshot_isolation::SnapshotRules;
 
 /// Options of a new transaction.
 #[derive(Clone, Default)]
@@ -79,6 +80,7 @@ pub struct Transaction {
     pub(crate) mode: ReadMode,
     /// Only under READ COMMITTED.
     pub(crate) statements: Option<Box<Statements>>,
+    pub(crate) rules: SnapshotRules,
     pub(crate) guards: Guards,
     pub(crate) fixed: bool,
     /// See [`TxnOptions::stay_at`].
@@ -142,6 +144,7 @@ impl Transaction {
             leased: None,
             mode: ReadMode::default(),
             statements: None,
+            rules: SnapshotRules::default(),
             guards: Guards::default(),
             deferred: Deferred::default(),
             is_counted: false,
@@ -336,6 +339,21 @@ impl Transaction {
             if self.is_read_committed() {
                 self.guards.leased_since.push(self.read_ts().unwrap_or(self.start_ts));
             }
+        }
+    }
+
+    /// [`Transaction::add_read_with`] for a span that was read at a later timestamp than the snapshot.
+    pub fn add_later_read(&mut self, span: Span, with: &Arc<LeasedKey>, since_ts: Timestamp) {
+        if self.is_read_committed() {
+            self.leased.get_or_insert_with(|| (with.clone(), Vec::new())).1.push(span);
+            self.guards.leased_since.push(since_ts);
+        } else if self.read_ts().is_some_and(|read_ts| with.covers(read_ts, since_ts))
+            || !self.coordinator.settings.version.is_active(base::version::Version::RELEASE_0_3)
+        {
+            self.add_read_with(span, with);
+        } else {
+            self.forget_pause();
+            self.guards.add_lasting(span, since_ts);
         }
     }
 

@@ -57,6 +57,22 @@ pub(super) fn row_of_entry(layout: &TableLayout, index: usize, key: &Key, value:
     layout.key_of(&values)
 }
 
+/// Under snapshot isolation: returns 40001 unless the snapshot has the row that ON CONFLICT has found with this key.
+pub(super) async fn require_visible(
+    layout: &TableLayout,
+    index: Option<usize>,
+    key: &Key,
+    value: &Bytes,
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    if !cx.txn.keeps_snapshot() || cx.txn.has_claimed(std::slice::from_ref(key), LockPurpose::Claim) {
+        return Ok(());
+    }
+    let row = index.and_then(|index| row_of_entry(layout, index, key, value).ok());
+    let keys = [row.unwrap_or_else(|| key.clone())];
+    cx.txn.require_unchanged(&keys).await
+}
+
 /// The error 23505 for a row and one of its indexes (a position in `layout.secondary`; `None`: the primary index).
 pub(super) fn duplicate(
     layout: &TableLayout,

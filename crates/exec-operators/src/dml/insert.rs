@@ -241,10 +241,11 @@ pub(super) async fn conflicting_row(
         // No write depends on these keys.
         cx.txn.forget_guards(mark);
     }
+    let value = found[hit].as_ref().ok_or_else(|| corrupt("a row that was found does not exist"))?;
     if let OnConflict::Nothing(_) = conflict {
+        claims::require_visible(&writer.layout, indexes[hit], &keys[hit], value, cx).await?;
         return Ok(Some(Vec::new()));
     }
-    let value = found[hit].as_ref().ok_or_else(|| corrupt("a row that was found does not exist"))?;
     let mut old: Vec<Datum> = Vec::with_capacity(table.columns.len() * 2);
     match candidates[hit].1 {
         None => writer.layout.primary.decoder(None).decode(keys[hit].as_bytes(), value, &mut old)?,

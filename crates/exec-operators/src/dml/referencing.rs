@@ -285,6 +285,11 @@ impl Search<'_> {
                 let keys = batch.rows().map(|row| layout.key_of(row)).collect::<Result<Vec<Key>>>()?;
                 let found = match cx.txn.is_relaxed() && cx.txn.locked_rows() <= LOCKED_ROWS_MAX.get() {
                     true => cx.txn.get_now_locked(&keys, lock).await?,
+                    false if max == usize::MAX && cx.txn.keeps_snapshot() => {
+                        let found = cx.txn.get_now(&keys).await?;
+                        cx.txn.require_unchanged(&keys).await?;
+                        found
+                    }
                     false => cx.txn.get_now(&keys).await?,
                 };
                 for (key, value) in keys.iter().zip(found) {

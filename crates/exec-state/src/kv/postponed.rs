@@ -283,7 +283,8 @@ impl Txn {
         locks_rows: bool,
     ) -> Result<bool> {
         self.before_lock().await?;
-        self.begin_check()?;
+        let begun = self.inner.begin_locking_check();
+        begun.map_err(|error| crate::error::from_txn(&error))?;
         let claimed = self.inner.claim_ahead(keys, lock, row_of, locks_rows).await;
         self.inner.end_check();
         self.note(claimed)

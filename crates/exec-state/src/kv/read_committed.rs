@@ -15,7 +15,7 @@ impl Txn {
         self.inner.set_read_committed(is_wanted);
     }
 
-    /// Whether each statement has a snapshot of its own.
+    /// See [`txn::Transaction::is_read_committed`].
     pub fn is_read_committed(&self) -> bool {
         self.inner.is_read_committed()
     }
@@ -95,7 +95,10 @@ impl Txn {
 
     /// Forgets the last conflict if a new snapshot settles it, and returns whether it does. A deadlock needs more.
     pub fn drop_conflict(&mut self) -> bool {
-        !self.inner.has_refused_update()
+        // At a kept snapshot, another run helps only against a commit that was in the way.
+        let was_blocked = matches!(self.conflict, Some(txn::Error::Conflict { blocker: Some(_), .. }));
+        (was_blocked || !self.keeps_snapshot())
+            && !self.inner.has_refused_update()
             && self.conflict.take_if(|conflict| matches!(conflict, txn::Error::Conflict { .. })).is_some()
     }
 

@@ -83,6 +83,9 @@ impl Txn {
     ) -> Result<Vec<Option<Bytes>>> {
         self.before_lock().await?;
         self.wait_for_last_txn(lock).await;
+        if self.keeps_snapshot() {
+            return self.lock_in_kept_snapshot(keys, lock).await;
+        }
         let unchanged = self.inner.lock_in_snapshot(keys, lock).await;
         match self.note_locking(unchanged, Some(lock))? {
             Some(values) => Ok(values),
@@ -102,6 +105,9 @@ impl Txn {
     ) -> Result<Vec<(Key, Option<Bytes>)>> {
         self.before_lock().await?;
         self.wait_for_last_txn(lock).await;
+        if self.keeps_snapshot() {
+            return self.lock_in_kept_snapshot(keys, lock).await.map(|_| Vec::new());
+        }
         let changed = self.inner.lock_and_compare(keys, lock).await;
         let changed = self.note_locking(changed, Some(lock))?;
         Ok(changed

@@ -12,6 +12,20 @@ use crate::settings::{ISOLATION_LEVELS, isolation_level};
 /// The setting that shows the level in effect. [`Settings`](crate::settings::Settings) does not hold its value.
 pub const SETTING: &str = "transaction_isolation";
 
+/// The level of a transaction, and how it is served.
+#[derive(Clone, Copy)]
+pub(super) struct Isolation {
+    level: IsolationLevel,
+    /// REPEATABLE READ is snapshot isolation. Without `compatibility` it runs as SERIALIZABLE.
+    is_snapshot: bool,
+}
+
+impl Default for Isolation {
+    fn default() -> Isolation {
+        Isolation { level: IsolationLevel::Serializable, is_snapshot: false }
+    }
+}
+
 /// The error 25001 for another level after a query.
 pub fn too_late() -> Error {
     let message = "SET TRANSACTION ISOLATION LEVEL must be called before any query";
@@ -30,17 +44,25 @@ pub(crate) fn check_version(node: &Node, name: &str, value: Option<&str>) -> Res
 impl SessionShared {
     /// The level of the current transaction, or of the last one.
     pub fn isolation(&self) -> IsolationLevel {
-        *self.isolation.lock()
+        self.isolation.lock().level
     }
 
-    /// Whether that level gives each statement a snapshot of its own.
+    /// Whether the transaction runs as READ COMMITTED, or under snapshot isolation, which builds on that.
     pub fn is_read_committed(&self) -> bool {
-        matches!(self.isolation(), IsolationLevel::ReadCommitted | IsolationLevel::ReadUncommitted)
+        let Isolation { level, is_snapshot } = *self.isolation.lock();
+        is_snapshot || matches!(level, IsolationLevel::ReadCommitted | IsolationLevel::ReadUncommitted)
+    }
+
+    /// Whether the transaction runs under snapshot isolation.
+    pub fn is_snapshot_isolation(&self) -> bool {
+        self.isolation.lock().is_snapshot
     }
 
     /// Sets the level. The caller has checked that it may.
     pub fn set_isolation(&self, level: IsolationLevel) {
-        *self.isolation.lock() = level;
+        let is_snapshot = level == IsolationLevel::RepeatableRead
+            && self.change_settings(|settings| settings.fast().compatibility.is_18());
+        *self.isolation.lock() = Isolation { level, is_snapshot };
     }
 
     /// The level of a transaction that asks for none. `None` if all levels run as SERIALIZABLE.

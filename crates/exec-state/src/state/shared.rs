@@ -102,7 +102,7 @@ pub struct SessionShared {
     /// See [`SessionShared::is_read_only`].
     pub(super) read_only: AtomicBool,
     /// See [`SessionShared::isolation`].
-    pub(super) isolation: Mutex<sql::statement::IsolationLevel>,
+    pub(super) isolation: Mutex<super::isolation::Isolation>,
     pub(super) transaction_ids: Mutex<super::transaction_ids::TransactionIds>,
     /// The last imported snapshot, and when its transaction began.
     pub imported: Mutex<Option<(base::Timestamp, i64)>>,
@@ -221,7 +221,7 @@ impl SessionShared {
             temporary: OnceLock::new(),
             temporary_commits: super::TemporaryCommits::default(),
             read_only: AtomicBool::new(false),
-            isolation: Mutex::new(sql::statement::IsolationLevel::Serializable),
+            isolation: Mutex::default(),
             transaction_ids: Mutex::default(),
             imported: Mutex::default(),
             last_commit: Mutex::default(),

@@ -5,8 +5,10 @@
 //! |---|---|
 //! | `statement.rs` | the weak locks that a statement needs |
 //! | `barriers.rs` | barriers in the database |
+//! | `kept_snapshot.rs` | what differs under snapshot isolation |
 
 mod barriers;
+mod kept_snapshot;
 mod statement;
 
 use std::sync::Arc;
@@ -80,7 +82,9 @@ impl Locker<'_> {
         let is_granted = session.lock(&locks, options).await.map_err(|error| self.explain(error))?;
         if !had_all || session.barriers().len() != barriers {
             match fence {
-                Fence::Explicit => self.catch_up_if_valid().await?,
+                Fence::Explicit => self.catch_up_if_valid(&locks).await?,
+                // This lock only stands for row locks.
+                _ if self.tx.txn.keeps_snapshot() && matches!(wait, Wait::Drain(_)) => {}
                 _ => self.tx.txn.catch_up().await?,
             }
             self.tx.follow_catalog().await?;
@@ -120,7 +124,10 @@ impl Locker<'_> {
             if self.tx.guarded.contains(table) {
                 continue;
             }
-            if self.tx.has_moved() || !known.is_known_free(self.tx.catalog.shared_version, *table) {
+            if self.tx.has_moved()
+                || !self.has_present_barriers()
+                || !known.is_known_free(self.tx.catalog.shared_version, *table)
+            {
                 return Some(noted);
             }
             self.add_guard(*table, spans.clone());
@@ -142,7 +149,7 @@ impl Locker<'_> {
             self.shared.table_locks.lock(&weak.locks, options).await.map_err(|error| self.explain(error))?;
         }
         if noted == Noted::Blocked || (noted == Noted::HeldLate && !is_read_only) {
-            self.catch_up_if_valid().await?;
+            self.catch_up_if_valid(&weak.locks).await?;
             self.tx.follow_catalog().await?;
         }
         if runs && !is_read_only {
@@ -170,7 +177,7 @@ impl Locker<'_> {
             let options = self.options(Wait::Block, Fence::Never);
             session.lock_to_read(&weak.locks, options).await.map_err(|error| self.explain(error))?;
         }
-        self.catch_up_if_valid().await?;
+        self.catch_up_if_valid(&weak.locks).await?;
         self.tx.follow_catalog().await
     }
 
@@ -220,6 +227,9 @@ impl Locker<'_> {
         let owner = self.shared.table_locks.owner();
         let is_open = |(table, mode): &&(u32, Mode)| needs_guard(*mode) && !self.tx.guarded.contains(table);
         let open: Vec<(u32, Mode)> = locks.iter().filter(is_open).copied().collect();
+        if self.tx.txn.keeps_snapshot() && !open.is_empty() {
+            return Box::pin(self.guard_in_present(&open, options)).await;
+        }
         let mut is_present = false;
         while !open.is_empty() && !planted::on(Bug::WriterIgnoresBarrier) {
             let standing = self.standing().await?;
@@ -265,7 +275,10 @@ impl Locker<'_> {
 
     /// Moves the snapshot to the present, unless something that the transaction has read has changed. It can still
     /// commit then if it only reads.
-    async fn catch_up_if_valid(&mut self) -> Result<()> {
+    async fn catch_up_if_valid(&mut self, locks: &[(u32, Mode)]) -> Result<()> {
+        if self.tx.txn.keeps_snapshot() && !Box::pin(self.needs_newer_catalog(locks)).await? {
+            return Ok(());
+        }
         match self.tx.txn.catch_up().await {
             Err(error) if is_retryable(&error) => {
                 self.tx.txn.take_conflict();

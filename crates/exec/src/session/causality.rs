@@ -38,7 +38,8 @@ impl Session {
             _ => wait_for_token(&self.node, token).await?,
         }
         // Under READ COMMITTED the statement takes a new snapshot.
-        if let Some(tx) = self.tx.as_mut().filter(|tx| !tx.txn.is_read_committed()) {
+        if let Some(tx) = self.tx.as_mut().filter(|tx| !tx.txn.is_read_committed() || tx.txn.keeps_snapshot())
+        {
             let has_read = tx.has_used_a_table() || tx.txn.has_unlisted_reads;
             if tx.is_as_of && has_read || tx.txn.snapshot.is_exported.load(Ordering::Relaxed) {
                 let message = "read_after must be set before this transaction reads a table";

@@ -300,6 +300,7 @@ impl Session {
             guard(&cancel, deadline, Box::pin(self.check_deferred(true))).await?;
         }
         self.hold_cursors().await?;
+        self.release_snapshot().await?;
         // A transaction AS OF SYSTEM TIME has written nothing.
         let present = self.tx.as_ref().is_some_and(|tx| !tx.is_as_of);
         if present && self.shared.on_commit.load(Ordering::Relaxed) {

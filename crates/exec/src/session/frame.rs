@@ -577,6 +577,7 @@ impl<'a> Frame<'a> {
         session.log.bar("a procedure that has ended a transaction");
         session.recorded.forget_published();
         session.ensure_tx().await?;
+        session.keep_snapshot(StatementKind::Select).await?;
         self.resume_checks(suspended);
         Ok(())
     }

@@ -5,9 +5,10 @@ use datum::{Error, Result};
 use exec_state::conflict::RETRY_HINT;
 use exec_state::error::from_txn;
 use exec_state::state::isolation::too_late;
+use sql::StatementKind;
 use sql::statement::IsolationLevel;
 
-use super::Session;
+use super::{Block, Session};
 
 impl Session {
     /// SET TRANSACTION ISOLATION LEVEL, and the same in BEGIN.
@@ -45,7 +46,9 @@ impl Session {
     }
 
     fn has_run_a_query(&self) -> bool {
-        self.tx.as_ref().is_some_and(|tx| tx.statements > 0 || self.nesting.depth > 0)
+        self.tx
+            .as_ref()
+            .is_some_and(|tx| tx.statements > 0 || tx.txn.keeps_snapshot() || self.nesting.depth > 0)
     }
 
     /// Under READ COMMITTED, between two statements: takes a new snapshot, and the catalog of that time.
@@ -53,6 +56,34 @@ impl Session {
         let Some(tx) = self.tx.as_mut().filter(|tx| tx.txn.is_read_committed()) else { return Ok(()) };
         tx.txn.begin_statement()?;
         Box::pin(tx.follow_catalog()).await
+    }
+
+    /// Under snapshot isolation: takes the transaction's snapshot, if this is the first statement that needs it.
+    ///
+    /// As in PostgreSQL, LOCK TABLE does not, so that a client can lock first. DDL that is a whole transaction works
+    /// in the present anyway.
+    pub(super) async fn keep_snapshot(&mut self, kind: StatementKind) -> Result<()> {
+        let is_exempt = kind == StatementKind::Utility("LOCK TABLE")
+            || self.autocommit && matches!(kind, StatementKind::Ddl(_));
+        match self.tx.as_mut().filter(|tx| tx.txn.is_read_committed() && !tx.txn.keeps_snapshot()) {
+            Some(tx) if !is_exempt && self.shared.is_snapshot_isolation() => {
+                tx.txn.keep_snapshot(self.node.is_sole_gateway()).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The last steps before a commit show the client nothing, and need the present.
+    pub(super) async fn release_snapshot(&mut self) -> Result<()> {
+        let Some(tx) = &mut self.tx else { return Ok(()) };
+        let was_kept = tx.txn.keeps_snapshot();
+        tx.txn.inner().release_snapshot();
+        if was_kept { self.next_snapshot().await } else { Ok(()) }
+    }
+
+    /// Whether the conflict of a statement goes to the client without a replay, as in PostgreSQL (SI2).
+    pub(super) fn has_lost_row(&self) -> bool {
+        self.block == Block::Explicit && self.tx.as_ref().is_some_and(|tx| tx.txn.has_lost_row())
     }
 
     /// The error of a conflict as PostgreSQL has it at the transaction's level.

@@ -321,6 +321,7 @@ impl Session {
     ) -> Result<Option<Completion>> {
         if kind.needs_snapshot() {
             self.ensure_tx_for(kind).await?;
+            self.keep_snapshot(kind).await?;
             if portal.sees.is_none() {
                 self.renew_snapshot()?;
             }

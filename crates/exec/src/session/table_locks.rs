@@ -130,7 +130,7 @@ impl Session {
         }
         // Under READ COMMITTED a later statement would see the changed table.
         let is_read_committed = self.shared.is_read_committed();
-        if self.shared.is_read_only() && !is_read_committed {
+        if self.shared.is_read_only() && (!is_read_committed || self.shared.is_snapshot_isolation()) {
             return true;
         }
         let is_last = if self.is_nested && is_read_committed {

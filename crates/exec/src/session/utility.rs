@@ -395,7 +395,9 @@ impl Session {
             self.node.catalog_for_privileges().await?;
         }
         self.statement_session().set(name, text.as_deref(), local)?;
-        if name.eq_ignore_ascii_case(exec_state::settings::ISOLATION_LEVELS) {
+        if name.eq_ignore_ascii_case(exec_state::settings::ISOLATION_LEVELS)
+            || name.eq_ignore_ascii_case(catalog::Compatibility::SETTING)
+        {
             self.choose_isolation();
         }
         Ok(())

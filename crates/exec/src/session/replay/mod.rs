@@ -204,7 +204,8 @@ impl Session {
         let catalog = self.session_catalog();
         self.count(&conflict);
         let keeps_locks = self.must_keep_table_locks(&error).then_some("a deadlock after LOCK TABLE");
-        if let Some(why) = self.log.barred.or(keeps_locks) {
+        let lost_row = self.has_lost_row().then_some("a row has changed since the snapshot");
+        if let Some(why) = self.log.barred.or(keeps_locks).or(lost_row) {
             self.learn(&conflict, self.seen());
             self.node.counters.replays.ended(Outcome::Barred);
             tracing::debug!(why, "a transaction is not retried");

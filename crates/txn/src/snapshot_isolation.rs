@@ -1,0 +1,219 @@
+//! Snapshot isolation: a READ COMMITTED transaction whose statements all read one snapshot, which it *keeps*.
+//! docs/internals/snapshot-isolation.md has the invariants SI1 to SI4.
+//!
+//! ```text
+//!   read                       at                   a version above the snapshot
+//!   plain                      the snapshot         is ignored
+//!   of a row, with a lock      the snapshot         fails the statement: the row is *lost*
+//!   claim of a unique key      the snapshot         makes it ask again, at the latest commits
+//!   other checks               the latest commits
+//! ```
+//! The commit validates guards, as under READ COMMITTED. The read set serves only DDL, which must move the snapshot.
+
+use base::{Key, Span};
+use bytes::Bytes;
+use proto::{LockOptions, LockPurpose, LockStrength};
+
+use crate::buffer::OwnWrites;
+use crate::claim::RowOf;
+use crate::error::Error;
+use crate::planted::{self, Bug};
+use crate::read::GetOptions;
+use crate::transaction::{Snapshot, Transaction};
+
+/// What holds the snapshot of a transaction in place.
+#[derive(Default)]
+pub(crate) struct SnapshotRules {
+    /// See [`Transaction::keep_snapshot`].
+    is_kept: bool,
+    /// See [`Transaction::freeze_snapshot`].
+    pub is_frozen: bool,
+    /// See [`Transaction::has_lost_row`].
+    pub has_lost_row: bool,
+}
+
+impl Transaction {
+    /// Takes the snapshot for all further statements of a READ COMMITTED transaction. It lies above all acknowledged
+    /// commits, and so needs no uncertainty interval (SI1). `is_alone` says that the cluster has no other clock.
+    ///
+    /// # Errors
+    /// If the node's clock has failed.
+    pub async fn keep_snapshot(&mut self, is_alone: bool) -> Result<(), Error> {
+        let is_exact =
+            is_alone || planted::on(Bug::SnapshotWithoutRound) || self.coordinator.pass_all_commits().await?;
+        self.next_statement();
+        // A wait relies on this node's clock, which may yet turn out to be too far behind.
+        self.boot_time = self.coordinator.clock.boot_time().filter(|_| !is_exact);
+        let read_ts = self.coordinator.clock.wait_now().await?;
+        self.snapshot = Some(Snapshot { read_ts, limit: read_ts });
+        self.limit = Some(read_ts);
+        self.rules.is_kept = true;
+        Ok(())
+    }
+
+    /// Whether all its statements read the snapshot of [`Transaction::keep_snapshot`].
+    pub fn keeps_snapshot(&self) -> bool {
+        self.rules.is_kept
+    }
+
+    /// Other transactions read at exactly its snapshot, so that no longer moves. It may still write.
+    pub fn freeze_snapshot(&mut self) {
+        self.end_check();
+        if let Some(snapshot) = &mut self.snapshot {
+            snapshot.limit = snapshot.read_ts;
+            self.boot_time = None;
+            self.rules.is_frozen = true;
+        }
+    }
+
+    /// Whether [`Transaction::freeze_snapshot`] is in effect.
+    pub fn is_frozen(&self) -> bool {
+        self.rules.is_frozen
+    }
+
+    /// The client reads nothing more. The steps before the commit may work in the present.
+    pub fn release_snapshot(&mut self) {
+        self.rules = SnapshotRules::default();
+    }
+
+    /// Whether the statement has failed because a row that it needs has changed since the kept snapshot (SI2).
+    pub fn has_lost_row(&self) -> bool {
+        self.rules.has_lost_row
+    }
+
+    /// Whether reads now go to the kept snapshot, and must not move it. That is not so in checks and in DDL.
+    pub fn reads_kept_snapshot(&self) -> bool {
+        self.keeps_snapshot() && self.is_relaxed() && !self.is_checking()
+    }
+
+    /// The kept snapshot must not move past a change of this span (SI4). The commit does not depend on it.
+    pub fn tie_snapshot_to(&mut self, span: Span) {
+        self.reads.add(span);
+    }
+
+    /// [`Transaction::begin_check`] for keys that the transaction locks. A kept snapshot stays, because a locking read
+    /// there finds each newer version.
+    ///
+    /// # Errors
+    /// If the node's clock has failed.
+    pub fn begin_locking_check(&mut self) -> Result<(), Error> {
+        if self.reads_kept_snapshot() { Ok(()) } else { self.begin_check() }
+    }
+
+    /// Locks those of these rows that the kept snapshot has, and returns their values there.
+    ///
+    /// # Errors
+    /// `Conflict` if one has changed since. FOR KEY SHARE minds only a deletion.
+    pub async fn lock_in_kept_snapshot(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+    ) -> Result<Vec<Option<Bytes>>, Error> {
+        match self.get(keys, Some(lock)).await {
+            Err(Error::Conflict { .. }) => self.rules.has_lost_row = false,
+            got => return got,
+        }
+        // The newer version may be that of a row which the snapshot does not have.
+        let seen = self.get_with(keys, GetOptions { plain: true, ..GetOptions::default() }).await?;
+        let rows = self.unwritten(&keys_where(keys, &seen, true), OwnWrites::All)?;
+        if lock.strength == LockStrength::KeyShare || planted::on(Bug::LastUpdaterWins) {
+            let newest = self.lock_latest(&rows, lock).await?;
+            self.lose_any(keys_where(&rows, &newest, false))?;
+        } else {
+            self.get(&rows, Some(lock)).await?;
+        }
+        Ok(seen)
+    }
+
+    /// SI2 for rows that are used without a lock. It does nothing at other levels.
+    ///
+    /// # Errors
+    /// `Conflict` if one of them has changed since the kept snapshot.
+    pub async fn require_unchanged(&mut self, keys: &[Key]) -> Result<(), Error> {
+        let Some(read_ts) = self.read_ts().filter(|_| self.reads_kept_snapshot()) else { return Ok(()) };
+        let stored = self.unwritten(keys, OwnWrites::All)?;
+        if stored.is_empty() {
+            return Ok(());
+        }
+        let changed = self.written_above(&stored, read_ts).await?;
+        self.lose_any(changed.into_iter().collect())
+    }
+
+    /// [`Transaction::claim`] as the check of a constraint, which sees the latest commits at the weaker levels.
+    ///
+    /// # Errors
+    /// As [`Transaction::claim`].
+    pub async fn claim_in_check(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+        row_of: RowOf<'_>,
+        own_writes: OwnWrites,
+    ) -> Result<Vec<Option<Bytes>>, Error> {
+        self.begin_locking_check()?;
+        let values = self.claim_with(keys, lock, row_of, own_writes).await;
+        self.end_check();
+        if self.reads_kept_snapshot() && matches!(values, Err(Error::Conflict { .. })) {
+            return Box::pin(self.claim_changed(keys, lock, row_of, own_writes)).await;
+        }
+        values
+    }
+
+    /// Claims keys of which some have changed since the kept snapshot (SI3).
+    async fn claim_changed(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+        row_of: RowOf<'_>,
+        own_writes: OwnWrites,
+    ) -> Result<Vec<Option<Bytes>>, Error> {
+        self.rules.has_lost_row = false;
+        self.begin_check()?;
+        let values = self.claim_with(keys, lock, row_of, own_writes).await;
+        self.end_check();
+        let values = values?;
+        // The next claim of these keys must not skip the look below.
+        self.locks.claims.forget_last();
+        if values.iter().any(Option::is_some) {
+            if lock.purpose == LockPurpose::ClaimOrLock {
+                self.require_unchanged(&keys_where(keys, &values, true)).await?;
+            }
+            return Ok(values);
+        }
+        // A new row would hide the snapshot's row with that key in one index, and not in the others.
+        let free = self.unwritten(keys, own_writes)?;
+        if !free.is_empty() {
+            let seen = self.read_exactly(&free, None).await?;
+            self.lose_any(keys_where(&free, &seen, true))?;
+        }
+        Ok(values)
+    }
+
+    /// The keys for which such a read finds no write of this transaction.
+    fn unwritten(&self, keys: &[Key], own_writes: OwnWrites) -> Result<Vec<Key>, Error> {
+        let upto = self.buffer.read_sequence(own_writes);
+        let mut unwritten = Vec::with_capacity(keys.len());
+        for key in keys {
+            if self.buffer.get(key, upto)?.is_none() {
+                unwritten.push(key.clone());
+            }
+        }
+        Ok(unwritten)
+    }
+
+    /// Fails the statement if there is a changed key.
+    fn lose_any(&mut self, changed: Vec<Key>) -> Result<(), Error> {
+        let Some(key) = changed.into_iter().next() else { return Ok(()) };
+        self.rules.has_lost_row = true;
+        Err(Error::Conflict { key, read_ts: self.read_ts().unwrap_or(self.start_ts), blocker: None })
+    }
+}
+
+/// The keys that have a value, or those that have none.
+fn keys_where(keys: &[Key], values: &[Option<Bytes>], has_value: bool) -> Vec<Key> {
+    keys.iter()
+        .zip(values)
+        .filter(|(_, value)| value.is_some() == has_value)
+        .map(|(key, _)| key.clone())
+        .collect()
+}
