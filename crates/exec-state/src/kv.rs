@@ -49,6 +49,8 @@ pub struct SharedSnapshot {
     pub read_ts: Mutex<Timestamp>,
     /// Other transactions read at `read_ts` too, so it must not move in later statements.
     pub is_exported: AtomicBool,
+    /// The exporting transaction will only read, so it can go on as one that reads the past.
+    pub(crate) only_reads: AtomicBool,
     /// A function has returned `read_ts` in the current statement.
     pub(crate) is_shown: AtomicBool,
     /// What the client has read of the catalog.
@@ -113,6 +115,7 @@ impl Txn {
             snapshot: Arc::new(SharedSnapshot {
                 read_ts: Mutex::new(inner.read_ts().unwrap_or_default()),
                 is_exported: AtomicBool::new(false),
+                only_reads: AtomicBool::new(false),
                 is_shown: AtomicBool::new(false),
                 catalog_queries: Mutex::default(),
             }),
@@ -316,8 +319,12 @@ impl Txn {
     /// A statement begins.
     pub fn begin_statement(&mut self) -> Result<()> {
         let is_new = self.is_read_committed();
-        if self.snapshot.is_exported.load(Ordering::Relaxed) && !is_new {
-            self.inner.fix_snapshot();
+        if self.snapshot.is_exported.load(Ordering::Relaxed) {
+            if !is_new && self.snapshot.only_reads.load(Ordering::Relaxed) {
+                self.inner.fix_snapshot();
+            } else if !is_new || self.keeps_snapshot() {
+                self.inner.freeze_snapshot();
+            }
         }
         self.snapshot.is_shown.store(false, Ordering::Relaxed);
         self.fresh = is_new || self.inner.read_ts().is_none();

@@ -246,6 +246,10 @@ impl Tx {
     /// Moves the snapshot to the present, and the catalog with it. Returns 40001 if something that the transaction has
     /// read has changed.
     pub async fn move_to_present(&mut self) -> Result<()> {
+        if self.txn.inner().is_frozen() {
+            return Err(datum::Error::unsupported("this statement after pg_export_snapshot()")
+                .detail("It must see the latest commits, and an exported snapshot cannot move."));
+        }
         self.txn.catch_up().await?;
         self.follow_catalog().await
     }

@@ -12,10 +12,9 @@ use crate::kv::SharedSnapshot;
 impl StatementSession {
     /// pg_export_snapshot()
     pub(crate) fn export_snapshot(&self) -> Result<Datum> {
-        let Some(snapshot) = self.snapshot.as_ref().filter(|_| self.may_export) else {
-            return Err(Error::unsupported("exporting the snapshot of a read-write transaction")
-                .hint("Start the transaction with BEGIN READ ONLY."));
-        };
+        let snapshot =
+            self.snapshot.as_ref().ok_or_else(|| Error::unsupported("exporting a snapshot in this place"))?;
+        snapshot.only_reads.store(self.only_reads, Ordering::Relaxed);
         snapshot.is_exported.store(true, Ordering::Relaxed);
         Ok(Datum::text(identifier(show(snapshot))))
     }

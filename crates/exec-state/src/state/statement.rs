@@ -106,7 +106,7 @@ pub struct StatementSession {
     /// The read timestamp of the transaction, if there is one.
     pub snapshot: Option<Arc<crate::kv::SharedSnapshot>>,
     /// The transaction is read-only, and has neither written nor locked anything.
-    pub may_export: bool,
+    pub only_reads: bool,
     /// Notifications that this statement sends.
     pub notifications: Mutex<Vec<Notification>>,
     /// Which rows are locked before they are returned.
@@ -158,7 +158,7 @@ impl StatementSession {
             shares_snapshot: false,
             has_written: false,
             snapshot: None,
-            may_export: false,
+            only_reads: false,
             notifications: Mutex::default(),
             guard,
             recorded,

@@ -1,4 +1,4 @@
-//! pg_export_snapshot and SET TRANSACTION SNAPSHOT: several read-only transactions share one snapshot, as the workers
+//! pg_export_snapshot and SET TRANSACTION SNAPSHOT: several transactions share one snapshot, as the workers
 //! of `pg_dump --jobs` do.
 //!
 //! The identifier of a snapshot is its timestamp, so it is valid on every node and nothing is stored. The importing

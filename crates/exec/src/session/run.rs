@@ -638,8 +638,12 @@ impl Session {
         session.is_in_block = self.block == Block::Explicit;
         session.shares_snapshot = self.nesting.shares_snapshot;
         session.has_written = self.tx.as_ref().is_some_and(|tx| tx.txn.has_writes());
-        session.may_export = self.shared.is_read_only()
-            && self.tx.as_ref().is_some_and(|tx| tx.is_as_of || tx.has_only_read());
+        // The mode ends with the savepoint in which it was set.
+        session.only_reads = self.shared.is_read_only()
+            && self
+                .tx
+                .as_ref()
+                .is_some_and(|tx| tx.is_as_of || tx.has_only_read() && tx.savepoints.is_empty());
         session.snapshot = self.tx.as_ref().map(|tx| tx.txn.snapshot.clone());
         Arc::new(session)
     }
