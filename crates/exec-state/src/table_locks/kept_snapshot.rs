@@ -31,7 +31,8 @@ impl Locker<'_> {
     pub(super) async fn guard_in_present(&mut self, locks: &[(u32, Mode)], options: Options) -> Result<bool> {
         let owner = self.shared.table_locks.owner();
         let free_ts = loop {
-            let (present, catalog) = crate::state::begin(&self.node.catalog, TxnOptions::default()).await?;
+            let (present, catalog) =
+                crate::state::transaction::begin(&self.node.catalog, TxnOptions::default()).await?;
             let read_ts = present.read_ts();
             let standing = self.node.barriers.at(catalog.shared_version, read_ts).await?;
             let stopped = locks.iter().find_map(|&(table, mode)| {

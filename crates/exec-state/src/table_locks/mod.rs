@@ -85,7 +85,7 @@ impl Locker<'_> {
                 Fence::Explicit => self.catch_up_if_valid(&locks).await?,
                 // This lock only stands for row locks.
                 _ if self.tx.txn.keeps_snapshot() && matches!(wait, Wait::Drain(_)) => {}
-                _ => self.tx.txn.catch_up().await?,
+                _ => self.catch_up_for_ddl().await?,
             }
             self.tx.follow_catalog().await?;
         }
@@ -102,7 +102,8 @@ impl Locker<'_> {
         for lock in locks {
             self.shared.table_locks.take(*lock, options).await.map_err(|error| self.explain(error))?;
         }
-        self.tx.move_to_present().await
+        self.catch_up_for_ddl().await?;
+        self.tx.follow_catalog().await
     }
 
     /// Takes the weak locks of a statement, as far as that needs no waiting. If it returns something,
@@ -279,6 +280,19 @@ impl Locker<'_> {
         if self.tx.txn.keeps_snapshot() && !Box::pin(self.needs_newer_catalog(locks)).await? {
             return Ok(());
         }
+        self.try_catch_up().await
+    }
+
+    /// A kept snapshot that cannot move is no reason to fail: the commit validates only what the DDL itself reads.
+    async fn catch_up_for_ddl(&mut self) -> Result<()> {
+        if self.tx.txn.keeps_snapshot() {
+            Box::pin(self.try_catch_up()).await
+        } else {
+            self.tx.txn.catch_up().await
+        }
+    }
+
+    async fn try_catch_up(&mut self) -> Result<()> {
         match self.tx.txn.catch_up().await {
             Err(error) if is_retryable(&error) => {
                 self.tx.txn.take_conflict();
