@@ -33,6 +33,7 @@
 //!   02 c i <id>                    never written: CREATE INDEX locks it to take turns on a table
 //!   02 c n <name>                  never written: DDL locks it when it gives an object this name
 //!   02 c t <id>                    the statistics of a table
+//!   02 c x                         the roll: the gateways that pg_current_snapshot() asks
 //!   02 c g <number>                a span of dropped rows, to be cleared
 //!   03 <storage> <index> …         rows of a table (its first index) and entries of its other indexes
 //!   03 <storage> <part> <oid> …    the large objects of a database. No table has the same storage
@@ -112,6 +113,11 @@ pub fn change_marker_id(key: &Key) -> Option<DescriptorId> {
 /// The key at which the transactions that index a table take turns.
 pub fn index_turn(table: DescriptorId) -> Key {
     with_id(b'i', table.0)
+}
+
+/// The key of the roll of gateways.
+pub fn gateway_roll() -> Key {
+    Key::from(system(b'x', 0))
 }
 
 /// The prefix of the barriers of all tables. It is followed by a table's id.

@@ -332,6 +332,14 @@ impl Cx<'_> {
             }
             AsyncOperation::Message => super::messages::emit(self).await?,
             AsyncOperation::ExactlyOnce => super::exactly_once::call(self).await?,
+            AsyncOperation::Measure(_) => {
+                let measured = self.session().perform(operation).await;
+                if measured.as_ref().is_err_and(exec_state::error::is_retryable) {
+                    // pg_current_snapshot() needs a later snapshot. Under READ COMMITTED the statement can take one.
+                    self.txn.conflict_at(catalog::keys::gateway_roll());
+                }
+                measured?;
+            }
             operation => {
                 self.session().perform(operation).await?;
                 // Under READ COMMITTED the next statement sees what the last holder has committed.

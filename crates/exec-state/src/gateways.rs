@@ -1,7 +1,7 @@
 //! [`Gateways`]: access to the sessions of other nodes. The process id of a session tells which node it may be at.
 
 use advisory_locks::Announcer;
-use base::NodeId;
+use base::{NodeId, Timestamp};
 use datum::Error;
 use proto::{BoxFuture, SessionSignal, SessionStatus};
 use system_views::{CopyStatus, IndexBuild};
@@ -11,6 +11,7 @@ use crate::counters::{CounterFilter, NodeCounters};
 use crate::jobs::Job;
 use crate::locks::NodeLocks;
 use crate::notify::Outgoing;
+use crate::running_ids::{IdReport, IdStatus};
 use crate::statement_stats::{StatementKey, StatementReport};
 
 /// The number of low bits in a session's process id that count the sessions of a node. The higher bits contain the
@@ -59,6 +60,16 @@ pub trait Gateways: Announcer {
 
     /// The locks of all other nodes, and the row locks of this one.
     fn locks(&self) -> BoxFuture<'_, Gathered<NodeLocks>>;
+
+    /// The transactions that were running at a timestamp, from those of these nodes that answer. `None` asks all.
+    fn running_ids(
+        &self,
+        nodes: Option<Vec<NodeId>>,
+        read_ts: Timestamp,
+    ) -> BoxFuture<'_, Vec<(NodeId, IdReport)>>;
+
+    /// The status of a transaction, if another node knows it.
+    fn id_status(&self, id: u64) -> BoxFuture<'_, Option<IdStatus>>;
 
     /// The index builds of all other nodes.
     fn index_builds(&self) -> BoxFuture<'_, Gathered<Vec<IndexBuild>>>;

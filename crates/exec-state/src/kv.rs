@@ -53,6 +53,8 @@ pub struct SharedSnapshot {
     pub(crate) only_reads: AtomicBool,
     /// A function has returned `read_ts` in the current statement.
     pub(crate) is_shown: AtomicBool,
+    /// The last result of pg_current_snapshot(), with its timestamp.
+    pub(crate) ids: Mutex<Option<(Timestamp, Arc<Vec<u8>>)>>,
     /// What the client has read of the catalog.
     pub(crate) catalog_queries: Mutex<crate::state::CatalogQueries>,
 }
@@ -117,6 +119,7 @@ impl Txn {
                 is_exported: AtomicBool::new(false),
                 only_reads: AtomicBool::new(false),
                 is_shown: AtomicBool::new(false),
+                ids: Mutex::default(),
                 catalog_queries: Mutex::default(),
             }),
             inner,
@@ -359,11 +362,13 @@ impl Txn {
     /// See [`Transaction::resume_statement`].
     pub fn resume_statement(&mut self, mark: StatementMark) {
         self.inner.resume_statement(mark);
+        *self.snapshot.read_ts.lock() = self.read_ts();
     }
 
     /// See [`Transaction::return_to`].
     pub fn return_to(&mut self, mark: StatementMark) {
         self.inner.return_to(mark);
+        *self.snapshot.read_ts.lock() = self.read_ts();
     }
 
     /// The read timestamp, once a statement has begun.

@@ -58,6 +58,7 @@ pub mod replay_metrics;
 pub mod restore;
 mod rmw_prediction;
 pub mod row_ttl;
+pub mod running_ids;
 pub mod sample;
 pub mod sample_source;
 pub mod sequence;

@@ -170,8 +170,8 @@ pub struct Node {
     /// See [`Node::begin_drain`].
     is_draining: tokio::sync::watch::Sender<bool>,
     rowids: AtomicU64,
-    /// The time in the next id of a transaction, unless the clock is ahead.
-    pub(crate) transaction_ticks: AtomicU64,
+    /// The ids of its transactions.
+    pub(crate) ids: crate::running_ids::RunningIds,
     sessions: Mutex<HashMap<i32, Arc<SessionShared>>>,
 }
 
@@ -274,6 +274,7 @@ impl Node {
             advisory,
             waits,
             gateways: OnceLock::new(),
+            ids: crate::running_ids::RunningIds::new(&catalog),
             catalog,
             sequences: Sequences::new(&parts.coordinator, &parts.env),
             coordinator: parts.coordinator,
@@ -301,7 +302,6 @@ impl Node {
             changes: Default::default(),
             catalog_due: Mutex::default(),
             rowids: AtomicU64::new(0),
-            transaction_ticks: AtomicU64::new(0),
             sessions: Mutex::default(),
         });
         node.waits.set_sessions(Arc::<Node>::downgrade(&node));
@@ -324,6 +324,7 @@ impl Node {
                 }
             }
             self.load_cluster_settings().await?;
+            self.join_roll().await;
             self.table_locks.learn_gates().await;
             self.advisory.sweep().await
         })

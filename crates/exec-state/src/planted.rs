@@ -5,6 +5,10 @@ base::planted_bugs! {
     ReplayWithoutComparing,
     /// A replay gets new values from random, nextval and similar functions.
     ForgetTape,
+    /// XS1: a node does not report the transactions that have ended since a snapshot.
+    EndedIdsForgotten,
+    /// XS3: a node that was struck off the roll commits its open transactions.
+    CommitOffTheRoll,
     /// K2: COMMIT of a doomed transaction succeeds.
     DoomedCommits,
     /// Transactions that read a row and write it back do not queue.

@@ -99,6 +99,8 @@ static IO_FUNCTIONS: &[(&str, u32)] = &[
     ("range_send", 3837), ("varbit_in", 1579), ("varbit_out", 1580), ("varbit_recv", 2458), ("varbit_send", 2459),
     ("varbittypmodin", 2902), ("varbittypmodout", 2921), ("xml_in", 2893), ("xml_out", 2894), ("xml_recv", 2898),
     ("xml_send", 2899), ("xid8in", 5070), ("xid8out", 5081), ("xid8recv", 5082), ("xid8send", 5083),
+    ("pg_snapshot_in", 5055), ("pg_snapshot_out", 5056), ("pg_snapshot_recv", 5057), ("pg_snapshot_send", 5058),
+    ("txid_snapshot_in", 2939), ("txid_snapshot_out", 2940), ("txid_snapshot_recv", 2941), ("txid_snapshot_send", 2942),
 ];
 
 static IO_BY_NAME: LazyLock<HashMap<&'static str, u32>> =

@@ -18,6 +18,7 @@ pub mod lsn;
 pub mod macaddr;
 pub mod money;
 pub mod range;
+pub mod snapshot;
 pub mod tid;
 pub mod xid8;
 pub mod xml;
@@ -94,6 +95,8 @@ builtins! {
     Vector => crate::extensions::vector::VECTOR,
     Halfvec => crate::extensions::vector::HALFVEC,
     Sparsevec => crate::extensions::vector::SPARSEVEC,
+    PgSnapshot => snapshot::PG_SNAPSHOT,
+    TxidSnapshot => snapshot::TXID_SNAPSHOT,
 }
 
 /// An input function: from text to the bytes of a value.

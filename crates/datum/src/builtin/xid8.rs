@@ -40,6 +40,14 @@ pub fn value(id: u64) -> Datum {
     Builtin::Xid8.value(id.to_be_bytes())
 }
 
+/// The id in a value of this type, or in a bigint.
+pub fn id_of(value: &Datum) -> Result<u64> {
+    match value {
+        Datum::Int8(id) => Ok(id.cast_unsigned()),
+        _ => number(get::packed(value)?),
+    }
+}
+
 fn number(bytes: &[u8]) -> Result<u64> {
     bytes.try_into().map(u64::from_be_bytes).map_err(|_| damaged())
 }

@@ -31,7 +31,6 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_get_statisticsobjdef_expressions", null),
     function("pg_relation_filepath", null),
     function("pg_xact_commit_timestamp", null),
-    function("txid_status", null),
 ];
 
 fn null(_: &Call<'_>) -> Result<Datum> {

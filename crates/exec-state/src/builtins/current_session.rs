@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use catalog::names::split_identifiers;
 use catalog::system;
-use datum::builtin::xid8;
+use datum::builtin::{Builtin, xid8};
 use datum::{Datum, Result, Type};
 
 use super::{Call, SessionFunction, function, unsupported};
@@ -29,6 +29,7 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("inet_client_addr", inet_client_addr),
     function("inet_client_port", inet_client_port),
     function("pg_backend_pid", |call| Ok(Datum::Int4(call.session.pid))),
+    function("pg_current_snapshot", |call| call.session.current_snapshot(Builtin::PgSnapshot)),
     function("pg_current_xact_id", |call| Ok(xid8::value(call.session.transaction_id()))),
     function("pg_current_xact_id_if_assigned", |call| if_assigned(call, xid8::value)),
     function("pg_export_snapshot", |call| call.session.export_snapshot()),
@@ -36,6 +37,8 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("session_user", |call| Ok(Datum::text(call.session.shared.session_user()))),
     function("txid_current", |call| Ok(txid(call.session.transaction_id()))),
     function("txid_current_if_assigned", |call| if_assigned(call, txid)),
+    function("txid_current_snapshot", |call| call.session.current_snapshot(Builtin::TxidSnapshot)),
+    function("txid_status", |call| call.session.transaction_status(xid8::id_of(&call.args::<1>()?[0])?)),
     function(sql_eval::builtin::xid8::WRITTEN_XMIN, |call| Ok(Datum::Oid(call.session.written_xmin()))),
     function(sql_eval::domains::SESSION_FUNCTION, domain_value),
     function(sql::CURRENT_OF, |call| call.session.current_of(call.text(0), call.oid(1), call.oid(2).0)),

@@ -37,6 +37,10 @@ pub enum Measurement {
     Blockers,
     /// All locks.
     Locks,
+    /// The transactions that were running at the snapshot.
+    IdSnapshot,
+    /// What has become of the transaction with this id.
+    IdStatus(u64),
 }
 
 /// What a statement has gathered. The parts that it has not asked for are empty.
@@ -55,12 +59,16 @@ pub(crate) struct Measurements {
     pub locks: Arc<Vec<Lock>>,
     /// pg_current_wal_lsn()
     pub lsn: Option<datum::Datum>,
+    /// The bytes of pg_current_snapshot().
+    pub id_snapshot: Arc<Vec<u8>>,
+    pub id_statuses: HashMap<u64, Option<crate::running_ids::IdStatus>>,
 }
 
 impl Measurements {
     fn has(&self, measurement: Measurement) -> bool {
         match measurement {
             Measurement::RelationSize(id) => self.sizes.contains_key(&id),
+            Measurement::IdStatus(id) => self.id_statuses.contains_key(&id),
             other => self.done.contains(&other),
         }
     }
@@ -117,6 +125,14 @@ impl StatementSession {
                     self.warn("the saved counters cannot be read: older counts may be missing");
                 }
                 self.measurements(|known| known.counters.insert(scope, Arc::new(all.found)));
+            }
+            Measurement::IdSnapshot => {
+                let bytes = self.measure_id_snapshot().await?;
+                self.measurements(|known| known.id_snapshot = bytes);
+            }
+            Measurement::IdStatus(id) => {
+                let status = node.id_status(id).await;
+                self.measurements(|known| known.id_statuses.insert(id, status));
             }
             Measurement::Backends => {
                 for session in node.statuses().await {

@@ -395,7 +395,7 @@ impl SessionShared {
         self.advisory.end_transaction();
         self.table_locks.end_transaction();
         self.builds.end_transaction(committed);
-        self.transaction_ids.lock().clear();
+        self.transaction_ids.lock().clear(committed);
         *self.notifications.notification_memory.lock() = None;
         if let Some(frame) = self.frame.lock().take() {
             let mut settings = self.settings.lock();

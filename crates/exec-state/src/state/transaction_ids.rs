@@ -1,23 +1,15 @@
 //! [`TransactionIds`]: the numbers by which SQL knows transactions, in txid_current() and xmin.
-//!
-//! A node makes them without asking another one:
-//!
-//! ```text
-//!   32 bits: the period · a zero · 19 bits: the tick in the period · 12 bits: the node, plus the period
-//! ```
-//! A tick is 4 µs, counted from 2000, and increases at each node. The low 32 bits are xmin. The period is added to the
-//! node so that xmin does not repeat in each one. The zero keeps it an `integer`, as applications are used to.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
 
 use base::version::Version;
+use datum::builtin::Builtin;
+use datum::{Datum, Error, Result};
 
-use super::StatementSession;
+use super::measurements::Measurement;
+use super::{SessionShared, StatementSession};
 use crate::node::Node;
-
-const NODE_BITS: u32 = 12;
-const TICK_BITS: u32 = 19;
-const TICK_MICROS: u64 = 4;
+use crate::running_ids::{CommitState, OpenId};
 
 /// The ids of a session's transaction and of its savepoints. Each is assigned when it is first needed.
 #[derive(Default)]
@@ -28,6 +20,8 @@ pub(crate) struct TransactionIds {
     used: usize,
     /// One for each savepoint.
     savepoints: Vec<Option<u64>>,
+    /// The first of `drawn`.
+    open: Option<OpenId>,
 }
 
 impl TransactionIds {
@@ -38,7 +32,13 @@ impl TransactionIds {
     }
 
     /// The transaction has ended.
-    pub fn clear(&mut self) {
+    pub fn clear(&mut self, committed: bool) {
+        if let Some(mut open) = self.open.take()
+            && committed
+            && open.commit == CommitState::None
+        {
+            open.commit = CommitState::Done(None);
+        }
         self.rewind();
         self.drawn.clear();
     }
@@ -55,8 +55,10 @@ impl TransactionIds {
     }
 
     fn draw(&mut self, node: &Node) -> u64 {
-        if self.used == self.drawn.len() {
-            self.drawn.push(new_id(&node.transaction_ticks, node.now(), node.coordinator.node().0));
+        if self.drawn.is_empty() {
+            self.drawn.push(self.open.insert(node.ids.registry.open(node.now())).id);
+        } else if self.used == self.drawn.len() {
+            self.drawn.push(node.ids.registry.draw(node.now()));
         }
         self.used += 1;
         self.drawn[self.used - 1]
@@ -75,23 +77,78 @@ impl TransactionIds {
     }
 }
 
-/// An id that no node has made before. `ticks`: the last time that this node has used.
-fn new_id(ticks: &AtomicU64, now: i64, node: u64) -> u64 {
-    ticks.fetch_max(now.max(0).cast_unsigned() / TICK_MICROS, Ordering::Relaxed);
-    loop {
-        let tick = ticks.fetch_add(1, Ordering::Relaxed);
-        let (period, tick) = (tick >> TICK_BITS, tick % (1 << TICK_BITS));
-        let id = (period << 32) | (tick << NODE_BITS) | (node.wrapping_add(period) % (1 << NODE_BITS));
-        if id as u32 > catalog::FROZEN_XMIN {
-            return id;
+impl SessionShared {
+    /// The id of the transaction, if a function has returned it.
+    pub fn shown_transaction_id(&self) -> Option<u64> {
+        self.transaction_ids.lock().open.as_ref().filter(|open| open.is_shown).map(|open| open.id)
+    }
+
+    /// The transaction cannot commit under its id. A replay gets a new one.
+    pub fn give_up_transaction_id(&self) {
+        self.transaction_ids.lock().clear(false);
+    }
+
+    /// The commit of the transaction begins.
+    pub fn note_commit_sent(&self) {
+        self.set_commit_state(CommitState::Sent);
+    }
+
+    /// The commit has ended with this result.
+    pub fn note_commit_result(
+        &self,
+        result: &std::result::Result<txn::Committed, (Error, Option<txn::Error>)>,
+    ) {
+        self.set_commit_state(match result {
+            Ok(committed) => CommitState::Done(committed.commit_ts),
+            Err((_, Some(txn::Error::Unknown { .. }))) => CommitState::Unknown,
+            Err(_) => CommitState::None,
+        });
+    }
+
+    fn set_commit_state(&self, state: CommitState) {
+        if let Some(open) = &mut self.transaction_ids.lock().open {
+            open.commit = state;
         }
     }
 }
 
 impl StatementSession {
+    /// pg_current_snapshot() as a value of this type.
+    pub(crate) fn current_snapshot(&self, ty: Builtin) -> Result<Datum> {
+        self.measured(Measurement::IdSnapshot, |known| Datum::Packed(ty, known.id_snapshot.clone()))
+    }
+
+    /// The bytes of that value. They stay the same while the transaction keeps its snapshot.
+    pub(super) async fn measure_id_snapshot(&self) -> Result<Arc<Vec<u8>>> {
+        let snapshot = self
+            .snapshot
+            .as_ref()
+            .ok_or_else(|| Error::unsupported("pg_current_snapshot() in this place"))?;
+        let read_ts = *snapshot.read_ts.lock();
+        let known = snapshot.ids.lock().clone().filter(|(known_ts, _)| *known_ts == read_ts);
+        if let Some((_, bytes)) = known {
+            return Ok(bytes);
+        }
+        let bytes = Arc::new(self.node.id_snapshot(read_ts, self.is_as_of).await?.encode());
+        *snapshot.ids.lock() = Some((read_ts, bytes.clone()));
+        Ok(bytes)
+    }
+
+    /// pg_xact_status()
+    pub(crate) fn transaction_status(&self, id: u64) -> Result<Datum> {
+        let status =
+            self.measured(Measurement::IdStatus(id), |known| known.id_statuses.get(&id).copied().flatten())?;
+        Ok(status.map_or(Datum::Null, |status| Datum::text(status.name())))
+    }
+
     /// txid_current()
     pub(crate) fn transaction_id(&self) -> u64 {
-        self.shared.transaction_ids.lock().of_transaction(&self.node)
+        let mut ids = self.shared.transaction_ids.lock();
+        let id = ids.of_transaction(&self.node);
+        if let Some(open) = &mut ids.open {
+            open.is_shown = true;
+        }
+        id
     }
 
     /// The same, if the transaction has written or has asked for its id.
@@ -108,29 +165,5 @@ impl StatementSession {
     /// The same, if rows are stored with it.
     pub fn stored_xmin(&self) -> Option<u32> {
         self.node.version.is_active(Version::RELEASE_0_3).then(|| self.written_xmin())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ids_differ_between_nodes_and_grow_while_a_clock_goes_back() {
-        let (one, two, now) = (AtomicU64::new(0), AtomicU64::new(0), 1 << 49);
-        let first = new_id(&one, now, 1);
-        assert_ne!(first, new_id(&two, now, 2));
-        assert!(new_id(&one, now - 1000, 1) > first);
-        assert!(new_id(&two, now + 1000, 2) > first);
-    }
-
-    #[test]
-    fn xmin_is_an_ordinary_integer_and_does_not_repeat_in_each_period() {
-        let xmin = |now: i64| new_id(&AtomicU64::new(0), now, 1) as u32;
-        let (start, period) = (1 << 49, 1 << 21);
-        for now in (start..start + 2 * period).step_by(1 << 16) {
-            assert!((3..1 << 31).contains(&xmin(now)));
-            assert_ne!(xmin(now), xmin(now + period));
-        }
     }
 }

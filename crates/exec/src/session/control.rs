@@ -8,6 +8,7 @@ use datum::{Error, Result};
 use exec_operators::Cx;
 use exec_operators::dml::foreign_keys;
 use exec_state::api::{Completion, Severity};
+use exec_state::conflict::serialization_failure;
 use exec_state::error::is_retryable;
 use exec_state::hot_rows::ReadKeys;
 use exec_state::private_load::PrivateLoad;
@@ -281,7 +282,24 @@ impl Session {
             tx.txn.commit_read_only();
             return Ok(());
         }
+        if let Some(id) = self.shared.shown_transaction_id() {
+            Box::pin(self.guard_transaction_id(id)).await.map_err(|error| (error, None))?;
+        }
         Box::pin(self.commit_tx()).await
+    }
+
+    /// XS3: returns 40001 if pg_current_snapshot() may have reported that the transaction with this id had ended.
+    async fn guard_transaction_id(&mut self, id: u64) -> Result<()> {
+        let Some(tx) = self.tx.as_mut().filter(|tx| tx.txn.has_writes()) else { return Ok(()) };
+        if self.node.guard_id(id, &mut tx.txn).await? {
+            return Ok(());
+        }
+        // It may have locked the catalog's version, which a change of the roll needs.
+        self.drop_tx();
+        self.shared.give_up_transaction_id();
+        self.node.join_roll().await;
+        Err(serialization_failure()
+            .detail("The id of the transaction has expired, because other nodes could not reach its node."))
     }
 
     fn has_deferred(&self) -> bool {
@@ -358,7 +376,10 @@ impl Session {
                 let past = tx.is_as_of.then(|| tx.txn.read_ts());
                 self.log.has_sent_counters |= tx.txn.deferred_updates > 0;
                 let write_count = tx.txn.writes;
-                match tx.commit(&self.node).await {
+                self.shared.note_commit_sent();
+                let result = tx.commit(&self.node).await;
+                self.shared.note_commit_result(&result);
+                match result {
                     Ok(txn::Committed { commit_ts, pieces }) => {
                         self.count_committed_ranges(write_count, pieces);
                         self.learn_from_commit(&seen, wrote);

@@ -118,6 +118,11 @@ impl Session {
             _ => None,
         };
         let Some((key, mut update)) = change.filter(|_| !cx.state.calls.is_used()) else { return Ok(None) };
+        // Only an ordinary commit guards an id that the row may contain (XS3).
+        if self.shared.shown_transaction_id().is_some() {
+            self.recorded.rewind();
+            return Ok(None);
+        }
         let descriptors =
             query.depends_on.iter().map(|(table, _)| exec_state::stored_catalog::read_span(*table));
         let written = bound.weak_locks.get().into_iter().flat_map(WeakLocks::barriers);

@@ -203,9 +203,13 @@ impl Call {
     pub fn since(&self) -> Version {
         match self {
             Call::Inspect(Inspection::StatementsWithRanges) => Version::RELEASE_0_4,
-            Call::Lookup(_) | Call::Measure(Measurement::SomeCounters(_) | Measurement::Copies) => {
-                Version::RELEASE_0_4
-            }
+            Call::Lookup(_)
+            | Call::Measure(
+                Measurement::SomeCounters(_)
+                | Measurement::Copies
+                | Measurement::RunningIds(_)
+                | Measurement::IdStatus(_),
+            ) => Version::RELEASE_0_4,
             Call::Range { .. }
             | Call::Raft { .. }
             | Call::Relay { .. }

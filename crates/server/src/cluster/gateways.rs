@@ -4,13 +4,14 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use advisory_locks::{Announcement, Usage};
-use base::NodeId;
 use base::version::Version;
+use base::{NodeId, Timestamp};
 use exec::blocking::BusySession;
 use exec::counters::{CounterFilter, NodeCounters};
 use exec::jobs::Job;
 use exec::locks::NodeLocks;
 use exec::notify::Outgoing;
+use exec::running_ids::{IdReport, IdStatus};
 use exec::statement_stats::{MultiRangeCalls, StatementKey, StatementReport};
 use exec::{CopyStatus, Gathered, IndexBuild};
 use futures::future::join_all;
@@ -23,6 +24,7 @@ use super::measurement::Measurement;
 use super::notifications::Notifications;
 use super::peers::Peers;
 use super::range_status::RangeStatuses;
+use super::txn_status::LOCKS_OUTLIVE;
 
 /// The change of a sequence is sent again if it is not acknowledged within this time.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -149,6 +151,28 @@ impl exec::Gateways for OtherGateways {
         })
     }
 
+    fn running_ids(
+        &self,
+        nodes: Option<Vec<NodeId>>,
+        read_ts: Timestamp,
+    ) -> BoxFuture<'_, Vec<(NodeId, IdReport)>> {
+        Box::pin(async move {
+            let peers = &self.0.peers;
+            let mut nodes = nodes.unwrap_or_else(|| peers.members().into_iter().collect());
+            nodes.retain(|node| *node != peers.me().node);
+            let calls: Vec<_> = nodes.into_iter().map(|node| ask_for_ids(peers, node, read_ts)).collect();
+            join_all(calls).await.into_iter().flatten().collect()
+        })
+    }
+
+    fn id_status(&self, id: u64) -> BoxFuture<'_, Option<IdStatus>> {
+        Box::pin(async move {
+            let call = Call::Measure(Measurement::IdStatus(id));
+            let all = self.0.peers.ask_all::<Option<IdStatus>>(&call).await;
+            all.found.into_iter().find_map(|(_, status)| status)
+        })
+    }
+
     fn index_builds(&self) -> BoxFuture<'_, Gathered<Vec<IndexBuild>>> {
         Box::pin(async move {
             let all = self.0.peers.ask_all::<Vec<IndexBuild>>(&Call::Measure(Measurement::IndexBuilds)).await;
@@ -179,6 +203,18 @@ impl advisory_locks::Announcer for OtherGateways {
             let tell = |node| peers.look_up::<Usage>(node, &call);
             join_all(peers.live().into_iter().map(tell)).await.into_iter().flatten().collect()
         })
+    }
+}
+
+/// Without an answer, the node's open transactions may fail. So it gets as long to return as for its row locks.
+async fn ask_for_ids(peers: &Peers, node: NodeId, read_ts: Timestamp) -> Option<(NodeId, IdReport)> {
+    let (call, since) = (Call::Measure(Measurement::RunningIds(read_ts)), Instant::now());
+    loop {
+        match tokio::time::timeout(ANSWER_WITHIN, peers.call_around::<IdReport>(node, &call)).await {
+            Ok(Ok(report)) => return Some((node, report)),
+            _ if since.elapsed() > LOCKS_OUTLIVE => return None,
+            _ => tokio::time::sleep(PAUSE).await,
+        }
     }
 }
 

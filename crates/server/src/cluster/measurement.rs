@@ -1,6 +1,6 @@
 //! [`Measurement`]: questions to other nodes about sizes, counters and locks, for the views of statistics.
 
-use base::{RangeId, Span};
+use base::{RangeId, Span, Timestamp};
 use exec::counters::CounterFilter;
 use exec::locks::NodeLocks;
 use proto::wire::message::encode;
@@ -31,6 +31,10 @@ pub enum Measurement {
     SomeCounters(CounterFilter),
     /// `Vec<CopyStatus>`: the progress of its COPY statements. Since version 7.
     Copies,
+    /// `IdReport`: its transactions that were running at this timestamp. Since version 7.
+    RunningIds(Timestamp),
+    /// `Option<IdStatus>`: what has become of the transaction with this id. Since version 7.
+    IdStatus(u64),
 }
 
 impl Measurement {
@@ -55,6 +59,8 @@ impl Measurement {
             (Measurement::Writers(tables), Some(sql)) => encode(&sql.writers_here(&tables)),
             (Measurement::IndexBuilds, Some(sql)) => encode(&sql.index_builds_here()),
             (Measurement::Copies, Some(sql)) => encode(&sql.copies_here()),
+            (Measurement::RunningIds(read_ts), Some(sql)) => encode(&sql.running_ids_here(read_ts)),
+            (Measurement::IdStatus(id), Some(sql)) => encode(&sql.id_status_here(id)),
         }
     }
 }

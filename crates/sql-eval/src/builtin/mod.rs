@@ -12,6 +12,7 @@ pub(crate) mod macaddr;
 pub(crate) mod money;
 pub mod range;
 pub mod registry;
+mod snapshot;
 pub mod tid;
 pub mod xid8;
 pub(crate) mod xml;
@@ -25,6 +26,7 @@ pub(crate) static PARTS: &[&Part] = &[
     &registry::PART,
     &tid::PART,
     &xid8::PART,
+    &snapshot::PART,
     &range::user::PART,
     &crate::aggregate::HYPOTHETICAL,
     &crate::functions::internal::PART,

@@ -167,6 +167,8 @@ session! {
     pg_xact_commit_timestamp;
     txid_current;
     txid_current_if_assigned;
+    txid_current_snapshot;
+    pg_current_snapshot;
     txid_status;
     pg_current_xact_id;
     pg_current_xact_id_if_assigned;
