@@ -76,6 +76,7 @@ pub mod table_usage;
 pub mod telemetry;
 pub mod temporary;
 pub mod time;
+pub mod unasked_conflicts;
 pub mod unique_order;
 pub mod view_state;
 mod waits;

@@ -170,6 +170,8 @@ pub struct Node {
     /// See [`Node::begin_drain`].
     is_draining: tokio::sync::watch::Sender<bool>,
     rowids: AtomicU64,
+    /// See [`crate::unasked_conflicts`].
+    pub(crate) unasked_conflicts: Mutex<std::collections::BTreeSet<String>>,
     /// The ids of its transactions.
     pub(crate) ids: crate::running_ids::RunningIds,
     sessions: Mutex<HashMap<i32, Arc<SessionShared>>>,
@@ -302,6 +304,7 @@ impl Node {
             changes: Default::default(),
             catalog_due: Mutex::default(),
             rowids: AtomicU64::new(0),
+            unasked_conflicts: Mutex::default(),
             sessions: Mutex::default(),
         });
         node.waits.set_sessions(Arc::<Node>::downgrade(&node));

@@ -54,7 +54,7 @@ pub use exec_state::{
     LoginCatalog, Node, NodeConfig, NodeParts, Observer, QUERY_BYTES_MAX, Rows, Services, Severity, Sink,
     Startup, TxnStatus, api, audit, backups, blocking, cancel, connections, counters, from_postgres, jobs,
     locks, may_be_at, notify, planted, process_id, publisher, restore, row_ttl, running_ids, settings, state,
-    statement_stats, subscriptions, telemetry, to_postgres,
+    statement_stats, subscriptions, telemetry, to_postgres, unasked_conflicts,
 };
 pub use session::{OwnerSession, ReplicaSession, ReplicaTable, Session};
 pub use system_views::IndexBuild;

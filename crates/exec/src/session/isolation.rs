@@ -86,6 +86,14 @@ impl Session {
         self.block == Block::Explicit && self.tx.as_ref().is_some_and(|tx| tx.txn.has_lost_row())
     }
 
+    /// A conflict reaches the client. `asked` is the level of its BEGIN, which a failed COMMIT has already forgotten.
+    pub(super) fn note_shown_conflict(&self, error: &Error, asked: Option<IsolationLevel>) {
+        self.node.counters.conflicts_shown.inc();
+        if error.code() == sqlstate::SERIALIZATION_FAILURE {
+            self.node.note_shown_conflict(&self.shared, asked.or_else(|| self.asked_isolation()));
+        }
+    }
+
     /// The error of a conflict as PostgreSQL has it at the transaction's level.
     pub(super) fn error_at_level(&self, mut error: Error, conflict: &Option<txn::Error>) -> Error {
         if self.shared.isolation() == IsolationLevel::Serializable || error.fields().is_raised {

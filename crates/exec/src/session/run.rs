@@ -91,7 +91,7 @@ impl Session {
         self.node.counters.statements.inc();
         self.shared.cancel.begin();
         self.recorded = Arc::default();
-        let had_failed = self.block == Block::Failed;
+        let (had_failed, asked_level) = (self.block == Block::Failed, self.isolation);
         self.autocommit = run.commit && matches!(self.block, Block::None | Block::Implicit);
         self.observe_begin(portal);
         let audited = self.audit_begin(portal);
@@ -133,7 +133,7 @@ impl Session {
             self.leave_as_of(None);
             self.node.counters.errors.inc();
             if is_retryable(error) {
-                self.node.counters.conflicts_shown.inc();
+                self.note_shown_conflict(error, asked_level);
             }
             self.leave_replay();
             self.fail_block();

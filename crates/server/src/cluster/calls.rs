@@ -202,7 +202,9 @@ impl Call {
     /// The oldest version that knows this call. It is not sent to a node with an older binary.
     pub fn since(&self) -> Version {
         match self {
-            Call::Inspect(Inspection::StatementsWithRanges) => Version::RELEASE_0_4,
+            Call::Inspect(Inspection::StatementsWithRanges | Inspection::UnaskedConflicts) => {
+                Version::RELEASE_0_4
+            }
             Call::Lookup(_)
             | Call::Measure(
                 Measurement::SomeCounters(_)

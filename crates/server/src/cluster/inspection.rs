@@ -30,6 +30,8 @@ pub enum Inspection {
     Node,
     /// `(StatementReport, Vec<MultiRangeCalls>)`: [`Inspection::Statements`] with the commits in several ranges.
     StatementsWithRanges,
+    /// `Vec<String>`: the databases whose clients have got 40001 without asking for SERIALIZABLE.
+    UnaskedConflicts,
 }
 
 /// The sessions of a node, and the waits for row locks in the ranges that it leads.
@@ -79,6 +81,7 @@ impl Inspected<'_> {
             Inspection::Jobs => encode(&[self.sql.jobs_here(), snapshot_jobs(self.ranges)].concat()),
             Inspection::Work => encode(&self.work()),
             Inspection::Node => encode(&self.facts()),
+            Inspection::UnaskedConflicts => encode(&self.sql.unasked_conflicts_here()),
         }
     }
 

@@ -25,7 +25,8 @@ pub async fn page(visit: &Visit<'_>) -> Html {
     let status = &visit.parts().ranges;
     let (network, me) = (status.peers.network(), status.store.node());
     let call = Call::Inspect(Inspection::Node);
-    let (others, listed) = tokio::join!(status.peers.ask_all::<NodeFacts>(&call), ranges::list(visit));
+    let (others, listed, conflicts) =
+        tokio::join!(status.peers.ask_all::<NodeFacts>(&call), ranges::list(visit), unasked_conflicts(visit));
     let facts: BTreeMap<NodeId, NodeFacts> =
         others.found.into_iter().chain([(me, visit.here().facts())]).collect();
     let all = listed.as_deref().unwrap_or_default();
@@ -116,8 +117,9 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         Number("Version"),
     ];
     html!(
-        r#"{}{}<div class="tiles">{}</div>{}{}{}"#,
+        r#"{}{}{}<div class="tiles">{}</div>{}{}{}"#,
         ranges::warnings(&listed),
+        conflicts,
         visit.missing(&others.missing, "Its load, sessions and memory are not known."),
         tiles.into_iter().collect::<Html>(),
         table(columns, rows, "There are no nodes."),
@@ -127,4 +129,15 @@ pub async fn page(visit: &Visit<'_>) -> Html {
             network.versions().active
         ))
     )
+}
+
+/// A warning for each database whose clients have got 40001 without asking for SERIALIZABLE, at any node.
+async fn unasked_conflicts(visit: &Visit<'_>) -> Html {
+    let call = Call::Inspect(Inspection::UnaskedConflicts);
+    let others = visit.parts().ranges.peers.ask_all::<Vec<String>>(&call).await;
+    let mut databases = visit.parts().sql.unasked_conflicts_here();
+    databases.extend(others.found.into_iter().flat_map(|(_, names)| names));
+    databases.sort();
+    databases.dedup();
+    databases.iter().map(|name| super::layout::warning(exec::unasked_conflicts::advice(name))).collect()
 }

@@ -1,0 +1,37 @@
+//! Tells the operator of databases whose clients get 40001 at a level that they never asked for. Many applications do not
+//! retry there, and some hide the error.
+
+use sql::statement::IsolationLevel;
+
+use crate::node::Node;
+use crate::state::SessionShared;
+
+/// A node names at most this many databases.
+const DATABASES_MAX: usize = 1_000;
+
+/// What the log and the console say about such a database.
+pub fn advice(database: &str) -> String {
+    let name = catalog::names::quote(database);
+    format!(
+        "Clients of database {name} get error 40001 although they never asked for SERIALIZABLE. If they do not retry, \
+         give them PostgreSQL's isolation levels: ALTER DATABASE {name} SET compatibility = 'postgresql-18'"
+    )
+}
+
+impl Node {
+    /// A client gets 40001. `asked` is the level that it has asked for.
+    pub fn note_shown_conflict(&self, session: &SessionShared, asked: Option<IsolationLevel>) {
+        let is_unasked = asked != Some(IsolationLevel::Serializable)
+            && !session.is_read_committed()
+            && !session.change_settings(|settings| settings.fast().compatibility.is_18());
+        let mut databases = self.unasked_conflicts.lock();
+        if is_unasked && databases.len() < DATABASES_MAX && databases.insert(session.database_name.clone()) {
+            tracing::warn!("{}", advice(&session.database_name));
+        }
+    }
+
+    /// The names of the databases in which that has happened at this node, since its start.
+    pub fn unasked_conflicts_here(&self) -> Vec<String> {
+        self.unasked_conflicts.lock().iter().cloned().collect()
+    }
+}
