@@ -69,6 +69,8 @@ pub struct FormatSettings {
     pub bytea_output: ByteaOutput,
     /// Start of the transaction in microseconds since 2000-01-01 UTC: what 'now' and 'today' mean.
     pub now: i64,
+    /// If it is set, a tid has the form `(page,item)`.
+    pub tid_numbers: Option<std::sync::Arc<crate::builtin::tid::TidNumbers>>,
 }
 
 impl Default for FormatSettings {
@@ -81,6 +83,7 @@ impl Default for FormatSettings {
             extra_float_digits: 1,
             bytea_output: ByteaOutput::Hex,
             now: 0,
+            tid_numbers: None,
         }
     }
 }

@@ -13,6 +13,7 @@ use base::Timestamp;
 use base::map::{HashMap, HashSet};
 use base::trace::TraceParent;
 use catalog::Compatibility;
+use datum::builtin::tid::TidNumbers;
 use datum::charset::Encoding;
 use datum::error::sqlstate;
 use datum::settings::{ByteaOutput, DateOrder, DateStyle, IntervalStyle};
@@ -365,6 +366,8 @@ pub struct Settings {
     /// The custom settings that the session has named. They stay known, and empty, even after a rollback.
     custom: Arc<Mutex<HashSet<String>>>,
     format: Arc<FormatSettings>,
+    /// `format` has them too while `compatibility` asks for that.
+    tid_numbers: Option<Arc<TidNumbers>>,
     fast: Arc<Fast>,
     identity: Arc<Identity>,
     /// Increases with every change: plans from before it are outdated.
@@ -378,6 +381,7 @@ impl Default for Settings {
             defaults: Arc::default(),
             custom: Arc::default(),
             format: Arc::new(FormatSettings::default()),
+            tid_numbers: None,
             fast: Arc::default(),
             identity: Arc::default(),
             generation: 0,
@@ -671,9 +675,12 @@ impl Settings {
         self.generation += 1;
         self.refresh_fast();
         match key {
-            "TimeZone" | "DateStyle" | "IntervalStyle" | "extra_float_digits" | "bytea_output" => {
-                self.refresh_format()
-            }
+            "TimeZone"
+            | "DateStyle"
+            | "IntervalStyle"
+            | "extra_float_digits"
+            | "bytea_output"
+            | Compatibility::SETTING => self.refresh_format(),
             _ => Ok(()),
         }
     }
@@ -718,8 +725,16 @@ impl Settings {
             extra_float_digits,
             bytea_output,
             now,
+            tid_numbers: self.tid_numbers.clone().filter(|_| self.compatibility().is_18()),
         });
         Ok(())
+    }
+
+    /// Gives a new session the means to show a ctid as `(page,item)`.
+    pub fn set_tid_numbers(&mut self, numbers: TidNumbers) {
+        self.tid_numbers = Some(Arc::new(numbers));
+        let shown = self.tid_numbers.clone().filter(|_| self.compatibility().is_18());
+        Arc::make_mut(&mut self.format).tid_numbers = shown;
     }
 
     /// The format settings of a transaction that began at this time (microseconds since 2000-01-01).

@@ -159,7 +159,8 @@ impl Out {
                 let written = match format_of(formats, i) {
                     Format::Text => datum::value_limit::check_quoting(datum)
                         .map(|()| datum::text::to_text(datum, ty.ty, settings, &mut value)),
-                    Format::Binary => datum::binary::to_binary(datum, ty.ty, &mut value),
+                    Format::Binary => datum::builtin::tid::for_binary(datum, settings)
+                        .and_then(|sent| datum::binary::to_binary(&sent, ty.ty, &mut value)),
                 };
                 if let Err(error) = written {
                     self.buf.truncate(start);

@@ -165,7 +165,7 @@ fn column_of(expr: &Expr) -> Option<usize> {
 /// The columns of the primary key, if the expression is a ctid.
 fn ctid_key(expr: &Expr) -> Option<&[Expr]> {
     let Expr::Call { function, args, .. } = expr else { return None };
-    let (tid::FROM_KEY, [Expr::Row(fields, _)]) = (function.name, &args[..]) else { return None };
+    let (true, [Expr::Row(fields, _)]) = (tid::makes_ctid(function.name), &args[..]) else { return None };
     Some(fields.as_slice())
 }
 

@@ -400,6 +400,9 @@ impl SessionShared {
         if let Some(frame) = self.frame.lock().take() {
             let mut settings = self.settings.lock();
             let generation = settings.generation;
+            if let Some(numbers) = &settings.format().tid_numbers {
+                numbers.end_transaction();
+            }
             let next = if committed { frame.at_commit } else { frame.at_start };
             if next.generation != generation {
                 *settings = next;

@@ -260,6 +260,7 @@ fn values(
                 Some(encoding) => encoding.decode_binary(ty.ty, bytes),
             };
             ours.and_then(|bytes| datum::binary::from_binary(&bytes, ty.ty))
+                .and_then(|value| datum::builtin::tid::after_binary(value, session.format_settings()))
                 .and_then(|value| datum::cast::apply_typmod(value, *ty, false))
         } else {
             match utf8(bytes) {

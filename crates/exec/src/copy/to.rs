@@ -66,7 +66,7 @@ impl Session {
             let Some(batch) = running.next(&mut cx).await? else { break };
             for row in batch.rows() {
                 if binary {
-                    write_binary(row, &types, encoding, &mut out)?;
+                    write_binary(row, &types, &settings, encoding, &mut out)?;
                 } else {
                     let start = out.len();
                     row.iter().try_for_each(datum::value_limit::check_quoting)?;
@@ -115,6 +115,7 @@ fn encode_from(start: usize, encoding: Option<&'static Encoding>, out: &mut Vec<
 fn write_binary(
     row: &[Datum],
     types: &[Type],
+    settings: &FormatSettings,
     encoding: Option<&'static Encoding>,
     out: &mut Vec<u8>,
 ) -> Result<()> {
@@ -126,7 +127,8 @@ fn write_binary(
         }
         let at = out.len();
         out.extend_from_slice(&[0; 4]);
-        datum::binary::to_binary(datum, *ty, out)?;
+        let sent = datum::builtin::tid::for_binary(datum, settings)?;
+        datum::binary::to_binary(&sent, *ty, out)?;
         if let Some(encoding) = encoding {
             let bytes = encoding.encode_binary(*ty, &out[at + 4..])?.into_owned();
             out.truncate(at + 4);

@@ -75,6 +75,7 @@ use base::{Timestamp, TxnId, trace};
 use bytes::Bytes;
 use catalog::access::Rights;
 use catalog::{SessionCatalog, is_users};
+use datum::builtin::tid::{self, TidNumbers};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use exec_state::api::{Completion, Field, Format, Sink, Startup, TxnStatus, flush_if_full};
@@ -223,6 +224,12 @@ impl Session {
             ::table_locks::SessionLocks::new(node.table_locks.clone(), backend_pid, database.id.0),
         ));
         let memory = node.memory.child("session", node.config.session_bytes_max);
+        let tid_memory = memory.child("ctid", node.config.session_bytes_max / 2).reservation();
+        let numbers = TidNumbers::new(
+            (node.now().cast_unsigned() << 20) ^ u64::from(backend_pid.cast_unsigned()),
+            tid_memory,
+        );
+        shared.change_settings(|settings| settings.set_tid_numbers(numbers));
         let mut session = Session::new(node, shared, memory);
         (session.observer, session.reported) = (observer, reported);
         session
@@ -551,7 +558,7 @@ impl Session {
                             datum::binary::from_binary(&encoding.decode_binary(*ty, bytes)?, *ty)
                         }
                     };
-                    value.map_err(|error| in_parameter(error, i + 1))?
+                    tid::after_binary(value.map_err(|error| in_parameter(error, i + 1))?, &settings)?
                 }
                 (Some(bytes), Format::Text) => {
                     let text = match encoding {

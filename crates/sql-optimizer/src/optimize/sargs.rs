@@ -70,6 +70,8 @@ pub(super) fn of<'e>(
             let equal =
                 |(column, value)| Sarg { cond, column, test: Test::Equal(value), is_exact: false, can_fail };
             all.extend(key.into_iter().map(equal));
+        } else if let Some((column, test)) = row_ids::key_range(wanted, expr) {
+            all.push(Sarg { cond, column, test, is_exact: false, can_fail: !is_leakproof(expr) });
         }
     }
     // Equal bytes have equal collation keys, and the index makes the key of a value itself. Ranges do not carry over.

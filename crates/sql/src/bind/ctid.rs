@@ -3,7 +3,7 @@
 
 use catalog::{IndexKeyKind, RelationKind};
 use datum::{Error, Result, Type};
-use sql_eval::builtin::tid::FROM_KEY;
+use sql_eval::builtin::tid::{FROM_INTEGER, FROM_KEY};
 use sql_eval::{Expr, function};
 
 use super::Binder;
@@ -32,8 +32,12 @@ impl Binder<'_> {
             || Error::unsupported("ctid of a system table or of a table with descendants").at(pos as usize);
         let key = key.ok_or_else(refusal)?;
         self.seen.extend(key.iter().map(|id| (*id, pos)));
-        let row = Expr::Row(key.iter().map(|id| self.column(*id)).collect(), None);
-        let function = function::function(FROM_KEY, &[Type::Record])
+        let fields: Vec<Expr> = key.iter().map(|id| self.column(*id)).collect();
+        let is_integer =
+            matches!(&fields[..], [only] if matches!(only.ty(), Type::Int2 | Type::Int4 | Type::Int8));
+        let name = if is_integer && self.catalog.compatibility().is_18() { FROM_INTEGER } else { FROM_KEY };
+        let row = Expr::Row(fields, None);
+        let function = function::function(name, &[Type::Record])
             .ok_or_else(|| Error::internal("no function makes a ctid"))?;
         Ok(Expr::Call { function, args: vec![row], ty: Type::Builtin(datum::builtin::Builtin::Tid) })
     }

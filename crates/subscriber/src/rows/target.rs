@@ -176,12 +176,12 @@ impl Target {
         let name = TableName::of(&snapshot, &table).quoted();
         let query = format!("SELECT ctid FROM ONLY {name} WHERE {condition} LIMIT 1");
         let found = session.run(&query, params).await?.pop().and_then(|mut row| row.pop());
-        let Some(Datum::Packed(_, ctid)) = found else { return Ok(None) };
-        // It has the values of the primary key, or of the hidden one: see `datum::builtin::tid`.
-        let (mut rest, mut values) = (ctid.as_slice(), Vec::new());
-        for ordinal in layout::primary_key_ordinals(&table) {
-            values.push(datum::key::decode(&mut rest, table.columns[ordinal].ty.ty, false, false)?);
-        }
+        let Some(ctid) = found else { return Ok(None) };
+        // It has the values of the primary key, or of the hidden one.
+        let types: Vec<_> =
+            layout::primary_key_ordinals(&table).into_iter().map(|at| table.columns[at].ty.ty).collect();
+        let values = datum::builtin::tid::to_key(&ctid, &types)
+            .ok_or_else(|| catalog::corrupt("a ctid does not contain its key"))?;
         let primary = table.indexes.first().and_then(|index| layout::row_layout(&table, index.id));
         let primary = primary.ok_or_else(|| catalog::corrupt("a table has no primary index"))?;
         Ok(Some(RowKey { table: table.id, key: Key::from(primary.encode_key_prefix(&values)?) }))
