@@ -23,6 +23,7 @@ mod levels;
 mod notify;
 mod on_call;
 mod online_ddl;
+mod outbox;
 mod payments;
 mod private_load;
 mod queue;
@@ -134,6 +135,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
     ("causality", |seed| seed % 19 % 5 == 2, || Box::new(causality::Causality::default())),
     ("commutative", |seed| seed % 23 % 6 == 4, || Box::new(commutative::Commutative::default())),
     ("notify", |seed| seed % 43 % 11 == 9, || Box::new(notify::Notify::default())),
+    ("outbox", |seed| seed % 67 % 22 == 19, || Box::new(outbox::Outbox::default())),
     ("payments", |seed| seed % 29 % 7 == 1, || Box::new(payments::Payments::default())),
     ("advisory", |seed| seed % 43 % 4 == 3, || Box::new(advisory::Advisory::default())),
     ("temporary", |seed| seed % 53 % 13 == 8, || Box::new(temporary::Temporary::default())),

@@ -33,7 +33,7 @@ impl TransactionIds {
 
     /// The transaction has ended.
     pub fn clear(&mut self, committed: bool) {
-        if let Some(mut open) = self.open.take()
+        if let Some(open) = &mut self.open
             && committed
             && open.commit == CommitState::None
         {
@@ -41,6 +41,7 @@ impl TransactionIds {
         }
         self.rewind();
         self.drawn.clear();
+        self.open = None;
     }
 
     /// The savepoint at this position is set, or rolled back to. Rows that are written from now on get a new xmin.

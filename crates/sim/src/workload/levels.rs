@@ -1,4 +1,4 @@
-//! Transactions at READ COMMITTED beside serializable ones (RC1 to RC6).
+//! Transactions at READ COMMITTED, REPEATABLE READ and SERIALIZABLE beside each other (RC1 to RC6, SI1 to SI3).
 //!
 //! - A row serves as a mutex: its holder reads the greatest ticket and inserts the next. No constraint keeps tickets
 //!   unique, and nobody writes the row, so only the lock does.
@@ -36,12 +36,31 @@ async fn read_committed(session: &Session) -> Result<(), Failure> {
     session.ask("SET LOCAL isolation_levels = 'postgresql'").await.map(drop)
 }
 
-/// Runs a statement at either level, and waits a moment before the commit.
+/// The same for snapshot isolation. Before cluster version 6 it runs as SERIALIZABLE.
+async fn repeatable_read(session: &Session) -> Result<(), Failure> {
+    let sql = "SET LOCAL compatibility = 'postgresql-18'; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ";
+    session.ask(sql).await.map(drop)
+}
+
+/// Gives the transaction that has just begun one of the three levels.
+pub(super) async fn any_level(session: &Session) -> Result<(), Failure> {
+    match session.rng.below(4) {
+        0 => Ok(()),
+        1 => {
+            repeatable_read(session).await?;
+            // Others get time to commit above its snapshot.
+            session.ask("SELECT 1").await?;
+            sleep(Duration::from_millis(session.rng.below(100))).await;
+            Ok(())
+        }
+        _ => read_committed(session).await,
+    }
+}
+
+/// Runs a statement at any level, and waits a moment before the commit.
 async fn at_any_level(session: &Session, sql: &str) -> (Outcome, Result<(), Failure>) {
     let work = async || {
-        if session.rng.below(3) > 0 {
-            read_committed(session).await?;
-        }
+        any_level(session).await?;
         session.ask(sql).await?;
         sleep(Duration::from_millis(session.rng.below(100))).await;
         Ok(())
@@ -100,6 +119,27 @@ impl Levels {
         session.transact(work).await.1
     }
 
+    /// A snapshot has all that was acknowledged before it, and stays the same. Its client may write back what it has read.
+    async fn look_twice(&self, session: &Session, writes: bool) -> Result<(), Failure> {
+        let work = async || {
+            repeatable_read(session).await?;
+            let least = self.increments.least();
+            let first = session.ask(TALLY).await?;
+            self.check_tally(&first, least).map_err(Failure::Wrong)?;
+            sleep(Duration::from_millis(session.rng.below(100))).await;
+            check_violations(&session.ask(VIOLATIONS).await?).map_err(Failure::Wrong)?;
+            let second = session.ask(TALLY).await?;
+            if first != second {
+                return Err(Failure::Wrong(format!("one snapshot has the tallies {first:?} and {second:?}")));
+            }
+            if writes {
+                session.ask(&format!("UPDATE tallies SET n = {} + 1", first[0][0])).await?;
+            }
+            Ok(())
+        };
+        self.increments.add(u64::from(writes), session.transact(work)).await
+    }
+
     fn change(&self, rng: &Rng) -> String {
         let (key, id) = (rng.below(KEYS), self.next_id());
         match rng.below(8) {
@@ -138,10 +178,11 @@ impl Workload for Levels {
 
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
-            match session.rng.below(8) {
+            match session.rng.below(10) {
                 0 | 1 => self.take_ticket(session).await,
                 2 | 3 => self.increment(session).await,
                 4 => self.look(session).await,
+                choice @ (5 | 6) => self.look_twice(session, choice == 6).await,
                 _ => at_any_level(session, &self.change(&session.rng)).await.1,
             }
         })
