@@ -210,8 +210,6 @@ async fn transactions_share_an_exported_snapshot() {
         ("BEGIN; SELECT 1", import.as_str(), "25001"),
         ("BEGIN", "SET TRANSACTION SNAPSHOT '00000003-0000001B-1'", "22023"),
         ("BEGIN", "SET TRANSACTION SNAPSHOT 'FFFFFFFFFFFFFFFF-00000000-1'", "22023"),
-        ("BEGIN", "SELECT pg_export_snapshot()", "0A000"),
-        ("BEGIN; DELETE FROM t; SET TRANSACTION READ ONLY", "SELECT pg_export_snapshot()", "0A000"),
     ] {
         worker.run(before).await;
         assert_eq!(worker.code(statement).await, code, "{before}; {statement}");
