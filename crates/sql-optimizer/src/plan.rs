@@ -96,7 +96,8 @@ pub struct Plan {
     pub cost: f64,
     /// How far it may work ahead of its reader.
     pub pace: Pace,
-    /// It is a volatile subquery whose rows are kept for the whole statement, even if its Apply starts again.
+    /// It is a subquery or the right side of a join, and depends on no outer row. Its rows are kept for the whole
+    /// statement, even if the node above it starts again.
     pub runs_once: bool,
 }
 

@@ -28,13 +28,24 @@ impl Planner<'_> {
 
     /// Whether a subquery is volatile, and depends on no row around it. PostgreSQL runs it once for the statement.
     pub(super) fn runs_once(&self, inner: &Rel) -> bool {
-        let depends_on_place = |rel: &Rel| match rel {
+        matches!(Effect::of_rel(inner), Effect::Varies | Effect::Acts) && self.is_uncorrelated(inner)
+    }
+
+    /// Whether a tree gives the same rows each time that it runs in a statement. A catalog table may not, because the
+    /// joins above it choose its rows.
+    pub(super) fn is_constant(&self, rel: &Rel) -> bool {
+        self.is_uncorrelated(rel)
+            && Effect::of_rel(rel) == Effect::None
+            && !self.acts(rel)
+            && !rel.any(&|node| matches!(node, Rel::Virtual { .. } | Rel::Scan { skips_locked: true, .. }))
+    }
+
+    fn is_uncorrelated(&self, rel: &Rel) -> bool {
+        let depends_on_place = |node: &Rel| match node {
             Rel::CteScan { index, .. } => *index >= self.cte_estimates.len(),
             other => matches!(other, Rel::WorkScan { .. }),
         };
-        matches!(Effect::of_rel(inner), Effect::Varies | Effect::Acts)
-            && inner.free_cols().is_empty()
-            && !inner.any(&depends_on_place)
+        rel.free_cols().is_empty() && !rel.any(&depends_on_place)
     }
 
     /// Moves the conditions of a filter that have an effect behind the cheaper ones, where PostgreSQL evaluates them.

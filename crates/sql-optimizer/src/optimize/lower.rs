@@ -15,7 +15,7 @@ use sql_parser::stack::with_stack;
 use super::access::{self, ScanRequest};
 use super::lower_order::{Request, keys_below, one};
 use super::special_indexes::SpecialIndexes;
-use super::{Planner, searches, subquery_bounds};
+use super::{Planner, early_subqueries, group_extremes, searches, subquery_bounds};
 use crate::effects::has_effect;
 use crate::logical::{ApplyUse, ColId, LazyUse, LockSpec, Rel, conjuncts, expr_cols, varies};
 use crate::plan::{
@@ -47,6 +47,8 @@ pub(super) struct Lowering<'p, 'a> {
     pub(super) planner: &'p mut Planner<'a>,
     /// Outer columns that registers hold at this place of the tree.
     outer: HashMap<ColId, u32>,
+    /// About how often this place of the tree runs. It is above 1 if it may run more than once.
+    pub(super) runs: f64,
     next_register: u32,
     trial_nodes_left: u32,
     /// Special indexes of each scan, by its first column.
@@ -56,7 +58,7 @@ pub(super) struct Lowering<'p, 'a> {
 impl<'p, 'a> Lowering<'p, 'a> {
     pub(super) fn new(planner: &'p mut Planner<'a>) -> Lowering<'p, 'a> {
         let (outer, special) = (HashMap::default(), HashMap::default());
-        Lowering { planner, outer, next_register: 0, trial_nodes_left: TRIAL_NODES_MAX, special }
+        Lowering { planner, outer, runs: 1.0, next_register: 0, trial_nodes_left: TRIAL_NODES_MAX, special }
     }
 
     /// Whether another plan for a node may be tried. Subqueries are planned again for each try above them, so this
@@ -70,6 +72,15 @@ impl<'p, 'a> Lowering<'p, 'a> {
             pending.extend(rel.inputs());
         }
         pending.is_empty()
+    }
+
+    /// Lowers a part of the tree that runs so many times for each run of this place.
+    fn repeated<T>(&mut self, times: f64, lower: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.runs;
+        self.runs *= times;
+        let lowered = lower(self);
+        self.runs = before;
+        lowered
     }
 
     /// How many registers were given out.
@@ -172,7 +183,13 @@ impl<'p, 'a> Lowering<'p, 'a> {
         needed: &ColumnSet,
         request: Request<'_>,
     ) -> Result<Subplan> {
-        with_stack(|| self.lower_node(rel, needed, request))
+        let rewritten = match rel {
+            Rel::Sort { input, keys } if request.limit.is_some() && request.order.is_empty() => {
+                early_subqueries::before_sort(self.planner, input, keys)
+            }
+            _ => group_extremes::reduced(self.planner, rel),
+        };
+        with_stack(|| self.lower_node(rewritten.as_ref().unwrap_or(rel), needed, request))
     }
 
     fn lower_node(&mut self, rel: &Rel, needed: &ColumnSet, request: Request<'_>) -> Result<Subplan> {
@@ -327,7 +344,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             }
             Rel::Recursive { id, start, step, all, cols } => {
                 let start = Box::new(self.exactly(start, &start.cols())?);
-                let step = Box::new(self.exactly(step, &step.cols())?);
+                let step = Box::new(self.repeated(2.0, |own| own.exactly(step, &step.cols()))?);
                 let cost = start.cost + step.cost * 10.0;
                 let kind = PlanKind::Recursive { id: *id, start, step, union_all: *all };
                 Ok(self.done(kind, cols.clone(), rows, cost))
@@ -553,9 +570,10 @@ impl<'p, 'a> Lowering<'p, 'a> {
             _ => Request::default(),
         };
         let wanted: ColumnSet = inner_cols.iter().copied().collect();
-        let lowered = self.lower_for(inner, &wanted, asked).and_then(|lowered| match is_inner_order {
-            true => Ok(lowered),
-            false => self.with_way_out(lowered, inner, &wanted, asked),
+        let runs = if bind.is_empty() || input.plan.is_one_row() { 1.0 } else { input.plan.rows.max(2.0) };
+        let lowered = self.repeated(runs, |own| -> Result<Subplan> {
+            let lowered = own.lower_for(inner, &wanted, asked)?;
+            if is_inner_order { Ok(lowered) } else { own.with_way_out(lowered, inner, &wanted, asked) }
         });
         let sorted = lowered.as_ref().ok().filter(|_| is_inner_order).map_or(input.sorted, |own| own.sorted);
         let lowered = lowered.and_then(|lowered| self.shaped(lowered, &inner_cols));
@@ -565,7 +583,8 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 None => self.outer.remove(&id),
             };
         }
-        let inner = Plan { runs_once: kind.result().is_some() && self.planner.runs_once(inner), ..lowered? };
+        let is_kept = self.planner.runs_once(inner) || (self.runs > 1.0 && self.planner.is_constant(inner));
+        let inner = Plan { runs_once: kind.result().is_some() && is_kept, ..lowered? };
         let mut cols = input.cols;
         let mut both = cols.clone();
         both.extend(&inner_cols);

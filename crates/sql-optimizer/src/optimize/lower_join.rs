@@ -3,6 +3,7 @@
 use catalog::{IndexDescriptor, IndexKeyKind, IndexState};
 use datum::{Error, Result, Type};
 use sql_eval::function::Comparison;
+use sql_eval::join::equation_keys;
 use sql_eval::{Expr, key_bound};
 
 use super::join_cost::{Input, Lookup, LookupCost, TableUse};
@@ -10,7 +11,7 @@ use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::lower_order::Request;
 use super::rescan::stored_rows;
 use super::rewrite::Columns;
-use super::sargs::{Cast, fit, implicit, narrow};
+use super::sargs::narrow;
 use super::tree_scan::{is_tree_scan, scan_and_filter};
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, strip, varies, volatile};
 use crate::plan::{JoinKind, KeyBounds, Pace, Plan, PlanKind, Scan};
@@ -23,6 +24,9 @@ const TREE_LOOKUP: f64 = 7.0;
 const RANGE_JOIN_ROWS: f64 = 200.0;
 /// An input with so few rows may be the build side even if the other one is smaller.
 const KEPT_ROWS_MAX: f64 = 1000.0;
+/// A join that runs so often builds its table only once, if one input is the same each time and has at most so many rows.
+const SHARED_RUNS_MIN: f64 = 16.0;
+const SHARED_ROWS_MAX: f64 = 500_000.0;
 
 /// An equation between the sides.
 struct Pair {
@@ -103,14 +107,19 @@ impl Lowering<'_, '_> {
                 && (other.input.rows <= KEPT_ROWS_MAX || (pairing.is_hashed && own.input.rows > 1.0))
         };
         let must_turn = kind == JoinKind::Inner && streams(&build, &probe);
-        if must_turn || (pairing.is_turned && !streams(&probe, &build)) {
+        let is_turned = match self.shared_side(&probe, &build, kind) {
+            Some(is_left) => is_left,
+            None => must_turn || (pairing.is_turned && !streams(&probe, &build)),
+        };
+        if is_turned {
             std::mem::swap(&mut probe, &mut build);
             pairs.iter_mut().for_each(|pair| std::mem::swap(&mut pair.left, &mut pair.right));
             kind = turned(kind);
         }
         let asked = Request { rows: is_cut.then_some(probe.input.rows), ..Request::default() };
         let left = self.lower_for(probe.rel, &below, asked)?;
-        let right = self.lower(build.rel, &below)?;
+        let mut right = self.lower(build.rel, &below)?;
+        right.plan.runs_once = self.can_share(&build, &probe);
         let cols = output(&left.cols, &right.cols, kind);
         let mut both = left.cols.clone();
         both.extend(&right.cols);
@@ -141,6 +150,24 @@ impl Lowering<'_, '_> {
             right_keys,
         };
         Ok(self.done(kind, cols, rows, cost))
+    }
+
+    /// Whether all runs of a join in a correlated subquery can use one table with the rows of `own`.
+    fn can_share(&self, own: &Side<'_>, other: &Side<'_>) -> bool {
+        self.runs >= SHARED_RUNS_MIN
+            && own.input.rows <= SHARED_ROWS_MAX
+            && self.planner.is_constant(own.rel)
+            && !self.planner.is_constant(other.rel)
+    }
+
+    /// Whether the left or else the right input should be such a table, even if it is the larger one.
+    fn shared_side(&self, left: &Side<'_>, right: &Side<'_>, kind: JoinKind) -> Option<bool> {
+        let pays = |own: &Side<'_>, other: &Side<'_>| {
+            self.can_share(own, other)
+                && own.input.rows.max(stored_rows(self.planner, own.rel)) > KEPT_ROWS_MAX
+        };
+        let is_left = kind == JoinKind::Inner && pays(left, right);
+        (is_left || pays(right, left)).then_some(is_left)
     }
 
     fn side<'r>(&mut self, rel: &'r Rel, below: &ColumnSet) -> Side<'r> {
@@ -413,27 +440,11 @@ pub(super) fn conjunction(mut parts: Vec<Expr>) -> Option<Expr> {
 
 /// The condition as an equation of one side with the other, both of one type.
 fn pair(cond: &Expr, l: &Columns, r: &Columns) -> Option<Pair> {
-    let Expr::Call { function, args, .. } = cond else { return None };
-    let (Some(Comparison::Eq), [a, b]) = (function.comparison, &args[..]) else { return None };
-    let (left, right) = match (l.touches(a), r.touches(a), l.touches(b), r.touches(b)) {
+    let (a, b) = equation_keys(cond)?;
+    let (left, right) = match (l.touches(&a), r.touches(&a), l.touches(&b), r.touches(&b)) {
         (true, false, false, true) => (a, b),
         (false, true, true, false) => (b, a),
         _ => return None,
     };
-    let (left, right) = same_type(left, right)?;
     Some(Pair { left, right, cond: cond.clone() })
-}
-
-fn same_type(a: &Expr, b: &Expr) -> Option<(Expr, Expr)> {
-    let (s, t) = (a.ty(), b.ty());
-    if (s, t) == (Type::Bpchar, Type::Bpchar) {
-        // Trailing blanks do not count.
-        return Some((implicit(a, Type::Text), implicit(b, Type::Text)));
-    }
-    match (fit(s, t), fit(t, s)) {
-        (Some(Cast::None), _) => Some((a.clone(), b.clone())),
-        (Some(Cast::Widening), _) => Some((implicit(a, t), b.clone())),
-        (_, Some(_)) => Some((a.clone(), implicit(b, s))),
-        (None, None) => None,
-    }
 }

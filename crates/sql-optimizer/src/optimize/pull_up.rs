@@ -92,7 +92,7 @@ fn merge(rel: &mut Rel) {
 }
 
 /// Whether an expression is NULL, and computes nothing, if all columns of a side are NULL.
-fn passes_null(expr: &Expr, side: &Columns) -> bool {
+pub(super) fn passes_null(expr: &Expr, side: &Columns) -> bool {
     with_stack(|| match expr {
         Expr::Column(id, _) => side.contains(*id),
         Expr::Cast { expr, .. } => passes_null(expr, side),
@@ -118,7 +118,10 @@ fn is_movable(input: &Rel, exprs: &[(ColId, Expr)]) -> bool {
 }
 
 /// Expressions over the output of a projection as expressions over its input. `None` if one would become too large.
-fn read_through<'e>(readers: impl Iterator<Item = &'e Expr>, exprs: &[(ColId, Expr)]) -> Option<Vec<Expr>> {
+pub(super) fn read_through<'e>(
+    readers: impl Iterator<Item = &'e Expr>,
+    exprs: &[(ColId, Expr)],
+) -> Option<Vec<Expr>> {
     let sizes = exprs.iter().map(|(id, expr)| (*id, nodes(expr))).collect();
     let value = |id: ColId| exprs.iter().find(|(to, _)| *to == id).map(|(_, expr)| expr.clone());
     readers.map(|reader| stays_small(reader, &sizes).then(|| reader.replace_columns(&value))).collect()

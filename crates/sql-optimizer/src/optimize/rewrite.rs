@@ -15,8 +15,8 @@ use sql_parser::stack::with_stack;
 use super::or_conditions::{factor, own_branches};
 use super::rescan::risky_columns;
 use super::{
-    Planner, equalities, filtered, join_graph, join_order, nodes, outer_joins, postpone, pull_up,
-    stays_small, subquery, subquery_bounds,
+    Planner, early_subqueries, equalities, filtered, join_graph, join_order, lateral, nodes, outer_joins,
+    postpone, pull_up, stays_small, subquery, subquery_bounds,
 };
 use crate::logical::{ApplyUse, ColId, LazyUse, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
 use crate::plan::JoinKind;
@@ -260,6 +260,9 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
                 let joined = Rel::Join { left: Box::new(input), right: Box::new(inner), kind, on: parts };
                 return push(planner, joined, up);
             }
+            if let Some(joined) = lateral::as_join(planner, &input, &inner, kind, on.as_ref()) {
+                return push(planner, joined, [down, up].concat());
+            }
             let (into, up) = if outer { (Vec::new(), up) } else { split(up, |_| true) };
             let input = Box::new(push(planner, input, down));
             let inner = Box::new(push(planner, inner, into));
@@ -269,6 +272,12 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
             Ok(joined) => {
                 up.extend(down);
                 push(planner, joined, up)
+            }
+            Err((input, inner))
+                if let Some(joined) =
+                    early_subqueries::below_join(planner, &input, &inner, out, [&up, &down]) =>
+            {
+                push(planner, joined, [down, up].concat())
             }
             Err((input, inner)) if finds_rows(&inner, out, &own, &up) => {
                 // `WHERE id = (SELECT …)`: the subquery gives one row. Joined with the table, it allows an index

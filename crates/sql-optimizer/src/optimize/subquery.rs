@@ -85,7 +85,7 @@ fn wanted(cond: &Expr, out: ColId) -> Option<bool> {
 
 /// The tree without the conditions that read outer columns, and those conditions. `None` if outer columns are read
 /// elsewhere. With `exists` only whether there are rows matters.
-fn decorrelated(rel: Rel, outer: &Columns, exists: bool) -> Option<(Rel, Vec<Expr>)> {
+pub(super) fn decorrelated(rel: Rel, outer: &Columns, exists: bool) -> Option<(Rel, Vec<Expr>)> {
     with_stack(|| {
         if !rel.free_cols().iter().any(|id| outer.contains(*id)) && !exists {
             return Some((rel, Vec::new()));

@@ -1,0 +1,68 @@
+//! A plain LATERAL subquery becomes a join, unless an index finds its rows.
+//!
+//! ```text
+//!   c, LATERAL (SELECT s.n * c.rate FROM s WHERE s.c = c.id)    ──►    SELECT s.n * c.rate FROM c JOIN s ON s.c = c.id
+//! ```
+
+use sql_eval::Expr;
+
+use super::Planner;
+use super::equalities::sides;
+use super::failures::{can_fail, tree_can_fail};
+use super::pull_up::{passes_null, read_through};
+use super::rewrite::Columns;
+use super::subquery::decorrelated;
+use crate::logical::{ColId, Rel, expr_cols, is_null_if, split_and, varies, volatile};
+use crate::plan::JoinKind;
+
+/// The inner or left join of `input` with the subquery `inner`. `None` if the subquery should run for each row.
+pub(super) fn as_join(
+    planner: &mut Planner<'_>,
+    input: &Rel,
+    inner: &Rel,
+    kind: JoinKind,
+    on: Option<&Expr>,
+) -> Option<Rel> {
+    let Rel::Project { input: source, exprs } = inner else { return None };
+    if varies(inner) || planner.acts(inner) || on.is_some_and(volatile) || planner.rows(input) <= 2.0 {
+        return None;
+    }
+    let outer = Columns::of(input);
+    let (source, mut conds) = decorrelated((**source).clone(), &outer, false)?;
+    let own = Columns::of(&source);
+    for cond in read_through(on.into_iter(), exprs)? {
+        split_and(&cond, &mut conds);
+    }
+    // The join also evaluates these for the rows that no outer row selects.
+    if tree_can_fail(&source) || conds.iter().any(|cond| !outer.touches(cond) && can_fail(cond)) {
+        return None;
+    }
+    let equations: Vec<(&Expr, &Expr)> = conds
+        .iter()
+        .flat_map(sides)
+        .filter(|(key, value)| own.has_all(key) && outer.touches(value) && !own.touches(value))
+        .collect();
+    let key_cols: Vec<ColId> = equations.iter().flat_map(|(key, _)| expr_cols(key)).collect();
+    // One condition may be the guard of another one.
+    let has_guard = conds.len() > 1 && equations.iter().any(|(key, value)| can_fail(key) || can_fail(value));
+    if has_guard || planner.keyed_cost(&source, &key_cols).is_some() {
+        return None;
+    }
+    // Such a key is NULL exactly in the rows that have no match.
+    let is_column = |part: &Expr| matches!(part, Expr::Column(..));
+    let key = equations.iter().map(|(key, _)| *key).find(|key| is_null_if(key, &is_column))?;
+    let has_match = Expr::Not(Box::new(Expr::is_null_value(key.clone())));
+    let mut output: Vec<(ColId, Expr)> = input.cols().into_iter().map(|id| (id, planner.col(id))).collect();
+    for (id, expr) in exprs {
+        let value = match kind == JoinKind::Inner || passes_null(expr, &own) {
+            true => expr.clone(),
+            false => {
+                Expr::Case { whens: vec![(has_match.clone(), expr.clone())], otherwise: None, ty: expr.ty() }
+            }
+        };
+        output.push((*id, value));
+    }
+    planner.read_through.extend(exprs.iter().flat_map(|(_, expr)| expr_cols(expr)));
+    let join = Rel::Join { left: Box::new(input.clone()), right: Box::new(source), kind, on: conds };
+    Some(Rel::Project { input: Box::new(join), exprs: output })
+}
