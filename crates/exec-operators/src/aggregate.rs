@@ -24,6 +24,7 @@ use super::groups::{Groups, Input};
 use super::key_filters::{have_no_effect, key_column};
 use super::pipeline::colocated::{Colocation, GroupBy};
 use super::shard_join::ShardJoin;
+use super::subquery_cache::hashed_scan;
 use super::{BoxOperator, Cx, Next, Operator, eval_into, eval_row, pipeline};
 
 /// The operator of an aggregation, which is pushed down if possible.
@@ -273,9 +274,12 @@ impl<'p> PushedAggregate<'p> {
     /// The scan below an aggregation, and its output columns as expressions over the table's row.
     fn scan(input: &Plan) -> Option<(&Scan, Option<&[Expr]>)> {
         match &input.kind {
+            PlanKind::Scan(scan) if hashed_scan::fits(input, scan) => None,
             PlanKind::Scan(scan) => Some((scan, None)),
             PlanKind::Project { input, exprs } => match &input.kind {
-                PlanKind::Scan(_) if exprs.iter().any(has_effect) => None,
+                PlanKind::Scan(scan) if exprs.iter().any(has_effect) || hashed_scan::fits(input, scan) => {
+                    None
+                }
                 PlanKind::Scan(scan) => Some((scan, Some(exprs))),
                 _ => None,
             },

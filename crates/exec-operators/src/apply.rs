@@ -17,6 +17,7 @@ use super::ahead::{Scout, is_limited};
 use super::context::Monitor;
 use super::dry_run::{Subquery, Tasks};
 use super::held_error::HeldError;
+use super::subquery_cache::members::Members;
 use super::{BoxOperator, Cx, Next, Operator, batch_bytes, build, eval_row, node_id};
 
 /// The most subqueries of one row that are read ahead together.
@@ -31,8 +32,8 @@ pub(super) struct Apply<'p> {
     batch: Option<(Batch, usize)>,
     /// The inner rows, if they do not depend on the input row.
     cached: Option<(Arc<Batch>, Reservation)>,
-    /// `= ANY` of these rows as a test of a set, if that is possible. It is made for the first input row.
-    member: Option<Option<Expr>>,
+    /// These rows as a hash table for `= ANY`, if that is possible. It is made for the first input row.
+    members: Option<Option<Arc<Members>>>,
     /// LATERAL: the inner rows for the current input row.
     partners: Option<Partners<'p>>,
     /// Its own subquery if that is correlated, and those directly above it that need only its input.
@@ -85,7 +86,7 @@ impl<'p> Apply<'p> {
             bind,
             batch: None,
             cached: None,
-            member: None,
+            members: None,
             partners: None,
             subqueries,
             scout: Scout::default(),
@@ -117,10 +118,10 @@ impl<'p> Apply<'p> {
             return Ok(rows.clone());
         }
         if self.inner.runs_once
-            && let Some((rows, _)) = cx.state.subquery_rows.get(&node_id(self.inner))
+            && let Some(rows) = cx.state.subqueries.rows(self.inner)
         {
             self.cached = Some((rows.clone(), cx.state.memory.reservation()));
-            return Ok(rows.clone());
+            return Ok(rows);
         }
         self.bind(row, cx);
         let mut memory = cx.state.memory.reservation();
@@ -136,7 +137,7 @@ impl<'p> Apply<'p> {
         let rows = Arc::new(rows);
         if self.inner.runs_once {
             let kept = std::mem::replace(&mut memory, cx.state.memory.reservation());
-            cx.state.subquery_rows.insert(node_id(self.inner), (rows.clone(), kept));
+            cx.state.subqueries.keep_rows(self.inner, rows.clone(), kept);
         }
         if self.bind.is_empty() {
             self.cached = Some((rows.clone(), memory));
@@ -144,28 +145,27 @@ impl<'p> Apply<'p> {
         Ok(rows)
     }
 
-    /// See [`Apply::member`]. `None` too if there is no memory for the set.
-    fn member_test(&mut self, test: &Expr) -> Option<Expr> {
-        let (Expr::Call { function, args, .. }, Some((rows, memory))) = (test, &mut self.cached) else {
-            return None;
-        };
-        let [left, Expr::Column(column, ty)] = &args[..] else { return None };
-        let column = (*column as usize).checked_sub(self.input_width)?;
-        if left.columns().last().is_some_and(|last| *last as usize >= self.input_width) {
-            return None;
+    /// See [`Apply::members`].
+    async fn hash_rows(&mut self, test: &Expr, rows: &Batch, cx: &mut Cx<'_>) -> Result<()> {
+        self.members = cx.state.subqueries.members.get(&node_id(self.inner)).cloned();
+        if self.members.is_none() {
+            let members = Members::new(test, self.input_width, rows, cx).await?.map(Arc::new);
+            if self.inner.runs_once {
+                cx.state.subqueries.members.insert(node_id(self.inner), members.clone());
+            }
+            self.members = Some(members);
         }
-        memory.grow(2 * (rows.len() * size_of::<Expr>()) as u64).ok()?;
-        exec_state::pushdown::member_of(left, function, rows.rows().map(|row| &row[column]), *ty)
+        Ok(())
     }
 
     /// ANY or ALL. A correlated subquery is read only until the result is known.
     async fn compare(&mut self, test: &Expr, all: bool, row: &[Datum], cx: &mut Cx<'_>) -> Result<Datum> {
         let Partners { mut source, mut rows, .. } = self.partners(row, cx).await?;
-        if self.member.is_none() {
-            self.member = Some(self.member_test(test).filter(|_| !all));
+        if self.members.is_none() && self.bind.is_empty() && !all {
+            Box::pin(self.hash_rows(test, &rows, cx)).await?;
         }
-        if let Some(Some(member)) = &self.member {
-            return cx.waiting(|cx| member.eval(row, &cx.eval())).await;
+        if let Some(Some(members)) = &self.members {
+            return cx.waiting(|cx| members.test(row, &cx.eval())).await;
         }
         let fixed = match !all && rows.len() > 1 && volatile(test) {
             true => Some(eval_row(cx, |eval| with_left_values(test, row, eval)).await?),

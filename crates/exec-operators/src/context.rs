@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::map::HashMap;
-use base::memory::{Account, Reservation};
+use base::memory::Account;
 use datum::{Batch, Datum, Result};
 use exec_state::node::Node;
 use exec_state::state::{AsyncOperation, StatementSession};
@@ -30,8 +30,8 @@ pub struct StatementState {
     pub memory: Account,
     /// The WITH queries, by the number in `CteScan`.
     pub ctes: HashMap<usize, Arc<super::cte::RunningCte>>,
-    /// The rows of the subqueries that [run once](Plan::runs_once), by [`node_id`].
-    pub subquery_rows: HashMap<usize, (Arc<Batch>, Reservation)>,
+    /// What the runs of correlated subqueries share.
+    pub(crate) subqueries: super::subquery_cache::SubqueryCache,
     /// The caller may stop before the last row, as a cursor does.
     pub is_fetched_in_parts: bool,
     /// An expression has been stopped in the middle of its row.
@@ -84,7 +84,7 @@ impl StatementState {
             session,
             memory,
             ctes: Default::default(),
-            subquery_rows: Default::default(),
+            subqueries: Default::default(),
             is_fetched_in_parts: false,
             is_row_waiting: false,
             catalog_scans: None,

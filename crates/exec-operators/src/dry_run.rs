@@ -232,6 +232,7 @@ impl Stage {
         let state = &mut *self.0;
         state.registers.clone_from(&real.state.registers);
         state.ctes.clone_from(&real.state.ctes);
+        state.subqueries.clone_from(&real.state.subqueries);
         state.work.clone_from(&real.state.work);
         (state.rows_wanted, state.reads_in_batches) = (real.state.rows_wanted, real.state.reads_in_batches);
         let usage = std::mem::take(&mut real.txn.usage);

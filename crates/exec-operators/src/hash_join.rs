@@ -6,6 +6,8 @@
 //! A large left side gets [filters](super::key_filters) of the table's keys. If it is a [`Pipeline`], the whole join may
 //! become a step of it.
 
+use std::sync::Arc;
+
 use datum::{Batch, Datum, Result};
 use sql::plan::{JoinKind, Pace, Plan};
 use sql_eval::join::{ColumnFilter, JoinTable};
@@ -17,7 +19,8 @@ use super::catalog_links::JoinSide;
 use super::key_filters::{BuildKeys, have_no_effect, key_column};
 use super::partitions::{Budget, Partition, Partitions};
 use super::pipeline::{self, Offer, Pipeline};
-use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, build, eval_into, eval_row};
+use super::subquery_cache::{self, is_correlated, members};
+use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, build, eval_into, eval_row, node_id};
 
 base::threshold! {
     /// The pairs that a hash join tries before it checks for cancellation.
@@ -30,7 +33,11 @@ pub(super) struct HashJoin<'p> {
     right: Side<'p>,
     kind: JoinKind,
     residual: Option<&'p Expr>,
-    table: Option<Table>,
+    table: Option<Arc<Table>>,
+    /// All runs of a correlated subquery use one table.
+    is_shared: bool,
+    /// Which rows of the table have matched, if the join needs to know.
+    matched: Vec<bool>,
     /// The current left batch, the row in it, its next candidate if it was interrupted, and whether one has matched.
     batch: Option<(Batch, usize, Option<u32>, bool)>,
     /// The key of the current left row.
@@ -79,13 +86,12 @@ async fn spill(to: &mut Partitions, keys: &[Datum], row: &[Datum], cx: &Cx<'_>) 
 }
 
 /// The rows of the right side.
-struct Table {
+pub(crate) struct Table {
     rows: JoinTable,
     /// The numbers of the keys that contain a NULL. They match no row, but affect NOT IN.
     null_keys: Vec<usize>,
     /// How many rows have such keys.
     null_rows: usize,
-    matched: Vec<bool>,
     budget: Budget,
 }
 
@@ -100,6 +106,7 @@ impl<'p> HashJoin<'p> {
         residual: Option<&'p Expr>,
     ) -> HashJoin<'p> {
         let side = |plan: &'p Plan, keys| Side { plan, rows: build(plan), width: plan.columns.len(), keys };
+        let is_shared = right.runs_once && !right_keys.iter().any(is_correlated);
         HashJoin {
             plan,
             left: side(left, left_keys),
@@ -107,12 +114,14 @@ impl<'p> HashJoin<'p> {
             kind,
             residual,
             table: None,
+            is_shared,
+            matched: Vec::new(),
             batch: None,
             keys: Vec::new(),
             tail: None,
             level: 0,
             pending: Vec::new(),
-            may_push: pipeline::is_large(left) || pipeline::is_large(right),
+            may_push: !is_shared && (pipeline::is_large(left) || pipeline::is_large(right)),
             build_keys: None,
             pushed: None,
         }
@@ -148,7 +157,7 @@ impl<'p> HashJoin<'p> {
             let wanted = cx.state.rows_wanted;
             self.left.rows = pipeline.into_rows(wanted, cx);
         }
-        self.table = Some(table);
+        self.table = Some(Arc::new(table));
         Ok(None)
     }
 
@@ -163,14 +172,36 @@ impl<'p> HashJoin<'p> {
         true
     }
 
+    /// The table that an earlier run has left, or else that of [`HashJoin::open`].
+    async fn find_table(&mut self, cx: &mut Cx<'_>) -> Result<Option<Arc<Table>>> {
+        self.is_shared &= subquery_cache::is_usable(cx);
+        if self.is_shared
+            && let Some(table) = cx.state.subqueries.join_tables.get(&node_id(self.plan))
+        {
+            self.begin_probe(table);
+            return Ok(Some(table.clone()));
+        }
+        let table = self.open(cx).await?.map(Arc::new);
+        // Later tables have only a partition.
+        if std::mem::take(&mut self.is_shared)
+            && let Some(table) = &table
+        {
+            cx.state.subqueries.join_tables.insert(node_id(self.plan), table.clone());
+        }
+        Ok(table)
+    }
+
     /// Reads the right side into a table. `None` if it is too large: then both sides are in `pending`.
     async fn open(&mut self, cx: &mut Cx<'_>) -> Result<Option<Table>> {
         let shape = (self.right.width, self.right.keys);
         let keeps_right = self.keeps_right();
         let is_not_in = self.kind == JoinKind::NullAwareAnti;
         let may_spill = !is_not_in || self.right.keys.len() == 1;
-        let mut table =
-            Some(Table::new(self.right.keys.len(), self.right.width, Budget::new(cx, self.level)));
+        let mut budget = Budget::new(cx, self.level);
+        if self.is_shared {
+            budget.allow(subquery_cache::table_bytes_max(cx));
+        }
+        let mut table = Some(Table::new(self.right.keys.len(), self.right.width, budget));
         let (mut overflow, mut has_null) = (None, false);
         while let Some(batch) = self.right.rows.next(cx).await? {
             for row in batch.rows() {
@@ -207,17 +238,20 @@ impl<'p> HashJoin<'p> {
             let right = right.finish(cx).await?;
             self.spill_left(right, cx).await?;
         }
-        if let Some(table) = table.as_mut().filter(|_| keeps_right) {
-            table.matched = vec![false; table.rows.rows().len()];
+        if let Some(table) = &table {
+            self.begin_probe(table);
         }
-        if self.needs_match()
-            && self.left.plan.pace == Pace::Pure
-            && table.as_ref().is_some_and(|table| table.rows.rows().is_empty())
-        {
+        Ok(table)
+    }
+
+    fn begin_probe(&mut self, table: &Table) {
+        if self.keeps_right() {
+            self.matched = vec![false; table.rows.rows().len()];
+        }
+        if self.needs_match() && self.left.plan.pace == Pace::Pure && table.rows.rows().is_empty() {
             // No row can come out, so the left side is not read.
             self.tail = Some(0);
         }
-        Ok(table)
     }
 
     /// Divides the left side in the same way as the right side.
@@ -241,7 +275,7 @@ impl<'p> HashJoin<'p> {
     }
 
     /// Joins left rows with the table until `out` is full or the left side ends.
-    async fn probe(&mut self, table: &mut Table, out: &mut Batch, cx: &mut Cx<'_>) -> Result<()> {
+    async fn probe(&mut self, table: &Table, out: &mut Batch, cx: &mut Cx<'_>) -> Result<()> {
         let (shape, semi) = ((self.left.width, self.left.keys), self.is_semi());
         let only_marks = self.returns_only_right();
         // The residual sees a pair in which only its own columns have values.
@@ -276,7 +310,7 @@ impl<'p> HashJoin<'p> {
                         *matched = true;
                         break;
                     }
-                    if only_marks && table.matched[at as usize] {
+                    if only_marks && self.matched[at as usize] {
                         // Without a residual, all rows of a key are marked together.
                         if self.residual.is_none() {
                             break;
@@ -297,7 +331,7 @@ impl<'p> HashJoin<'p> {
                     if semi {
                         break;
                     }
-                    if let Some(flag) = table.matched.get_mut(at as usize) {
+                    if let Some(flag) = self.matched.get_mut(at as usize) {
                         *flag = true;
                     }
                     if !only_marks {
@@ -364,7 +398,7 @@ impl<'p> HashJoin<'p> {
 impl Table {
     fn new(key_width: usize, width: usize, budget: Budget) -> Table {
         let rows = JoinTable::new(key_width, width);
-        Table { rows, null_keys: Vec::new(), null_rows: 0, matched: Vec::new(), budget }
+        Table { rows, null_keys: Vec::new(), null_rows: 0, budget }
     }
 
     /// Adds a row. Returns whether the table is too large, and partitions would be smaller.
@@ -390,11 +424,7 @@ impl Table {
 
     /// Whether `left NOT IN (right)` is NULL for keys without an equal row.
     fn is_unknown(&self, keys: &[Datum]) -> bool {
-        let differ =
-            |other: &[Datum]| keys.iter().zip(other).any(|(a, b)| !a.is_null() && !b.is_null() && a != b);
-        let known = self.rows.keys();
-        self.null_keys.iter().any(|at| !differ(known.row(*at)))
-            || (keys.iter().any(Datum::is_null) && known.rows().any(|other| !differ(other)))
+        members::is_unknown(keys, self.rows.keys(), &self.null_keys)
     }
 }
 
@@ -421,21 +451,21 @@ impl Operator for HashJoin<'_> {
             let mut out = Batch::with_capacity(width, cx.batch_rows(self.plan.pace) / 4);
             while out.is_empty() {
                 let table = match self.table.take() {
-                    None if self.tail.is_none() => self.open(cx).await?,
+                    None if self.tail.is_none() => self.find_table(cx).await?,
                     table => table,
                 };
-                if let Some(mut table) = table {
-                    self.probe(&mut table, &mut out, cx).await?;
-                    while let Some(at) = self.tail.as_mut().filter(|at| **at < table.matched.len())
+                if let Some(table) = table {
+                    self.probe(&table, &mut out, cx).await?;
+                    while let Some(at) = self.tail.as_mut().filter(|at| **at < self.matched.len())
                         && out.len() < BATCH_ROWS.get()
                     {
-                        if table.matched[*at] == (self.kind == JoinKind::RightSemi) {
+                        if self.matched[*at] == (self.kind == JoinKind::RightSemi) {
                             let nulls = std::iter::repeat_n(Datum::Null, left_width);
                             out.push(nulls.chain(table.rows.rows().row(*at).iter().cloned()));
                         }
                         *at += 1;
                     }
-                    if self.tail.is_none_or(|at| at < table.matched.len()) {
+                    if self.tail.is_none_or(|at| at < self.matched.len()) {
                         self.table = Some(table);
                         break;
                     }
@@ -451,7 +481,9 @@ impl Operator for HashJoin<'_> {
     /// A filter never goes to a side that is filled with NULLs: without some of its rows, other rows would come out.
     fn add_key_filter(&mut self, filter: ColumnFilter) {
         use JoinKind::{Anti, Inner, Left, NullAwareAnti, Right, RightAnti, RightSemi, Semi};
-        if !have_no_effect(self.left.keys.iter().chain(self.right.keys).chain(self.residual)) {
+        if self.is_shared
+            || !have_no_effect(self.left.keys.iter().chain(self.right.keys).chain(self.residual))
+        {
             return;
         }
         let left_width = if self.returns_only_right() { 0 } else { self.left.width };

@@ -64,6 +64,7 @@ mod sort;
 mod sorted_states;
 pub mod spill;
 mod stack;
+mod subquery_cache;
 mod top_n;
 pub mod triggers;
 mod values;
@@ -86,6 +87,7 @@ pub use past_scan::{PastQuery, PastScan};
 pub use routines::{Calls, RoutineRunner, TxHandle};
 pub use running::Running;
 pub use stack::{Deep, yield_point};
+use subquery_cache::hashed_scan::{self, HashedScan};
 use virtual_scan::{CatalogScans, virtual_rows};
 
 base::threshold! {
@@ -120,6 +122,7 @@ pub(crate) type BoxOperator<'p> = Box<dyn Operator + 'p>;
 pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
     let operator: BoxOperator<'p> = match &plan.kind {
         PlanKind::Values(rows) => Box::new(values::Values::new(plan.columns.len(), rows, plan.pace)),
+        PlanKind::Scan(scan) if hashed_scan::fits(plan, scan) => Box::new(HashedScan::new(plan, scan)),
         PlanKind::Scan(scan) if pipeline::is_large(plan) => Box::new(large_scan::LargeScan::new(plan, scan)),
         PlanKind::Scan(scan) => Box::new(scan::Scan::new(scan)),
         PlanKind::VirtualScan(table, used) => virtual_rows(plan, table, used, None),

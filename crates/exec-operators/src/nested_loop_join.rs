@@ -1,5 +1,7 @@
 //! Joins on any condition: the right side is kept in memory and compared with each left row.
 
+use std::sync::Arc;
+
 use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
 use sql::plan::{JoinKind, Pace, Plan};
@@ -18,7 +20,7 @@ pub(super) struct NestedLoopJoin<'p> {
     left: BoxOperator<'p>,
     right: BoxOperator<'p>,
     left_width: usize,
-    right_width: usize,
+    right_plan: &'p Plan,
     kind: JoinKind,
     on: Option<&'p Expr>,
     pace: Pace,
@@ -32,7 +34,7 @@ pub(super) struct NestedLoopJoin<'p> {
 }
 
 struct Inner {
-    rows: Batch,
+    rows: Arc<Batch>,
     matched: Vec<bool>,
     _memory: Reservation,
 }
@@ -49,7 +51,7 @@ impl<'p> NestedLoopJoin<'p> {
             left: build(left),
             right: build(right),
             left_width: left.columns.len(),
-            right_width: right.columns.len(),
+            right_plan: right,
             kind,
             on,
             pace,
@@ -63,7 +65,20 @@ impl<'p> NestedLoopJoin<'p> {
     async fn open(&mut self, cx: &mut Cx<'_>) -> Result<()> {
         let mut memory = cx.state.memory.reservation();
         let mut right = std::mem::replace(&mut self.right, Box::new(Ended));
-        let rows = collect(&mut *right, self.right_width, cx, &mut memory).await?;
+        let plan = self.right_plan;
+        let is_shared = plan.runs_once && super::subquery_cache::is_usable(cx);
+        let known = cx.state.subqueries.rows(plan).filter(|_| is_shared);
+        let rows = match known {
+            Some(rows) => rows,
+            None => {
+                let rows = Arc::new(collect(&mut *right, plan.columns.len(), cx, &mut memory).await?);
+                if is_shared {
+                    let kept = std::mem::replace(&mut memory, cx.state.memory.reservation());
+                    cx.state.subqueries.keep_rows(plan, rows.clone(), kept);
+                }
+                rows
+            }
+        };
         let matched = match self.kind {
             JoinKind::Right | JoinKind::Full => vec![false; rows.len()],
             _ => Vec::new(),

@@ -33,6 +33,11 @@ impl Budget {
         Budget { memory: cx.state.memory.reservation(), work_mem: cx.state.work_mem, level }
     }
 
+    /// Lets the table have this size, even if work_mem is smaller.
+    pub fn allow(&mut self, bytes: u64) {
+        self.work_mem = self.work_mem.max(bytes);
+    }
+
     /// Reserves memory for a table of this size. Returns whether further keys should go to partitions.
     pub fn is_exceeded_by(&mut self, bytes: u64) -> Result<bool> {
         self.reserve(bytes)?;

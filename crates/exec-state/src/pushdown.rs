@@ -37,7 +37,7 @@ pub fn fold(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {
 }
 
 /// `left function ANY (values)` as a test of a set. `None` unless it is an equality, and there are many values.
-pub fn member_of<'d>(
+fn member_of<'d>(
     left: &Expr,
     function: &Function,
     values: impl ExactSizeIterator<Item = &'d Datum>,
