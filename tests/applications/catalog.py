@@ -3,8 +3,8 @@
 import pathlib
 from collections.abc import Callable
 
-from applications import busy, libraries, pipelines, servers
-from applications.install import Debian, Npm, PyPI, Source, install
+from applications import busy, embeddings, libraries, pipelines, servers, services
+from applications.install import CondaForge, Debian, Npm, PyPI, Source, install
 from applications.run import Run
 
 PG = "pg@8.23.1"
@@ -28,6 +28,12 @@ APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
     "synapse": (PyPI(["matrix-synapse==1.163.2", PSYCOPG2]), servers.synapse),
     "unleash": (Npm(["unleash-server@8.2.0"], node=22), servers.unleash),
     "wagtail": (PyPI(["wagtail==8.1.1", "psycopg[binary]==3.3.9"]), servers.wagtail),
+    "langchain": (PyPI(["langchain-postgres==0.0.19", "psycopg[binary]==3.3.9"]), embeddings.langchain),
+    "langgraph": (PyPI(["langgraph==1.2.22", "langgraph-checkpoint-postgres==3.2.0", "psycopg[binary]==3.3.9"]), embeddings.langgraph),
+    "gitea": (CondaForge(["gitea=1.25.5"]), services.gitea),
+    "jupyterhub": (PyPI(["jupyterhub==6.1.1", PSYCOPG2]), services.jupyterhub),
+    "powerdns": (Debian(["pdns-server", "pdns-backend-pgsql"]), services.powerdns),
+    "tryton": (PyPI(["trytond==8.2.1", "trytond-party==8.2.0", "proteus==8.2.0", "psycopg[binary,pool]==3.3.9"]), services.tryton),
     "dbt": (PyPI(["dbt-core==1.11.17", "dbt-postgres==1.11.0"]), busy.dbt),
     "pgloader": (Debian(["pgloader"]), busy.pgloader),
     "mediawiki": (Debian(["mediawiki", "php-cli", "php-pgsql"]), busy.mediawiki),

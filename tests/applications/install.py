@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import sys
 
-from harness import Missing, cache_dir
+from harness import Missing, cache_dir, conda_forge
 
 
 @dataclasses.dataclass(frozen=True)
@@ -68,7 +68,20 @@ class Debian:
             raise Missing(f"needs Debian's packages: apt-get install {' '.join(self.packages)}")
 
 
-Source = PyPI | Npm | Debian
+@dataclasses.dataclass(frozen=True)
+class CondaForge:
+    """Compiled programs."""
+
+    packages: list[str]
+
+    def install(self, directory: pathlib.Path) -> None:
+        (directory / "bin").symlink_to(conda_forge.install("programs", self.packages, directory.name, directory))
+
+    def check(self) -> None:
+        """The installation looks for micromamba."""
+
+
+Source = PyPI | Npm | Debian | CondaForge
 
 
 def install(name: str, source: Source) -> pathlib.Path:
