@@ -142,7 +142,7 @@ impl Wire {
         startup.peer = peer;
         startup.tls = self.encrypted.clone();
         if let Some(unknown) = negotiate {
-            // The only supported version is 3.0.
+            // Each client knows version 3.0.
             let message = NegotiateProtocolVersion::new(3 << 16, unknown);
             self.send(PgWireBackendMessage::NegotiateProtocolVersion(message)).await?;
         }

@@ -19,7 +19,7 @@ pub enum Opening {
     Session {
         /// User, database and settings.
         startup: Startup,
-        /// `Some` if the client asked for a newer minor version or for unknown protocol options, which are in the list.
+        /// `Some` if the client asked for an unknown minor version or for unknown protocol options, which are in the list.
         /// The server must then send NegotiateProtocolVersion.
         negotiate: Option<Vec<String>>,
     },
@@ -128,7 +128,8 @@ fn startup(body: &[u8], minor: u32) -> Result<Opening> {
     if out.database.is_empty() {
         out.database = out.user.clone();
     }
-    let negotiate = (minor > 0 || !unknown.is_empty()).then_some(unknown);
+    // Version 3.2 only allows longer keys for cancel requests.
+    let negotiate = (!matches!(minor, 0 | 2) || !unknown.is_empty()).then_some(unknown);
     Ok(Opening::Session { startup: out, negotiate })
 }
 
