@@ -6,6 +6,7 @@
 mod connection;
 mod identity;
 pub(crate) mod units;
+mod without_effect;
 
 use std::sync::Arc;
 
@@ -64,14 +65,50 @@ pub struct Definition {
     pub reported: bool,
     /// For SHOW ALL and pg_settings.
     pub description: &'static str,
+    /// The unit in pg_settings, if the kind does not say it.
+    unit: Option<&'static units::Units>,
+}
+
+impl Definition {
+    const fn in_unit(self, unit: &'static units::Units) -> Definition {
+        Definition { unit: Some(unit), ..self }
+    }
+
+    /// The unit of its number in pg_settings.
+    pub(crate) fn unit(&self) -> Option<&'static units::Units> {
+        self.unit.or(match self.kind {
+            Kind::Millis(_) => Some(&units::TIME),
+            Kind::Seconds => Some(&units::SECONDS),
+            Kind::Kilobytes => Some(&units::MEMORY),
+            _ => None,
+        })
+    }
+
+    /// Its type in pg_settings, also if it is fixed or has rules of its own.
+    pub(crate) fn shown_kind(&self) -> Kind {
+        let whole = Kind::Int(self.default.parse::<i64>().unwrap_or(0).min(0), i32::MAX as i64);
+        match (self.name, self.kind, self.default) {
+            ("transaction_isolation", ..) => Kind::Enum(LEVELS),
+            ("wal_level", ..) => Kind::Enum(&["minimal", "replica", "logical"]),
+            ("archive_mode", ..) => Kind::Enum(&["always", "on", "off"]),
+            ("huge_pages", ..) => Kind::Enum(&["off", "on", "try"]),
+            ("default_toast_compression", ..) => Kind::Enum(&["pglz", "lz4"]),
+            ("server_version", ..) => Kind::Text,
+            (_, Kind::Fixed | Kind::Text, _) if self.unit.is_some() => whole,
+            (_, Kind::Fixed | Kind::Special, "on" | "off") => Kind::Bool,
+            (_, Kind::Fixed, number) if number.parse::<i64>().is_ok() => whole,
+            (_, Kind::Fixed, number) if number.parse::<f64>().is_ok() => Kind::Real,
+            (_, kind, _) => kind,
+        }
+    }
 }
 
 const fn s(name: &'static str, default: &'static str, kind: Kind, description: &'static str) -> Definition {
-    Definition { name, default, kind, reported: false, description }
+    Definition { name, default, kind, reported: false, description, unit: None }
 }
 
 const fn r(name: &'static str, default: &'static str, kind: Kind, description: &'static str) -> Definition {
-    Definition { name, default, kind, reported: true, description }
+    Definition { name, default, kind, reported: true, description, unit: None }
 }
 
 /// The setting that says whether transactions run at the level that they ask for.
@@ -84,9 +121,9 @@ const MESSAGE_LEVELS: &[&str] = &[
     "debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error", "fatal", "panic",
 ];
 
-/// All settings, by name.
+/// The settings by name, without those in [`without_effect`].
 #[rustfmt::skip]
-pub static DEFINITIONS: &[Definition] = &[
+static DEFINITIONS: &[Definition] = &[
     s("allow_in_place_tablespaces", "off", Kind::Bool, "Accepted and ignored."),
     r("application_name", "", Kind::Text, "Sets the application name to be reported in statistics and logs."),
     s("audit_log", "none", Kind::Special, "Sets the classes of statements that are written to the audit log."),
@@ -95,7 +132,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("autovacuum_analyze_threshold", "50", Kind::Fixed, "Shown for compatibility."),
     s("autovacuum_freeze_max_age", "200000000", Kind::Fixed, "Shown for compatibility."),
     s("autovacuum_max_workers", "3", Kind::Fixed, "Shown for compatibility."),
-    s("autovacuum_naptime", "1min", Kind::Fixed, "Shown for compatibility."),
+    s("autovacuum_naptime", "1min", Kind::Fixed, "Shown for compatibility.").in_unit(&units::SECONDS),
     s("autovacuum_vacuum_scale_factor", "0.2", Kind::Fixed, "Shown for compatibility."),
     s("autovacuum_vacuum_threshold", "50", Kind::Fixed, "Shown for compatibility."),
     s("backslash_quote", "safe_encoding", Kind::Enum(&["safe_encoding", "on", "off"]), "Accepted and ignored."),
@@ -113,6 +150,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("cpu_index_tuple_cost", "0.005", Kind::Real, "Accepted and ignored."),
     s("cpu_operator_cost", "0.0025", Kind::Real, "Accepted and ignored."),
     s("cpu_tuple_cost", "0.01", Kind::Real, "Accepted and ignored."),
+    s("createrole_self_grant", "", Kind::Special, "Sets the options, set and inherit, with which a role that is no superuser becomes a member of the roles that it creates."),
     s("cursor_tuple_fraction", "0.1", Kind::Real, "Accepted and ignored."),
     s("data_directory_mode", "0700", Kind::Fixed, "Shown for compatibility."),
     r("DateStyle", "ISO, MDY", Kind::Special, "Sets the display format for date and time values."),
@@ -126,7 +164,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("default_transaction_isolation", "serializable", Kind::Enum(LEVELS), "Sets the transaction isolation level of each new transaction."),
     r("default_transaction_read_only", "off", Kind::Bool, "Sets the default read-only status of new transactions."),
     s("default_transaction_use_follower_reads", "off", Kind::Bool, "Lets new transactions read slightly in the past, so that any replica can serve them."),
-    s("effective_cache_size", "4GB", Kind::Text, "Accepted and ignored."),
+    s("effective_cache_size", "4GB", Kind::Text, "Accepted and ignored.").in_unit(&units::BLOCKS),
     s("effective_io_concurrency", "1", Kind::Int(0, 1000), "Accepted and ignored."),
     s("enable_async_append", "on", Kind::Bool, "Accepted and ignored."),
     s("enable_bitmapscan", "on", Kind::Bool, "Lets the optimiser search inverted indexes and combine indexes."),
@@ -198,11 +236,11 @@ pub static DEFINITIONS: &[Definition] = &[
     s("max_parallel_workers_per_gather", "2", Kind::Int(0, 1024), "With 0, a leaseholder uses one thread for a scan. Other values make no difference."),
     s("max_prepared_transactions", "0", Kind::Fixed, "Two-phase commit by clients is not supported."),
     s("max_replication_slots", "1000", Kind::Fixed, "Shows the maximum number of replication slots in the cluster."),
-    s("max_slot_wal_keep_size", "-1", Kind::Fixed, "The history of a replication slot is limited by time, not by size."),
+    s("max_slot_wal_keep_size", "-1", Kind::Fixed, "The history of a replication slot is limited by time, not by size.").in_unit(&units::MEGABYTES),
     s("max_wal_senders", "1000", Kind::Fixed, "Each replication slot can have one stream."),
     s("max_worker_processes", "8", Kind::Fixed, "Shown for compatibility."),
-    s("min_parallel_index_scan_size", "512kB", Kind::Text, "Accepted and ignored."),
-    s("min_parallel_table_scan_size", "8MB", Kind::Text, "Accepted and ignored."),
+    s("min_parallel_index_scan_size", "512kB", Kind::Text, "Accepted and ignored.").in_unit(&units::BLOCKS),
+    s("min_parallel_table_scan_size", "8MB", Kind::Text, "Accepted and ignored.").in_unit(&units::BLOCKS),
     s("mistyped_columns", "", Kind::Text, "Names columns and their previous types, to repair rows that cannot be read (XX001)."),
     s("parallel_leader_participation", "on", Kind::Bool, "Accepted and ignored."),
     s("parallel_setup_cost", "1000", Kind::Real, "Accepted and ignored."),
@@ -228,7 +266,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("server_version_num", Compatibility::Holdfast.server_version_num(), Kind::Fixed, "Shows the server version as an integer."),
     r("session_authorization", "", Kind::Special, "Sets the session user name."),
     s("session_replication_role", "origin", Kind::Enum(&["origin", "replica", "local"]), "Sets the session's behavior for triggers and foreign keys."),
-    s("shared_buffers", "128MB", Kind::Fixed, "Shown for compatibility."),
+    s("shared_buffers", "128MB", Kind::Fixed, "Shown for compatibility.").in_unit(&units::BLOCKS),
     s("shared_preload_libraries", "", Kind::Fixed, "Shown for compatibility."),
     s("ssl", "off", Kind::Fixed, "Shows whether connections may be encrypted."),
     r("standard_conforming_strings", "on", Kind::Enum(&["on"]), "Causes '...' strings to treat backslashes literally."),
@@ -240,7 +278,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("tcp_keepalives_idle", "60", Kind::Seconds, "Sets the seconds of silence before the first TCP keepalive. 0 uses the system default."),
     s("tcp_keepalives_interval", "10", Kind::Seconds, "Sets the seconds between TCP keepalives. 0 uses the system default."),
     s("tcp_user_timeout", "0", Kind::Millis(0), "Sets how long sent data may stay unacknowledged before the session ends. 0 uses the system default."),
-    s("temp_buffers", "8MB", Kind::Kilobytes, "Accepted and ignored."),
+    s("temp_buffers", "8MB", Kind::Kilobytes, "Accepted and ignored.").in_unit(&units::BLOCKS),
     s("temp_tablespaces", "", Kind::Text, "Accepted and ignored."),
     r("TimeZone", "UTC", Kind::Special, "Sets the time zone for displaying and interpreting time stamps."),
     s("timezone_abbreviations", "Default", Kind::Text, "Accepted and ignored."),
@@ -256,7 +294,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("vacuum_cost_limit", "200", Kind::Int(1, 10_000), "Accepted and ignored."),
     s("vacuum_freeze_min_age", "50000000", Kind::Int(0, 1_000_000_000), "Accepted and ignored."),
     s("wal_level", "logical", Kind::Fixed, "Logical replication is always available."),
-    s("wal_segment_size", "16MB", Kind::Fixed, "Shown for compatibility."),
+    s("wal_segment_size", "16MB", Kind::Fixed, "Shown for compatibility.").in_unit(&units::BYTES),
     s("wal_sender_timeout", "1min", Kind::Millis(0), "Sets the time after which a replication stream ends whose client is silent."),
     s("work_mem", "4MB", Kind::Kilobytes, "Sets the maximum memory of a sort or hash before it writes to disk."),
     s("xmlbinary", "base64", Kind::Enum(&["base64", "hex"]), "Accepted and ignored."),
@@ -266,7 +304,17 @@ pub static DEFINITIONS: &[Definition] = &[
 
 /// The definition of a setting. The name is not case-sensitive.
 pub fn definition(name: &str) -> Option<&'static Definition> {
-    DEFINITIONS.iter().find(|d| d.name.eq_ignore_ascii_case(name))
+    DEFINITIONS.iter().chain(without_effect::DEFINITIONS).find(|d| d.name.eq_ignore_ascii_case(name))
+}
+
+/// All settings, by name.
+pub(crate) fn definitions() -> &'static [&'static Definition] {
+    static SORTED: std::sync::LazyLock<Vec<&Definition>> = std::sync::LazyLock::new(|| {
+        let mut all: Vec<&Definition> = DEFINITIONS.iter().chain(without_effect::DEFINITIONS).collect();
+        all.sort_by_cached_key(|d| d.name.to_ascii_lowercase());
+        all
+    });
+    SORTED.as_slice()
 }
 
 /// Whether only a superuser may change a setting.
@@ -435,7 +483,8 @@ impl Settings {
         self.defaults.get(d.name).map_or_else(|| self.built_in_default(d), String::as_str)
     }
 
-    fn built_in_default(&self, d: &Definition) -> &'static str {
+    /// The value of a setting that nothing has set.
+    pub(crate) fn built_in_default(&self, d: &Definition) -> &'static str {
         match d.name {
             DEFAULT_ISOLATION if self.has_postgresql_levels() => "read committed",
             ISOLATION_LEVELS if self.compatibility().is_18() => "postgresql",
@@ -639,7 +688,7 @@ impl Settings {
 
     /// The names and values of all settings, for SHOW ALL.
     pub fn all(&self) -> Vec<(String, String, &'static str)> {
-        DEFINITIONS
+        definitions()
             .iter()
             .map(|d| (d.name.to_owned(), self.get(d.name).unwrap_or_default(), d.description))
             .collect()
@@ -650,6 +699,8 @@ impl Settings {
         DEFINITIONS
             .iter()
             .filter(|d| d.reported)
+            // It is the last one, so that the others keep their places.
+            .chain(definition("search_path").filter(|_| self.compatibility().is_18()))
             .map(|d| (d.name, self.get(d.name).unwrap_or_default()))
             .collect()
     }
@@ -761,7 +812,14 @@ fn check(d: &'static Definition, value: &str) -> Result<String> {
                 format!("parameter \"{}\" requires a Boolean value", d.name),
             )
         }),
-        Kind::Int(min, max) => in_range(d, value, units::whole(value), min, max, None),
+        Kind::Int(min, max) => in_range(
+            d,
+            value,
+            d.unit.map_or_else(|| units::whole(value), |unit| unit.parse(value)),
+            min,
+            max,
+            d.unit,
+        ),
         Kind::Millis(min) => {
             let max = i64::from(i32::MAX);
             in_range(d, value, units::TIME.parse(value), min, max, Some(&units::TIME))
@@ -833,6 +891,12 @@ fn special(d: &'static Definition, value: &str) -> Result<String> {
             }
             // Old drivers expect exactly this word.
             Ok(if value == "UNICODE" { value } else { encoding.name }.to_owned())
+        }
+        "createrole_self_grant" => {
+            let lower = value.trim().to_ascii_lowercase();
+            let is_valid =
+                lower.is_empty() || lower.split(',').all(|word| matches!(word.trim(), "set" | "inherit"));
+            if is_valid { Ok(lower) } else { Err(invalid(d, value)) }
         }
         "DateStyle" => date_style(d, d.default, value),
         READ_AFTER if value.trim().is_empty() => Ok(String::new()),

@@ -13,7 +13,7 @@ use system_views::{
 };
 
 use crate::jobs::{Job, ListedJob};
-use crate::settings::{DEFINITIONS, Definition, Kind, units};
+use crate::settings::{Definition, Kind, Settings, definitions};
 use crate::state::{Measurement, StatementSession};
 use crate::statement_stats::StatementRow;
 use crate::{counters, job_rows};
@@ -21,9 +21,8 @@ use crate::{counters, job_rows};
 impl SessionState for StatementSession {
     fn settings(&self) -> Vec<Setting> {
         let settings = self.shared.settings();
-        let shown =
-            |d: &Definition| setting(d, &self.setting(d.name).unwrap_or_default(), settings.after_reset(d));
-        DEFINITIONS.iter().map(shown).collect()
+        let shown = |d: &Definition| setting(d, &self.setting(d.name).unwrap_or_default(), &settings);
+        definitions().iter().copied().map(shown).collect()
     }
 
     fn cursors(&self) -> Vec<Cursor> {
@@ -181,37 +180,22 @@ fn job(listed: ListedJob) -> JobStatus {
     JobStatus { kind, description, state: state.name(), progress, node, pid, role, started, ended, stored }
 }
 
-fn setting(d: &Definition, value: &str, after_reset: &str) -> Setting {
-    let (type_name, unit) = match d.kind {
-        Kind::Bool => ("bool", None),
-        Kind::Int(..) => ("integer", None),
-        Kind::Millis(_) => ("integer", Some("ms")),
-        Kind::Seconds => ("integer", Some("s")),
-        Kind::Kilobytes => ("integer", Some("kB")),
-        Kind::Real => ("real", None),
-        Kind::Enum(_) => ("enum", None),
-        Kind::Text | Kind::Special => ("string", None),
-        Kind::Fixed => (
-            match d.default {
-                "on" | "off" => "bool",
-                number if number.parse::<i64>().is_ok() => "integer",
-                _ => "string",
-            },
-            None,
-        ),
+fn setting(d: &Definition, value: &str, settings: &Settings) -> Setting {
+    let (kind, unit, default) = (d.shown_kind(), d.unit(), settings.built_in_default(d));
+    let type_name = match kind {
+        Kind::Bool => "bool",
+        Kind::Int(..) | Kind::Millis(_) | Kind::Seconds | Kind::Kilobytes => "integer",
+        Kind::Real => "real",
+        Kind::Enum(_) => "enum",
+        Kind::Text | Kind::Special | Kind::Fixed => "string",
     };
     // pg_settings shows numbers in base units, SHOW with their units.
     let base = |value: &str| {
-        let number = match d.kind {
-            Kind::Millis(_) => units::TIME.parse(value).ok(),
-            Kind::Kilobytes => units::MEMORY.parse(value).ok(),
-            _ => None,
-        };
-        number.map_or_else(|| value.to_owned(), |n| n.to_string())
+        unit.and_then(|unit| unit.parse(value).ok()).map_or_else(|| value.to_owned(), |n| n.to_string())
     };
     // Values that only the session itself can set count as defaults.
     let own = d.kind == Kind::Fixed || d.name == "session_authorization";
-    let limits = match d.kind {
+    let limits = match kind {
         Kind::Int(low, high) => Some((low, high)),
         Kind::Millis(low) => Some((low, i64::from(i32::MAX))),
         Kind::Seconds => Some((0, i64::from(i32::MAX))),
@@ -222,13 +206,13 @@ fn setting(d: &Definition, value: &str, after_reset: &str) -> Setting {
         name: d.name,
         description: d.description,
         value: base(value),
-        default: base(d.default),
-        after_reset: base(after_reset),
-        unit,
+        default: base(default),
+        after_reset: base(settings.after_reset(d)),
+        unit: unit.map(|unit| unit.base),
         type_name,
         limits,
-        words: if let Kind::Enum(words) = d.kind { Some(words) } else { None },
+        words: if let Kind::Enum(words) = kind { Some(words) } else { None },
         is_fixed: d.kind == Kind::Fixed,
-        is_default: value == d.default || own,
+        is_default: value == default || own,
     }
 }

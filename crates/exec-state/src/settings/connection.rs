@@ -36,8 +36,9 @@ impl Settings {
 /// Whether a node of version 0.3.0 refuses one of these settings, or the unit of its value.
 pub fn is_unknown_to_release_0_3(name: &str, value: &str) -> bool {
     match name.to_ascii_lowercase().as_str() {
-        CHECK_INTERVAL | USER_TIMEOUT | catalog::Compatibility::SETTING => true,
+        CHECK_INTERVAL | USER_TIMEOUT | catalog::Compatibility::SETTING | "createrole_self_grant" => true,
         IDLE | INTERVAL => units::whole(value).is_err(),
-        _ => false,
+        // It takes each name with a dot for a custom setting.
+        name => !name.contains('.') && super::without_effect::DEFINITIONS.iter().any(|d| d.name == name),
     }
 }

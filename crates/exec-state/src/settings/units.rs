@@ -4,6 +4,7 @@
 //! nearest even number.
 
 /// The units of one kind, from the largest to the smallest, each with its size in base units.
+#[derive(Debug)]
 pub(crate) struct Units {
     /// The name of the base unit in messages.
     pub base: &'static str,
@@ -38,6 +39,24 @@ pub(crate) static MEMORY: Units = Units {
     sizes: &[("TB", 1_073_741_824.0), ("GB", 1_048_576.0), ("MB", 1024.0), ("kB", 1.0), ("B", 1.0 / 1024.0)],
     hint: "Valid units for this parameter are \"B\", \"kB\", \"MB\", \"GB\", and \"TB\".",
 };
+
+/// Memory in bytes.
+pub(crate) static BYTES: Units = Units {
+    base: "B",
+    sizes: &[("GB", 1_073_741_824.0), ("MB", 1_048_576.0), ("kB", 1024.0), ("B", 1.0)],
+    hint: MEMORY.hint,
+};
+
+/// Memory in PostgreSQL's blocks.
+pub(crate) static BLOCKS: Units = Units {
+    base: "8kB",
+    sizes: &[("TB", 134_217_728.0), ("GB", 131_072.0), ("MB", 128.0), ("kB", 0.125)],
+    hint: MEMORY.hint,
+};
+
+/// Memory in megabytes.
+pub(crate) static MEGABYTES: Units =
+    Units { base: "MB", sizes: &[("GB", 1024.0), ("MB", 1.0)], hint: MEMORY.hint };
 
 /// The error for an invalid number, with a hint for the user if there is one.
 pub(crate) type InvalidNumber = Option<&'static str>;
