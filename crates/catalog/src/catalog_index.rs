@@ -117,10 +117,15 @@ impl CatalogIndex {
 
 /// The names of an object in a schema, and of its parts.
 fn names(descriptor: &Descriptor) -> Vec<Arc<str>> {
+    let not_nulls = match descriptor {
+        Descriptor::Table(table) => table.not_null_constraints(),
+        _ => Vec::new(),
+    };
     let all: Vec<&String> = match descriptor {
         Descriptor::Table(table) => std::iter::once(&table.name)
             .chain(table.indexes.iter().map(|index| &index.name))
             .chain(table.checks.iter().map(|check| &check.name))
+            .chain(not_nulls.iter().map(|constraint| &constraint.name))
             .chain(table.foreign_keys.iter().map(|key| &key.name))
             .chain(table.triggers.list.iter().map(|trigger| &trigger.name))
             .collect(),
@@ -159,6 +164,7 @@ fn entries(descriptor: &Descriptor) -> BTreeSet<Entry> {
 fn add_table(table: &TableDescriptor, out: &mut BTreeSet<Entry>) {
     for column in &table.columns {
         out.extend(user_type_id(column.ty).map(Entry::Uses));
+        out.extend((!column.nullable).then(|| Entry::Part(table.not_null_oid(column.id))));
         if column.default.is_some() || matches!(column.generated, Generated::Stored { .. }) {
             out.insert(Entry::Part(table.default_oid(column.id)));
         }

@@ -52,9 +52,14 @@ impl Compatibility {
         }
     }
 
-    /// The stored form of a view's query that reads system tables. The view keeps its columns for all sessions.
+    /// The stored form of a view's query. It keeps its meaning for the sessions of both versions.
     pub fn mark(self, query: &str) -> String {
         if self.is_18() { format!("{MARK_18}{query}") } else { query.to_owned() }
+    }
+
+    /// The inverse of [`Compatibility::mark`].
+    pub fn unmarked(query: &str) -> &str {
+        query.strip_prefix(MARK_18).unwrap_or(query)
     }
 
     /// Which system tables the stored query of a view reads.

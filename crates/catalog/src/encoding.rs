@@ -112,11 +112,12 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
         }
         Descriptor::Role(d) => {
             // Nodes of the first release know only the first kind.
-            let is_plain = d.password.is_none() && d.admin_of.is_empty();
+            let is_plain = d.password.is_none() && d.admin_of.is_empty() && d.memberships.is_empty();
             w.byte(if is_plain { 5 } else { 13 });
             w.role(d);
             if !is_plain {
                 w.list(&d.admin_of, |w, id| w.id(*id));
+                w.memberships(&d.memberships);
             }
         }
         Descriptor::Extension(d) => {
@@ -244,7 +245,10 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
         5 => Descriptor::Role(RoleDescriptor { password: None, ..r.role()? }.into()),
         13 => {
             let role = r.role()?;
-            Descriptor::Role(RoleDescriptor { admin_of: r.list(|r| r.id())?, ..role }.into())
+            Descriptor::Role(
+                RoleDescriptor { admin_of: r.list(|r| r.id())?, memberships: r.memberships()?, ..role }
+                    .into(),
+            )
         }
         14 => Descriptor::Access(r.id()?, r.access()?.into()),
         15 => Descriptor::DefaultPrivileges(r.default_privileges()?.into()),
@@ -444,7 +448,9 @@ mod tests {
         let access =
             b"\x01\x0e\x07\x01\x01\x09\x0a\x03\x02\x01\x02\0\x01\0\x01\x08\x01p\x01\x01\x04\x01\0\x01\x01a\0";
         let defaults = b"\x01\x0f\x07\x06\x0a\x01\x08r\x01\0\x0a\x02\0";
+        let member = [&role[..], &b"\x01\x09\x01\x00\x01"[..]].concat();
         for (bytes, expected) in [
+            (&member[..], "Membership { group: DescriptorId(9), inherit: Some(false), set: true }"),
             (
                 &role[..],
                 r#"password: Some("p"), valid_until: None, member_of: [DescriptorId(9)], admin_of: [Desc"#,

@@ -18,6 +18,7 @@ mod change;
 mod compatibility;
 mod descriptor;
 pub mod encoding;
+pub mod generated_names;
 pub mod idempotency;
 mod inverted_layout;
 pub mod keys;

@@ -88,6 +88,7 @@ pub fn regclass(catalog: &SessionCatalog, name: &str) -> Option<DescriptorId> {
             snapshot.table_by_id(table)?.index(index).map(|index| index.oid)
         }
         None => system::table(schema, name)
+            .and_then(|table| system::in_version(table, catalog.compatibility))
             .map(|table| table.id)
             .or_else(|| Some(snapshot.user_type(schema, name)?.composite()?.relation)),
     };

@@ -4,10 +4,12 @@
 use std::sync::{Arc, LazyLock};
 
 use base::map::HashMap;
-use datum::Datum;
+use datum::{ColumnType, Datum};
 
+use crate::Compatibility;
 use crate::descriptor::*;
 pub use crate::system_ids::*;
+use crate::system_tables::postgresql_18::{self, VersionedColumns};
 use crate::system_tables::{self, SystemTable};
 
 static SCHEMAS: LazyLock<[Arc<SchemaDescriptor>; 2]> = LazyLock::new(|| {
@@ -17,7 +19,7 @@ static SCHEMAS: LazyLock<[Arc<SchemaDescriptor>; 2]> = LazyLock::new(|| {
     })
 });
 
-static ROLES: LazyLock<[Arc<RoleDescriptor>; 8]> = LazyLock::new(|| {
+static ROLES: LazyLock<[Arc<RoleDescriptor>; 12]> = LazyLock::new(|| {
     [
         (CHECKPOINT, "pg_checkpoint", vec![]),
         (MONITOR, "pg_monitor", vec![READ_ALL_SETTINGS, READ_ALL_STATS, STAT_SCAN_TABLES]),
@@ -27,6 +29,10 @@ static ROLES: LazyLock<[Arc<RoleDescriptor>; 8]> = LazyLock::new(|| {
         (SIGNAL_BACKEND, "pg_signal_backend", vec![]),
         (STAT_SCAN_TABLES, "pg_stat_scan_tables", vec![]),
         (WRITE_ALL_DATA, "pg_write_all_data", vec![]),
+        (CREATE_SUBSCRIPTION, "pg_create_subscription", vec![]),
+        (MAINTAIN, "pg_maintain", vec![]),
+        (SIGNAL_AUTOVACUUM_WORKER, "pg_signal_autovacuum_worker", vec![]),
+        (USE_RESERVED_CONNECTIONS, "pg_use_reserved_connections", vec![]),
     ]
     .map(|(id, name, member_of)| Arc::new(RoleDescriptor { member_of, ..RoleDescriptor::new(id, name) }))
 });
@@ -34,20 +40,40 @@ static ROLES: LazyLock<[Arc<RoleDescriptor>; 8]> = LazyLock::new(|| {
 struct Virtual {
     by_name: HashMap<DescriptorId, HashMap<&'static str, Arc<TableDescriptor>>>,
     by_id: HashMap<DescriptorId, Arc<TableDescriptor>>,
+    versioned: HashMap<DescriptorId, Versioned>,
+}
+
+/// A table whose columns differ between the versions of PostgreSQL.
+struct Versioned {
+    computed: Arc<TableDescriptor>,
+    in_18: Arc<TableDescriptor>,
+    /// The positions of the columns of `in_18` in `computed`.
+    positions: &'static [usize],
 }
 
 static VIRTUAL: LazyLock<Virtual> = LazyLock::new(|| {
-    let mut out = Virtual { by_name: HashMap::default(), by_id: HashMap::default() };
+    let mut out =
+        Virtual { by_name: HashMap::default(), by_id: HashMap::default(), versioned: HashMap::default() };
     for table in system_tables::all() {
-        let descriptor = Arc::new(describe(table));
+        let descriptor = Arc::new(describe(table, table.columns));
+        if let Some(columns) = VersionedColumns::of(table) {
+            let shown: Vec<_> = columns.shown.iter().map(|at| columns.computed[*at]).collect();
+            let versioned = Versioned {
+                computed: Arc::new(describe(table, &columns.computed)),
+                in_18: Arc::new(describe(table, &shown)),
+                positions: &columns.shown,
+            };
+            out.versioned.insert(descriptor.id, versioned);
+        }
         out.by_name.entry(descriptor.schema).or_default().insert(table.name, descriptor.clone());
         out.by_id.insert(descriptor.id, descriptor);
     }
     out
 });
 
-fn describe(table: &SystemTable) -> TableDescriptor {
-    let columns = table.columns.iter().zip(1..).map(|((name, ty), id)| ColumnDescriptor {
+fn describe(table: &SystemTable, columns: &[(&str, ColumnType)]) -> TableDescriptor {
+    let next_column_id = columns.len() as u32 + 1;
+    let columns = columns.iter().zip(1..).map(|((name, ty), id)| ColumnDescriptor {
         id,
         name: (*name).to_owned(),
         ty: *ty,
@@ -68,7 +94,7 @@ fn describe(table: &SystemTable) -> TableDescriptor {
         owner: OWNER.to_owned(),
         kind: RelationKind::Virtual,
         columns: columns.collect(),
-        next_column_id: table.columns.len() as u32 + 1,
+        next_column_id,
         indexes: Vec::new(),
         next_index_id: 1,
         checks: Vec::new(),
@@ -79,6 +105,7 @@ fn describe(table: &SystemTable) -> TableDescriptor {
         sharding: None,
         locality: None,
         inheritance: Default::default(),
+        not_nulls: Vec::new(),
         materialized: None,
         comments: Vec::new(),
         options: Vec::new(),
@@ -111,6 +138,28 @@ pub fn table_by_id(id: DescriptorId) -> Option<&'static Arc<TableDescriptor>> {
 /// Every virtual table.
 pub fn tables<'a>() -> impl Iterator<Item = &'a Arc<TableDescriptor>> {
     VIRTUAL.by_id.values()
+}
+
+/// A table with the columns that it has under this setting. `None` for a system table that does not exist then.
+pub fn in_version(table: &Arc<TableDescriptor>, version: Compatibility) -> Option<&Arc<TableDescriptor>> {
+    match version {
+        _ if table.kind != RelationKind::Virtual => Some(table),
+        Compatibility::Postgresql18 => Some(VIRTUAL.versioned.get(&table.id).map_or(table, |it| &it.in_18)),
+        Compatibility::Holdfast => {
+            postgresql_18::TABLES.iter().all(|new| new.oid != table.id.0).then_some(table)
+        }
+    }
+}
+
+/// For a system table that differs between the versions: the table of its computed rows, and the positions of its own
+/// columns there.
+pub fn computed_form(table: &Arc<TableDescriptor>) -> Option<(&'static Arc<TableDescriptor>, Vec<usize>)> {
+    let versioned = VIRTUAL.versioned.get(&table.id)?;
+    if Arc::ptr_eq(table, &versioned.in_18) {
+        return Some((&versioned.computed, versioned.positions.to_vec()));
+    }
+    Arc::ptr_eq(table, table_by_id(table.id)?)
+        .then(|| (&versioned.computed, (0..table.columns.len()).collect()))
 }
 
 /// The objects of a new cluster: roles, databases and their schemas `public`.

@@ -28,6 +28,17 @@ pub const CHECKPOINT: DescriptorId = DescriptorId(4544);
 pub const READ_ALL_DATA: DescriptorId = DescriptorId(6181);
 /// The role pg_write_all_data.
 pub const WRITE_ALL_DATA: DescriptorId = DescriptorId(6182);
+/// The role pg_maintain.
+pub const MAINTAIN: DescriptorId = DescriptorId(6337);
+/// The role pg_create_subscription.
+pub const CREATE_SUBSCRIPTION: DescriptorId = DescriptorId(6304);
+/// The role pg_signal_autovacuum_worker.
+pub const SIGNAL_AUTOVACUUM_WORKER: DescriptorId = DescriptorId(6392);
+/// The role pg_use_reserved_connections.
+pub const USE_RESERVED_CONNECTIONS: DescriptorId = DescriptorId(4550);
+/// The predefined roles that PostgreSQL 15 does not have.
+pub const ROLES_SINCE_16: [DescriptorId; 4] =
+    [MAINTAIN, CREATE_SUBSCRIPTION, SIGNAL_AUTOVACUUM_WORKER, USE_RESERVED_CONNECTIONS];
 /// The database template1.
 pub const TEMPLATE1: DescriptorId = DescriptorId(1);
 /// The database template0.

@@ -24,6 +24,9 @@ pub use predefined::{icu_locales, libc_locales};
 /// new version of the collator, the normaliser or their data.
 pub const VERSION: &str = "2.4.1";
 
+/// LC_COLLATE of the collations of the provider `builtin`. Their LC_CTYPE is the locale.
+const BUILTIN: &str = "C.builtin";
+
 /// What CREATE COLLATION or CREATE DATABASE says about a collation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Definition {
@@ -46,6 +49,27 @@ impl Definition {
     /// A locale of ICU.
     pub fn icu(locale: &str) -> Definition {
         Definition { icu_locale: Some(locale.into()), ..Definition::libc("") }
+    }
+
+    /// A locale of the provider `builtin`, if it has that one. All of them sort by code point.
+    pub fn builtin(locale: &str) -> Option<Definition> {
+        let locale = if locale == "C.UTF8" { "C.UTF-8" } else { locale };
+        matches!(locale, "C" | "C.UTF-8" | "PG_UNICODE_FAST")
+            .then(|| Definition { collate: BUILTIN.into(), ..Definition::libc(locale) })
+    }
+
+    /// The inverse of [`Definition::builtin`].
+    pub fn builtin_locale(&self) -> Option<&str> {
+        (self.collate == BUILTIN).then_some(self.ctype.as_str())
+    }
+
+    /// LC_COLLATE and LC_CTYPE. For the provider `builtin`, the nearest locales of the C library.
+    pub fn libc_locales(&self) -> (&str, &str) {
+        match self.builtin_locale() {
+            Some("C") => ("C", "C"),
+            Some(_) => ("C", "C.UTF-8"),
+            None => (self.collate.as_str(), self.ctype.as_str()),
+        }
     }
 
     /// The locale that gives the order.

@@ -30,6 +30,14 @@ pub(crate) fn is_c(name: &str) -> bool {
 pub(crate) fn load(
     definition: &Definition,
 ) -> Result<(Option<CollatorBorrowed<'static>>, CaseRules), LocaleError> {
+    if let Some(locale) = definition.builtin_locale() {
+        let mapping = match locale {
+            "C" => Mapping::Ascii,
+            "PG_UNICODE_FAST" => Mapping::Full(parse("und").0),
+            _ => Mapping::Simple,
+        };
+        return Ok((None, CaseRules(mapping)));
+    }
     let (collate, ctype) = (libc_language(&definition.collate)?, libc_language(&definition.ctype)?);
     if let Some(name) = &definition.icu_locale {
         let (language, settings) = parse(name);

@@ -15,7 +15,6 @@ use sql_eval::Expr;
 
 use super::Ddl;
 use super::create::check_audit_option;
-use super::names::has_constraint;
 
 impl Ddl<'_> {
     /// ALTER TABLE.
@@ -75,8 +74,18 @@ impl Ddl<'_> {
                 self.rename_table_constraint(&old, name, new_name)
             }
             AlterAction::ValidateConstraint(name) => self.validate_constraint(&old, name).await,
-            AlterAction::AlterConstraint { name, deferrable, initially_deferred } => {
-                self.alter_constraint(&old, name, *deferrable, *initially_deferred)
+            AlterAction::AlterConstraint { name, deferrable, initially_deferred, enforced } => {
+                exec_operators::dml::erased(self.alter_constraint(
+                    &old,
+                    name,
+                    *deferrable,
+                    *initially_deferred,
+                    *enforced,
+                ))
+                .await
+            }
+            AlterAction::SetExpression { name, text } => {
+                exec_operators::dml::erased(self.set_column_expression(&old, name, text)).await
             }
             AlterAction::Name(change) => self.change_table_name(&old, change),
             AlterAction::SetOptions(options) => {
@@ -147,13 +156,17 @@ impl Ddl<'_> {
 
     /// RENAME CONSTRAINT.
     fn rename_table_constraint(&mut self, old: &TableDescriptor, name: &str, new_name: &str) -> Result<()> {
-        if has_constraint(old, new_name) {
+        if old.has_constraint(new_name) {
             return Err(Error::new(
                 sqlstate::DUPLICATE_OBJECT,
                 format!("constraint \"{new_name}\" for relation \"{}\" already exists", old.name),
             ));
         }
         let mut new = old.clone();
+        if let Some(constraint) = old.not_null_named(name) {
+            new.store_not_null(NotNull { name: new_name.to_owned(), ..constraint });
+            return self.put_table(new).map(drop);
+        }
         let checks = new.checks.iter_mut().map(|c| &mut c.name);
         let keys = new.foreign_keys.iter_mut().map(|k| &mut k.name);
         let indexes = new.indexes.iter_mut().filter(|i| i.constraint).map(|i| &mut i.name);
@@ -433,8 +446,16 @@ impl Ddl<'_> {
                 self.rewrite(&old, new, values).await?;
                 Ok(())
             }
-            ConstraintKind::Unique { .. } | ConstraintKind::Exclusion(_) => {
+            ConstraintKind::NotNull { .. } => {
                 self.add_table_constraint(&mut new, spec).await?;
+                self.check_new_not_nulls(&old, &new).await?;
+                self.put_table(new).map(drop)
+            }
+            ConstraintKind::Unique { .. }
+            | ConstraintKind::Exclusion(_)
+            | ConstraintKind::Temporal { .. } => {
+                self.add_table_constraint(&mut new, spec).await?;
+                self.check_new_not_nulls(&old, &new).await?;
                 let index = new.indexes.last().map(|index| index.id).unwrap_or_default();
                 let table = self.put_table(new)?;
                 self.refresh();

@@ -126,10 +126,10 @@ impl Ddl<'_> {
             let message = format!("column \"{name}\" is in index used as replica identity");
             return Err(Error::new(sqlstate::INVALID_TABLE_DEFINITION, message));
         }
-        self.change_column(old, name, |column| {
-            column.nullable = !not_null;
-            Ok(())
-        })
+        let mut new = (**old).clone();
+        new.columns[at].nullable = !not_null;
+        new.checks.retain(|check| not_null || old.not_null_column(check) != Some(at));
+        self.put_table(new).map(drop)
     }
 
     /// SET DATA TYPE. `using` refers to the columns of `bound` by position.
@@ -213,6 +213,23 @@ impl Ddl<'_> {
             )));
         }
         Ok(())
+    }
+
+    /// SET EXPRESSION. The rewrite computes the new values.
+    pub(super) async fn set_column_expression(
+        &mut self,
+        old: &Arc<TableDescriptor>,
+        name: &str,
+        text: &str,
+    ) -> Result<()> {
+        let mut new = (**old).clone();
+        let Generated::Stored { expr, .. } = &mut new.columns[ordinal(old, name)?].generated else {
+            let message = format!("column \"{name}\" of relation \"{}\" is not a generated column", old.name);
+            return Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+        };
+        *expr = text.to_owned();
+        self.check_generated_columns(&new)?;
+        self.rewrite(old, new, Self::same_columns(old)).await.map(drop)
     }
 
     /// DROP EXPRESSION.

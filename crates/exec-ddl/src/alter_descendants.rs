@@ -63,6 +63,7 @@ impl Ddl<'_> {
                 | A::SetNotNull { .. }
                 | A::SetCommutative { .. }
                 | A::DropExpression { .. }
+                | A::SetExpression { .. }
                 | A::AddConstraint(_)
                 | A::DropConstraint { .. }
                 | A::RenameConstraint { .. }
@@ -176,6 +177,9 @@ impl Ddl<'_> {
             }
             A::SetNotNull { name, not_null: true } if skips_partitions => {
                 self.require_not_null_below(table, name)
+            }
+            A::SetExpression { .. } if *skips => {
+                Err(Error::unsupported("SET EXPRESSION without the child tables"))
             }
             A::DropExpression { .. } if *skips => Err(Error::new(
                 sqlstate::FEATURE_NOT_SUPPORTED,
@@ -335,17 +339,11 @@ impl Ddl<'_> {
                     });
                 }
             }
-            ConstraintKind::ForeignKey { target, .. } if old.is_partitioned() && (only || spec.not_valid) => {
+            ConstraintKind::ForeignKey { target, .. } if old.is_partitioned() && only => {
                 let (table, target) = (&old.name, target.as_ref().map_or(&old.name, |target| &target.name));
-                let what = if only { "use ONLY for" } else { "add NOT VALID" };
-                let error = wrong_type(format!(
-                    "cannot {what} foreign key on partitioned table \"{table}\" referencing relation \"{target}\""
-                ));
-                return Err(if only {
-                    error
-                } else {
-                    error.detail("This feature is not yet supported on partitioned tables.")
-                });
+                return Err(wrong_type(format!(
+                    "cannot use ONLY for foreign key on partitioned table \"{table}\" referencing relation \"{target}\""
+                )));
             }
             ConstraintKind::UsingIndex { .. } if old.is_partitioned() => {
                 let message =
@@ -377,6 +375,21 @@ impl Ddl<'_> {
         }
         self.alter_add_constraint(old.id, spec).await?;
         let new = self.table(old.id)?;
+        let is_passed_on = |table: &TableDescriptor, at: usize| table.passes_on_not_null(&table.columns[at]);
+        if matches!(spec.kind, ConstraintKind::NotNull { .. } | ConstraintKind::Temporal { .. }) {
+            let added: Vec<usize> = (0..old.columns.len())
+                .filter(|at| is_passed_on(&new, *at) && !is_passed_on(&old, *at))
+                .collect();
+            for at in added {
+                let column = &new.columns[at].name;
+                if change.skips {
+                    self.require_not_null_below(&new, column)?;
+                }
+                for table in &change.below {
+                    self.pass_on_not_null(&new, column, table.id).await?;
+                }
+            }
+        }
         for check in shared_checks(&new).filter(|check| !old.checks.contains(check)) {
             for table in &change.below {
                 if self.inherit_check(table.id, check, !spec.not_valid).await? {
@@ -468,8 +481,8 @@ fn for_descendant(change: &Change<'_>, table: &TableDescriptor) -> Option<AlterA
                 return None;
             }
         }
+        AlterAction::RenameConstraint { name, .. } if !table.has_constraint(name) => return None,
         AlterAction::ValidateConstraint(name) => {
-            // Only a restore leaves the foreign key of a partitioned table NOT VALID.
             if let Some(key) = change.table.foreign_keys.iter().find(|key| key.name == *name && key.not_valid)
             {
                 let above =
@@ -483,7 +496,9 @@ fn for_descendant(change: &Change<'_>, table: &TableDescriptor) -> Option<AlterA
                 return Some(AlterAction::ValidateConstraint(copy.name.clone()));
             }
             let is_shared = shared_checks(&change.table).any(|check| check.name == *name);
-            return is_shared.then_some(action);
+            // A NOT NULL constraint that is valid in the descendant is no CHECK there.
+            let has_it = table.has_constraint(name);
+            return (is_shared && has_it).then_some(action);
         }
         _ => {}
     }

@@ -50,7 +50,7 @@ impl Ddl<'_> {
         let rights = self.rights();
         tables.retain(|table| {
             let is_owner =
-                rights.require_owner(table.id).or_else(|_| rights.require_owner(table.database)).is_ok();
+                rights.require_maintainer(table.id).or_else(|_| rights.require_owner(table.database)).is_ok();
             if !is_owner {
                 skip(&table.name, format!("only table or database owner can {verb} it"));
             }

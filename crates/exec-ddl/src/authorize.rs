@@ -44,7 +44,7 @@ pub(super) fn is_authorized(statement: &Statement, session: &StatementSession) -
 
 /// Returns 42501 unless the current user may SET ROLE to a role.
 pub(super) fn require_member(rights: &Rights, role: &RoleDescriptor) -> Result<()> {
-    match rights.is_member(&rights.user, role.id) {
+    match rights.may_become(&rights.user, role.id) {
         true => Ok(()),
         false => Err(denied(format!("must be member of role \"{}\"", role.name))),
     }
@@ -170,7 +170,7 @@ impl Rules<'_> {
                 (Some(database), _) => rights.require_owner(database.id),
             },
             S::Comment { object, .. } => self.comment(object),
-            S::Cluster(table) => table.iter().try_for_each(|table| rights.require_owner(table.id)),
+            S::Cluster(table) => table.iter().try_for_each(|table| rights.require_maintainer(table.id)),
             S::Reindex(_) => Ok(()),
             // They check the owner of each object when they find it.
             S::Extension(_) | S::AlterLargeObject { .. } => Ok(()),
@@ -259,6 +259,7 @@ impl Rules<'_> {
         match constraint.kind {
             ConstraintKind::PrimaryKey { .. }
             | ConstraintKind::Unique { .. }
+            | ConstraintKind::Temporal { .. }
             | ConstraintKind::Exclusion(_) => self.create_in(table.schema),
             _ => self.reference(constraint),
         }

@@ -31,6 +31,9 @@ enum Dependent {
 impl Ddl<'_> {
     pub(super) async fn create_collation(&mut self, create: &CreateCollation) -> Result<()> {
         self.node.require_version(Version::RELEASE_0_3, "CREATE COLLATION")?;
+        if create.definition.builtin_locale().is_some() {
+            self.node.require_version(Version::RELEASE_0_4, "the collation provider builtin")?;
+        }
         let (schema, name) = (self.schema_for(&create.name).await?, &create.name.name);
         self.check_collation_schema(schema)?;
         if self.catalog().collation(schema, name).is_some() {
@@ -244,6 +247,9 @@ impl Ddl<'_> {
             ctype: option("lc_ctype").or(option("locale")).unwrap_or(inherited.ctype),
             is_deterministic: true,
         };
+        let builtin = option("builtin_locale").or(option("locale"));
+        let builtin = builtin.filter(|_| is_built_in && self.node.version.is_active(Version::RELEASE_0_4));
+        let definition = builtin.and_then(|locale| Definition::builtin(&locale)).unwrap_or(definition);
         let is_plain = |locale: &String| matches!(locale.as_str(), "C" | "POSIX");
         if definition.is_bytewise() && is_plain(&definition.collate) && is_plain(&definition.ctype) {
             return None;

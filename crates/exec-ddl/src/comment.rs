@@ -56,6 +56,10 @@ impl Ddl<'_> {
                 self.catalog().role(name).map(|r| r.id).ok_or_else(|| undefined_role(name))?
             }
             CommentObject::Constraint(table, name) => {
+                if let Some(constraint) = table.not_null_named(name) {
+                    let commented = NotNull { comment: text.map(str::to_owned), ..constraint };
+                    return self.change_table(table.id, |table| table.store_not_null(commented));
+                }
                 let check = table.checks.iter().find(|c| c.name == *name).map(|c| c.oid);
                 let key = table.foreign_keys.iter().find(|k| k.name == *name).map(|k| k.oid);
                 let index = table.indexes.iter().find(|i| i.constraint && i.name == *name);

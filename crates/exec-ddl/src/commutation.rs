@@ -136,9 +136,10 @@ fn of_action(action: &AlterAction, table: &TableDescriptor, committed: &TableDes
             Some(_) => Commutes::Always,
             None => Commutes::WhileRunning,
         },
-        A::DropColumn { .. } | A::SetNotNull { .. } | A::Inheritance(InheritanceChange::Attach(..)) => {
-            Commutes::WhileRunning
-        }
+        A::DropColumn { .. }
+        | A::SetExpression { .. }
+        | A::SetNotNull { .. }
+        | A::Inheritance(InheritanceChange::Attach(..)) => Commutes::WhileRunning,
         _ => Commutes::Never,
     }
 }

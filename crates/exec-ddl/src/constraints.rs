@@ -1,20 +1,19 @@
-//! Checks existing rows against a constraint, and runs ALTER CONSTRAINT.
+//! Checks existing rows against a constraint, adds keys WITHOUT OVERLAPS, and runs ALTER CONSTRAINT.
 
 use std::sync::Arc;
 
 use base::version::Version;
-use catalog::{ColumnId, ForeignKeyDescriptor, Generated, TableDescriptor};
+use catalog::{CheckKind, ColumnId, ForeignKeyDescriptor, Generated, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use exec_builds::checks::ForeignKeyCheck;
 use exec_builds::portable::expr_bytes;
 use exec_operators::dml::{existing_rows, foreign_keys};
 use exec_state::state::builds::records::Work;
-use sql::statement::{AlterAction, AlterTable, ConstraintSpec};
+use sql::statement::{AlterAction, AlterTable, ConstraintSpec, IndexSpec};
 
 use super::Ddl;
 use super::alter::undefined_constraint;
-use super::names::has_constraint;
 use super::rewrite::TableScan;
 
 impl Ddl<'_> {
@@ -24,13 +23,77 @@ impl Ddl<'_> {
         spec.not_valid && self.node.version.is_active(Version::PLACEMENT)
     }
 
+    /// Returns 55000 for a constraint that nodes of version 0.3.0 do not know.
+    pub(super) fn check_constraint_version(&self, table: &TableDescriptor) -> Result<()> {
+        let is_new = table.checks.iter().any(|check| check.kind == CheckKind::NotEnforced)
+            || table.foreign_keys.iter().any(|key| key.not_enforced || key.period)
+            || table
+                .indexes
+                .iter()
+                .any(|it| it.rules.without_overlaps || it.is_exclusion() && table.is_partitioned());
+        if is_new {
+            self.node.require_version(Version::RELEASE_0_4, "this kind of constraint")
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Adds the index of a key WITHOUT OVERLAPS. Like a deferrable primary key, it is not the order of the rows.
+    pub(super) async fn add_temporal_key(
+        &mut self,
+        table: &mut TableDescriptor,
+        spec: &ConstraintSpec,
+        index: &IndexSpec,
+        primary: bool,
+    ) -> Result<()> {
+        let mut name = spec.name.clone();
+        if primary {
+            if table.indexes.iter().any(|index| index.primary) {
+                let message = format!("multiple primary keys for table \"{}\" are not allowed", table.name);
+                return Err(Error::new(sqlstate::INVALID_TABLE_DEFINITION, message));
+            }
+            name = Some(self.relation_name(
+                table.schema,
+                name.as_deref(),
+                &table.name,
+                None,
+                "pkey",
+                &[&table.name],
+            )?);
+        }
+        let index = IndexSpec { name, rules: spec.key_rules(), ..index.clone() };
+        let mut index = self.make_index(table, &index, Some("key"), true).await?;
+        index.primary = primary;
+        let keys = catalog::layout::key_columns(&index);
+        for column in table.columns.iter_mut().filter(|column| primary && keys.contains(&column.id)) {
+            column.nullable = false;
+        }
+        table.indexes.push(index);
+        Ok(())
+    }
+
+    /// Checks the rows of a table for NULL in the columns that become NOT NULL.
+    pub(super) async fn check_new_not_nulls(
+        &mut self,
+        old: &Arc<TableDescriptor>,
+        new: &TableDescriptor,
+    ) -> Result<()> {
+        for (before, after) in old.columns.iter().zip(&new.columns) {
+            if before.nullable && !after.nullable {
+                self.require_not_null(old, &before.name).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// ALTER CONSTRAINT, also for the copies of the foreign key in all partitions.
-    pub(super) fn alter_constraint(
+    pub(super) async fn alter_constraint(
         &mut self,
         table: &TableDescriptor,
         name: &str,
         deferrable: bool,
         initially_deferred: bool,
+        enforced: Option<bool>,
     ) -> Result<()> {
         let Some(key) = table.foreign_keys.iter().find(|key| key.name == name) else {
             return Err(wrong_constraint(table, name, "a foreign key constraint"));
@@ -48,13 +111,28 @@ impl Ddl<'_> {
             let copy = below.foreign_keys.iter().find(is_copy);
             changed.extend(copy.map(|key| (below.id, key.oid)));
         }
-        changed.into_iter().try_for_each(|(id, oid)| {
-            self.change_table(id, |table| {
-                for key in table.foreign_keys.iter_mut().filter(|key| key.oid == oid) {
-                    (key.deferrable, key.initially_deferred) = (deferrable, initially_deferred);
-                }
-            })
-        })
+        let enforced = enforced.filter(|enforced| *enforced == key.not_enforced);
+        if enforced.is_some() {
+            self.require_no_pending_checks(table, name)?;
+            // The writers of the target depend on it too.
+            self.change_table(key.target, |_| {})?;
+            self.touch_descendants(key.target)?;
+        }
+        for (id, oid) in changed {
+            let mut next = (*self.table(id)?).clone();
+            let Some(own) = next.foreign_keys.iter_mut().find(|key| key.oid == oid) else { continue };
+            (own.deferrable, own.initially_deferred) = (deferrable, initially_deferred);
+            if let Some(enforced) = enforced {
+                (own.not_enforced, own.not_valid) = (!enforced, !enforced);
+            }
+            let own = own.clone();
+            let next = self.put_table(next)?;
+            if enforced == Some(true) {
+                self.refresh();
+                self.check_key(&next, own).await?;
+            }
+        }
+        Ok(())
     }
 
     /// After all actions of ALTER TABLE: a new type or USING may have changed values. So the valid CHECK constraints and
@@ -64,7 +142,7 @@ impl Ddl<'_> {
             alter
                 .actions
                 .iter()
-                .any(|action| matches!(action, AlterAction::SetType { name, .. } if name == column))
+                .any(|action| matches!(action, AlterAction::SetType { name, .. } | AlterAction::SetExpression { name, .. } if name == column))
         };
         for table in self.catalog().with_descendants(alter.table.id) {
             let mut retyped: Vec<ColumnId> =
@@ -137,11 +215,15 @@ impl Ddl<'_> {
         table: &Arc<TableDescriptor>,
         key: ForeignKeyDescriptor,
     ) -> Result<()> {
+        if key.not_enforced {
+            return Ok(());
+        }
         let key = ForeignKeyDescriptor { deferrable: false, initially_deferred: false, ..key };
         let mut only = (**table).clone();
         only.foreign_keys = vec![key.clone()];
         only.version = self.node.catalog.next_version();
-        if self.defer_key(&only, &key)? {
+        // A job looks for equal keys only.
+        if !key.period && self.defer_key(&only, &key)? {
             return Ok(());
         }
         let only = Arc::new(only);
@@ -149,7 +231,9 @@ impl Ddl<'_> {
             self.catalog().with_descendants(key.target).iter().map(|it| (it.id, false)).collect();
         let mut cx = self.cx();
         let mut check = ForeignKeyCheck::new(&only, &cx);
-        let is_at_data = TableScan::can_send_program(table, &cx)? && ForeignKeyCheck::applies_to(&only, &cx);
+        let is_at_data = !key.period
+            && TableScan::can_send_program(table, &cx)?
+            && ForeignKeyCheck::applies_to(&only, &cx);
         let options = if is_at_data { check.distinct_values(&cx)? } else { txn::ScanOptions::default() };
         let mut scan = TableScan::with_options(table, options, &mut cx)?;
         while let Some(batch) = scan.next(&mut cx).await? {
@@ -184,7 +268,7 @@ pub(super) fn check_key_types(
 
 /// The error for a constraint that does not exist, or is not of the wanted kind.
 pub(super) fn wrong_constraint(table: &TableDescriptor, name: &str, wanted: &str) -> Error {
-    if !has_constraint(table, name) {
+    if !table.has_constraint(name) {
         return undefined_constraint(table, name);
     }
     let message = format!("constraint \"{name}\" of relation \"{}\" is not {wanted}", table.name);

@@ -48,6 +48,7 @@ impl Ddl<'_> {
         for spec in &create.constraints {
             self.add_table_constraint(&mut table, spec).await?;
         }
+        self.inherit_not_nulls(&mut table, &create.inheritance.parents, &create.constraints)?;
         for spec in &create.indexes {
             let index = self.make_index(&mut table, spec, None, false).await?;
             table.indexes.push(index);
@@ -99,6 +100,7 @@ impl Ddl<'_> {
             sharding: None,
             locality: None,
             inheritance: Default::default(),
+            not_nulls: Vec::new(),
             materialized: None,
             comments: Vec::new(),
             options: Vec::new(),
@@ -279,6 +281,12 @@ impl Ddl<'_> {
                 Ok(())
             }
             ConstraintKind::PrimaryKey { .. } => Ok(()),
+            ConstraintKind::Temporal { primary, index } => {
+                self.add_temporal_key(table, spec, index, *primary).await
+            }
+            ConstraintKind::NotNull { column, no_inherit } => {
+                super::not_null::declare(table, column, spec.name.as_deref(), *no_inherit)
+            }
             ConstraintKind::Exclusion(index) => {
                 let index =
                     IndexSpec { name: spec.name.clone(), rules: spec.key_rules(), ..(**index).clone() };
@@ -308,15 +316,26 @@ impl Ddl<'_> {
                 table.indexes.push(index);
                 Ok(())
             }
-            ConstraintKind::Check { expr, columns, no_inherit } => {
+            ConstraintKind::Check { expr, columns, no_inherit, is_not_null } => {
                 let second = match columns.as_slice() {
                     [one] => Some(one.as_str()),
                     _ => None,
                 };
-                let name = self.constraint_name(table, spec.name.as_deref(), second, "check")?;
+                let (kind, label) = match (spec.not_enforced, *is_not_null) {
+                    (true, _) => (CheckKind::NotEnforced, "check"),
+                    (_, true) => (CheckKind::NotNull, "not_null"),
+                    _ => (CheckKind::Enforced, "check"),
+                };
+                let name = self.constraint_name(table, spec.name.as_deref(), second, label)?;
                 let oid = self.next_id().await?;
                 table.inheritance.private_checks.extend(no_inherit.then_some(oid));
-                table.checks.push(CheckDescriptor { oid, name, expr: expr.text.clone(), not_valid: false });
+                table.checks.push(CheckDescriptor {
+                    oid,
+                    name,
+                    expr: expr.text.clone(),
+                    not_valid: spec.not_enforced,
+                    kind,
+                });
                 Ok(())
             }
             ConstraintKind::ForeignKey { .. } => self.add_foreign_key(table, spec).await,
@@ -341,6 +360,7 @@ impl Ddl<'_> {
             delete_columns,
             on_update,
             match_full,
+            period,
         } = &spec.kind
         else {
             return Ok(());
@@ -401,7 +421,11 @@ impl Ddl<'_> {
                 "number of referencing and referenced columns for foreign key disagree",
             ));
         }
-        if !exec_state::table_key::can_be_referenced(self.catalog(), parent_ref, &there) {
+        let has_key = match *period {
+            true => parent_ref.temporal_key(&there).is_some(),
+            false => exec_state::table_key::can_be_referenced(self.catalog(), parent_ref, &there),
+        };
+        if !has_key {
             return Err(Error::new(
                 sqlstate::INVALID_FOREIGN_KEY,
                 format!(
@@ -443,8 +467,10 @@ impl Ddl<'_> {
             match_full: *match_full,
             deferrable: spec.deferrable,
             initially_deferred: spec.initially_deferred,
-            not_valid: false,
+            not_valid: spec.not_enforced,
             delete_columns,
+            not_enforced: spec.not_enforced,
+            period: *period,
         };
         super::constraints::check_key_types(table, &key, parent.as_deref().unwrap_or(table))?;
         table.foreign_keys.push(key);
@@ -517,8 +543,7 @@ impl Ddl<'_> {
                     }
                     check_view_collation(self.catalog(), column, *ty)?;
                     // Earlier versions gave some expressions no modifier, and others one too many.
-                    let is_same_view =
-                        matches!(&old.kind, RelationKind::View { query, .. } if *query == create.query);
+                    let is_same_view = matches!(&old.kind, RelationKind::View { query, .. } if Compatibility::unmarked(query) == Compatibility::unmarked(&create.query));
                     let is_known_better =
                         ty.ty == column.ty.ty && (column.ty.typmod == -1 && ty.typmod >= 0 || is_same_view);
                     if ty.collated(None) != column.ty.collated(None) && !is_known_better {

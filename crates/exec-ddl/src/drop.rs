@@ -559,14 +559,17 @@ impl Ddl<'_> {
                 && i.predicate.is_none()
                 && layout::key_columns(i).into_iter().collect::<BTreeSet<_>>() == columns
         });
-        if !index.unique || other || !index.has_equality_of(table) {
+        let is_needed = index.unique && !other && index.has_equality_of(table);
+        if !is_needed && !index.rules.without_overlaps {
             return Vec::new();
         }
         let mut out = Vec::new();
         for child in &table.referenced_by {
             let Ok(child) = self.table(*child) else { continue };
             for key in child.foreign_keys.iter().filter(|key| key.target == table.id) {
-                if key.target_columns.iter().copied().collect::<BTreeSet<_>>() == columns {
+                if key.period == index.rules.without_overlaps
+                    && key.target_columns.iter().copied().collect::<BTreeSet<_>>() == columns
+                {
                     out.push((child.id, key.name.clone()));
                 }
             }
@@ -705,6 +708,7 @@ impl Ddl<'_> {
     /// these.
     async fn remaining_sessions(&self, database: DescriptorId, force: bool) -> Result<usize> {
         let mut sessions = self.node.sessions_in(database).await;
+        sessions.retain(|session| session.pid != self.shared.pid);
         if force {
             let signal = SessionSignal::Terminate;
             sessions.iter().try_for_each(|session| self.state.session.check_signal(session, signal))?;
@@ -716,10 +720,28 @@ impl Ddl<'_> {
             }
             tokio::time::sleep(BETWEEN_LOOKS).await;
             let mut now = self.node.sessions_in(database).await;
+            now.retain(|session| session.pid != self.shared.pid);
             now.retain(|session| !force || sessions.iter().any(|ended| ended.pid == session.pid));
             sessions = now;
         }
         Ok(sessions.len())
+    }
+
+    /// Returns 55006 if other sessions stay in a database. `noun` is what the message calls it.
+    pub(super) async fn refuse_other_sessions(
+        &self,
+        database: &DatabaseDescriptor,
+        noun: &str,
+        force: bool,
+    ) -> Result<()> {
+        let sessions = match self.remaining_sessions(database.id, force).await? {
+            0 => return Ok(()),
+            1 => "is 1 other session".to_owned(),
+            count => format!("are {count} other sessions"),
+        };
+        let message = format!("{noun} \"{}\" is being accessed by other users", database.name);
+        Err(Error::new(sqlstate::OBJECT_IN_USE, message)
+            .detail(format!("There {sessions} using the database.")))
     }
 
     async fn drop_database(&mut self, name: &str, if_exists: bool, force: bool) -> Result<()> {
@@ -743,18 +765,7 @@ impl Ddl<'_> {
             publisher.check_unused(database.clone()).await?;
         }
         self.refuse_subscribed(&database).await?;
-        let remaining = self.remaining_sessions(database.id, force).await?;
-        if remaining > 0 {
-            let sessions = match remaining {
-                1 => "is 1 other session".to_owned(),
-                count => format!("are {count} other sessions"),
-            };
-            return Err(Error::new(
-                sqlstate::OBJECT_IN_USE,
-                format!("database \"{name}\" is being accessed by other users"),
-            )
-            .detail(format!("There {sessions} using the database.")));
-        }
+        self.refuse_other_sessions(&database, "database", force).await?;
         self.tx.dropped_databases.push(database.id);
         self.discard_large_objects(database.id).await?;
         let search = self.catalog().search(database.id);

@@ -37,8 +37,8 @@ fn wanted(name: &str, valid: Privileges, noun: &str) -> Result<PrivilegeRequest>
     if name == "all" {
         return Ok(PrivilegeRequest { privileges: valid, all: true });
     }
-    if name == "rule" || name == "maintain" {
-        // PostgreSQL 15 still accepts the first. Dumps of PostgreSQL 17 have the second; here only owners maintain a table.
+    if name == "rule" || name == "maintain" && !valid.has(Privileges::MAINTAIN) {
+        // PostgreSQL 15 still accepts the first. The second is not stored below cluster version 7.
         return Ok(PrivilegeRequest { privileges: Privileges::NONE, all: false });
     }
     let unknown = || Error::new(sqlstate::SYNTAX_ERROR, format!("unrecognized privilege type \"{name}\""));
@@ -240,6 +240,15 @@ impl Ddl<'_> {
         Ok(())
     }
 
+    /// The privileges that a statement can name. GRANT ALL gives MAINTAIN only where the catalog shows it.
+    fn privileges_of(&self, kind: ObjectKind, change: &GrantChange) -> Privileges {
+        let grants_all = !change.revoke && change.privileges.iter().any(|(name, _)| name == "all");
+        let has_maintain = kind == ObjectKind::Table
+            && self.node.version.is_active(base::version::Version::RELEASE_0_4)
+            && (!grants_all || self.state.session.catalog.compatibility.is_18());
+        if has_maintain { kind.privileges() | Privileges::MAINTAIN } else { kind.privileges() }
+    }
+
     fn warn(&self, code: &'static str, message: String) {
         self.shared.notice(Severity::Warning, Error::new(code, message));
     }
@@ -253,7 +262,7 @@ impl Ddl<'_> {
         grantees: &[DescriptorId],
     ) -> Result<()> {
         let rights = self.rights();
-        let valid = object.kind.privileges();
+        let valid = self.privileges_of(object.kind, change);
         let mut whole = on_whole(change, valid | kind.privileges(), noun_of(object.kind))?;
         if !whole.all && !valid.has(whole.privileges) {
             let message =
@@ -270,6 +279,9 @@ impl Ddl<'_> {
         };
         if !whole.privileges.is_empty() {
             let (editor, mut acl) = (Editor { above: &Acl::default(), ..editor }, old.clone());
+            if valid.has(Privileges::MAINTAIN) && self.state.session.catalog.compatibility.is_18() {
+                acl.let_owner_maintain();
+            }
             let granted = editor.grantor(&acl, whole.privileges);
             // No column has the id 0.
             if held(0).is_empty() {
@@ -365,13 +377,15 @@ impl Ddl<'_> {
             return Err(invalid("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS"));
         }
         let noun = if kind == ObjectKind::Table { "relation" } else { noun_of(kind) };
-        let privileges = on_whole(change, kind.privileges(), noun)?.privileges;
+        let privileges = on_whole(change, self.privileges_of(kind, change), noun)?.privileges;
         let (rights, database, user) = (self.rights(), self.database(), [self.user()]);
         let schemas: Vec<_> =
             if schemas.is_empty() { vec![None] } else { schemas.iter().copied().map(Some).collect() };
         for role in if roles.is_empty() { &user[..] } else { roles } {
             let role = self.role(role)?;
-            require_member(&rights, &role)?;
+            if !rights.user.has_role(role.id) {
+                require_member(&rights, &role)?;
+            }
             for schema in schemas.iter().copied() {
                 let old = self
                     .catalog()

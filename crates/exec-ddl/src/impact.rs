@@ -53,7 +53,9 @@ fn of_action(
     use AlterAction as A;
     let is_altered = || before.with_descendants(table.id).iter().any(|member| member.id == id);
     match action {
-        A::SetType { .. } | A::DropColumn { .. } | A::RenameColumn { .. } => Dependence::Read,
+        A::SetType { .. } | A::SetExpression { .. } | A::DropColumn { .. } | A::RenameColumn { .. } => {
+            Dependence::Read
+        }
         A::ValidateConstraint(_) | A::Nothing => Dependence::Whole,
         // Row TTL and auditing change what a write does.
         A::SetOptions(options)

@@ -11,7 +11,6 @@ use exec_state::api::Severity;
 use sql::statement::{IndexKeySpecKind, InheritanceChange, NewInheritance};
 
 use super::Ddl;
-use super::names::has_constraint;
 
 /// The most levels of tables above each other.
 const LEVELS_MAX: usize = 100;
@@ -64,7 +63,8 @@ impl Ddl<'_> {
             self.link(id, parent.id, new.bound.clone())?;
             for check in shared_checks(&parent) {
                 // The new table has no rows that could violate it.
-                let check = &CheckDescriptor { not_valid: false, ..check.clone() };
+                let check =
+                    &CheckDescriptor { not_valid: check.kind == CheckKind::NotEnforced, ..check.clone() };
                 if self.inherit_check(id, check, false).await? && own.contains(&check.name) {
                     self.notice_merged(&check.name);
                 }
@@ -261,7 +261,7 @@ impl Ddl<'_> {
         validate: bool,
     ) -> Result<bool> {
         let (table, name) = (self.table(child)?, &check.name);
-        let exists = has_constraint(&table, name);
+        let exists = table.has_constraint(name);
         if exists
             && !table
                 .checks
@@ -279,7 +279,7 @@ impl Ddl<'_> {
             return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
         }
         if let Some(own) = table.checks.iter().find(|own| own.name == *name) {
-            if own.not_valid && !check.not_valid {
+            if is_weaker(own, check) {
                 return Err(not_valid_conflict(name, "relation", &table));
             }
             // A partition does not keep a constraint of its parent as its own.
@@ -304,6 +304,11 @@ impl Ddl<'_> {
     pub(super) fn descendants(&self, id: DescriptorId) -> Vec<Arc<TableDescriptor>> {
         self.catalog().with_descendants(id).into_iter().skip(1).collect()
     }
+}
+
+/// Whether the constraint of a child promises less than that of its parent.
+fn is_weaker(own: &CheckDescriptor, parents: &CheckDescriptor) -> bool {
+    own.not_valid && !parents.not_valid || own.kind == CheckKind::NotEnforced && parents.kind != own.kind
 }
 
 /// The error for a child whose constraint is NOT VALID while that of the parent is valid.
@@ -341,7 +346,7 @@ pub(super) fn check_fits(child: &TableDescriptor, parent: &TableDescriptor) -> R
         let own = own.ok_or_else(|| mismatch(format!("child table is missing column \"{name}\"")))?;
         check_column_type(&child.name, name, own.ty, column.ty)?;
         let problem = match (&column.generated, &own.generated) {
-            _ if own.nullable && !column.nullable => "must be marked NOT NULL",
+            _ if own.nullable && parent.passes_on_not_null(column) => "must be marked NOT NULL",
             (Generated::Stored { expr }, Generated::Stored { expr: own })
                 if unmarked(own) == unmarked(expr) =>
             {
@@ -354,9 +359,14 @@ pub(super) fn check_fits(child: &TableDescriptor, parent: &TableDescriptor) -> R
         return Err(mismatch(format!("column \"{name}\" in child table {problem}")));
     }
     for check in shared_checks(parent) {
+        let column =
+            parent.not_null_column(check).and_then(|at| child.column_named(&parent.columns[at].name));
+        if column.is_some_and(|at| !child.columns[at].nullable) {
+            continue;
+        }
         let (name, table) = (&check.name, &child.name);
         let own = child.checks.iter().find(|own| own.name == *name);
-        if own.is_some_and(|own| own.not_valid && !check.not_valid) {
+        if own.is_some_and(|own| is_weaker(own, check)) {
             return Err(not_valid_conflict(name, "child table", child));
         }
         let own = own.ok_or_else(|| mismatch(format!("child table is missing constraint \"{name}\"")))?;
@@ -391,10 +401,6 @@ pub(super) fn settle(table: &mut TableDescriptor) -> Result<()> {
             || triggers.list.iter().any(|trigger| trigger.oid == *oid)
     });
     let Some(key) = &family.key else { return Ok(()) };
-    if indexes.iter().any(|index| index.is_exclusion()) {
-        let message = "exclusion constraints are not supported on partitioned tables";
-        return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
-    }
     if !family.private_checks.is_empty() {
         let message = format!("cannot add NO INHERIT constraint to partitioned table \"{name}\"");
         return Err(Error::new(sqlstate::INVALID_TABLE_DEFINITION, message));
@@ -410,7 +416,13 @@ pub(super) fn settle(table: &mut TableDescriptor) -> Result<()> {
         let refuse = |message: String, detail: String| {
             Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).detail(detail))
         };
-        let kind = if index.primary { "PRIMARY KEY" } else { "UNIQUE" };
+        let kind = if index.primary {
+            "PRIMARY KEY"
+        } else if index.is_exclusion() && !index.rules.without_overlaps {
+            "EXCLUDE"
+        } else {
+            "UNIQUE"
+        };
         for (at, part) in key.parts.iter().enumerate() {
             let IndexKeyKind::Column(id) = part else {
                 return refuse(
@@ -420,6 +432,7 @@ pub(super) fn settle(table: &mut TableDescriptor) -> Result<()> {
             };
             let has_it = |(own, column): (usize, &IndexKey)| {
                 column.what == *part
+                    && index.method.exclusion.get(own).is_none_or(|symbol| symbol == "=")
                     && index.equality(own).is_none_or(|equality| key.order(at) == Some(equality))
             };
             if !index.keys.iter().enumerate().any(has_it) {

@@ -31,6 +31,7 @@ mod locks;
 mod materialized;
 mod mistyped;
 mod names;
+mod not_null;
 mod online;
 mod owned;
 mod partition_triggers;
@@ -279,6 +280,8 @@ impl Ddl<'_> {
     /// Writes a table's next version.
     pub(crate) fn put_table(&mut self, mut table: TableDescriptor) -> Result<Arc<TableDescriptor>> {
         self.settle_collations(&mut table)?;
+        self.settle_not_nulls(&mut table)?;
+        self.check_constraint_version(&table)?;
         inheritance::settle(&mut table)?;
         ttl::check_table(&table)?;
         self.check_counters(&table)?;

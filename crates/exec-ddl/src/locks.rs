@@ -51,6 +51,7 @@ impl LockList<'_> {
         use Statement as S;
         let session = self.session;
         let is_own = |id: DescriptorId| session.rights.require_owner(id).is_ok();
+        let maintains = |id: DescriptorId| session.rights.require_maintainer(id).is_ok();
         match statement {
             S::CreateTable(create) if self.existing(&create.name).is_none() => {
                 let mode =
@@ -71,7 +72,7 @@ impl LockList<'_> {
             S::Reindex(Reindex {
                 target: ReindexTarget::Index(table, _) | ReindexTarget::Table(table),
                 ..
-            }) if is_own(table.id) => {
+            }) if maintains(table.id) => {
                 self.index_build(table, true);
             }
             S::RenameIndex { table, .. } => self.one(table.id, ShareUpdateExclusive),
@@ -89,7 +90,7 @@ impl LockList<'_> {
                 }
             }
             // PostgreSQL keeps readers out without CONCURRENTLY. Here they can read the old rows.
-            S::Refresh(refresh) if is_own(refresh.view.id) => self.one(refresh.view.id, Exclusive),
+            S::Refresh(refresh) if maintains(refresh.view.id) => self.one(refresh.view.id, Exclusive),
             S::AlterSequence { sequence, .. } => self.one(sequence.id, ShareRowExclusive),
             S::AlterSequenceName { sequence, .. } => self.one(sequence.id, AccessExclusive),
             S::Policy(change) => self.one(change.table, mode_of(statement)),
@@ -105,7 +106,7 @@ impl LockList<'_> {
                 self.one(table.id, ShareUpdateExclusive)
             }
             S::Analyze(named) | S::Vacuum { tables: named, .. } if !named.skip_locked => {
-                for table in named.tables.iter().flatten().filter(|table| is_own(table.id)) {
+                for table in named.tables.iter().flatten().filter(|table| maintains(table.id)) {
                     self.one(table.id, ShareUpdateExclusive);
                 }
             }

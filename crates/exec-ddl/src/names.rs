@@ -1,49 +1,12 @@
 //! Generates names for constraints, indexes and sequences without a name, as PostgreSQL does.
 
+use catalog::generated_names::NAME_MAX;
+pub(super) use catalog::generated_names::choose;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
 use super::Ddl;
-
-/// The maximum length of a name in bytes.
-const NAME_MAX: usize = 63;
-
-/// Builds `first_second_label`. If it is too long, the longer part is cut.
-pub(super) fn object_name(first: &str, second: Option<&str>, label: &str) -> String {
-    let overhead = if label.is_empty() { 0 } else { label.len() + 1 } + usize::from(second.is_some());
-    let room = NAME_MAX.saturating_sub(overhead);
-    let (mut a, mut b) = (first.len(), second.map_or(0, str::len));
-    while a + b > room {
-        if a > b { a -= 1 } else { b -= 1 }
-    }
-    let mut name = first[..first.floor_char_boundary(a)].to_owned();
-    if let Some(second) = second {
-        name.push('_');
-        name.push_str(&second[..second.floor_char_boundary(b)]);
-    }
-    if !label.is_empty() {
-        name.push('_');
-        name.push_str(label);
-    }
-    name
-}
-
-/// The first free name of `first_second_label`, `first_second_label1` …
-pub(super) fn choose(first: &str, second: Option<&str>, label: &str, taken: impl Fn(&str) -> bool) -> String {
-    let name = object_name(first, second, label);
-    if !taken(&name) {
-        return name;
-    }
-    let mut pass = 1;
-    loop {
-        let name = object_name(first, second, &format!("{label}{pass}"));
-        if !taken(&name) {
-            return name;
-        }
-        pass += 1;
-    }
-}
 
 /// Joins the column names for the name of an index over several columns.
 pub(super) fn joined(columns: &[String]) -> Option<String> {
@@ -61,14 +24,6 @@ pub(super) fn joined(columns: &[String]) -> Option<String> {
         }
     }
     Some(out)
-}
-
-/// Whether a table has a constraint of this name.
-pub(super) fn has_constraint(table: &TableDescriptor, name: &str) -> bool {
-    table.checks.iter().any(|check| check.name == name)
-        || table.foreign_keys.iter().any(|key| key.name == name)
-        || table.indexes.iter().any(|index| index.constraint && index.name == name)
-        || table.triggers.named(name).is_some_and(|trigger| trigger.constraint.is_some())
 }
 
 impl Ddl<'_> {
@@ -110,18 +65,20 @@ impl Ddl<'_> {
                     format!("check constraint \"{name}\" already exists"),
                 ))
             }
-            Some(name) if has_constraint(table, name) => Err(Error::new(
+            Some(name) if table.has_constraint(name) => Err(Error::new(
                 sqlstate::DUPLICATE_OBJECT,
                 format!("constraint \"{name}\" for relation \"{}\" already exists", table.name),
             )),
             Some(name) => Ok(name.to_owned()),
-            None => Ok(choose(&table.name, second, label, |name| has_constraint(table, name))),
+            None => Ok(choose(&table.name, second, label, |name| table.has_constraint(name))),
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use catalog::generated_names::object_name;
+
     use super::*;
 
     #[test]

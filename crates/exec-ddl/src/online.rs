@@ -78,7 +78,9 @@ pub fn also_scanned(statement: &Statement, catalog: &Snapshot) -> Vec<Descriptor
             .collect(),
         Statement::AlterTable(alter) => {
             let of_action = |action: &AlterAction| match action {
-                AlterAction::SetType { .. } => alter.table.referenced_by.clone(),
+                AlterAction::SetType { .. } | AlterAction::SetExpression { .. } => {
+                    alter.table.referenced_by.clone()
+                }
                 AlterAction::Inheritance(InheritanceChange::Attach(..)) => {
                     default_partition(&alter.table).into_iter().collect()
                 }
@@ -128,6 +130,7 @@ fn reads_rows(alter: &AlterTable, action: &AlterAction) -> bool {
         AlterAction::SetNotNull { not_null, .. } => *not_null,
         AlterAction::SetType { .. }
         | AlterAction::SetSharding(_)
+        | AlterAction::SetExpression { .. }
         | AlterAction::Inheritance(InheritanceChange::Attach(..)) => true,
         _ => false,
     }

@@ -13,7 +13,7 @@ use exec_state::state::builds::records::Work;
 
 use super::Ddl;
 use super::inheritance::{check_fits, mismatch, shared_checks, wrong_type};
-use super::names::{has_constraint, joined};
+use super::names::joined;
 use super::rewrite::TableScan;
 
 /// The OIDs of the indexes and foreign keys that a partitioned table passes on.
@@ -256,6 +256,7 @@ impl Ddl<'_> {
         let names: Vec<String> = keys.chain(index.include.iter().map(column)).collect();
         let (second, label) = match (index.primary, index.constraint) {
             (true, _) => (None, "pkey"),
+            _ if index.is_exclusion() && !index.rules.without_overlaps => (joined(&names), "excl"),
             (_, constraint) => (joined(&names), if constraint { "key" } else { "idx" }),
         };
         index.name = self.relation_name(table.schema, None, &table.name, second.as_deref(), label, &[])?;
@@ -303,7 +304,7 @@ impl Ddl<'_> {
         if let Some(own) = table.foreign_keys.iter().find(is_same) {
             return Ok(own.oid);
         }
-        if has_constraint(table, &key.name) {
+        if table.has_constraint(&key.name) {
             let names: Vec<String> = table
                 .columns
                 .iter()
@@ -317,7 +318,9 @@ impl Ddl<'_> {
         self.set_reference(key.target, table.id, true)?;
         self.refresh();
         let oid = key.oid;
-        self.check_key(&self.table(table.id)?, key).await?;
+        if !key.not_valid {
+            self.check_key(&self.table(table.id)?, key).await?;
+        }
         Ok(oid)
     }
 

@@ -31,7 +31,9 @@ impl Ddl<'_> {
             ReindexTarget::Schema(schema) => Some(*schema),
             ReindexTarget::Database => None,
         };
-        rights.require_owner(schema.unwrap_or(self.database()))?;
+        if !rights.user.has_role(catalog::system::MAINTAIN) {
+            rights.require_owner(schema.unwrap_or(self.database()))?;
+        }
         let tables = self.catalog().tables(self.database()).filter(|table| {
             table.kind == RelationKind::Table
                 && schema.is_none_or(|schema| schema == table.schema)
@@ -45,7 +47,7 @@ impl Ddl<'_> {
     }
 
     async fn reindex_table(&mut self, table: &TableDescriptor, statement: &Reindex) -> Result<()> {
-        self.rights().require_owner(table.id)?;
+        self.rights().require_maintainer(table.id)?;
         self.require_own_session(table)?;
         if !table.is_partitioned() && table.indexes.iter().all(|index| index.name.is_empty()) {
             if table.kind == RelationKind::Table {
@@ -72,7 +74,7 @@ impl Ddl<'_> {
         statement: &Reindex,
     ) -> Result<()> {
         let (_, index) = self.index_with_table(oid)?;
-        if self.rights().require_owner(table.id).is_err() {
+        if self.rights().require_maintainer(table.id).is_err() {
             return Err(denied(format!("must be owner of index {}", index.name)));
         }
         self.require_own_session(table)?;

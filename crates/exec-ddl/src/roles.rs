@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
 use exec_state::api::Severity;
 use exec_state::error::denied;
 use security::scram::Verifier;
-use sql::statement::{GrantChange, RoleOptions};
+use sql::statement::{GrantChange, MembershipOptions, RoleOptions};
 
 use super::Ddl;
 
@@ -65,7 +66,15 @@ impl Ddl<'_> {
         Ok(name)
     }
 
-    fn put_role(&mut self, role: RoleDescriptor) -> Result<()> {
+    fn put_role(&mut self, mut role: RoleDescriptor) -> Result<()> {
+        if !self.node.version.is_active(Version::RELEASE_0_4) {
+            // Version 0.3.0 accepts the options that change nothing.
+            role.memberships.retain(|it| !it.set || it.inherit != Some(role.inherit));
+        }
+        let is_new = |id: &DescriptorId| system::ROLES_SINCE_16.contains(id);
+        if !role.memberships.is_empty() || is_new(&role.id) || role.member_of.iter().any(is_new) {
+            self.node.require_version(Version::RELEASE_0_4, "this membership")?;
+        }
         self.put(role.id, Descriptor::Role(Arc::new(role)))
     }
 
@@ -124,7 +133,13 @@ impl Ddl<'_> {
         self.check_new_name(name)?;
         let mut role = RoleDescriptor::new(self.next_id().await?, name);
         role.login = options.user;
-        self.apply_options(role, options)
+        self.apply_options(role, options)?;
+        let wanted = self.shared.settings().get("createrole_self_grant").unwrap_or_default();
+        if wanted.is_empty() || self.rights().user.role.superuser {
+            return Ok(());
+        }
+        let [inherit, set] = ["inherit", "set"].map(|option| Some(wanted.contains(option)));
+        self.add_member(&self.user(), name, MembershipOptions { admin: None, inherit, set })
     }
 
     pub(super) fn alter_role(&mut self, name: &str, options: &RoleOptions) -> Result<()> {
@@ -152,6 +167,15 @@ impl Ddl<'_> {
 
     /// Writes a role with these options.
     fn apply_options(&mut self, mut role: RoleDescriptor, options: &RoleOptions) -> Result<()> {
+        if options.inherit == Some(!role.inherit) && self.state.session.catalog.compatibility.is_18() {
+            // Since PostgreSQL 16, the attribute is only the default for later grants.
+            for group in role.member_of.clone() {
+                role.set_membership(Membership {
+                    inherit: Some(role.inherits_from(group)),
+                    ..role.membership(group)
+                });
+            }
+        }
         for (flag, option) in [
             (&mut role.superuser, options.superuser),
             (&mut role.create_db, options.create_db),
@@ -189,9 +213,11 @@ impl Ddl<'_> {
         }
         let name = role.name.clone();
         self.put_role(role)?;
-        options.in_roles.iter().try_for_each(|group| self.add_member(&name, group, false))?;
-        options.admins.iter().try_for_each(|member| self.add_member(member, &name, true))?;
-        options.members.iter().try_for_each(|member| self.add_member(member, &name, false))
+        let plain = MembershipOptions::default();
+        let admin = MembershipOptions { admin: Some(true), ..plain };
+        options.in_roles.iter().try_for_each(|group| self.add_member(&name, group, plain))?;
+        options.admins.iter().try_for_each(|member| self.add_member(member, &name, admin))?;
+        options.members.iter().try_for_each(|member| self.add_member(member, &name, plain))
     }
 
     /// What is stored for a password: a SCRAM verifier, never the password itself.
@@ -304,7 +330,7 @@ impl Ddl<'_> {
         let members: Vec<_> =
             self.catalog().roles().filter(|r| r.member_of.contains(&role.id)).cloned().collect();
         for member in members {
-            self.put_role(without_membership(&member, role.id, false))?;
+            self.put_role(without_membership(&member, role.id))?;
         }
         let settings = self.catalog().descriptors().filter_map(|(id, descriptor)| {
             matches!(descriptor, Descriptor::Settings(s) if s.role == Some(role.id)).then_some(id)
@@ -325,14 +351,9 @@ impl Ddl<'_> {
             let is_other = grantor.as_ref().is_some_and(|grantor| grantor.id != self.rights().user.role.id);
             self.superuser_if(is_other && !change.revoke, "set grantor")?;
             for member in &change.grantees {
-                if let Some(inherit) = change.inherit
-                    && inherit != self.role(member)?.inherit
-                {
-                    return Err(Error::unsupported("a membership with another INHERIT than its member"));
-                }
                 match change.revoke {
-                    true => self.remove_member(member, group, change.grant_option)?,
-                    false => self.add_member(member, group, change.grant_option)?,
+                    true => self.remove_member(member, group, change.membership)?,
+                    false => self.add_member(member, group, change.membership)?,
                 }
             }
         }
@@ -349,7 +370,7 @@ impl Ddl<'_> {
         Err(denied(format!("must have admin option on role \"{}\"", group.name)))
     }
 
-    fn add_member(&mut self, member: &str, group: &str, admin: bool) -> Result<()> {
+    fn add_member(&mut self, member: &str, group: &str, mut options: MembershipOptions) -> Result<()> {
         let (member, group) = (self.role(member)?, self.role(group)?);
         self.require_admin(&group)?;
         let invalid = |message| self.tolerate(Error::new(sqlstate::INVALID_GRANT_OPERATION, message));
@@ -362,13 +383,10 @@ impl Ddl<'_> {
         if self.catalog().roles_of(group.id, DescriptorId(0), false).contains(&member.id) {
             return invalid(format!("role \"{}\" is a member of role \"{}\"", group.name, member.name));
         }
-        let mut next = (*member).clone();
-        if !next.member_of.contains(&group.id) {
-            next.member_of.push(group.id);
+        if options.admin.is_some() && !self.stores_access()? {
+            options.admin = None;
         }
-        if admin && !next.admin_of.contains(&group.id) && self.stores_access()? {
-            next.admin_of.push(group.id);
-        }
+        let next = with_membership(&member, group.id, options);
         if next == *member {
             let message = format!("role \"{}\" is already a member of role \"{}\"", member.name, group.name);
             self.notice(sqlstate::SUCCESSFUL_COMPLETION, message);
@@ -378,10 +396,13 @@ impl Ddl<'_> {
         if is_predefined(&member) && !self.stores_access()? { Ok(()) } else { self.put_role(next) }
     }
 
-    fn remove_member(&mut self, member: &str, group: &str, only_admin: bool) -> Result<()> {
+    fn remove_member(&mut self, member: &str, group: &str, options: MembershipOptions) -> Result<()> {
         let (member, group) = (self.role(member)?, self.role(group)?);
         if member.member_of.contains(&group.id) {
-            return self.put_role(without_membership(&member, group.id, only_admin));
+            return self.put_role(match options == MembershipOptions::default() {
+                true => without_membership(&member, group.id),
+                false => with_membership(&member, group.id, options),
+            });
         }
         let message = format!("role \"{}\" is not a member of role \"{}\"", member.name, group.name);
         self.shared.notice(Severity::Warning, Error::new(sqlstate::WARNING, message));
@@ -389,9 +410,34 @@ impl Ddl<'_> {
     }
 }
 
-fn without_membership(member: &RoleDescriptor, group: DescriptorId, only_admin: bool) -> RoleDescriptor {
+/// The options that are not given stay as they are.
+fn with_membership(
+    member: &RoleDescriptor,
+    group: DescriptorId,
+    options: MembershipOptions,
+) -> RoleDescriptor {
+    let mut next = member.clone();
+    if !next.member_of.contains(&group) {
+        next.member_of.push(group);
+    }
+    match options.admin {
+        Some(true) if !next.admin_of.contains(&group) => next.admin_of.push(group),
+        Some(false) => next.admin_of.retain(|id| *id != group),
+        _ => {}
+    }
+    let old = member.membership(group);
+    next.set_membership(Membership {
+        group,
+        inherit: options.inherit.or(old.inherit),
+        set: options.set.unwrap_or(old.set),
+    });
+    next
+}
+
+fn without_membership(member: &RoleDescriptor, group: DescriptorId) -> RoleDescriptor {
     let mut next = member.clone();
     next.admin_of.retain(|id| *id != group);
-    next.member_of.retain(|id| only_admin || *id != group);
+    next.member_of.retain(|id| *id != group);
+    next.set_membership(Membership::plain(group));
     next
 }

@@ -11,7 +11,6 @@ use sql::statement::{self, TriggerAction, TriggerChange};
 use sql_eval::Expr;
 
 use super::Ddl;
-use super::names::has_constraint;
 
 fn undefined(table: &TableDescriptor, name: &str) -> Error {
     let message = format!("trigger \"{name}\" for table \"{}\" does not exist", table.name);
@@ -45,7 +44,7 @@ impl Ddl<'_> {
                     Some(old) => old.oid,
                 };
                 if let Some(constraint) = &mut new.constraint {
-                    if has_constraint(&table, name) {
+                    if table.has_constraint(name) {
                         return Err(duplicate(&table, "constraint", name, "already exists"));
                     }
                     constraint.oid = self.next_id().await?;

@@ -6,8 +6,9 @@
 
 use std::sync::Arc;
 
-use catalog::{DescriptorId, TableDescriptor};
-use datum::Result;
+use catalog::{CheckKind, DescriptorId, TableDescriptor};
+use datum::error::sqlstate;
+use datum::{Error, Result};
 use exec_operators::{Calls, StatementState};
 use exec_state::error::from_txn;
 use exec_state::state::{ReadsAt, Tx};
@@ -25,6 +26,14 @@ impl Ddl<'_> {
         table: &Arc<TableDescriptor>,
         name: &str,
     ) -> Result<()> {
+        if table.checks.iter().any(|it| it.name == name && it.kind == CheckKind::NotEnforced)
+            || table.foreign_keys.iter().any(|it| it.name == name && it.not_enforced)
+        {
+            return Err(Error::new(
+                sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                "cannot validate NOT ENFORCED constraint",
+            ));
+        }
         let mut new = (**table).clone();
         let (mark, oid, target) = if let Some(check) = new.checks.iter_mut().find(|it| it.name == name) {
             (&mut check.not_valid, check.oid, None)

@@ -45,7 +45,7 @@ impl<'c, 'e> AsOwner<'c, 'e> {
             && catalog
                 .snapshot
                 .role(&table.owner)
-                .is_some_and(|owner| !rights.is_member(&rights.of(owner.id), rights.user.role.id));
+                .is_some_and(|owner| !rights.may_become(&rights.of(owner.id), rights.user.role.id));
         if is_needed { AsOwner::restricted(table, cx) } else { AsOwner::with(None, table, cx) }
     }
 

@@ -68,7 +68,7 @@ impl Operator for VirtualScan<'_> {
                 let Some(subscriptions) = cx.node.subscriptions() else { return Ok(None) };
                 let caller = Caller::new(cx.txn.inner(), &cx.state.session);
                 let batch = subscriptions.rows(caller, table.table.name, self.used).await?;
-                return Ok((!batch.is_empty()).then_some(batch));
+                return Ok((!batch.is_empty()).then(|| table.complete(&batch)));
             }
             let (keys, topics) = (scan_keys(self.plan, self.condition, cx), table.topics(self.used));
             let session = cx.state.session.clone();

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use catalog::access::{Privileges, Rights};
-use catalog::{AUDIT_LOG, DatabaseDescriptor, DescriptorId, RoleDescriptor, Snapshot, system};
+use catalog::{AUDIT_LOG, Compatibility, DatabaseDescriptor, DescriptorId, RoleDescriptor, Snapshot, system};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use proto::BoxFuture;
@@ -124,6 +124,10 @@ impl Node {
         let stored = catalog.default_settings(database.id, role.id);
         let stored: Vec<&(String, String)> = stored.iter().flat_map(|defaults| &defaults.values).collect();
         let mut settings = self.first_settings(&catalog, database, role.id, &startup.settings)?;
+        if startup.is_replication {
+            // A subscriber chooses its commands by the version, and the replication protocol is that of PostgreSQL 15.
+            settings.force(Compatibility::SETTING, Compatibility::Holdfast.name());
+        }
         let enforced = settings.fast().enforce_privileges;
         let rights = Rights::new(catalog.clone(), None, database.id, (role.id, &role.name), enforced);
         if startup.is_replication && !role.replication && !rights.user.unrestricted {
@@ -161,6 +165,9 @@ impl Node {
     ) -> Result<Settings> {
         let stored = catalog.default_settings(database.id, role);
         let mut settings = Settings::default();
+        if self.config.compatibility.is_18() {
+            settings.force(Compatibility::SETTING, self.config.compatibility.name());
+        }
         if let Some(limit) = self.config.slow_after {
             settings.set_default("log_min_duration_statement", &limit.as_millis().to_string())?;
         }
@@ -171,8 +178,8 @@ impl Node {
             settings.show(name, value);
         }
         if let Some(definition) = database.collation.map(|own| own.rules().definition()) {
-            settings.force("lc_collate", &definition.collate);
-            settings.force("lc_ctype", &definition.ctype);
+            settings.force("lc_collate", definition.libc_locales().0);
+            settings.force("lc_ctype", definition.libc_locales().1);
         }
         if self.config.secure {
             settings.force("ssl", "on");

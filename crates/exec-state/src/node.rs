@@ -65,6 +65,8 @@ pub struct NodeConfig {
     pub outbound_proxy: Option<outbound::Proxy>,
     /// Takes the records of the audit log. Without it they go to the log of the node.
     pub audit_file: Option<tokio::sync::mpsc::Sender<String>>,
+    /// The default of `compatibility`.
+    pub compatibility: catalog::Compatibility,
     /// The default of `log_min_duration_statement`.
     pub slow_after: Option<Duration>,
     /// The values of read-only settings that describe the node, such as `port`.
@@ -89,6 +91,7 @@ impl Default for NodeConfig {
             allowed_destinations: None,
             outbound_proxy: None,
             audit_file: None,
+            compatibility: catalog::Compatibility::default(),
             slow_after: None,
             shown_settings: Vec::new(),
             traces: None,

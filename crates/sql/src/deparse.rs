@@ -90,7 +90,7 @@ pub fn view(text: &str, columns: &[&str], style: Style<'_>) -> String {
             return format!("{};", printer.done());
         }
     }
-    format!(" {};", text.trim().trim_end_matches(';'))
+    format!(" {};", catalog::Compatibility::unmarked(text).trim().trim_end_matches(';'))
 }
 
 /// Tables that a view's query names: schema, if it is said, and name. Names of common table expressions are not among
@@ -195,7 +195,7 @@ pub fn index(table: &TableDescriptor, index: &IndexDescriptor, on: &str, style: 
     let only = if table.is_partitioned() { "ONLY " } else { "" };
     let mut out = format!(
         "CREATE {}INDEX {} ON {only}{on} USING {} ({})",
-        if index.is_declared_unique() { "UNIQUE " } else { "" },
+        if index.is_declared_unique() || index.rules.without_overlaps { "UNIQUE " } else { "" },
         quote_identifier(&index.name),
         index.method.shown(),
         keys.join(", ")
@@ -251,7 +251,8 @@ pub fn key_constraint(table: &TableDescriptor, index: &IndexDescriptor) -> Strin
     });
     let word = if index.primary { "PRIMARY KEY" } else { "UNIQUE" };
     let nulls = if index.rules.nulls_not_distinct { " NULLS NOT DISTINCT" } else { "" };
-    let mut out = format!("{word}{nulls} ({})", column_list(table, keys));
+    let period = if index.rules.without_overlaps { " WITHOUT OVERLAPS" } else { "" };
+    let mut out = format!("{word}{nulls} ({}{period})", column_list(table, keys));
     if !index.include.is_empty() {
         out.push_str(&format!(" INCLUDE ({})", column_list(table, index.include.iter().copied())));
     }
@@ -294,10 +295,18 @@ pub fn foreign_key(
     target: &TableDescriptor,
     name: &str,
 ) -> String {
+    let side = |table: &TableDescriptor, columns: &[u32]| match columns {
+        [others @ .., last] if key.period => format!(
+            "{}, PERIOD {}",
+            column_list(table, others.iter().copied()),
+            column_list(table, std::iter::once(*last))
+        ),
+        _ => column_list(table, columns.iter().copied()),
+    };
     let mut out = format!(
         "FOREIGN KEY ({}) REFERENCES {name}({})",
-        column_list(table, key.columns.iter().copied()),
-        column_list(target, key.target_columns.iter().copied())
+        side(table, &key.columns),
+        side(target, &key.target_columns)
     );
     if key.match_full {
         out.push_str(" MATCH FULL");

@@ -81,6 +81,12 @@ fn definition(summary: &Summary, stored: &Stored, user: &Authority) -> Vec<Datum
         it.slot.as_ref().map_or(Datum::Null, Datum::text),
         Datum::text(&it.synchronous_commit),
         Datum::array(Type::Text, it.publications.iter().map(Datum::text).collect()),
+        // The columns of PostgreSQL 18. The first one is computed from `substream`.
+        Datum::Null,
+        Datum::Bool(true),
+        Datum::Bool(it.newer.runs_as_owner),
+        Datum::Bool(it.newer.failover),
+        Datum::text(if it.newer.skips_replicated { "none" } else { "any" }),
     ]
 }
 
@@ -103,18 +109,34 @@ fn workers(summary: &Summary, stored: &Stored) -> Vec<Vec<Datum>> {
     let progress = &stored.progress;
     let is_stuck = progress.error.as_ref().is_some_and(|error| error.step != Step::Copy);
     if summary.node.is_none() || is_stuck {
-        return vec![named(summary).into_iter().chain(vec![Datum::Null; 7]).collect()];
+        return vec![named(summary).into_iter().chain(vec![Datum::Null; 8]).collect()];
     }
     // No session has a negative process id.
     let pid = Datum::Int4(-i32::try_from(summary.job.0).unwrap_or(i32::MAX));
     let sent = progress.last_message.map_or(Datum::Null, |(sent, _)| Datum::TimestampTz(sent));
     let received = progress.last_message.map_or(Datum::Null, |(_, received)| Datum::TimestampTz(received));
     let position = known_lsn(progress.lsn);
-    let stream = [pid.clone(), Datum::Null, position.clone(), sent.clone(), received, position, sent];
+    let stream = [
+        pid.clone(),
+        Datum::Null,
+        position.clone(),
+        sent.clone(),
+        received,
+        position,
+        sent,
+        Datum::text("apply"),
+    ];
     let mut rows: Vec<Vec<Datum>> = vec![named(summary).into_iter().chain(stream).collect()];
     for (table, _) in stored.tables.iter().filter(|(_, state)| **state == TableState::Copying) {
         let copy = [pid.clone(), Datum::Oid(*table)];
-        rows.push(named(summary).into_iter().chain(copy).chain(vec![Datum::Null; 5]).collect());
+        rows.push(
+            named(summary)
+                .into_iter()
+                .chain(copy)
+                .chain(vec![Datum::Null; 5])
+                .chain([Datum::text("table synchronization")])
+                .collect(),
+        );
     }
     rows
 }

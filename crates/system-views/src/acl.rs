@@ -2,7 +2,7 @@
 //! privilege is its grant option.
 
 use catalog::access::{Acl, AclItem, PUBLIC, Privileges};
-use catalog::{ColumnId, DescriptorId, Snapshot};
+use catalog::{ColumnId, DescriptorId, SessionCatalog, Snapshot};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 
@@ -34,7 +34,18 @@ pub fn shown(snapshot: &Snapshot, acl: &Acl) -> Datum {
     Datum::array(Type::Text, acl.0.iter().map(|item| Datum::text(item_text(snapshot, item))).collect())
 }
 
-/// relacl and similar columns: NULL until the first GRANT or REVOKE.
+/// The same for a list that may be one of a table.
+pub fn shown_to(catalog: &SessionCatalog, acl: &Acl) -> Datum {
+    shown(&catalog.snapshot, &super::postgresql_18::acl(catalog, acl))
+}
+
+/// pg_class.relacl: NULL until the first GRANT or REVOKE.
+pub fn of_relation(catalog: &SessionCatalog, id: DescriptorId) -> Datum {
+    let acl = catalog.snapshot.access(id).and_then(|access| access.acl.as_ref());
+    acl.map_or(Datum::Null, |acl| shown_to(catalog, acl))
+}
+
+/// proacl and similar columns: NULL until the first GRANT or REVOKE.
 pub fn of_object(snapshot: &Snapshot, id: DescriptorId) -> Datum {
     let acl = snapshot.access(id).and_then(|access| access.acl.as_ref());
     acl.map_or(Datum::Null, |acl| shown(snapshot, acl))
@@ -68,9 +79,10 @@ pub fn of_database(snapshot: &Snapshot, id: DescriptorId) -> Datum {
 }
 
 /// acldefault("char", oid): the default privileges on an object of this kind, also of kinds that only PostgreSQL has.
-pub fn default(snapshot: &Snapshot, kind: &str, owner: DescriptorId) -> Result<Datum> {
+pub fn default(catalog: &SessionCatalog, kind: &str, owner: DescriptorId) -> Result<Datum> {
     let (to_public, own) = match kind {
         "c" => ("", ""),
+        "r" if catalog.compatibility.is_18() => ("", "arwdDxtm"),
         "r" => ("", "arwdDxt"),
         "s" => ("", "rwU"),
         "d" => ("Tc", "CTc"),
@@ -83,7 +95,7 @@ pub fn default(snapshot: &Snapshot, kind: &str, owner: DescriptorId) -> Result<D
         "F" | "S" => ("", "U"),
         _ => return Err(Error::internal(format!("unrecognized objtype abbreviation: {kind}"))),
     };
-    let owner = role_name(snapshot, owner);
+    let owner = role_name(&catalog.snapshot, owner);
     let public = (!to_public.is_empty()).then(|| Datum::text(format!("={to_public}/{owner}")));
     let owners = (!own.is_empty()).then(|| Datum::text(format!("{owner}={own}/{owner}")));
     Ok(Datum::array(Type::Text, public.into_iter().chain(owners).collect()))

@@ -6,7 +6,7 @@ use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result, Type};
 
 use super::rows::{Rows, oid, optional, text};
-use super::{VirtualContext, VirtualTable, virtual_table};
+use super::{VirtualContext, VirtualTable, postgresql_18, virtual_table};
 
 /// The tables of this file.
 pub static TABLES: &[VirtualTable] = &[
@@ -41,21 +41,23 @@ fn database(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let template = d.id == system::TEMPLATE0 || d.id == system::TEMPLATE1;
         let plain = datum::collation::Definition::libc("C");
         let locale = d.collation.map_or(&plain, |own| own.rules().definition());
+        let (provider, provided_locale) = postgresql_18::provider(ctx.catalog, locale);
         rows.push([
             ("oid", oid(d.id)),
             ("datname", text(&d.name)),
             ("datdba", ctx.role(&d.owner)),
             ("encoding", Datum::Int4(UTF8)),
-            ("datlocprovider", super::collations::provider(locale)),
+            ("datlocprovider", text(provider)),
             ("datistemplate", Datum::Bool(template)),
             ("datallowconn", Datum::Bool(d.id != system::TEMPLATE0)),
             ("datconnlimit", Datum::Int4(-1)),
             ("datfrozenxid", Datum::Oid(1)),
             ("datminmxid", Datum::Oid(1)),
             ("dattablespace", Datum::Oid(DEFAULT_TABLESPACE)),
-            ("datcollate", text(&locale.collate)),
-            ("datctype", text(&locale.ctype)),
+            ("datcollate", text(locale.libc_locales().0)),
+            ("datctype", text(locale.libc_locales().1)),
             ("daticulocale", optional(locale.icu_locale.as_ref())),
+            ("datlocale", optional(provided_locale)),
             ("datcollversion", optional(locale.version())),
             ("datacl", super::acl::of_database(&ctx.catalog.snapshot, d.id)),
         ]);
@@ -110,7 +112,9 @@ fn role_columns(
 const HIDDEN: &str = "********";
 
 fn is_wanted(ctx: &VirtualContext<'_>, role: &RoleDescriptor) -> bool {
-    ctx.keys.admit_oid("oid", role.id.0) && ctx.keys.admit_name("rolname", &role.name)
+    ctx.keys.admit_oid("oid", role.id.0)
+        && ctx.keys.admit_name("rolname", &role.name)
+        && postgresql_18::shows_role(ctx.catalog, role)
 }
 
 fn roles(ctx: &VirtualContext<'_>) -> Result<Batch> {
@@ -154,6 +158,9 @@ fn auth_members(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 // The grantor is not stored.
                 ("grantor", oid(system::ROOT)),
                 ("admin_option", Datum::Bool(role.admin_of.contains(group))),
+                ("oid", Datum::Oid(role.id.0.rotate_left(16) ^ group.0)),
+                ("inherit_option", Datum::Bool(role.inherits_from(*group))),
+                ("set_option", Datum::Bool(role.membership(*group).set)),
             ]);
         }
     }
@@ -197,7 +204,12 @@ fn shadow(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn group(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_GROUP);
-    for role in ctx.catalog.snapshot.roles().filter(|role| !role.login) {
+    for role in ctx
+        .catalog
+        .snapshot
+        .roles()
+        .filter(|role| !role.login && postgresql_18::shows_role(ctx.catalog, role))
+    {
         let members = ctx.catalog.snapshot.roles().filter(|member| member.member_of.contains(&role.id));
         let members = members.map(|member| oid(member.id)).collect();
         rows.push([

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::system_tables::information_schema::{IS_COLLATION_CHARACTER_SET_APPLICABILITY, IS_COLLATIONS};
 use catalog::system_tables::pg_catalog::PG_COLLATION;
 use catalog::{CollationDescriptor, DescriptorId, KeyCollations};
-use datum::collation::{Collation, DEFAULT_OID, Definition};
+use datum::collation::{Collation, DEFAULT_OID};
 use datum::{Batch, ColumnType, Datum, Result, Type};
 
 use super::information_schema::names;
@@ -27,11 +27,6 @@ const NAMES: [&str; 3] = ["collation_catalog", "collation_schema", "collation_na
 /// The predefined collations, and the selected ones of the session's database.
 pub fn all<'a>(ctx: &'a VirtualContext<'_>) -> impl Iterator<Item = &'a Arc<CollationDescriptor>> {
     CollationDescriptor::predefined().iter().chain(ctx.objects.collations())
-}
-
-/// The letter of a provider in pg_collation and pg_database.
-pub fn provider(definition: &Definition) -> Datum {
-    text(if definition.icu_locale.is_some() { "i" } else { "c" })
 }
 
 /// The OID of the collation of a key with this type.
@@ -60,18 +55,20 @@ fn pg_collation(ctx: &VirtualContext<'_>) -> Result<Batch> {
     };
     for own in all(ctx).filter(is_wanted) {
         let (definition, is_default) = (&own.definition, own.id.0 == DEFAULT_OID);
-        let is_libc = definition.icu_locale.is_none() && !is_default;
+        let (provider, locale) = super::postgresql_18::provider(ctx.catalog, definition);
+        let is_libc = locale.is_none() && !is_default;
         rows.push([
             ("oid", oid(own.id)),
             ("collname", text(&own.name)),
             ("collnamespace", oid(own.schema)),
             ("collowner", ctx.role(&own.owner)),
-            ("collprovider", if is_default { text("d") } else { provider(definition) }),
+            ("collprovider", text(if is_default { "d" } else { provider })),
             ("collisdeterministic", Datum::Bool(definition.is_deterministic)),
             ("collencoding", Datum::Int4(-1)),
-            ("collcollate", optional(is_libc.then_some(&definition.collate))),
-            ("collctype", optional(is_libc.then_some(&definition.ctype))),
+            ("collcollate", optional(is_libc.then_some(definition.libc_locales().0))),
+            ("collctype", optional(is_libc.then_some(definition.libc_locales().1))),
             ("colliculocale", optional(definition.icu_locale.as_ref())),
+            ("colllocale", optional(locale)),
             ("collversion", optional(own.version.as_ref())),
         ]);
     }

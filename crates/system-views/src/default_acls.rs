@@ -22,7 +22,7 @@ fn default_acl(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("defaclrole", oid(defaults.role)),
             ("defaclnamespace", defaults.schema.map_or(Datum::Oid(0), oid)),
             ("defaclobjtype", text(char::from(defaults.kind.letter()).to_string())),
-            ("defaclacl", acl::shown(snapshot, &defaults.acl)),
+            ("defaclacl", acl::shown_to(ctx.catalog, &defaults.acl)),
         ]);
     }
     Ok(rows.done())
@@ -48,7 +48,7 @@ fn init_privs(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("objoid", Datum::Oid(Object::function_oid(id).unwrap_or(id.0))),
             ("classoid", Datum::Oid(class)),
             ("privtype", text("i")),
-            ("initprivs", acl::shown(snapshot, &without_grants.acl(&object))),
+            ("initprivs", acl::shown_to(ctx.catalog, &without_grants.acl(&object))),
         ]);
     }
     Ok(rows.done())

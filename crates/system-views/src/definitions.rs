@@ -135,10 +135,13 @@ impl<'a> Reader<'a> {
     pub fn constraint(&self, id: DescriptorId, pretty: bool) -> Option<String> {
         let snapshot = &self.catalog.snapshot;
         if let Some((table, index)) = snapshot.index_by_oid(id) {
-            if index.is_exclusion() {
+            if index.is_exclusion() && !index.rules.without_overlaps {
                 return Some(deparse::exclusion_constraint(table, index, self.style(pretty)));
             }
             return (index.constraint || index.primary).then(|| deparse::key_constraint(table, index));
+        }
+        if let Some((_, not_null)) = super::postgresql_18::not_null_by_oid(self.catalog, id) {
+            return Some(not_null.definition());
         }
         let mark = |not_valid| if not_valid { " NOT VALID" } else { "" };
         let owners = snapshot.owners(self.catalog.database, &[id]);
@@ -150,9 +153,12 @@ impl<'a> Reader<'a> {
         for table in owners.tables() {
             if let Some(check) = table.checks.iter().find(|check| check.oid == id) {
                 let suffix = if table.inheritance.private_checks.contains(&id) { " NO INHERIT" } else { "" };
-                return Some(
-                    deparse::check_constraint(check, self.style(pretty)) + suffix + mark(check.not_valid),
-                );
+                let state = if check.kind == CheckKind::NotEnforced {
+                    " NOT ENFORCED"
+                } else {
+                    mark(check.not_valid)
+                };
+                return Some(deparse::check_constraint(check, self.style(pretty)) + suffix + state);
             }
             if let Some(found) = table.triggers.list.iter().filter_map(|t| t.constraint).find(|c| c.oid == id)
             {
@@ -164,7 +170,8 @@ impl<'a> Reader<'a> {
             if let Some(key) = table.foreign_keys.iter().find(|key| key.oid == id) {
                 let target = snapshot.table_by_id(key.target)?;
                 let name = relation_name(self.catalog, target.schema, &target.name);
-                return Some(deparse::foreign_key(table, key, target, &name) + mark(key.not_valid));
+                let state = if key.not_enforced { " NOT ENFORCED" } else { mark(key.not_valid) };
+                return Some(deparse::foreign_key(table, key, target, &name) + state);
             }
         }
         None

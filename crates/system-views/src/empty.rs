@@ -3,6 +3,7 @@
 
 use catalog::system_tables::information_schema::*;
 use catalog::system_tables::pg_catalog::*;
+use catalog::system_tables::postgresql_18::{PG_AIOS, PG_SHMEM_ALLOCATIONS_NUMA, PG_STAT_IO, PG_WAIT_EVENTS};
 use catalog::system_tables::statistics::*;
 use datum::{Batch, Result};
 
@@ -81,6 +82,10 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_TRANSFORM, none),
     virtual_table(&PG_USER_MAPPING, none),
     virtual_table(&PG_USER_MAPPINGS, none),
+    virtual_table(&PG_AIOS, none),
+    virtual_table(&PG_SHMEM_ALLOCATIONS_NUMA, none),
+    virtual_table(&PG_STAT_IO, none),
+    virtual_table(&PG_WAIT_EVENTS, none),
     virtual_table(&PG_AMPROC, none),
     virtual_table(&IS_DATA_TYPE_PRIVILEGES, none),
     virtual_table(&IS_SQL_IMPLEMENTATION_INFO, none),

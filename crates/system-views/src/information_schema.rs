@@ -10,7 +10,7 @@ use datum::{Batch, ColumnType, Datum, Result, Type};
 use super::procs::PROCS;
 use super::rows::{Rows, optional, shown_columns, shown_indexes, text, yes};
 use super::views::is_table;
-use super::{VirtualContext, VirtualTable, virtual_table};
+use super::{VirtualContext, VirtualTable, postgresql_18, virtual_table};
 
 /// The tables of this file.
 pub static TABLES: &[VirtualTable] = &[
@@ -280,18 +280,26 @@ fn views(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-/// The name of a NOT NULL constraint in the standard's views.
-fn not_null_name(table: &TableDescriptor, column: &ColumnDescriptor) -> String {
-    format!("{}_{}_{}_not_null", table.schema.0, table.id.0, column.id)
+/// The NOT NULL constraints in the standard's views: their names, and those of their columns.
+fn not_nulls(ctx: &VirtualContext<'_>, table: &TableDescriptor) -> Vec<(String, String)> {
+    if ctx.catalog.compatibility.is_18() {
+        let all = postgresql_18::not_nulls(ctx.catalog, table);
+        return all.into_iter().map(|it| (it.constraint.name, it.column_name)).collect();
+    }
+    let named = |column: &ColumnDescriptor| {
+        (format!("{}_{}_{}_not_null", table.schema.0, table.id.0, column.id), column.name.clone())
+    };
+    shown_columns(table).filter(|c| table.kind == RelationKind::Table && !c.nullable).map(named).collect()
 }
 
-fn not_null_columns(table: &TableDescriptor) -> impl Iterator<Item = &ColumnDescriptor> {
-    let stored = table.kind == RelationKind::Table;
-    shown_columns(table).filter(move |c| stored && !c.nullable)
+fn is_enforced(table: &TableDescriptor, constraint: &str) -> bool {
+    table.checks.iter().all(|it| it.name != constraint || it.kind != catalog::CheckKind::NotEnforced)
+        && table.foreign_keys.iter().all(|it| it.name != constraint || !it.not_enforced)
 }
 
 fn constraint_indexes(table: &TableDescriptor) -> impl Iterator<Item = &IndexDescriptor> {
-    shown_indexes(table).filter(|i| i.constraint && !i.is_exclusion() || i.primary)
+    shown_indexes(table)
+        .filter(|i| i.constraint && !i.is_exclusion() || i.primary || i.rules.without_overlaps)
 }
 
 fn key_columns(index: &IndexDescriptor) -> Vec<ColumnId> {
@@ -314,7 +322,7 @@ fn table_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
                     ("constraint_type", text(kind)),
                     ("is_deferrable", yes(deferrable)),
                     ("initially_deferred", yes(deferred)),
-                    ("enforced", yes(true)),
+                    ("enforced", yes(is_enforced(table, name))),
                     ("nulls_distinct", nulls_distinct.map_or(Datum::Null, yes)),
                 ]);
                 rows.push(row);
@@ -328,14 +336,14 @@ fn table_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 (!i.primary).then_some(!i.rules.nulls_not_distinct),
             );
         }
-        for check in &table.checks {
+        for check in postgresql_18::checks(ctx.catalog, table) {
             push(&check.name, "CHECK", false, false, None);
         }
         for key in &table.foreign_keys {
             push(&key.name, "FOREIGN KEY", key.deferrable, key.initially_deferred, None);
         }
-        for column in not_null_columns(table) {
-            push(&not_null_name(table, column), "CHECK", false, false, None);
+        for (name, _) in not_nulls(ctx, table) {
+            push(&name, "CHECK", false, false, None);
         }
     }
     Ok(rows.done())
@@ -348,7 +356,7 @@ fn referenced_index<'t>(
 ) -> Option<&'t IndexDescriptor> {
     shown_indexes(target).find(|i| {
         let columns = key_columns(i);
-        i.unique
+        (i.unique || key.period && i.rules.without_overlaps)
             && columns.len() == key.target_columns.len()
             && columns.iter().all(|column| key.target_columns.contains(column))
     })
@@ -409,7 +417,10 @@ fn constraint_column_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
         for i in constraint_indexes(table) {
             push(table, &key_columns(i), &i.name);
         }
-        for check in &table.checks {
+        for not_null in postgresql_18::not_nulls(ctx.catalog, table) {
+            push(table, &[not_null.constraint.column], &not_null.constraint.name);
+        }
+        for check in postgresql_18::checks(ctx.catalog, table) {
             push(table, &super::relations::mentioned_columns(table, &check.expr), &check.name);
         }
         for key in &table.foreign_keys {
@@ -485,17 +496,18 @@ fn check_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_CHECK_CONSTRAINTS);
     let viewer = ctx.viewer()?;
     for table in ctx.tables().filter(|table| viewer.owns(table.id)) {
-        for check in &table.checks {
+        for check in postgresql_18::checks(ctx.catalog, table) {
             let mut row = names(ctx, CONSTRAINT, table.schema, &check.name).to_vec();
+            let clause = sql::deparse::reprint(&check.expr, ctx.reader().style(false));
             row.push((
                 "check_clause",
-                text(format!("({})", sql::deparse::reprint(&check.expr, ctx.reader().style(false)))),
+                text(if ctx.catalog.compatibility.is_18() { clause } else { format!("({clause})") }),
             ));
             rows.push(row);
         }
-        for column in not_null_columns(table) {
-            let mut row = names(ctx, CONSTRAINT, table.schema, &not_null_name(table, column)).to_vec();
-            row.push(("check_clause", text(format!("{} IS NOT NULL", column.name))));
+        for (name, column) in not_nulls(ctx, table) {
+            let mut row = names(ctx, CONSTRAINT, table.schema, &name).to_vec();
+            row.push(("check_clause", text(format!("{column} IS NOT NULL"))));
             rows.push(row);
         }
     }

@@ -30,6 +30,7 @@ mod key_values;
 mod legacy_objects;
 mod locks;
 mod policies;
+mod postgresql_18;
 mod prepared;
 mod privileges;
 mod procs;
@@ -111,6 +112,13 @@ pub struct VirtualTable {
 }
 
 impl VirtualTable {
+    /// Adds the missing columns to rows that another crate has made.
+    pub fn complete(&self, partial: &Batch) -> Batch {
+        let mut rows = rows::Rows::new(self.table);
+        partial.rows().for_each(|row| rows.push_row(row));
+        rows.done()
+    }
+
     /// What must be gathered before its rows are computed. `used`: the positions of the columns that the query uses.
     pub fn topics(&self, used: &[usize]) -> &'static [Topic] {
         let uses = |name| used.iter().any(|at| self.table.columns.get(*at).is_some_and(|it| it.0 == name));

@@ -28,7 +28,7 @@ impl PrivilegeList {
             let one = match Privileges::named(&name) {
                 Some(one) if known.has(one) => one,
                 // PostgreSQL still accepts this former privilege on tables. No role has it.
-                None if name == "RULE" && known == ObjectKind::Table.privileges() => Privileges::NONE,
+                None if name == "RULE" && known.has(ObjectKind::Table.privileges()) => Privileges::NONE,
                 _ => return Err(unrecognized(item)),
             };
             let set = if with_option { &mut asked.grantable } else { &mut asked.held };
@@ -113,8 +113,9 @@ impl Inquiry<'_> {
         for item in list.as_str().unwrap_or_default().split(',') {
             let (name, with_option) = split_option(item, &[" WITH ADMIN OPTION", " WITH GRANT OPTION"]);
             found |= match name.as_str() {
-                "MEMBER" | "USAGE" if with_option => self.rights.is_admin(&who, group),
+                "MEMBER" | "USAGE" | "SET" if with_option => self.rights.is_admin(&who, group),
                 "MEMBER" => self.rights.is_member(&who, group),
+                "SET" => self.rights.may_become(&who, group),
                 "USAGE" => who.has_role(group),
                 _ => return Err(unrecognized(item)),
             };
@@ -172,7 +173,7 @@ impl Inquiry<'_> {
     ) -> Result<Option<bool>> {
         let relation = self.relation(self.relation_id(relation)?);
         let known = match what {
-            "table" => ObjectKind::Table.privileges(),
+            "table" => ObjectKind::Table.privileges() | Privileges::MAINTAIN,
             "sequence" => ObjectKind::Sequence.privileges(),
             _ => ObjectKind::ON_COLUMNS,
         };

@@ -51,6 +51,7 @@ fn publication(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("pubdelete", Datum::Bool(publication.actions.delete)),
             ("pubtruncate", Datum::Bool(publication.actions.truncate)),
             ("pubviaroot", Datum::Bool(publication.via_root)),
+            ("pubgencols", text(if publication.sends_generated { "s" } else { "n" })),
         ]);
     }
     Ok(rows.done())

@@ -8,7 +8,7 @@ use datum::semantics::unmarked;
 use datum::{Batch, Datum, Result, Type};
 
 use super::rows::{Relation, Rows, oid, shown_columns, shown_indexes, text};
-use super::{VirtualContext, VirtualTable, virtual_table};
+use super::{VirtualContext, VirtualTable, postgresql_18, virtual_table};
 
 /// The tables of this file.
 pub static TABLES: &[VirtualTable] = &[
@@ -133,12 +133,15 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("relpersistence", text(if ctx.is_temporary(schema) { "t" } else { persistence(&relation) })),
             ("relkind", text(kind)),
             ("relnatts", Datum::Int2(natts as i16)),
-            ("relchecks", Datum::Int2(table.map_or(0, |t| t.checks.len() as i16))),
+            (
+                "relchecks",
+                Datum::Int2(table.map_or(0, |t| postgresql_18::checks(ctx.catalog, t).len() as i16)),
+            ),
             ("relhasrules", Datum::Bool(matches!(kind, "v" | "m"))),
             ("relhastriggers", Datum::Bool(table.is_some_and(super::triggers::has_triggers))),
             ("relrowsecurity", Datum::Bool(access.is_some_and(|access| access.row_security))),
             ("relforcerowsecurity", Datum::Bool(access.is_some_and(|access| access.force_row_security))),
-            ("relacl", super::acl::of_object(&ctx.catalog.snapshot, id)),
+            ("relacl", super::acl::of_relation(ctx.catalog, id)),
             ("relispopulated", Datum::Bool(!table.is_some_and(TableDescriptor::is_unpopulated))),
             ("relispartition", Datum::Bool(is_partition)),
             ("relhassubclass", Datum::Bool(has_children)),
@@ -206,7 +209,20 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
                         Generated::Stored { .. } => ("", "s"),
                     };
                     let has_default = c.default.is_some() || generated == "s";
-                    push(t.id, &c.name, c.ty, c.id, !c.nullable, has_default, identity, generated);
+                    let is_unvalidated = ctx.catalog.compatibility.is_18()
+                        && t.checks
+                            .iter()
+                            .any(|check| t.not_null_column(check).is_some_and(|at| t.columns[at].id == c.id));
+                    push(
+                        t.id,
+                        &c.name,
+                        c.ty,
+                        c.id,
+                        !c.nullable || is_unvalidated,
+                        has_default,
+                        identity,
+                        generated,
+                    );
                 }
             }
             Relation::Index(t, i) => {
@@ -359,7 +375,7 @@ fn index(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("indrelid", oid(table.id)),
                 ("indnatts", Datum::Int2(keys.len() as i16)),
                 ("indnkeyatts", Datum::Int2(i.keys.len() as i16)),
-                ("indisunique", Datum::Bool(i.is_declared_unique())),
+                ("indisunique", Datum::Bool(i.is_declared_unique() || i.rules.without_overlaps)),
                 ("indnullsnotdistinct", Datum::Bool(i.rules.nulls_not_distinct)),
                 ("indisprimary", Datum::Bool(i.primary)),
                 ("indisvalid", Datum::Bool(public && ctx.catalog.snapshot.is_complete_index(table, i.oid))),
@@ -423,10 +439,10 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
         for i in shown_indexes(table).filter(|i| i.constraint || i.primary) {
             let mut row = common(
                 &i.name,
-                if i.primary {
-                    "p"
-                } else if i.is_exclusion() {
+                if postgresql_18::is_exclusion(ctx.catalog, i) {
                     "x"
+                } else if i.primary {
+                    "p"
                 } else {
                     "u"
                 },
@@ -439,9 +455,17 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
             row.extend([("oid", oid(i.oid)), ("conindid", oid(i.oid)), ("conkey", columns(&mut keys))]);
             row.push(("condeferrable", Datum::Bool(i.rules.deferrable)));
             row.push(("condeferred", Datum::Bool(i.rules.initially_deferred)));
+            row.push(("conperiod", Datum::Bool(i.rules.without_overlaps)));
             rows.push(row);
         }
-        for check in &table.checks {
+        for not_null in postgresql_18::not_nulls(ctx.catalog, table) {
+            rows.push(
+                common(&not_null.constraint.name, "n")
+                    .into_iter()
+                    .chain(not_null.columns(ctx.catalog, table)),
+            );
+        }
+        for check in postgresql_18::checks(ctx.catalog, table) {
             let mut row = common(&check.name, "c");
             row.extend(origin(check.oid));
             let mentioned = mentioned_columns(table, &check.expr);
@@ -450,6 +474,7 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("conkey", columns(&mut mentioned.into_iter())),
                 ("conbin", text(unmarked(&check.expr))),
                 ("convalidated", Datum::Bool(!check.not_valid)),
+                ("conenforced", Datum::Bool(check.kind != catalog::CheckKind::NotEnforced)),
             ]);
             rows.push(row);
         }
@@ -479,6 +504,8 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("conkey", columns(&mut key.columns.iter().copied())),
                 ("confkey", columns(&mut key.target_columns.iter().copied())),
                 ("convalidated", Datum::Bool(!key.not_valid)),
+                ("conenforced", Datum::Bool(!key.not_enforced)),
+                ("conperiod", Datum::Bool(key.period)),
             ]);
             if !key.delete_columns.is_empty() {
                 row.push(("confdelsetcols", columns(&mut key.delete_columns.iter().copied())));
@@ -496,7 +523,7 @@ pub fn target_index(target: &TableDescriptor, columns: &[u32]) -> Option<catalog
             && i.keys.len() == columns.len()
             && i.keys.iter().all(|k| matches!(k.what, IndexKeyKind::Column(id) if columns.contains(&id)))
     };
-    shown_indexes(target).find(covers).map(|i| i.oid)
+    shown_indexes(target).find(covers).or_else(|| target.temporal_key(columns)).map(|i| i.oid)
 }
 
 /// The columns that an expression's text names.
@@ -545,6 +572,12 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
         push(catalog::DescriptorId(*id), *class, 0, comment);
     }
     for table in ctx.tables() {
+        for not_null in table.not_nulls.iter().filter(|_| ctx.catalog.compatibility.is_18()) {
+            not_null
+                .comment
+                .iter()
+                .for_each(|comment| push(table.not_null_oid(not_null.column), CONSTRAINT_OID, 0, comment));
+        }
         for (column, comment) in &table.comments {
             push(table.id, CLASS_OID, *column, comment);
         }

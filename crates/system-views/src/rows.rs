@@ -1,11 +1,12 @@
 //! Builds the rows of virtual tables by column name.
 
 use base::map::HashMap;
+use catalog::system_tables::postgresql_18::VersionedColumns;
 use catalog::{DescriptorId, IndexDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
 use datum::{Batch, ColumnType, Datum, Type};
 
 use super::definitions::Reader;
-use super::{SystemTable, VirtualContext};
+use super::{SystemTable, VirtualContext, postgresql_18};
 
 /// The rows of a virtual table, while they are built.
 pub struct Rows {
@@ -13,18 +14,40 @@ pub struct Rows {
     columns: &'static [(&'static str, ColumnType)],
     by_name: HashMap<&'static str, usize>,
     defaults: Vec<Datum>,
+    /// The positions of the columns that have another type in PostgreSQL 18: in the old type, and in the new one.
+    retyped: Vec<(usize, usize)>,
 }
 
 impl Rows {
-    /// An empty table with these columns.
-    pub fn new(columns: &SystemTable) -> Rows {
-        let columns = columns.columns;
-        Rows {
-            batch: Batch::new(columns.len()),
-            columns,
-            by_name: columns.iter().enumerate().map(|(i, (name, _))| (*name, i)).collect(),
-            defaults: columns.iter().map(|(_, ty)| zero(ty.ty)).collect(),
+    /// An empty table with the columns that it has in any version of PostgreSQL.
+    pub fn new(table: &SystemTable) -> Rows {
+        let columns = VersionedColumns::of(table).map_or(table.columns, |it| it.computed.as_slice());
+        let mut by_name: HashMap<&'static str, usize> = HashMap::default();
+        let mut defaults = Vec::with_capacity(columns.len());
+        let mut retyped = Vec::new();
+        for (at, &(name, ty)) in columns.iter().enumerate() {
+            let first = *by_name.entry(name).or_insert(at);
+            retyped.extend((first != at).then_some((first, at)));
+            defaults.push(if at < table.columns.len() {
+                zero(ty.ty)
+            } else {
+                postgresql_18::default(name, ty.ty)
+            });
         }
+        Rows { batch: Batch::new(columns.len()), columns, by_name, defaults, retyped }
+    }
+
+    /// Appends a row of which the first values are given, in the order of the columns.
+    pub fn push_row(&mut self, values: &[Datum]) {
+        let row = values.iter().chain(self.defaults.iter().skip(values.len())).cloned().collect();
+        self.append(row);
+    }
+
+    fn append(&mut self, mut row: Vec<Datum>) {
+        for &(old, new) in &self.retyped {
+            row[new] = postgresql_18::retyped(&row[old], self.columns[new].1);
+        }
+        self.batch.push(row);
     }
 
     /// Appends a row. Columns without a value are zero, false, or (for other types) NULL.
@@ -38,7 +61,7 @@ impl Rows {
             base::invariant!(at.is_some(), "virtual tables have the columns that they fill: {name}");
             row[at.unwrap_or_default()] = value;
         }
-        self.batch.push(row);
+        self.append(row);
     }
 
     /// Returns the rows.
@@ -48,7 +71,7 @@ impl Rows {
     }
 }
 
-fn zero(ty: Type) -> Datum {
+pub(crate) fn zero(ty: Type) -> Datum {
     match ty {
         Type::Bool => Datum::Bool(false),
         Type::Int2 => Datum::Int2(0),
@@ -110,6 +133,8 @@ impl VirtualContext<'_> {
     /// The selected stored tables and views, then virtual tables.
     pub fn tables(&self) -> impl Iterator<Item = &TableDescriptor> {
         let system = catalog::system::tables().filter(|table| self.objects.contains(table.id));
+        let system =
+            system.filter_map(|table| catalog::system::in_version(table, self.catalog.compatibility));
         self.objects.tables().chain(system).map(|t| &**t)
     }
 

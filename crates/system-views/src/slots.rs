@@ -15,7 +15,7 @@ pub static TABLES: &[VirtualTable] = &[
 ];
 
 fn reported(table: &SystemTable, ctx: &VirtualContext<'_>) -> Batch {
-    let mut rows = Batch::new(table.columns.len());
+    let mut rows = super::rows::Rows::new(table);
     ctx.report.slots.iter().for_each(|row| rows.push_row(row));
-    rows
+    rows.done()
 }

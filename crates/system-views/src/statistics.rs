@@ -2,6 +2,7 @@
 //!
 //! Holdfast has no pages, no buffer pool and no write-ahead log of PostgreSQL's kind, so their counters are 0.
 
+use catalog::system_tables::postgresql_18::PG_STAT_CHECKPOINTER;
 use catalog::system_tables::statistics::*;
 use catalog::{TableDescriptor, system};
 use datum::{Batch, Datum, Result, Type};
@@ -32,6 +33,7 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_STAT_DATABASE, databases),
     virtual_table(&PG_STAT_DATABASE_CONFLICTS, conflicts),
     virtual_table(&PG_STAT_BGWRITER, |ctx| single(ctx, &PG_STAT_BGWRITER)),
+    virtual_table(&PG_STAT_CHECKPOINTER, |ctx| single(ctx, &PG_STAT_CHECKPOINTER)),
     virtual_table(&PG_STAT_ARCHIVER, |ctx| single(ctx, &PG_STAT_ARCHIVER)),
     virtual_table(&PG_STAT_WAL, |ctx| single(ctx, &PG_STAT_WAL)),
 ];

@@ -16,7 +16,7 @@ pub const PUBLIC: DescriptorId = DescriptorId(0);
 pub struct Privileges(pub u16);
 
 /// The letter and the name of each privilege, by bit.
-const NAMES: [(char, &str); 12] = [
+const NAMES: [(char, &str); 13] = [
     ('a', "INSERT"),
     ('r', "SELECT"),
     ('w', "UPDATE"),
@@ -29,6 +29,7 @@ const NAMES: [(char, &str); 12] = [
     ('C', "CREATE"),
     ('T', "TEMPORARY"),
     ('c', "CONNECT"),
+    ('m', "MAINTAIN"),
 ];
 
 #[allow(missing_docs)]
@@ -46,6 +47,7 @@ impl Privileges {
     pub const CREATE: Privileges = Privileges(1 << 9);
     pub const TEMPORARY: Privileges = Privileges(1 << 10);
     pub const CONNECT: Privileges = Privileges(1 << 11);
+    pub const MAINTAIN: Privileges = Privileges(1 << 12);
 }
 
 impl Privileges {
@@ -193,6 +195,16 @@ impl Acl {
         let now = |role| if role == old { new } else { role };
         for item in std::mem::take(&mut self.0) {
             self.grant(AclItem { grantee: now(item.grantee), grantor: now(item.grantor), ..item });
+        }
+    }
+
+    /// Adds MAINTAIN to the item with all other privileges of a table's owner. An owner needs no such entry, so lists
+    /// begin without it.
+    pub fn let_owner_maintain(&mut self) {
+        for item in &mut self.0 {
+            if item.grantee == item.grantor && item.privileges.has(super::ObjectKind::Table.privileges()) {
+                item.privileges = item.privileges | Privileges::MAINTAIN;
+            }
         }
     }
 

@@ -61,7 +61,7 @@ impl ObjectKind {
         ObjectKind::LETTERS.iter().find(|(kind, _)| *kind == self).map_or(0, |(_, letter)| *letter)
     }
 
-    /// ALL PRIVILEGES.
+    /// ALL PRIVILEGES, without MAINTAIN.
     pub fn privileges(self) -> Privileges {
         use Privileges as P;
         match self {

@@ -11,14 +11,24 @@ impl Snapshot {
     /// A role, and all roles that it is a member of. `inherited`: only those whose privileges it has without SET ROLE.
     /// The owner of `database` is a member of pg_database_owner.
     pub fn roles_of(&self, role: DescriptorId, database: DescriptorId, inherited: bool) -> Vec<DescriptorId> {
+        self.roles_through(role, database, &|member, group| !inherited || member.inherits_from(group))
+    }
+
+    /// The same over those memberships that pass a test.
+    fn roles_through(
+        &self,
+        role: DescriptorId,
+        database: DescriptorId,
+        counts: &dyn Fn(&RoleDescriptor, DescriptorId) -> bool,
+    ) -> Vec<DescriptorId> {
         let database_owner = self.database_by_id(database).map(|database| &database.owner);
         let (mut found, mut at) = (vec![role], 0);
         while let Some(id) = found.get(at) {
             at += 1;
-            let Some(role) = self.role_by_id(*id).filter(|role| role.inherit || !inherited) else { continue };
+            let Some(role) = self.role_by_id(*id) else { continue };
             let implicit = (database_owner == Some(&role.name)).then_some(system::DATABASE_OWNER);
             for group in role.member_of.iter().copied().chain(implicit) {
-                if !found.contains(&group) {
+                if counts(role, group) && !found.contains(&group) {
                     found.push(group);
                 }
             }
@@ -100,6 +110,15 @@ impl Rights {
     }
 
     /// Whether a role may SET ROLE to another one.
+    pub fn may_become(&self, who: &Authority, role: DescriptorId) -> bool {
+        who.unrestricted
+            || self
+                .present
+                .roles_through(who.role.id, self.database, &|member, group| member.membership(group).set)
+                .contains(&role)
+    }
+
+    /// Whether a role is a member of another one, with any options.
     pub fn is_member(&self, who: &Authority, of: DescriptorId) -> bool {
         who.unrestricted || self.present.roles_of(who.role.id, self.database, false).contains(&of)
     }
@@ -145,7 +164,8 @@ impl Rights {
 
     /// The privileges of a role on an object, and those that it may grant. Not those on single columns.
     pub fn privileges(&self, who: &Authority, object: &Object<'_>) -> (Privileges, Privileges) {
-        let all = object.kind.privileges();
+        let maintain = if object.kind == ObjectKind::Table { Privileges::MAINTAIN } else { Privileges::NONE };
+        let all = object.kind.privileges() | maintain;
         if who.unrestricted {
             return (all, all);
         }
@@ -158,6 +178,9 @@ impl Rights {
             _ => Default::default(),
         } {
             held = if applies { held | more & all } else { held };
+        }
+        if who.has_role(object.owner) || who.has_role(system::MAINTAIN) {
+            held = held | maintain;
         }
         (held, if who.has_role(object.owner) { all } else { grantable })
     }
@@ -211,6 +234,14 @@ impl Rights {
             Some(object) if !self.user.has_role(object.owner) => Err(object.not_owned()),
             _ => Ok(()),
         }
+    }
+
+    /// Checks that the current user may run VACUUM, ANALYZE, REINDEX, CLUSTER or REFRESH on a table.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn require_maintainer(&self, id: DescriptorId) -> Result<()> {
+        self.require(id, Privileges::MAINTAIN).or_else(|_| self.require_owner(id))
     }
 
     /// The policies of a table that apply to a role; `None` if it sees all rows.

@@ -34,11 +34,16 @@ const FIRST_LIBC_OID: u32 = 13_400;
 
 static PREDEFINED: LazyLock<Vec<Arc<CollationDescriptor>>> = LazyLock::new(|| {
     let libc = |oid: u32, name: &str, locale: &str| (oid, name.to_owned(), Definition::libc(locale));
+    let builtin = |oid: u32, name: &str, locale: &str| {
+        (oid, name.to_owned(), Definition::builtin(locale).expect("the provider has this locale"))
+    };
     let mut all = vec![
         libc(DEFAULT_OID, "default", "C"),
+        builtin(811, "pg_c_utf8", "C.UTF-8"),
         libc(C_OID, "C", "C"),
         libc(951, "POSIX", "POSIX"),
         (963, "unicode".to_owned(), Definition::icu("und")),
+        builtin(6411, "pg_unicode_fast", "PG_UNICODE_FAST"),
         libc(12_340, "ucs_basic", "C"),
         libc(12_341, "C.utf8", "C.utf8"),
     ];

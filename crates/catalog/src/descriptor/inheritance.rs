@@ -86,6 +86,9 @@ impl TableDescriptor {
             return self.clone();
         };
         let mut tree = (**self).clone();
+        for column in &mut tree.columns {
+            column.nullable = !self.passes_on_not_null(column);
+        }
         let added = [("tableoid", Type::Oid), ("?key?", Type::Record), ("?row?", Type::Record)];
         for (id, (name, ty)) in (TABLE_OID..).zip(added) {
             tree.columns.push(ColumnDescriptor::hidden(id, name, ty.into()));

@@ -6,6 +6,8 @@ mod distribution;
 mod extension;
 mod index_method;
 mod inheritance;
+mod membership;
+mod not_null;
 mod objects;
 mod partition;
 mod publication;
@@ -26,6 +28,8 @@ pub use distribution::*;
 pub use extension::*;
 pub use index_method::*;
 pub use inheritance::*;
+pub use membership::*;
+pub use not_null::*;
 pub use objects::*;
 pub use partition::*;
 pub use publication::*;
@@ -117,6 +121,8 @@ pub struct RoleDescriptor {
     pub member_of: Vec<DescriptorId>,
     /// Those of them for which it has the ADMIN OPTION.
     pub admin_of: Vec<DescriptorId>,
+    /// Those of its memberships that have further options.
+    pub memberships: Vec<Membership>,
 }
 
 impl RoleDescriptor {
@@ -137,6 +143,7 @@ impl RoleDescriptor {
             valid_until: None,
             member_of: Vec::new(),
             admin_of: Vec::new(),
+            memberships: Vec::new(),
         }
     }
 }

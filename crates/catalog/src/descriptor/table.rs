@@ -52,6 +52,8 @@ pub struct TableDescriptor {
     pub next_index_id: IndexId,
     /// CHECK constraints.
     pub checks: Vec<CheckDescriptor>,
+    /// The NOT NULL constraints that have a name or an option of their own.
+    pub not_nulls: Vec<super::NotNull>,
     /// Foreign keys of this table.
     pub foreign_keys: Vec<ForeignKeyDescriptor>,
     /// Its triggers.
@@ -252,6 +254,8 @@ pub struct KeyRules {
     pub deferrable: bool,
     /// INITIALLY DEFERRED
     pub initially_deferred: bool,
+    /// WITHOUT OVERLAPS: a primary key or a unique constraint that is stored and checked as an exclusion constraint.
+    pub without_overlaps: bool,
 }
 
 /// F1-style states.
@@ -296,6 +300,19 @@ pub struct CheckDescriptor {
     pub expr: String,
     /// NOT VALID: rows from before it was added may violate it.
     pub not_valid: bool,
+    /// What it does.
+    pub kind: CheckKind,
+}
+
+/// The kinds of CHECK constraints.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckKind {
+    /// Each written row must satisfy it.
+    Enforced,
+    /// NOT ENFORCED. It is NOT VALID too.
+    NotEnforced,
+    /// `column IS NOT NULL`, which stands for a NOT NULL constraint that is NOT VALID.
+    NotNull,
 }
 
 /// What ON DELETE and ON UPDATE do with the referencing rows.
@@ -340,13 +357,18 @@ pub struct ForeignKeyDescriptor {
     pub not_valid: bool,
     /// The columns of ON DELETE SET NULL (…) or SET DEFAULT (…). Empty means all.
     pub delete_columns: Vec<ColumnId>,
+    /// NOT ENFORCED: writes neither check it nor run its actions. It is NOT VALID too.
+    pub not_enforced: bool,
+    /// PERIOD: its last column is a range, which the referenced rows must cover together.
+    pub period: bool,
 }
 
 impl ForeignKeyDescriptor {
     /// Whether a change of referenced rows can change rows of this table.
     pub fn acts(&self) -> bool {
         use ReferentialAction::{NoAction, Restrict};
-        [self.on_delete, self.on_update].iter().any(|action| !matches!(action, NoAction | Restrict))
+        !self.not_enforced
+            && [self.on_delete, self.on_update].iter().any(|action| !matches!(action, NoAction | Restrict))
     }
 }
 
@@ -372,6 +394,23 @@ impl TableDescriptor {
     /// The OID of a column's default or generation expression in pg_attrdef.
     pub fn default_oid(&self, column: ColumnId) -> DescriptorId {
         DescriptorId(0x8000_0000 | (self.id.0 << 11) | column)
+    }
+
+    /// The CHECK constraints that a written row must satisfy.
+    pub fn enforced_checks(&self) -> impl Iterator<Item = &CheckDescriptor> {
+        self.checks.iter().filter(|check| check.kind != CheckKind::NotEnforced)
+    }
+
+    /// The key WITHOUT OVERLAPS that a foreign key with these referenced columns needs. The period is the last one.
+    pub fn temporal_key(&self, columns: &[ColumnId]) -> Option<&IndexDescriptor> {
+        self.indexes.iter().filter(|index| index.rules.without_overlaps && !index.rules.deferrable).find(
+            |index| {
+                let keys = crate::layout::key_columns(index);
+                keys.len() == columns.len()
+                    && keys.last() == columns.last()
+                    && keys.iter().all(|id| columns.contains(id))
+            },
+        )
     }
 
     /// The value of an option.

@@ -5,7 +5,7 @@ use datum::Result;
 use super::reader::Reader;
 use super::writer::Writer;
 use crate::access::{Access, Acl, AclItem, DefaultPrivileges, ObjectKind, Policy, Privileges};
-use crate::corrupt;
+use crate::{Membership, corrupt};
 
 impl Writer {
     pub fn access(&mut self, access: &Access) {
@@ -32,6 +32,17 @@ impl Writer {
         self.option(defaults.schema.as_ref(), |w, schema| w.id(*schema));
         self.byte(defaults.kind.letter());
         self.acl(&defaults.acl);
+    }
+
+    /// The last bytes of a role. Since cluster version 7.
+    pub fn memberships(&mut self, all: &[Membership]) {
+        if !all.is_empty() {
+            self.list(all, |w, membership| {
+                w.id(membership.group);
+                w.option(membership.inherit.as_ref(), |w, inherit| w.flag(*inherit));
+                w.flag(membership.set);
+            });
+        }
     }
 
     fn acl(&mut self, acl: &Acl) {
@@ -72,6 +83,15 @@ impl Reader<'_> {
         let (kind, _) =
             known.ok_or_else(|| corrupt(format!("descriptor has unknown object kind {letter}")))?;
         Ok(DefaultPrivileges { id, database, role, schema, kind, acl: self.acl()? })
+    }
+
+    pub fn memberships(&mut self) -> Result<Vec<Membership>> {
+        if self.is_at_end() {
+            return Ok(Vec::new());
+        }
+        let all = self
+            .list(|r| Ok(Membership { group: r.id()?, inherit: r.option(Reader::flag)?, set: r.flag()? }))?;
+        if all.is_empty() { Err(corrupt("descriptor has bytes left over")) } else { Ok(all) }
     }
 
     fn acl(&mut self) -> Result<Acl> {

@@ -198,6 +198,7 @@ impl<'a> Reader<'a> {
             sharding: None,
             locality: None,
             inheritance: Default::default(),
+            not_nulls: Vec::new(),
             materialized: None,
             comments: self.list(|r| Ok((r.small()?, r.text()?)))?,
             options: self.pairs()?,
@@ -287,7 +288,13 @@ impl<'a> Reader<'a> {
     }
 
     pub fn check(&mut self) -> Result<CheckDescriptor> {
-        Ok(CheckDescriptor { oid: self.id()?, name: self.text()?, expr: self.text()?, not_valid: false })
+        Ok(CheckDescriptor {
+            oid: self.id()?,
+            name: self.text()?,
+            expr: self.text()?,
+            not_valid: false,
+            kind: CheckKind::Enforced,
+        })
     }
 
     pub fn foreign_key(&mut self) -> Result<ForeignKeyDescriptor> {
@@ -304,6 +311,8 @@ impl<'a> Reader<'a> {
             initially_deferred: self.flag()?,
             not_valid: false,
             delete_columns: Vec::new(),
+            not_enforced: false,
+            period: false,
         })
     }
 
@@ -347,6 +356,7 @@ impl<'a> Reader<'a> {
             valid_until: self.option(|r| r.text())?,
             member_of: self.list(|r| r.id())?,
             admin_of: Vec::new(),
+            memberships: Vec::new(),
         })
     }
 }

@@ -6,7 +6,7 @@
 use datum::Result;
 
 use super::collation::{INDEX_COLLATIONS, PARTITION_COLLATIONS};
-use super::constraints::{DELETE_COLUMNS, NOT_VALID};
+use super::constraints::{NOT_NULL, NOT_VALID};
 use super::publication::REPLICA_IDENTITY;
 use super::reader::Reader;
 use super::table_sections::{EXCLUSION, INDEX_METHOD, MATERIALIZED};
@@ -63,7 +63,7 @@ impl Reader<'_> {
                 tag @ (INDEX_COLLATIONS | PARTITION_COLLATIONS) => self.collation_section(tag, &mut table)?,
                 super::triggers::TRIGGERS => table.triggers = self.triggers()?,
                 super::triggers::KEY_RULES => self.key_rules(&mut table)?,
-                tag @ (NOT_VALID | DELETE_COLUMNS) => self.constraint_option(tag, &mut table)?,
+                tag @ NOT_VALID..=NOT_NULL => self.constraint_option(tag, &mut table)?,
                 ROW_TTL => table.ttl.options = self.pairs()?,
                 REPLICA_IDENTITY => table.replica_identity = self.replica_identity()?,
                 super::regions::LOCALITY_SECTION => table.locality = Some(self.locality()?),

@@ -78,6 +78,7 @@ impl Reader<'_> {
         let index = table.indexes.iter_mut().find(|index| index.id == id);
         index.ok_or_else(|| corrupt("descriptor has rules for an unknown index"))?.rules = KeyRules {
             nulls_not_distinct: self.flag()?,
+            without_overlaps: false,
             deferrable: self.flag()?,
             initially_deferred: self.flag()?,
         };

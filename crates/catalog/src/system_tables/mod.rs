@@ -1,4 +1,5 @@
 //! The tables of pg_catalog and information_schema: names, OIDs and columns as in PostgreSQL 15.
+//! [`postgresql_18`] has the differences of that version.
 //!
 //! Columns of these types are text: aclitem, xid8, inet, anyarray, and pg_lsn in views that are always empty.
 
@@ -7,6 +8,7 @@ mod table;
 pub mod information_schema;
 mod keys;
 pub mod pg_catalog;
+pub mod postgresql_18;
 pub mod statistics;
 
 pub use keys::{Key, KeyColumn, Reach, TableKeys};
@@ -14,7 +16,9 @@ pub use table::SystemTable;
 
 /// All system tables.
 pub fn all() -> impl Iterator<Item = &'static SystemTable> {
-    [pg_catalog::TABLES, statistics::TABLES, information_schema::TABLES].into_iter().flatten()
+    [pg_catalog::TABLES, statistics::TABLES, information_schema::TABLES, postgresql_18::TABLES]
+        .into_iter()
+        .flatten()
 }
 
 #[cfg(test)]

@@ -228,7 +228,7 @@ impl<'p> Increment<'p> {
         }
         // Each table of a tree enforces its own constraints.
         let mut own_checks = Vec::new();
-        for check in table.checks.iter().filter(|_| self.table.is_tree()) {
+        for check in table.enforced_checks().filter(|_| self.table.is_tree()) {
             own_checks.push((check.name.clone(), over_table(&check.expr, table, catalog)?));
         }
         let checks = if self.table.is_tree() { own_checks.as_slice() } else { self.checks };

@@ -91,6 +91,7 @@ impl<'t> Probe<'t> {
             table.indexes[index.position].method.exclusion.iter().map(String::as_str).collect();
         operators.sort_by_key(|symbol| *symbol != "=");
         let own = decode(table, index, entry)?;
+        refuse_empty_period(table, index, &own)?;
         let (mut equal, mut tests) = (Vec::new(), Vec::new());
         for (symbol, key) in operators.into_iter().zip(&index.layout.key) {
             let (at, ty) = (key.ordinal as usize, key.ty);
@@ -194,6 +195,23 @@ pub(crate) async fn conflict(
         }
     }
     Ok(None)
+}
+
+/// An empty period overlaps nothing, so a key WITHOUT OVERLAPS would not be unique with it.
+fn refuse_empty_period(table: &TableDescriptor, index: &IndexLayout, row: &[Datum]) -> Result<()> {
+    let descriptor = &table.indexes[index.position];
+    if !descriptor.rules.without_overlaps {
+        return Ok(());
+    }
+    let at = index.layout.key[descriptor.keys.len() - 1].ordinal as usize;
+    if row[at].is_null() || !range::spans(&row[at])?.list.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "empty WITHOUT OVERLAPS value found in column \"{}\" in relation \"{}\"",
+        table.columns[at].name, table.name
+    );
+    Err(Error::new(sqlstate::CHECK_VIOLATION, message))
 }
 
 /// The table's columns and the index's expressions. Those that are no key of the constraint are NULL.

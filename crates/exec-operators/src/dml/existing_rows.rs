@@ -20,6 +20,10 @@ pub fn contains_nulls(table: &TableDescriptor, column: &str, cx: &Cx<'_>) -> Err
 
 /// The error 23514 for a CHECK constraint.
 pub fn violate_check(table: &TableDescriptor, name: &str, cx: &Cx<'_>) -> Error {
+    if let Some(at) = table.checks.iter().find(|it| it.name == name).and_then(|it| table.not_null_column(it))
+    {
+        return contains_nulls(table, &table.columns[at].name, cx);
+    }
     let message =
         format!("check constraint \"{name}\" of relation \"{}\" is violated by some row", table.name);
     Error::new(sqlstate::CHECK_VIOLATION, message)

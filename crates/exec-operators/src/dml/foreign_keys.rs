@@ -20,7 +20,7 @@ use sql::plan::{LockWaitPolicy, RowLock};
 
 use super::references::{self, Reference};
 use super::referencing::{assigned, convert, referencing};
-use super::{RowWriter, erased, many_references, postponed, routing, target, unique, violation};
+use super::{RowWriter, erased, many_references, periods, postponed, routing, target, unique, violation};
 use crate::scan::lock_options;
 use crate::triggers;
 use crate::{AsOwner, Cx, eval_rows};
@@ -203,6 +203,9 @@ async fn refers(
     rows: &[&[Datum]],
     cx: &mut Cx<'_>,
 ) -> Result<()> {
+    if key.not_enforced {
+        return Ok(());
+    }
     let follows_action = may_cascade_to_target(key, cx);
     let mut checks = checks_of(table, key, rows, follows_action || may_wait(table, key, cx), cx)?;
     if checks.is_empty() {
@@ -453,8 +456,16 @@ pub fn unique_index<'t>(table: &'t TableDescriptor, columns: &[ColumnId]) -> Opt
 }
 
 /// Checks that the targets of foreign keys exist.
-async fn check_present(checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
-    for chunk in checks.chunks(1024) {
+async fn check_present(mut checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
+    while let [first, rest @ ..] = checks {
+        let count = checks.iter().take(1024).take_while(|check| !periods::has_period(check)).count();
+        if count == 0 {
+            erased(periods::check_covered(first, cx)).await?;
+            checks = rest;
+            continue;
+        }
+        let chunk = &checks[..count];
+        checks = &checks[count..];
         let (mut keys, mut indexes) = (Vec::with_capacity(chunk.len()), Vec::with_capacity(chunk.len()));
         for check in chunk {
             let key = foreign_key(&check.table, check.constraint)
@@ -553,8 +564,11 @@ pub(super) async fn check_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>
 async fn check_each_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result<()> {
     for gone in keys {
         let Some(key) = foreign_key(&gone.child, gone.constraint) else { continue };
+        if key.period {
+            erased(periods::check_still_covered(gone, key, cx)).await?;
+            continue;
+        }
         let target = target_of(key, cx.session())?;
-
         if let Some((entry, index)) = target_key(&target, &key.target_columns, &gone.values, cx)? {
             let found = cx.txn.get_now(&[entry]).await?.iter().flatten().count();
             cx.counters().looked_up(index, 1, found);
@@ -743,7 +757,7 @@ async fn set_columns(
     let catalog = cx.session().catalog.clone();
     let generated = sql::bind_generated(table, &catalog)?;
     let mut checks = Vec::new();
-    for check in &table.checks {
+    for check in table.enforced_checks() {
         checks.push((check.name.clone(), exec_state::expressions::over_table(&check.expr, table, &catalog)?));
     }
     let mut changed = Vec::with_capacity(rows.len());

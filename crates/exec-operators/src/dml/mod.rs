@@ -29,6 +29,7 @@ mod key_set;
 mod many_references;
 pub(crate) mod merge;
 mod newest_rows;
+mod periods;
 mod postponed;
 pub(crate) mod references;
 mod referencing;

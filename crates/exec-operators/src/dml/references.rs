@@ -37,7 +37,10 @@ pub(crate) fn to(gone: &RemovedKey, cx: &Cx<'_>) -> Result<Vec<Reference>> {
     for child in children(&gone.table, cx)? {
         for (position, key) in child.foreign_keys.iter().enumerate() {
             // The key of a partitioned table acts for its copies in the partitions, so that a row can move between them.
-            if key.target != gone.table.id || child.inheritance.parent_of(key.oid).is_some() {
+            if key.target != gone.table.id
+                || key.not_enforced
+                || child.inheritance.parent_of(key.oid).is_some()
+            {
                 continue;
             }
             let old = values_of(&gone.table, &key.target_columns, &gone.old);
@@ -64,7 +67,7 @@ impl Reference {
         let action = if self.new.is_some() { key.on_update } else { key.on_delete };
         let is_deferred = cx.session().deferred.lock().is_deferred(key);
         let max = match action {
-            ReferentialAction::NoAction if is_deferred => return Ok(Vec::new()),
+            ReferentialAction::NoAction if is_deferred || key.period => return Ok(Vec::new()),
             ReferentialAction::NoAction | ReferentialAction::Restrict => 1,
             _ => usize::MAX,
         };
@@ -114,6 +117,9 @@ pub(super) async fn are_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) 
     let (mut all, mut entries) = (Vec::<ReferenceScan>::new(), Vec::<(Key, ScanTarget)>::new());
     for gone in keys {
         let Some(key) = foreign_key(&gone.child, gone.constraint) else { continue };
+        if key.period {
+            return Ok(false);
+        }
         let target = target_of(key, cx.session())?;
         entries.extend(target_key(&target, &key.target_columns, &gone.values, cx)?);
         let sides = ((&*target, &key.target_columns[..]), (&gone.child, &key.columns[..]));

@@ -27,6 +27,9 @@ use crate::Cx;
 use crate::recheck::LOCKED_ROWS_MAX;
 use crate::scan::lock_options;
 
+/// As the limit of [`referencing`]: all rows, for a check that relies on their other columns too.
+pub(super) const ALL_UNCHANGED: usize = usize::MAX - 1;
+
 /// A table, and its columns in a foreign key.
 pub(super) type Side<'a> = (&'a TableDescriptor, &'a [ColumnId]);
 
@@ -237,7 +240,7 @@ fn scan_options(layout: &TableLayout, program: &Arc<Program>, max: usize, cx: &C
     }
     ScanOptions {
         program: Some(program.clone()),
-        row_limit: if max == usize::MAX { 0 } else { max as u64 },
+        row_limit: if max >= ALL_UNCHANGED { 0 } else { max as u64 },
         own_writes: OwnWrites::All,
         // A check mostly finds no row. Under READ COMMITTED an action locks its rows, and reads them only then.
         table: (max == usize::MAX && !cx.txn.is_relaxed()).then(|| layout.primary.clone()),
@@ -267,7 +270,11 @@ impl Search<'_> {
         let Search { layout, counted, max, .. } = *self;
         let (decoder, mut all, mut out) = (layout.primary.decoder(None), Vec::new(), Vec::new());
         // An action changes the rows. A check only waits for a transaction that is deleting them.
-        let lock = if max == usize::MAX { RowLock::Update } else { RowLock::KeyShare };
+        let lock = match max {
+            usize::MAX => RowLock::Update,
+            ALL_UNCHANGED => RowLock::Share,
+            _ => RowLock::KeyShare,
+        };
         let lock = lock_options(lock, LockWaitPolicy::Block, cx);
         let mut matches = 0;
         for (at, span) in self.spans.iter().enumerate() {
@@ -323,7 +330,7 @@ fn search(
         let keys = layout::key_columns(index);
         index.state == IndexState::Public
             && index.predicate.is_none()
-            && index.is_ordered()
+            && (index.is_ordered() || index.rules.without_overlaps)
             && keys.len() == index.keys.len()
             && (keys.len() == wanted.len() || (keys.len() > wanted.len() && index.buckets.is_none()))
             && !index.is_outdated()

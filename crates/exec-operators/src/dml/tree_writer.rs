@@ -83,8 +83,7 @@ impl TreeWriter {
             above.is_none_or(|own| own.generated != table.columns[*at].generated)
         });
         let checks = table
-            .checks
-            .iter()
+            .enforced_checks()
             .map(|check| Ok((check.name.clone(), over_table(&check.expr, table, catalog)?)));
         let (writer, checks) = (RowWriter::new(table, cx)?, checks.collect::<Result<_>>()?);
         let member = Arc::new(Member { writer, sources, checks, generated });

@@ -55,6 +55,11 @@ pub(crate) fn not_null(table: &TableDescriptor, ordinal: usize, row: &[Datum], c
 
 /// The error 23514.
 pub(crate) fn check(table: &TableDescriptor, constraint: &str, row: &[Datum], cx: &Cx<'_>) -> Error {
+    if let Some(at) =
+        table.checks.iter().find(|it| it.name == constraint).and_then(|it| table.not_null_column(it))
+    {
+        return not_null(table, at, row, cx);
+    }
     let error = Error::new(
         sqlstate::CHECK_VIOLATION,
         format!("new row for relation \"{}\" violates check constraint \"{constraint}\"", table.name),

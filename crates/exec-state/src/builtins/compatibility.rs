@@ -13,6 +13,8 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_is_wal_replay_paused", |_| Ok(Datum::Bool(false))),
     function("pg_jit_available", |_| Ok(Datum::Bool(false))),
     function("pg_reload_conf", |_| Ok(Datum::Bool(true))),
+    function("pg_restore_attribute_stats", |_| Ok(Datum::Bool(false))),
+    function("pg_restore_relation_stats", |_| Ok(Datum::Bool(false))),
     function("pg_safe_snapshot_blocking_pids", |_| Ok(Datum::array(Type::Int4, Vec::new()))),
     function("pg_stat_clear_snapshot", |_| Ok(void())),
     function("pg_stat_force_next_flush", |_| Ok(void())),

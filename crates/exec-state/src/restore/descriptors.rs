@@ -167,10 +167,13 @@ impl Mapper<'_> {
             valid_until,
             member_of,
             admin_of,
+            memberships,
         } = old.clone();
         let known =
             |roles: Vec<DescriptorId>| roles.into_iter().filter_map(|role| self.roles.get(role)).collect();
         let (id, member_of, admin_of) = (self.ids.object(id), known(member_of), known(admin_of));
+        let mapped = |old: Membership| Some(Membership { group: self.roles.get(old.group)?, ..old });
+        let memberships = memberships.into_iter().filter_map(mapped).collect();
         RoleDescriptor {
             id,
             name,
@@ -186,6 +189,7 @@ impl Mapper<'_> {
             valid_until,
             member_of,
             admin_of,
+            memberships,
         }
     }
 
@@ -420,6 +424,7 @@ impl Mapper<'_> {
             sharding,
             inheritance,
             materialized,
+            not_nulls,
             comments,
             options,
             mut ttl,
@@ -468,6 +473,7 @@ impl Mapper<'_> {
             materialized: materialized.map(|Materialized { query, search_path, is_populated }| {
                 Materialized { query: ids.text(&query), search_path, is_populated }
             }),
+            not_nulls,
             comments,
             options,
             ttl,
@@ -582,11 +588,12 @@ impl Mapper<'_> {
     }
 
     fn checks(&self, old: Vec<CheckDescriptor>, home: Home) -> Vec<CheckDescriptor> {
-        let check = |CheckDescriptor { oid, name, expr, not_valid }: CheckDescriptor| CheckDescriptor {
+        let check = |CheckDescriptor { oid, name, expr, not_valid, kind }: CheckDescriptor| CheckDescriptor {
             oid: self.ids.id(oid),
             name,
             expr: self.expression(&expr, home),
             not_valid,
+            kind,
         };
         old.into_iter().map(check).collect()
     }
@@ -605,6 +612,8 @@ impl Mapper<'_> {
             initially_deferred,
             not_valid,
             delete_columns,
+            not_enforced,
+            period,
         } = old;
         let (oid, target) = (self.ids.id(oid), self.ids.own(target).unwrap_or(self.ids.void));
         ForeignKeyDescriptor {
@@ -620,6 +629,8 @@ impl Mapper<'_> {
             initially_deferred,
             not_valid,
             delete_columns,
+            not_enforced,
+            period,
         }
     }
 

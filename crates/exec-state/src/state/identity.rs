@@ -45,7 +45,7 @@ pub(crate) fn role_to_set(
         return Ok(None);
     }
     let role = named(catalog, name)?;
-    if !rights.is_member(&rights.of(session_user), role.id) {
+    if !rights.may_become(&rights.of(session_user), role.id) {
         return Err(denied(format!("permission denied to set role \"{name}\"")));
     }
     Ok(Some(role))

@@ -69,7 +69,7 @@ impl Session {
             Mode::AccessShare => Privileges::SELECT,
             Mode::RowExclusive => changes | Privileges::INSERT,
             _ => changes,
-        };
+        } | Privileges::MAINTAIN;
         rights.require(table.id, needed)?;
         match table.is_tree() {
             true => all.extend(with_descendants(catalog, table.id)),

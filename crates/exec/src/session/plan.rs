@@ -184,6 +184,14 @@ impl Session {
             _ => matches!(parsed.kind(), StatementKind::Ddl(_)),
         };
         if stores_text {
+            if session.catalog.compatibility.is_18()
+                && uses.tables.iter().any(|used| used.table.0 < catalog::FIRST_USER_ID)
+            {
+                self.node.require_version(
+                    Version::RELEASE_0_4,
+                    "a stored query of the system tables of PostgreSQL 18",
+                )?;
+            }
             if uses.tables.iter().any(|used| system_views::is_multi_range_view(used.table)) {
                 self.node.require_version(
                     Version::RELEASE_0_4,

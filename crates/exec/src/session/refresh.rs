@@ -51,7 +51,7 @@ impl Session {
         params: Arc<[Datum]>,
     ) -> Result<()> {
         let ddl = self.ddl_context(statement, params.clone()).await?;
-        ddl.rights().require_owner(refresh.view.id)?;
+        ddl.rights().require_maintainer(refresh.view.id)?;
         let _owner = FixedRole::owner_of(&refresh.view, &ddl.state.session).restricted();
         drop(ddl);
         let past = match self.refreshes_beside_writers(refresh).await? {

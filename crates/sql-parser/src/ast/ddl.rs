@@ -32,8 +32,6 @@ pub enum TableElement {
     Constraint(TableConstraint),
     /// LIKE
     Like(LikeClause),
-    /// NOT NULL for a column, which may be an inherited one.
-    NotNull(Name),
 }
 
 /// LIKE in CREATE TABLE.
@@ -95,6 +93,10 @@ pub enum ColumnConstraintKind {
 /// Attributes of a constraint.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ConstraintAttributes {
+    /// ENFORCED or NOT ENFORCED
+    pub enforced: Option<bool>,
+    /// It says whether the constraint is deferrable or deferred.
+    pub has_timing: bool,
     /// DEFERRABLE
     pub deferrable: bool,
     /// INITIALLY DEFERRED
@@ -110,6 +112,8 @@ pub struct ConstraintAttributes {
 /// REFERENCES.
 #[derive(Clone, Debug)]
 pub struct References {
+    /// The last column of both sides has PERIOD.
+    pub period: bool,
     /// Table.
     pub table: QName,
     /// Columns.
@@ -142,6 +146,8 @@ pub struct TableConstraint {
 /// The index of a key constraint.
 #[derive(Clone, Debug)]
 pub struct KeyConstraint {
+    /// The last column has WITHOUT OVERLAPS.
+    pub without_overlaps: bool,
     /// Key
     pub columns: Vec<Name>,
     /// INCLUDE
@@ -153,6 +159,8 @@ pub struct KeyConstraint {
 /// Kinds of table constraints.
 #[derive(Clone, Debug)]
 pub enum TableConstraintKind {
+    /// NOT NULL for a column, which may be an inherited one.
+    NotNull(Name),
     /// PRIMARY KEY
     PrimaryKey(KeyConstraint),
     /// UNIQUE
@@ -301,6 +309,8 @@ pub enum AlterAction {
     SetIdentity(Name, Option<bool>, Vec<SeqOption>),
     /// DROP IDENTITY
     DropIdentity(Name, bool),
+    /// SET EXPRESSION
+    SetExpression(Name, Expr),
     /// DROP EXPRESSION
     DropExpression(Name, bool),
     /// ADD CONSTRAINT
@@ -313,6 +323,8 @@ pub enum AlterAction {
     ValidateConstraint(Name),
     /// ALTER CONSTRAINT
     AlterConstraint(Name, ConstraintAttributes),
+    /// ALTER CONSTRAINT … INHERIT (`true`) or NO INHERIT
+    InheritConstraint(Name, bool),
     /// RENAME TO
     RenameTo(Name),
     /// SET SCHEMA

@@ -15,7 +15,7 @@ pub use extension::ExtensionChange;
 pub use job::{Argument, Control, FeedChanges, IfExists, JobCommand, TableTarget, Targets};
 pub use locking::{LockWaitPolicy, RowLock};
 pub use publication::{IdentityChoice, PublicationAction, PublicationOptions};
-pub use role::{GrantChange, PolicyAction, RoleOptions};
+pub use role::{GrantChange, MembershipOptions, PolicyAction, RoleOptions};
 pub use session::{
     Discard, FetchDirection, IsolationLevel, REQUESTED_ISOLATION, TableLockMode, TransactionModes,
 };

@@ -46,16 +46,27 @@ pub struct GrantChange {
     pub privileges: Vec<(String, Vec<String>)>,
     /// To whom (`public` for PUBLIC).
     pub grantees: Vec<String>,
-    /// WITH GRANT OPTION, GRANT OPTION FOR, WITH ADMIN OPTION.
+    /// WITH GRANT OPTION, GRANT OPTION FOR.
     pub grant_option: bool,
-    /// WITH INHERIT of PostgreSQL 16.
-    pub inherit: Option<bool>,
+    /// Of a role grant: its options. REVOKE … OPTION FOR turns one off.
+    pub membership: MembershipOptions,
     /// GRANTED BY.
     pub granted_by: Option<String>,
     /// CASCADE.
     pub cascade: bool,
     /// PostgreSQL's error for a clause that the first release accepted. An insecure node only warns.
     pub syntax_error: Option<datum::Error>,
+}
+
+/// Options of a membership in a role; `None` = not given.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MembershipOptions {
+    /// ADMIN
+    pub admin: Option<bool>,
+    /// INHERIT
+    pub inherit: Option<bool>,
+    /// SET
+    pub set: Option<bool>,
 }
 
 /// What happens to a policy.

@@ -36,11 +36,10 @@ impl Parser<'_> {
         let t = self.next();
         match t.kw {
             K::ADD => {
-                if let Some((name, column)) = self.not_null_constraint()? {
-                    return self.add_not_null(name, column);
-                }
-                if matches!(self.kw(), K::CONSTRAINT | K::PRIMARY | K::UNIQUE | K::CHECK | K::FOREIGN)
-                    || (self.is(K::EXCLUDE) && (self.kw_at(1) == K::USING || self.is_punct_at(1, b'(')))
+                if matches!(
+                    self.kw(),
+                    K::CONSTRAINT | K::PRIMARY | K::UNIQUE | K::CHECK | K::FOREIGN | K::NOT
+                ) || (self.is(K::EXCLUDE) && (self.kw_at(1) == K::USING || self.is_punct_at(1, b'(')))
                 {
                     return Ok(AlterAction::AddConstraint(self.table_constraint()?));
                 }
@@ -62,6 +61,10 @@ impl Parser<'_> {
             K::ALTER => {
                 if self.eat(K::CONSTRAINT) {
                     let name = self.col_id()?;
+                    let inherits = self.eat(K::INHERIT);
+                    if inherits || self.eat_all(&[K::NO, K::INHERIT]) {
+                        return Ok(AlterAction::InheritConstraint(name, inherits));
+                    }
                     let attributes = self.constraint_attributes()?.unwrap_or_default();
                     return Ok(AlterAction::AlterConstraint(name, attributes));
                 }
@@ -70,7 +73,9 @@ impl Parser<'_> {
                     self.next();
                     self.expect(K::SET)?;
                     self.expect(K::STATISTICS)?;
-                    self.signed_integer()?;
+                    if !self.eat(K::DEFAULT) {
+                        self.signed_integer()?;
+                    }
                     return Ok(AlterAction::Nothing);
                 }
                 let name = self.col_id()?;
@@ -91,7 +96,9 @@ impl Parser<'_> {
                         options.map(|(name, value)| (name, Some(value))).collect(),
                     ));
                 } else if self.eat(K::TABLESPACE) || self.eat_all(&[K::ACCESS, K::METHOD]) {
-                    self.col_id()?;
+                    if !self.eat(K::DEFAULT) {
+                        self.col_id()?;
+                    }
                 } else if self.eat(K::WITHOUT) {
                     if !self.eat(K::CLUSTER) {
                         self.expect(K::OIDS)?;
@@ -185,6 +192,14 @@ impl Parser<'_> {
                     self.expect(K::NULL)?;
                     Ok(AlterAction::SetNotNull(name, true))
                 }
+                K::EXPRESSION => {
+                    self.next();
+                    self.expect(K::AS)?;
+                    self.expect_punct(b'(')?;
+                    let value = self.expr()?;
+                    self.expect_punct(b')')?;
+                    Ok(AlterAction::SetExpression(name, value))
+                }
                 K::DATA => {
                     self.next();
                     self.expect(K::TYPE)?;
@@ -192,7 +207,9 @@ impl Parser<'_> {
                 }
                 K::STATISTICS => {
                     self.next();
-                    self.signed_integer()?;
+                    if !self.eat(K::DEFAULT) {
+                        self.signed_integer()?;
+                    }
                     Ok(AlterAction::Nothing)
                 }
                 K::STORAGE | K::COMPRESSION => {

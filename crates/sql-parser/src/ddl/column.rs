@@ -33,6 +33,7 @@ impl Parser<'_> {
             let kind = match self.kw() {
                 K::NOT if self.kw_at(1) == K::NULL => {
                     self.i += 2;
+                    attributes.no_inherit = self.eat_all(&[K::NO, K::INHERIT]);
                     ColumnConstraintKind::NotNull
                 }
                 K::NULL => {
@@ -61,7 +62,7 @@ impl Parser<'_> {
                     attributes.no_inherit = self.eat_all(&[K::NO, K::INHERIT]);
                     ColumnConstraintKind::Check(condition)
                 }
-                K::REFERENCES => ColumnConstraintKind::References(self.references()?),
+                K::REFERENCES => ColumnConstraintKind::References(self.references(false)?),
                 K::COLLATE => {
                     self.next();
                     ty.collation = Some(self.qname()?);
@@ -92,32 +93,15 @@ impl Parser<'_> {
                     }
                 }
                 // Attributes of the previous constraint.
-                K::DEFERRABLE | K::INITIALLY | K::NOT if constraint_name.is_none() => {
-                    let attributes = self.constraint_attributes()?;
-                    match constraints.last_mut() {
-                        Some(last) if attributes.is_some() => {
-                            let new = attributes.unwrap_or_default();
-                            last.attributes.deferrable |= new.deferrable;
-                            last.attributes.initially_deferred |= new.initially_deferred;
-                            last.attributes.not_valid |= new.not_valid;
-                            if new.deferrable
-                                && !matches!(
-                                    last.kind,
-                                    ColumnConstraintKind::References(_)
-                                        | ColumnConstraintKind::Unique(_)
-                                        | ColumnConstraintKind::PrimaryKey(_)
-                                )
-                            {
-                                return Err(Error::new(
-                                    sqlstate::SYNTAX_ERROR,
-                                    "misplaced DEFERRABLE clause",
-                                )
-                                .at(pos as usize));
-                            }
-                            continue;
-                        }
-                        _ => return Err(self.error()),
-                    }
+                word if constraint_name.is_none()
+                    && (matches!(word, K::DEFERRABLE | K::INITIALLY | K::NOT)
+                        || self.is_word(0, "enforced")) =>
+                {
+                    let Some((new, last)) = self.constraint_attributes()?.zip(constraints.last_mut()) else {
+                        return Err(self.error());
+                    };
+                    add_attributes(last, new, pos)?;
+                    continue;
                 }
                 _ if constraint_name.is_some() => return Err(self.error()),
                 _ => break,
@@ -146,4 +130,25 @@ impl Parser<'_> {
         self.expect_punct(b')')?;
         Ok(options)
     }
+}
+
+fn add_attributes(constraint: &mut ColumnConstraint, new: ConstraintAttributes, pos: Pos) -> Result<()> {
+    use ColumnConstraintKind::{Check, PrimaryKey, References, Unique};
+    let misplaced = |clause: &str| {
+        Err(Error::new(sqlstate::SYNTAX_ERROR, format!("misplaced {clause} clause")).at(pos as usize))
+    };
+    if new.deferrable && !matches!(constraint.kind, References(_) | Unique(_) | PrimaryKey(_)) {
+        return misplaced("DEFERRABLE");
+    }
+    if let Some(enforced) = new.enforced
+        && !matches!(constraint.kind, References(_) | Check(_))
+    {
+        return misplaced(if enforced { "ENFORCED" } else { "NOT ENFORCED" });
+    }
+    let own = &mut constraint.attributes;
+    own.deferrable |= new.deferrable;
+    own.initially_deferred |= new.initially_deferred;
+    own.not_valid |= new.not_valid;
+    own.enforced = new.enforced.or(own.enforced);
+    Ok(())
 }

@@ -32,9 +32,14 @@ impl Parser<'_> {
                     self.i += 2;
                     TableConstraintKind::UsingIndex(primary, self.col_id()?)
                 } else {
-                    let columns = self.name_list()?;
+                    let (columns, without_overlaps) = self.key_column_list()?;
                     let include = if self.eat(K::INCLUDE) { self.name_list()? } else { Vec::new() };
-                    let key = KeyConstraint { columns, include, buckets: self.index_parameters()? };
+                    let key = KeyConstraint {
+                        without_overlaps,
+                        columns,
+                        include,
+                        buckets: self.index_parameters()?,
+                    };
                     if primary {
                         TableConstraintKind::PrimaryKey(key)
                     } else {
@@ -44,37 +49,48 @@ impl Parser<'_> {
             }
             K::FOREIGN => {
                 self.expect(K::KEY)?;
-                let columns = self.name_list()?;
-                TableConstraintKind::ForeignKey(columns, self.references()?)
+                let (columns, period) = self.period_column_list()?;
+                TableConstraintKind::ForeignKey(columns, self.references(period)?)
+            }
+            K::NOT => {
+                self.expect(K::NULL)?;
+                TableConstraintKind::NotNull(self.col_id()?)
             }
             K::EXCLUDE => self.exclusion()?,
             _ => return Err(self.error_at(t)),
         };
         let attributes =
             ConstraintAttributes { nulls_not_distinct, ..self.constraint_attributes()?.unwrap_or_default() };
+        if attributes.enforced.is_some()
+            && !matches!(kind, TableConstraintKind::Check(_) | TableConstraintKind::ForeignKey(..))
+        {
+            let message = "only CHECK and FOREIGN KEY constraints can be marked ENFORCED or NOT ENFORCED";
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).at(pos as usize));
+        }
         Ok(TableConstraint { name, kind, attributes, pos })
     }
 
-    /// `[CONSTRAINT name] NOT NULL column` of PostgreSQL 18, if it follows: the name and the column.
-    pub(super) fn not_null_constraint(&mut self) -> Result<Option<(Option<Name>, Name)>> {
-        if self.kw_at(if self.is(K::CONSTRAINT) { 2 } else { 0 }) != K::NOT {
-            return Ok(None);
-        }
-        let name = if self.eat(K::CONSTRAINT) { Some(self.col_id()?) } else { None };
-        self.expect(K::NOT)?;
-        self.expect(K::NULL)?;
-        Ok(Some((name, self.col_id()?)))
+    /// The columns of a key, and whether the last one has WITHOUT OVERLAPS.
+    fn key_column_list(&mut self) -> Result<(Vec<Name>, bool)> {
+        self.expect_punct(b'(')?;
+        let columns = self.list(Self::col_id)?;
+        let without_overlaps = self.eat_all(&[K::WITHOUT, K::OVERLAPS]);
+        self.expect_punct(b')')?;
+        Ok((columns, without_overlaps))
     }
 
-    /// The rest of ADD with such a constraint. Only a CHECK can be NOT VALID or NO INHERIT, so these forms become one.
-    pub(super) fn add_not_null(&mut self, name: Option<Name>, column: Name) -> Result<AlterAction> {
-        let Some(attributes) = self.constraint_attributes()? else {
-            return Ok(AlterAction::SetNotNull(column, true));
-        };
-        let pos = column.pos;
-        let column = Box::new(Expr { kind: ExprKind::Column(vec![column]), pos });
-        let kind = TableConstraintKind::Check(Expr { kind: ExprKind::IsNull(column, true), pos });
-        Ok(AlterAction::AddConstraint(TableConstraint { name, kind, attributes, pos }))
+    /// The columns of one side of a foreign key, and whether the last one has PERIOD.
+    fn period_column_list(&mut self) -> Result<(Vec<Name>, bool)> {
+        self.expect_punct(b'(')?;
+        let mut columns = vec![self.col_id()?];
+        let mut period = false;
+        while !period && self.eat_punct(b',') {
+            // A column may have that name.
+            period = !self.is_punct_at(1, b',') && !self.is_punct_at(1, b')') && self.eat_words(&["period"]);
+            columns.push(self.col_id()?);
+        }
+        self.expect_punct(b')')?;
+        Ok((columns, period))
     }
 
     /// After EXCLUDE.
@@ -114,11 +130,20 @@ impl Parser<'_> {
         Ok(TableConstraintKind::Exclude(Box::new(index), operators))
     }
 
-    pub(super) fn references(&mut self) -> Result<References> {
+    /// `period`: the referencing columns have PERIOD.
+    pub(super) fn references(&mut self, period: bool) -> Result<References> {
         self.expect(K::REFERENCES)?;
         let table = self.qname()?;
-        let columns = self.opt_name_list()?;
+        let (columns, has_period) =
+            if self.is_punct(b'(') { self.period_column_list()? } else { (Vec::new(), period) };
+        if has_period != period {
+            let (with, without) =
+                if period { ("referencing", "referenced") } else { ("referenced", "referencing") };
+            let message = format!("foreign key uses PERIOD on the {with} table but not the {without} table");
+            return Err(Error::new(sqlstate::INVALID_FOREIGN_KEY, message));
+        }
         let mut out = References {
+            period,
             table,
             columns,
             match_full: false,
@@ -180,6 +205,12 @@ impl Parser<'_> {
         let mut not_deferrable = false;
         loop {
             let pos = self.pos();
+            if matches!(
+                (self.kw(), self.kw_at(1)),
+                (K::DEFERRABLE | K::INITIALLY, _) | (K::NOT, K::DEFERRABLE)
+            ) {
+                found.get_or_insert_default().has_timing = true;
+            }
             if self.eat(K::DEFERRABLE) {
                 found.get_or_insert_default().deferrable = true;
             } else if self.eat_all(&[K::NOT, K::DEFERRABLE]) {
@@ -202,6 +233,11 @@ impl Parser<'_> {
                 found.get_or_insert_default().not_valid = true;
             } else if self.eat_all(&[K::NO, K::INHERIT]) {
                 found.get_or_insert_default().no_inherit = true;
+            } else if self.eat_words(&["enforced"]) {
+                found.get_or_insert_default().enforced = Some(true);
+            } else if self.is(K::NOT) && self.is_word(1, "enforced") {
+                self.i += 2;
+                found.get_or_insert_default().enforced = Some(false);
             } else {
                 return Ok(found);
             }

@@ -130,9 +130,6 @@ impl Parser<'_> {
     }
 
     fn table_element(&mut self) -> Result<TableElement> {
-        if let Some((_, column)) = self.not_null_constraint()? {
-            return Ok(TableElement::NotNull(column));
-        }
         match self.kw() {
             K::LIKE => {
                 self.next();
@@ -166,7 +163,7 @@ impl Parser<'_> {
                 }
                 Ok(TableElement::Like(LikeClause { table, options }))
             }
-            K::CONSTRAINT | K::PRIMARY | K::UNIQUE | K::CHECK | K::FOREIGN | K::EXCLUDE => {
+            K::CONSTRAINT | K::PRIMARY | K::UNIQUE | K::CHECK | K::FOREIGN | K::NOT | K::EXCLUDE => {
                 // A column may be called exclude: it is not reserved.
                 if self.is(K::EXCLUDE) && !(self.kw_at(1) == K::USING || self.is_punct_at(1, b'(')) {
                     return Ok(TableElement::Column(self.column_def()?));

@@ -44,6 +44,9 @@ impl Parser<'_> {
         } else {
             self.expect(K::ADD)?;
             let constraint = if self.eat(K::CONSTRAINT) { Some(self.col_id()?) } else { None };
+            if self.eat_all(&[K::NOT, K::NULL]) {
+                return Ok(Statement::AlterDomain { name, change: Box::new(AlterDomain::SetNotNull(true)) });
+            }
             self.expect(K::CHECK)?;
             self.expect_punct(b'(')?;
             let condition = self.expr()?;

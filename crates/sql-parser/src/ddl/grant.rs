@@ -4,7 +4,7 @@ use catalog::access::ObjectKind;
 use datum::{Error, Result};
 
 use crate::ast::{Grant, GrantOn, QName, Statement, TypeName};
-use crate::clause::GrantChange;
+use crate::clause::{GrantChange, MembershipOptions};
 use crate::keywords::K;
 use crate::lexer::Tok;
 use crate::parser::Parser;
@@ -36,6 +36,7 @@ impl Parser<'_> {
                 K::FUNCTIONS | K::ROUTINES => ObjectKind::Function,
                 K::TYPES => ObjectKind::Type,
                 K::SCHEMAS => ObjectKind::Schema,
+                K::LARGE => return Err(Error::unsupported("a default privilege on large objects")),
                 _ => return Err(p.error_at(word)),
             };
             Ok(GrantOn::Defaults(kind, roles, schemas))
@@ -44,8 +45,12 @@ impl Parser<'_> {
 
     fn grant_on(&mut self, objects: impl FnOnce(&mut Self) -> Result<GrantOn>) -> Result<Statement> {
         let revoke = self.next().kw == K::REVOKE;
-        let mut grant_option = revoke
-            && (self.eat_all(&[K::GRANT, K::OPTION, K::FOR]) || self.eat_all(&[K::ADMIN, K::OPTION, K::FOR]));
+        let mut options = Vec::new();
+        for option in [K::GRANT, K::ADMIN, K::INHERIT, K::SET] {
+            if revoke && self.eat_all(&[option, K::OPTION, K::FOR]) {
+                options.push((option, false));
+            }
+        }
         let columns = |p: &mut Self| -> Result<Vec<String>> {
             Ok(p.opt_name_list()?.into_iter().map(|c| c.text.to_string()).collect())
         };
@@ -59,16 +64,19 @@ impl Parser<'_> {
         self.expect(if revoke { K::FROM } else { K::TO })?;
         let grantees = self.list(|p| Ok(p.role()?.text.to_string()))?;
         let syntax_error = (revoke && self.is(K::WITH)).then(|| self.error());
-        let mut inherit = None;
-        let options = if self.eat(K::WITH) { self.list(Self::grant_option)? } else { Vec::new() };
-        for (option, on) in options {
+        if self.eat(K::WITH) {
+            options.extend(self.list(Self::grant_option)?.into_iter().filter(|_| !revoke));
+        }
+        let mut membership = MembershipOptions::default();
+        for (option, is_on) in options {
             match option {
-                K::INHERIT => inherit = Some(on),
-                K::SET if on => {}
-                K::SET => return Err(datum::Error::unsupported("a membership WITH SET FALSE")),
-                _ => grant_option |= on && !revoke,
+                K::INHERIT | K::SET if revoke && !matches!(on, GrantOn::Roles) => return Err(self.error()),
+                K::INHERIT => membership.inherit = Some(is_on),
+                K::SET => membership.set = Some(is_on),
+                _ => membership.admin = Some(is_on),
             }
         }
+        let grant_option = membership.admin == Some(!revoke);
         let granted_by =
             if self.eat_all(&[K::GRANTED, K::BY]) { Some(self.role()?.text.to_string()) } else { None };
         let cascade = self.cascade();
@@ -77,7 +85,7 @@ impl Parser<'_> {
             privileges,
             grantees,
             grant_option,
-            inherit,
+            membership,
             granted_by,
             cascade,
             syntax_error,

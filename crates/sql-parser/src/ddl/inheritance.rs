@@ -18,7 +18,10 @@ impl Parser<'_> {
 
     /// A constraint, or the options of a column. The column's type has no name: it is the parent's.
     fn partition_element(&mut self) -> Result<TableElement> {
-        if matches!(self.kw(), K::CONSTRAINT | K::PRIMARY | K::UNIQUE | K::CHECK | K::FOREIGN | K::EXCLUDE) {
+        if matches!(
+            self.kw(),
+            K::CONSTRAINT | K::PRIMARY | K::UNIQUE | K::CHECK | K::FOREIGN | K::NOT | K::EXCLUDE
+        ) {
             return Ok(TableElement::Constraint(self.table_constraint()?));
         }
         let name = self.col_id()?;

@@ -171,7 +171,11 @@ impl Binder<'_> {
     /// A scan of the rows of a table that the user may read.
     pub(super) fn read(&mut self, table: &Arc<TableDescriptor>) -> Result<(Rel, Vec<ColId>)> {
         let (mut rel, cols) = self.scan(table);
-        self.note_read(table, &cols);
+        match &rel {
+            // Privileges name the columns of a system table by their numbers in its computed rows.
+            Rel::Virtual { table, cols } => self.note_read(table, cols),
+            _ => self.note_read(table, &cols),
+        }
         let Some(&first) = cols.first() else { return Ok((rel, cols)) };
         self.policies.scan_owners.extend(self.policies.view_owner.map(|owner| (first, owner)));
         if let Some(policies) = self.policies(table, self.policies.view_owner)? {
@@ -218,10 +222,10 @@ impl Binder<'_> {
 
     /// A scan of a stored or virtual table with new columns.
     pub(crate) fn scan(&mut self, table: &Arc<TableDescriptor>) -> (Rel, Vec<ColId>) {
-        let cols = self.table_cols(table);
         if matches!(table.kind, RelationKind::Virtual) {
-            return (Rel::Virtual { table: table.clone(), cols: cols.clone() }, cols);
+            return self.scan_virtual(table);
         }
+        let cols = self.table_cols(table);
         if let Some(first) = cols.first() {
             self.scans.push((*first, table.clone()));
         }
@@ -250,6 +254,7 @@ impl Binder<'_> {
         }
         let schemas = path.iter().filter_map(|name| self.catalog.schema(name)).collect();
         let before_path = self.path.replace(schemas);
+        let before_version = self.views.compatibility.replace(catalog::Compatibility::of_query(text));
         let before_ctes = std::mem::take(&mut self.cte_scope);
         let before_lateral = std::mem::replace(&mut self.lateral, false);
         let owner = self.owner_inside(table);
@@ -268,6 +273,7 @@ impl Binder<'_> {
         self.policies.view_owner = before_owner;
         self.cte_scope = before_ctes;
         self.path = before_path;
+        self.views.compatibility = before_version;
         let mut rel = bound.map_err(without_position)?;
         if table.is_on(SECURITY_BARRIER) {
             rel = Rel::Barrier { input: Box::new(rel) };
@@ -470,6 +476,11 @@ impl Binder<'_> {
                 .at(pos as usize));
             }
             let value = self.expr(&table_function.call)?;
+            if let Some(state) = self.sequence_data(&value, at)? {
+                names.push(vec!["last_value".to_owned(), "is_called".to_owned()]);
+                bound.push(("", vec![state], vec![Type::Int8, Type::Bool]));
+                continue;
+            }
             let value = self.resolve_unknown(value)?;
             let name = crate::bind::query::column_name(&table_function.call);
             let ty = value.ty();

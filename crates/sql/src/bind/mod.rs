@@ -15,6 +15,7 @@ mod call;
 mod cluster_settings;
 mod coerce;
 pub(crate) mod collation;
+mod compatibility;
 mod composite;
 mod conditional_subqueries;
 mod copy;
@@ -178,6 +179,8 @@ pub(crate) struct ViewState {
     computed: Vec<writable::ComputedColumn>,
     /// See [`Binder::query_of_view`].
     ignores_collate: bool,
+    /// The version that has created the innermost of them.
+    compatibility: Option<catalog::Compatibility>,
 }
 
 /// Whose policies and privileges apply, and which policies are being bound.
@@ -399,7 +402,7 @@ impl<'a> Binder<'a> {
     /// A relation: table, view, virtual table.
     pub(crate) fn find_table(&self, name: &[Name]) -> Result<Option<Arc<TableDescriptor>>> {
         // A schema that is missing makes the relation missing, as PostgreSQL reports it in queries.
-        match self.look_up(name, |schema, name| self.catalog.table(schema, name)) {
+        match self.look_up(name, |schema, name| self.table_in_version(schema, name)) {
             Err(e) if e.code() == sqlstate::INVALID_SCHEMA_NAME => Ok(None),
             other => other,
         }

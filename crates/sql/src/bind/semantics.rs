@@ -48,7 +48,7 @@ impl Binder<'_> {
 
     /// Gives a new call or cast the meaning in which the binder works.
     pub(crate) fn with_semantics(&self, node: Expr) -> Expr {
-        if self.semantics == Semantics::Legacy { legacy::of_node(node) } else { node }
+        if self.semantics == Semantics::Legacy { legacy::of_node(node) } else { self.with_address_type(node) }
     }
 
     /// The meaning in which a routine runs when the text calls it.

@@ -1,4 +1,4 @@
-//! Functions on the counters of databases and transactions, and on waits. The session evaluates them.
+//! Functions on counters, statistics, waits and privileges. The session evaluates them.
 
 use datum::Type;
 use datum::volatility::Volatility::{Stable, Volatile};
@@ -6,16 +6,19 @@ use sql_eval::function::{ArgType, Function, ReturnType};
 
 const OID: &[ArgType] = &[ArgType::Exact(Type::Oid)];
 const PID_AND_PIDS: &[ArgType] = &[ArgType::Exact(Type::Int4), ArgType::Exact(Type::Array(&Type::Int4))];
+const OBJECT: &[ArgType] =
+    &[ArgType::Exact(Type::Oid), ArgType::Exact(Type::Oid), ArgType::Exact(Type::Int4)];
+const NAMES_AND_VALUES: &[ArgType] = &[ArgType::Any];
 const NONE: &[ArgType] = &[];
 
 macro_rules! functions {
-    ($($name:ident($args:ident) -> $ret:ident = $oid:literal, $volatility:ident;)*) => {
+    ($($name:ident($args:ident) -> $ret:ident $(($element:expr))? = $oid:literal, $volatility:ident;)*) => {
         &[$(Function {
             name: stringify!($name),
             oid: $oid,
             args: $args,
-            variadic: false,
-            ret: ReturnType::Exact(Type::$ret),
+            variadic: matches!($args, [ArgType::Any]),
+            ret: ReturnType::Exact(Type::$ret $(($element))?),
             strict: true,
             volatility: $volatility,
             eval: |args, context| context.session.call(stringify!($name), args),
@@ -28,7 +31,10 @@ macro_rules! functions {
 
 /// The functions, with PostgreSQL's OIDs.
 pub static COUNTER_FUNCTIONS: &[Function] = functions! {
+    pg_get_acl(OBJECT) -> Array(&Type::Text) = 6385, Stable;
     pg_isolation_test_session_is_blocked(PID_AND_PIDS) -> Bool = 3378, Volatile;
+    pg_restore_attribute_stats(NAMES_AND_VALUES) -> Bool = 6363, Volatile;
+    pg_restore_relation_stats(NAMES_AND_VALUES) -> Bool = 6362, Volatile;
     pg_stat_force_next_flush(NONE) -> Void = 2137, Volatile;
     pg_stat_get_db_active_time(OID) -> Float8 = 6186, Stable;
     pg_stat_get_db_deadlocks(OID) -> Int8 = 3152, Stable;

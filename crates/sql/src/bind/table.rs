@@ -242,7 +242,7 @@ impl Binder<'_> {
     /// CHECK conditions of a table over a row with these column ids.
     pub(crate) fn checks(&mut self, table: &TableDescriptor, ids: &[u32]) -> Result<Vec<(String, Expr)>> {
         let mut out = Vec::with_capacity(table.checks.len());
-        for check in &table.checks {
+        for check in table.enforced_checks() {
             let bound = self.stored(&check.expr, table)?;
             let bound = self.coerce_bool(bound, ast::NO_POS, "CHECK")?;
             out.push((

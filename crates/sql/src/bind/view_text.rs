@@ -262,6 +262,7 @@ impl<'t> ViewText<'t> {
         let query = crate::parse::parse_query(text).map_err(without_position)?;
         let mut binder = Binder::new(catalog, context, Arc::from(text));
         binder.mentions = Some(Box::default());
+        binder.views.compatibility = Some(catalog::Compatibility::of_query(text));
         binder.query(&query).map_err(without_position)?;
         // Strings whose type nothing determines are text.
         if let SetExpr::Select(select) = &query.body {

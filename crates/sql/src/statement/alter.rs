@@ -102,6 +102,13 @@ pub enum AlterAction {
         /// IF EXISTS.
         if_exists: bool,
     },
+    /// SET EXPRESSION.
+    SetExpression {
+        /// Its name.
+        name: String,
+        /// The new expression, as SQL text.
+        text: String,
+    },
     /// DROP EXPRESSION.
     DropExpression {
         /// Its name.
@@ -137,6 +144,8 @@ pub enum AlterAction {
         deferrable: bool,
         /// INITIALLY DEFERRED.
         initially_deferred: bool,
+        /// ENFORCED or NOT ENFORCED, if given.
+        enforced: Option<bool>,
     },
     /// RENAME TO, SET SCHEMA, OWNER TO.
     Name(NameChange),

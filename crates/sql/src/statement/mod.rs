@@ -27,9 +27,9 @@ pub use role::*;
 pub use routine::*;
 pub use sql_parser::StatementKind;
 pub use sql_parser::clause::{
-    AlterDatabase, Discard, ExtensionChange, FetchDirection, GrantChange, IsolationLevel, NameChange,
-    PolicyAction, REQUESTED_ISOLATION, RoleOptions, SubscriptionAction, SubscriptionChange, TableLockMode,
-    TransactionModes, TriggerAction, Triggers, ZoneChange,
+    AlterDatabase, Discard, ExtensionChange, FetchDirection, GrantChange, IsolationLevel, MembershipOptions,
+    NameChange, PolicyAction, REQUESTED_ISOLATION, RoleOptions, SubscriptionAction, SubscriptionChange,
+    TableLockMode, TransactionModes, TriggerAction, Triggers, ZoneChange,
 };
 pub use table::*;
 pub use trigger::*;

@@ -81,13 +81,29 @@ pub struct ConstraintSpec {
     pub not_valid: bool,
     /// NULLS NOT DISTINCT.
     pub nulls_not_distinct: bool,
+    /// NOT ENFORCED. It is NOT VALID too.
+    pub not_enforced: bool,
 }
 
 impl ConstraintSpec {
+    /// A constraint without attributes.
+    pub fn plain(name: Option<String>, kind: ConstraintKind) -> ConstraintSpec {
+        ConstraintSpec {
+            name,
+            kind,
+            deferrable: false,
+            initially_deferred: false,
+            not_valid: false,
+            nulls_not_distinct: false,
+            not_enforced: false,
+        }
+    }
+
     /// The rules of a primary key or unique constraint.
     pub fn key_rules(&self) -> catalog::KeyRules {
         let ConstraintSpec { nulls_not_distinct, deferrable, initially_deferred, .. } = *self;
-        catalog::KeyRules { nulls_not_distinct, deferrable, initially_deferred }
+        let without_overlaps = matches!(self.kind, ConstraintKind::Temporal { .. });
+        catalog::KeyRules { nulls_not_distinct, deferrable, initially_deferred, without_overlaps }
     }
 }
 
@@ -96,6 +112,20 @@ impl ConstraintSpec {
 pub enum ConstraintKind {
     /// EXCLUDE. The name and the rules of the index are those of the constraint.
     Exclusion(Box<IndexSpec>),
+    /// PRIMARY KEY or UNIQUE with WITHOUT OVERLAPS.
+    Temporal {
+        /// PRIMARY KEY.
+        primary: bool,
+        /// The index of the exclusion constraint that enforces it.
+        index: Box<IndexSpec>,
+    },
+    /// NOT NULL. If the column has one already, that gets the name and the option.
+    NotNull {
+        /// The column.
+        column: String,
+        /// NO INHERIT.
+        no_inherit: bool,
+    },
     /// PRIMARY KEY (columns by name).
     PrimaryKey {
         /// Key.
@@ -125,6 +155,8 @@ pub enum ConstraintKind {
     Check {
         /// Condition over the table's row.
         expr: BoundText,
+        /// It stands for a NOT NULL constraint that is NOT VALID.
+        is_not_null: bool,
         /// NO INHERIT.
         no_inherit: bool,
         /// The column that it mentions if it is exactly one (for the generated name).
@@ -146,6 +178,8 @@ pub enum ConstraintKind {
         on_update: ReferentialAction,
         /// MATCH FULL.
         match_full: bool,
+        /// PERIOD.
+        period: bool,
     },
 }
 

@@ -133,6 +133,7 @@ impl TestCatalog {
             sharding: None,
             locality: None,
             inheritance: Default::default(),
+            not_nulls: Vec::new(),
             materialized: None,
             comments: Vec::new(),
             options: Vec::new(),
@@ -196,6 +197,7 @@ impl TestCatalog {
                         name,
                         expr: expr.text.clone(),
                         not_valid: false,
+                        kind: catalog::CheckKind::Enforced,
                     });
                 }
                 _ => {}

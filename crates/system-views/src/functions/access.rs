@@ -1,5 +1,6 @@
 //! Functions on privileges and access control lists.
 
+use catalog::system_tables::pg_catalog::{PG_CLASS, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TYPE};
 use datum::{Datum, Result, Type};
 
 use super::{CatalogCall, CatalogFunction, function, oid, rows_of};
@@ -21,19 +22,33 @@ pub(super) static FUNCTIONS: &[CatalogFunction] = &[
     function("has_foreign_data_wrapper_privilege", has_privilege),
     function("has_server_privilege", has_privilege),
     function("has_parameter_privilege", has_privilege),
+    function("pg_get_acl", pg_get_acl),
     function("pg_has_role", |call| call.inquiry().has_role(call.args)),
     function("row_security_active", row_security_active),
 ];
 
 fn acldefault(call: &CatalogCall<'_>) -> Result<Datum> {
     let [kind, owner] = call.args()?;
-    crate::acl::default(call.snapshot(), kind.as_str().unwrap_or_default(), oid(owner))
+    crate::acl::default(call.catalog, kind.as_str().unwrap_or_default(), oid(owner))
 }
 
 fn aclexplode(call: &CatalogCall<'_>) -> Result<Datum> {
     let [acl] = call.args()?;
     let rows = crate::acl::explode(call.snapshot(), acl.as_array().map_or(&[][..], |array| &array.items))?;
     Ok(rows_of(&[Type::Oid, Type::Oid, Type::Text, Type::Bool], rows.into_iter()))
+}
+
+fn pg_get_acl(call: &CatalogCall<'_>) -> Result<Datum> {
+    let [class, id, column] = call.args()?;
+    let (snapshot, id) = (call.snapshot(), oid(id));
+    Ok(match (oid(class).0, oid(column).0) {
+        (class, 0) if class == PG_CLASS.oid => crate::acl::of_relation(call.catalog, id),
+        (class, column) if class == PG_CLASS.oid => crate::acl::of_column(snapshot, id, column),
+        (class, _) if class == PG_NAMESPACE.oid => crate::acl::of_schema(snapshot, id),
+        (class, _) if class == PG_DATABASE.oid => crate::acl::of_database(snapshot, id),
+        (class, _) if class == PG_PROC.oid || class == PG_TYPE.oid => crate::acl::of_object(snapshot, id),
+        _ => Datum::Null,
+    })
 }
 
 fn has_privilege(call: &CatalogCall<'_>) -> Result<Datum> {

@@ -9,6 +9,7 @@ use super::names::{object_name, type_name};
 use super::{CatalogCall, CatalogFunction, function, oid, optional, table_of_rule};
 use crate::definitions::relation_name;
 use crate::descriptions::{BUILT_IN, OPERATOR_CLASS, PROC_CLASS};
+use crate::postgresql_18::not_null_by_oid;
 use crate::procs::proc_by_oid;
 use crate::publications::{self, MEMBER_CLASS, PUBLICATION_CLASS, SCHEMA_MEMBER_CLASS};
 use crate::rows::{shown_columns, shown_indexes};
@@ -43,6 +44,12 @@ fn col_description(call: &CatalogCall<'_>) -> Result<Datum> {
 }
 
 fn obj_description(call: &CatalogCall<'_>) -> Result<Datum> {
+    if call.args.get(1).and_then(Datum::as_str) == Some("pg_constraint")
+        && let Some((_, not_null)) = not_null_by_oid(call.catalog, call.id())
+        && not_null.is_valid
+    {
+        return Ok(optional(not_null.constraint.comment));
+    }
     Ok(match call.args.get(1).and_then(Datum::as_str) {
         Some("pg_ts_config") => optional(
             sql_eval::search::config::Config::with_oid(call.id().0).ok().map(crate::text_search::description),
@@ -139,7 +146,9 @@ fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, colum
             Some(format!("default value for column {} of table {table}", column.name))
         }
         CONSTRAINT_CLASS => {
-            let (table, name) = constraint_name(snapshot, catalog.database, id)?;
+            let not_null = not_null_by_oid(catalog, id);
+            let named = not_null.as_ref().map(|(table, it)| (*table, it.constraint.name.as_str()));
+            let (table, name) = named.or_else(|| constraint_name(snapshot, catalog.database, id))?;
             let table = relation_name(catalog, table.schema, &table.name);
             Some(format!("constraint {name} on table {table}"))
         }

@@ -91,6 +91,9 @@ impl Binder<'_> {
         {
             return Ok(None);
         }
+        if found.definition.builtin_locale().is_some() {
+            self.note_recent("the collation provider builtin");
+        }
         if found.schema != system::PG_CATALOG {
             self.note_object(found.id, name, false);
             self.depend_on_type(found.id);

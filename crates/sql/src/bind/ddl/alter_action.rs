@@ -14,6 +14,7 @@ use super::column::{
 };
 use super::constraint::multiple_primary_keys;
 use super::names::no_column;
+use super::not_null::{inherit_constraint, not_null_column};
 use crate::bind::Binder;
 use crate::bind::coerce::Coercion;
 use crate::bind::scope::Clause;
@@ -86,13 +87,23 @@ impl Binder<'_> {
             Alter::DropExpression(name, if_exists) => drop_expression(table, name, *if_exists, known, state)?,
             Alter::AddConstraint(constraint) => self.add_constraint(table, constraint, known, state)?,
             Alter::DropConstraint(name, if_exists, cascade) => {
-                drop_constraint(table, name, *if_exists, *cascade, state)
+                match self.dropped_not_null(table, name, *if_exists) {
+                    Some(column) => set_not_null(table, &column, false, known, state)?,
+                    None => drop_constraint(table, name, *if_exists, *cascade, state),
+                }
             }
             Alter::RenameConstraint(name, new) => {
                 AlterAction::RenameConstraint { name: name.text.to_string(), new_name: new.text.to_string() }
             }
+            Alter::ValidateConstraint(name) if not_null_column(table, name).is_some() => AlterAction::Nothing,
             Alter::ValidateConstraint(name) => AlterAction::ValidateConstraint(name.text.to_string()),
-            Alter::AlterConstraint(name, attributes) => alter_constraint(name, attributes)?,
+            Alter::AlterConstraint(name, attributes) => alter_constraint(table, name, attributes)?,
+            Alter::InheritConstraint(name, inherits) => inherit_constraint(table, name, *inherits)?,
+            Alter::SetExpression(name, value) => {
+                let ty = known[find_column(table, known, name)?].1;
+                let text = self.generated_text(&table.name, known, &name.text, ty, value)?.text;
+                AlterAction::SetExpression { name: name.text.to_string(), text }
+            }
             Alter::RenameTo(_) | Alter::SetSchema(_) | Alter::OwnerTo(_) => match self.name_change(action)? {
                 Some(change) => AlterAction::Name(change),
                 None => AlterAction::Nothing,
@@ -266,7 +277,9 @@ impl Binder<'_> {
         let found = self.table_constraint(&table.name, constraint, known, Some(table))?;
         let is_primary = matches!(
             found.kind,
-            ConstraintKind::PrimaryKey { .. } | ConstraintKind::UsingIndex { primary: true, .. }
+            ConstraintKind::PrimaryKey { .. }
+                | ConstraintKind::UsingIndex { primary: true, .. }
+                | ConstraintKind::Temporal { primary: true, .. }
         );
         if is_primary {
             if state.primary {
@@ -419,16 +432,23 @@ fn drop_constraint(
     AlterAction::DropConstraint { name: name.text.to_string(), if_exists, cascade }
 }
 
-fn alter_constraint(name: &Name, attributes: &ConstraintAttributes) -> Result<AlterAction> {
+fn alter_constraint(
+    table: &TableDescriptor,
+    name: &Name,
+    attributes: &ConstraintAttributes,
+) -> Result<AlterAction> {
     if attributes.not_valid || attributes.no_inherit {
         let mark = if attributes.not_valid { "NOT VALID" } else { "NO INHERIT" };
         let message = format!("FOREIGN KEY constraints cannot be marked {mark}");
         return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).at(name.pos as usize));
     }
+    let keeps_timing = attributes.enforced.is_some() && !attributes.has_timing;
+    let old = table.foreign_keys.iter().find(|key| keeps_timing && key.name == name.text.as_str());
     Ok(AlterAction::AlterConstraint {
         name: name.text.to_string(),
-        deferrable: attributes.deferrable,
-        initially_deferred: attributes.initially_deferred,
+        deferrable: old.map_or(attributes.deferrable, |key| key.deferrable),
+        initially_deferred: old.map_or(attributes.initially_deferred, |key| key.initially_deferred),
+        enforced: attributes.enforced,
     })
 }
 

@@ -194,8 +194,9 @@ fn pass(action: &Alter) -> u8 {
         | Alter::SetNotNull(_, false) => 0,
         Alter::SetType(..) => 1,
         Alter::AddColumn(..) => 2,
-        Alter::SetNotNull(_, true) => 3,
+        Alter::SetNotNull(_, true) | Alter::SetExpression(..) => 3,
         Alter::AddConstraint(constraint) => match constraint.kind {
+            TableConstraintKind::NotNull(_) => 3,
             TableConstraintKind::ForeignKey { .. } | TableConstraintKind::Check { .. } => 5,
             _ => 4,
         },

@@ -43,6 +43,9 @@ impl Binder<'_> {
                 }
                 CollationOption::Value(key, value) => (key.text.as_str(), value.as_str(), key.pos),
             };
+            if key == "rules" {
+                return Err(Error::unsupported("a collation with RULES").at(pos as usize));
+            }
             if !OPTIONS.contains(&key) {
                 let message = format!("collation attribute \"{key}\" not recognized");
                 return Err(Error::new(sqlstate::SYNTAX_ERROR, message).at(pos as usize));
@@ -137,12 +140,27 @@ fn definition(values: &BTreeMap<&str, &str>) -> Result<Definition> {
         }
         libc if libc.eq_ignore_ascii_case("libc") => {
             let (collate, ctype) = (required("lc_collate")?, required("lc_ctype")?);
-            if !is_deterministic {
-                let message = "nondeterministic collations not supported with this provider";
-                return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
-            }
+            require_deterministic(is_deterministic)?;
             Ok(Definition { icu_locale: None, collate, ctype, is_deterministic })
+        }
+        builtin if builtin.eq_ignore_ascii_case("builtin") => {
+            let locale = required("locale")?;
+            require_deterministic(is_deterministic)?;
+            Definition::builtin(&locale).ok_or_else(|| {
+                Error::new(
+                    sqlstate::WRONG_OBJECT_TYPE,
+                    format!("invalid locale name \"{locale}\" for builtin provider"),
+                )
+            })
         }
         other => Err(invalid(format!("unrecognized collation provider: {other}"))),
     }
+}
+
+fn require_deterministic(is_deterministic: bool) -> Result<()> {
+    if is_deterministic {
+        return Ok(());
+    }
+    let message = "nondeterministic collations not supported with this provider";
+    Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message))
 }

@@ -7,7 +7,7 @@ use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
 
 use super::Columns;
-use super::constraint::{multiple_primary_keys, read_columns};
+use super::constraint::{constraint_spec, multiple_primary_keys, read_columns};
 
 use crate::bind::Binder;
 use crate::bind::coerce::Coercion;
@@ -53,14 +53,7 @@ impl Binder<'_> {
                 ))
             };
             let mut push = |kind| {
-                constraints.push(ConstraintSpec {
-                    name: constraint.name.as_ref().map(|n| n.text.to_string()),
-                    kind,
-                    deferrable: constraint.attributes.deferrable,
-                    initially_deferred: constraint.attributes.initially_deferred,
-                    not_valid: constraint.attributes.not_valid,
-                    nulls_not_distinct: constraint.attributes.nulls_not_distinct,
-                });
+                constraints.push(constraint_spec(constraint.name.as_ref(), kind, constraint.attributes))
             };
             match &constraint.kind {
                 ColumnConstraintKind::NotNull => {
@@ -68,6 +61,10 @@ impl Binder<'_> {
                         return null_conflict();
                     }
                     spec.not_null = true;
+                    let no_inherit = constraint.attributes.no_inherit;
+                    if constraint.name.is_some() || no_inherit {
+                        push(ConstraintKind::NotNull { column: name.clone(), no_inherit });
+                    }
                 }
                 ColumnConstraintKind::Null => {
                     if spec.not_null {
@@ -129,6 +126,7 @@ impl Binder<'_> {
                     push(ConstraintKind::Check {
                         expr,
                         columns,
+                        is_not_null: false,
                         no_inherit: constraint.attributes.no_inherit,
                     });
                 }

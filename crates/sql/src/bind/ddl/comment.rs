@@ -58,7 +58,8 @@ impl Binder<'_> {
             CommentOn::Constraint(name, table) => {
                 let table = self.stored_table(table)?;
                 let text = name.text.as_str();
-                let found = table.checks.iter().any(|c| c.name == text)
+                let found = table.not_null_named(text).is_some()
+                    || table.checks.iter().any(|c| c.name == text)
                     || table.foreign_keys.iter().any(|k| k.name == text)
                     || table.indexes.iter().any(|i| (i.constraint || i.primary) && i.name == text);
                 if !found {

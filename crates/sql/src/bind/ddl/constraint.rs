@@ -47,7 +47,20 @@ impl Binder<'_> {
             Ok(())
         };
         let kind = match &constraint.kind {
-            TableConstraintKind::PrimaryKey(ast::KeyConstraint { columns, include, buckets }) => {
+            TableConstraintKind::PrimaryKey(key) | TableConstraintKind::Unique(key)
+                if key.without_overlaps =>
+            {
+                let primary = matches!(constraint.kind, TableConstraintKind::PrimaryKey(_));
+                keys(&key.columns, &key.include, if primary { "primary key" } else { "unique" })?;
+                if constraint.attributes.nulls_not_distinct {
+                    return Err(Error::unsupported("WITHOUT OVERLAPS with NULLS NOT DISTINCT"));
+                }
+                self.temporal_key(table, key, primary, known)?
+            }
+            TableConstraintKind::NotNull(column) => {
+                self.not_null_constraint(table, column, constraint.attributes, known, this.map(|it| &**it))?
+            }
+            TableConstraintKind::PrimaryKey(ast::KeyConstraint { columns, include, buckets, .. }) => {
                 keys(columns, include, "primary key")?;
                 ConstraintKind::PrimaryKey {
                     columns: strings(columns),
@@ -55,7 +68,7 @@ impl Binder<'_> {
                     buckets: *buckets,
                 }
             }
-            TableConstraintKind::Unique(ast::KeyConstraint { columns, include, buckets }) => {
+            TableConstraintKind::Unique(ast::KeyConstraint { columns, include, buckets, .. }) => {
                 keys(columns, include, "unique")?;
                 ConstraintKind::Unique {
                     columns: strings(columns),
@@ -112,7 +125,12 @@ impl Binder<'_> {
             TableConstraintKind::Check(e) => {
                 let expr = self.check_text(table, known, e, Clause::Check, "CHECK")?;
                 let columns = read_columns(&expr, known);
-                ConstraintKind::Check { expr, columns, no_inherit: constraint.attributes.no_inherit }
+                ConstraintKind::Check {
+                    expr,
+                    columns,
+                    is_not_null: false,
+                    no_inherit: constraint.attributes.no_inherit,
+                }
             }
             TableConstraintKind::ForeignKey(columns, references) => {
                 self.foreign_key(table, constraint.name.as_ref(), columns, references, known, this)?
@@ -121,14 +139,7 @@ impl Binder<'_> {
                 self.exclusion(table, (index, operators), known)?
             }
         };
-        Ok(ConstraintSpec {
-            name: constraint.name.as_ref().map(|n| n.text.to_string()),
-            kind,
-            deferrable: constraint.attributes.deferrable,
-            initially_deferred: constraint.attributes.initially_deferred,
-            not_valid: constraint.attributes.not_valid,
-            nulls_not_distinct: constraint.attributes.nulls_not_distinct,
-        })
+        Ok(constraint_spec(constraint.name.as_ref(), kind, constraint.attributes))
     }
 
     pub(super) fn foreign_key(
@@ -143,6 +154,7 @@ impl Binder<'_> {
         if references.match_partial {
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "MATCH PARTIAL not yet implemented"));
         }
+        super::temporal::check_actions(references)?;
         let shown = match given {
             Some(name) => name.text.to_string(),
             None => format!("{table}_{}_fkey", strings(columns).join("_")),
@@ -197,7 +209,9 @@ impl Binder<'_> {
                 target_columns =
                     catalog::layout::key_columns(primary).into_iter().filter_map(by_id).collect();
             }
-            self.check_reference(&shown, columns, &types, &target_columns, found)?;
+            if !references.period {
+                self.check_reference(&shown, columns, &types, &target_columns, found)?;
+            }
         } else if !target_columns.is_empty() {
             if target_columns.len() != columns.len() {
                 return Err(wrong_count());
@@ -218,6 +232,7 @@ impl Binder<'_> {
             delete_columns,
             on_update: references.on_update,
             match_full: references.match_full,
+            period: references.period,
         })
     }
 
@@ -270,7 +285,8 @@ impl Binder<'_> {
     /// Checks foreign keys of a new table to itself: the table must have the key that they refer to.
     pub(super) fn check_own_references(&self, table: &CreateTable) -> Result<()> {
         for constraint in &table.constraints {
-            let ConstraintKind::ForeignKey { columns, target: None, target_columns, .. } = &constraint.kind
+            let ConstraintKind::ForeignKey { columns, target: None, target_columns, period: false, .. } =
+                &constraint.kind
             else {
                 continue;
             };
@@ -305,6 +321,23 @@ impl Binder<'_> {
             }
         }
         Ok(())
+    }
+}
+
+pub(super) fn constraint_spec(
+    name: Option<&Name>,
+    kind: ConstraintKind,
+    attributes: ast::ConstraintAttributes,
+) -> ConstraintSpec {
+    let not_enforced = attributes.enforced == Some(false);
+    ConstraintSpec {
+        name: name.map(|name| name.text.to_string()),
+        kind,
+        deferrable: attributes.deferrable,
+        initially_deferred: attributes.initially_deferred,
+        not_valid: attributes.not_valid || not_enforced,
+        nulls_not_distinct: attributes.nulls_not_distinct,
+        not_enforced,
     }
 }
 

@@ -62,7 +62,7 @@ impl Binder<'_> {
                     }
                     likes.push(source);
                 }
-                TableElement::Constraint(_) | TableElement::NotNull(_) => {}
+                TableElement::Constraint(_) => {}
             }
         }
         let mut out = CreateTable {
@@ -99,7 +99,10 @@ impl Binder<'_> {
                             Error::unsupported("USING INDEX in CREATE TABLE").at(constraint.pos as usize)
                         );
                     }
-                    if matches!(found.kind, ConstraintKind::PrimaryKey { .. }) {
+                    if matches!(
+                        found.kind,
+                        ConstraintKind::PrimaryKey { .. } | ConstraintKind::Temporal { primary: true, .. }
+                    ) {
                         if primary {
                             return Err(multiple_primary_keys(&name.name).at(constraint.pos as usize));
                         }
@@ -107,7 +110,6 @@ impl Binder<'_> {
                     }
                     out.constraints.push(found);
                 }
-                TableElement::NotNull(_) => {}
                 TableElement::Like(like) => {
                     if let Some(source) = likes.next() {
                         self.note_use(source.id, catalog::access::Privileges::NONE).whole =
@@ -117,8 +119,11 @@ impl Binder<'_> {
                 }
             }
         }
+        if !inherited.columns.is_empty() {
+            declare_not_null(&mut out);
+        }
         self.inherit(create, inherited, &known, &mut out)?;
-        mark_not_null(create, &mut out)?;
+        mark_not_null(&mut out);
         self.check_own_references(&out)?;
         Ok(Statement::CreateTable(Box::new(out)))
     }
@@ -190,7 +195,9 @@ impl Binder<'_> {
                         expr,
                         columns,
                         no_inherit: source.inheritance.private_checks.contains(&check.oid),
+                        is_not_null: check.kind == catalog::CheckKind::NotNull,
                     },
+                    not_enforced: check.kind == catalog::CheckKind::NotEnforced,
                     nulls_not_distinct: false,
                     deferrable: false,
                     initially_deferred: false,
@@ -212,7 +219,7 @@ impl Binder<'_> {
                 continue;
             }
             let include: Vec<String> = index.include.iter().copied().filter_map(name_of).collect();
-            if index.constraint && !index.is_exclusion() || index.primary {
+            if (index.constraint || index.primary) && !index.is_exclusion() {
                 let columns: Vec<String> =
                     catalog::layout::key_columns(index).into_iter().filter_map(name_of).collect();
                 if index.primary && *primary {
@@ -231,6 +238,7 @@ impl Binder<'_> {
                     nulls_not_distinct: index.rules.nulls_not_distinct,
                     deferrable: index.rules.deferrable,
                     initially_deferred: index.rules.initially_deferred,
+                    not_enforced: false,
                     not_valid: false,
                 });
                 continue;
@@ -273,10 +281,14 @@ impl Binder<'_> {
             match index.is_exclusion() {
                 true => out.constraints.push(ConstraintSpec {
                     name: None,
-                    kind: ConstraintKind::Exclusion(Box::new(spec)),
+                    kind: match index.rules.without_overlaps {
+                        true => ConstraintKind::Temporal { primary: index.primary, index: Box::new(spec) },
+                        false => ConstraintKind::Exclusion(Box::new(spec)),
+                    },
                     nulls_not_distinct: false,
                     deferrable: index.rules.deferrable,
                     initially_deferred: index.rules.initially_deferred,
+                    not_enforced: false,
                     not_valid: false,
                 }),
                 false => out.indexes.push(spec),
@@ -344,29 +356,27 @@ impl Binder<'_> {
     }
 }
 
+/// Gives a child a constraint for each NOT NULL of its own, to tell them from those that it inherits.
+fn declare_not_null(out: &mut CreateTable) {
+    let mut declared: Vec<ConstraintSpec> = Vec::new();
+    for column in out.columns.iter().filter(|column| column.not_null) {
+        let kind = ConstraintKind::NotNull { column: column.name.clone(), no_inherit: false };
+        declared.push(ConstraintSpec::plain(None, kind));
+    }
+    // A later constraint of the column adds its name and its option.
+    out.constraints.splice(..0, declared);
+}
+
 /// Marks the columns that a constraint of the table makes NOT NULL.
-fn mark_not_null(create: &ast::CreateTable, out: &mut CreateTable) -> Result<()> {
-    // A primary key's columns are NOT NULL.
-    let keys: Vec<String> = out
-        .constraints
-        .iter()
-        .filter_map(|c| match &c.kind {
-            ConstraintKind::PrimaryKey { columns, .. } => Some(columns.clone()),
-            _ => None,
-        })
-        .flatten()
-        .collect();
-    for column in &mut out.columns {
-        column.not_null |= keys.contains(&column.name);
-    }
-    for element in &create.elements {
-        let TableElement::NotNull(name) = element else { continue };
-        let Some(column) = out.columns.iter_mut().find(|column| column.name == name.text.as_str()) else {
-            let message =
-                format!("column \"{}\" of relation \"{}\" does not exist", name.text, out.name.name);
-            return Err(Error::new(sqlstate::UNDEFINED_COLUMN, message));
+fn mark_not_null(out: &mut CreateTable) {
+    for constraint in &out.constraints {
+        let names = match &constraint.kind {
+            ConstraintKind::PrimaryKey { columns, .. } => columns.as_slice(),
+            ConstraintKind::NotNull { column, .. } => std::slice::from_ref(column),
+            _ => continue,
         };
-        column.not_null = true;
+        for column in &mut out.columns {
+            column.not_null |= names.contains(&column.name);
+        }
     }
-    Ok(())
 }

@@ -24,6 +24,9 @@ impl Binder<'_> {
         let syntax = |message: &str| Err(Error::new(sqlstate::SYNTAX_ERROR, message.to_owned()));
         let (mut not_null, mut default, mut checks) = (None, None, Vec::new());
         for constraint in &def.constraints {
+            if constraint.attributes.enforced.is_some() {
+                return Err(Error::unsupported("specifying constraint enforceability for a domain"));
+            }
             match &constraint.kind {
                 kind @ (Kind::NotNull | Kind::Null) => {
                     let wanted = matches!(kind, Kind::NotNull);
@@ -115,6 +118,12 @@ impl Binder<'_> {
             self.check_text("", &[(DOMAIN_VALUE.into(), base.collated(None))], e, Clause::Check, "CHECK");
         let expr = bound.map_err(crate::bind::from::without_position)?.text;
         let name = name.map_or_else(String::new, |name| name.text.to_string());
-        Ok(CheckDescriptor { oid: DescriptorId(0), name, expr, not_valid: false })
+        Ok(CheckDescriptor {
+            oid: DescriptorId(0),
+            name,
+            expr,
+            not_valid: false,
+            kind: catalog::CheckKind::Enforced,
+        })
     }
 }

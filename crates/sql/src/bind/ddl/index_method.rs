@@ -71,7 +71,7 @@ impl Binder<'_> {
     }
 
     /// The class to store for a key: as it is written, or empty for the default.
-    fn operator_class<'n>(&self, method: &str, written: &'n str, ty: Type) -> Result<&'n str> {
+    pub(super) fn operator_class<'n>(&self, method: &str, written: &'n str, ty: Type) -> Result<&'n str> {
         // All B-tree classes of a type have the same order here, so one that does not fit is ignored.
         let applies = |class: &&OperatorClass| {
             self.has_classes(class.extension) && (method != "btree" || class.accepts(ty))

@@ -78,7 +78,7 @@ impl Binder<'_> {
             }
             _ => GeneratedSpec::No,
         };
-        let (name, not_null) = (column.name.clone(), !column.nullable);
+        let (name, not_null) = (column.name.clone(), parent.passes_on_not_null(column));
         Ok(ColumnSpec {
             name,
             ty: column.ty,

@@ -92,7 +92,7 @@ impl Binder<'_> {
             or_replace: create.or_replace,
             becomes_temporary,
             columns,
-            query: recursive.map(|view| view.text(&text)).unwrap_or(text),
+            query: self.compatibility().mark(&recursive.map(|view| view.text(&text)).unwrap_or(text)),
             search_path,
             options: security_options(create.options.iter().map(|(name, value)| (name, Some(value))), true)?
                 .into_iter()

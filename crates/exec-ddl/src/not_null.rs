@@ -1,0 +1,129 @@
+//! The names and options of NOT NULL constraints ([`catalog::NotNull`]).
+
+use base::version::Version;
+use catalog::{CheckKind, ColumnId, DescriptorId, TableDescriptor};
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use sql::statement::{ConstraintKind, ConstraintSpec};
+
+use super::Ddl;
+use super::alter::ordinal;
+
+/// Makes a column NOT NULL. The table has no rows, or the caller has checked them.
+pub(super) fn declare(
+    table: &mut TableDescriptor,
+    column: &str,
+    name: Option<&str>,
+    no_inherit: bool,
+) -> Result<()> {
+    if no_inherit && table.is_partitioned() {
+        let message = "not-null constraints on partitioned tables cannot be NO INHERIT";
+        return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
+    }
+    let at = ordinal(table, column)?;
+    table.columns[at].nullable = false;
+    let id = table.columns[at].id;
+    table.change_not_null(id, &|constraint| {
+        constraint.is_local = true;
+        constraint.no_inherit = no_inherit;
+        if let Some(name) = name {
+            constraint.name = name.to_owned();
+        }
+    });
+    Ok(())
+}
+
+/// Gives the columns of a child that are only NOT NULL by inheritance the names of its parent's constraints.
+fn inherit(child: &mut TableDescriptor, parent: &TableDescriptor, is_own: &dyn Fn(&str) -> bool) {
+    for theirs in parent.not_null_constraints().into_iter().filter(|it| !it.no_inherit) {
+        let Some(column) = child.same_column(parent, theirs.column) else { continue };
+        if child.columns.iter().any(|it| it.id == column && !is_own(&it.name)) {
+            child.store_not_null(catalog::NotNull { column, is_local: false, comment: None, ..theirs });
+        }
+    }
+}
+
+impl Ddl<'_> {
+    /// For a new table with these parents and constraints.
+    pub(super) fn inherit_not_nulls(
+        &self,
+        table: &mut TableDescriptor,
+        parents: &[DescriptorId],
+        own: &[ConstraintSpec],
+    ) -> Result<()> {
+        let is_own = |name: &str| {
+            own.iter()
+                .any(|spec| matches!(&spec.kind, ConstraintKind::NotNull { column, .. } if column == name))
+        };
+        // The name of the first parent counts.
+        for parent in parents.iter().rev() {
+            inherit(table, &*self.table(*parent)?, &is_own);
+        }
+        Ok(())
+    }
+
+    /// Passes the NOT NULL constraint of a table's column on to a descendant.
+    pub(super) async fn pass_on_not_null(
+        &mut self,
+        table: &TableDescriptor,
+        column: &str,
+        descendant: DescriptorId,
+    ) -> Result<()> {
+        let below = self.table(descendant)?;
+        if !below.columns[ordinal(&below, column)?].nullable {
+            return Ok(());
+        }
+        self.set_column_not_null(&below, column, true).await?;
+        self.change_table(descendant, |below| inherit(below, table, &|name| name != column))
+    }
+
+    /// Before a descriptor is written.
+    pub(super) fn settle_not_nulls(&self, table: &mut TableDescriptor) -> Result<()> {
+        if !self.node.version.is_active(Version::RELEASE_0_4) {
+            if table.not_nulls.iter().any(|it| it.no_inherit) {
+                self.node.require_version(Version::RELEASE_0_4, "NOT NULL with NO INHERIT")?;
+            }
+            // Version 0.3.0 accepts the names without storing them, and makes a CHECK of what is NOT VALID.
+            table.not_nulls.clear();
+            for check in table.checks.iter_mut().filter(|check| check.kind == CheckKind::NotNull) {
+                check.kind = CheckKind::Enforced;
+            }
+            return Ok(());
+        }
+        replace_validated_checks(table);
+        let required: Vec<ColumnId> =
+            table.columns.iter().filter(|it| !it.nullable).map(|it| it.id).collect();
+        table.not_nulls.retain(|it| required.contains(&it.column));
+        if self.state.session.catalog.compatibility.is_18()
+            && let Some(old) = self.catalog().table_by_id(table.id)
+        {
+            keep_names(old, table);
+        }
+        Ok(())
+    }
+}
+
+/// A CHECK stands for a NOT NULL constraint only while rows may violate it.
+fn replace_validated_checks(table: &mut TableDescriptor) {
+    for check in std::mem::take(&mut table.checks) {
+        match table.not_null_column(&check).zip(table.as_not_null(&check)) {
+            Some((at, constraint)) if !check.not_valid || !table.columns[at].nullable => {
+                table.columns[at].nullable = false;
+                table.store_not_null(constraint);
+            }
+            _ => table.checks.push(check),
+        }
+    }
+}
+
+/// Stores the generated names that would change, as when the table or a column is renamed.
+fn keep_names(old: &TableDescriptor, new: &mut TableDescriptor) {
+    let now = new.not_null_constraints();
+    for before in old.not_null_constraints() {
+        let is_stored = new.not_nulls.iter().any(|it| it.column == before.column);
+        let differs = now.iter().any(|it| it.column == before.column && it.name != before.name);
+        if differs && !is_stored && !new.has_constraint(&before.name) {
+            new.store_not_null(before);
+        }
+    }
+}
