@@ -34,9 +34,13 @@ impl Ddl<'_> {
                 _ => {}
             }
         }
-        self.check_template(template).await?;
+        let filled = self.filled_template(template).await?;
+        let collation =
+            self.database_collation(options, filled.as_ref().map(|it| it.name.as_str()).or(template));
+        if let Some(template) = filled {
+            return exec_operators::dml::erased(self.copy_database(&template, name, &owner, collation)).await;
+        }
         let id = self.next_id().await?;
-        let collation = self.database_collation(options, template);
         let database = DatabaseDescriptor {
             id,
             name: name.to_owned(),

@@ -1,32 +1,81 @@
-//! The TEMPLATE of CREATE DATABASE. Databases are not copied, so a template must be empty.
+//! The TEMPLATE of CREATE DATABASE.
 
-use catalog::{DescriptorId, system};
+use std::sync::Arc;
+
+use catalog::{DatabaseDescriptor, DescriptorId, system};
+use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::api::Severity;
+use exec_state::restore::DatabaseCopy;
+use proto::ScanRows;
+use txn::ScanOptions;
 
 use super::Ddl;
 
-const COPY_HINT: &str =
-    "Create the database with TEMPLATE template0, and restore a dump of the template in it.";
-
 impl Ddl<'_> {
-    /// Refuses a named template that has objects. If no template is named, objects in template1 cause a warning.
-    pub(super) async fn check_template(&mut self, name: Option<&str>) -> Result<()> {
-        let Some(name) = name else {
-            if self.has_objects(system::TEMPLATE1) || self.has_large_objects(system::TEMPLATE1).await? {
-                let warning = Error::new(sqlstate::WARNING, "the objects in template1 are not copied");
-                self.shared.notice(Severity::Warning, warning.hint(COPY_HINT));
+    /// The named template, or else template1. `None` if it has nothing to copy.
+    pub(super) async fn filled_template(
+        &mut self,
+        name: Option<&str>,
+    ) -> Result<Option<Arc<DatabaseDescriptor>>> {
+        let template = match (self.catalog().database(name.unwrap_or("template1")), name) {
+            (Some(template), _) => template.clone(),
+            (None, None) => return Ok(None),
+            (None, Some(name)) => {
+                let message = format!("template database \"{name}\" does not exist");
+                return Err(Error::new(sqlstate::INVALID_CATALOG_NAME, message));
             }
-            return Ok(());
         };
-        let template = self.catalog().database(name).map(|template| template.id).ok_or_else(|| {
-            Error::new(sqlstate::INVALID_CATALOG_NAME, format!("template database \"{name}\" does not exist"))
-        })?;
-        if self.has_objects(template) || self.has_large_objects(template).await? {
-            return Err(Error::unsupported("copying a database")
-                .detail(format!("Template database \"{name}\" is not empty."))
-                .hint(COPY_HINT));
+        let is_filled = self.has_objects(template.id) || self.has_large_objects(template.id).await?;
+        Ok(is_filled.then_some(template))
+    }
+
+    /// Creates a database with the objects and rows of a template.
+    pub(super) async fn copy_database(
+        &mut self,
+        template: &DatabaseDescriptor,
+        name: &str,
+        owner: &str,
+        collation: Option<Collation>,
+    ) -> Result<()> {
+        if template.regions.is_some() {
+            return Err(Error::unsupported("copying a database with regions")
+                .hint("Use BACKUP, and RESTORE with new_db_name."));
+        }
+        if collation.map(|it| it.rules().definition()) != template.collation.map(|it| it.rules().definition())
+        {
+            let message = "new locale is incompatible with the locale of the template database";
+            return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
+                .hint("Use the same locale as in the template database, or use template0 as template."));
+        }
+        // The transaction keeps the copy consistent in any case, but writers would make it start over.
+        self.refuse_other_sessions(template, "source database", false).await?;
+        let copy = DatabaseCopy::begin(self.node, self.tx.catalog.clone(), template, name, owner).await?;
+        self.copy_rows(&copy).await?;
+        for warning in copy.publish(self.node, self.tx).await? {
+            self.shared.notice(Severity::Warning, warning);
+        }
+        Ok(())
+    }
+
+    /// Copies rows, index entries and large objects as they are stored.
+    async fn copy_rows(&mut self, copy: &DatabaseCopy) -> Result<()> {
+        let rewriter = copy.plan.rewriter(&copy.source)?;
+        let moves = &copy.plan.moves;
+        let spans: Vec<base::Span> = moves.iter().map(|moved| moved.from.clone()).collect();
+        let mut cx = self.cx();
+        let mut scan = cx.txn.scan_spans(spans, ScanOptions::default());
+        while let Some(page) = scan.next_page(&mut cx.txn).await? {
+            let ScanRows::Raw(rows) = page else {
+                return Err(Error::internal("a scan without a program has returned computed rows"));
+            };
+            for (key, value) in rows {
+                let at = moves.partition_point(|moved| moved.from.end <= key);
+                let (key, value) = rewriter.rewrite(at, key.as_bytes(), value)?;
+                cx.txn.put(key, value)?;
+            }
+            cx.yield_point().await?;
         }
         Ok(())
     }
@@ -48,17 +97,14 @@ impl Ddl<'_> {
     fn has_objects(&self, database: DescriptorId) -> bool {
         let catalog = self.catalog();
         let Some(public) = catalog.schema(database, "public").map(|schema| schema.id) else { return true };
-        let is_added = |schema: &catalog::SchemaDescriptor| {
-            schema.database == database && schema.id != public && schema.temporary.is_none()
+        let _search = catalog.search(database);
+        let is_added = |id: DescriptorId, descriptor: &catalog::Descriptor| {
+            descriptor.database() == Some(database)
+                && id != public
+                && !matches!(descriptor, catalog::Descriptor::Settings(_))
+                && !catalog.is_temporary(descriptor)
         };
-        catalog.schemas(database).any(|schema| is_added(schema))
-            || catalog.tables(database).any(|table| table.schema == public)
-            || catalog.sequences(database).any(|sequence| sequence.schema == public)
-            || catalog.types(database).any(|ty| ty.schema == public)
-            || catalog.collations(database).next().is_some()
-            || catalog.publications(database).next().is_some()
-            || catalog.routines(database).any(|routine| routine.schema == public)
-            || catalog.default_privileges().any(|defaults| defaults.database == database)
-            || catalog.access(public).is_some()
+        catalog.access(public).is_some()
+            || catalog.descriptors().any(|(id, descriptor)| is_added(id, descriptor))
     }
 }

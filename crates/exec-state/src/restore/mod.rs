@@ -25,6 +25,7 @@ mod shards;
 mod soundness;
 mod steps;
 mod streams;
+mod template;
 mod texts;
 
 use std::collections::BTreeMap;
@@ -43,6 +44,7 @@ use serde::{Deserialize, Serialize};
 
 pub use plan::{Move, Plan, Rewriter};
 use selection::Selection;
+pub use template::DatabaseCopy;
 
 /// What RESTORE names.
 #[derive(Clone, Debug, Serialize, Deserialize)]
