@@ -67,7 +67,7 @@ impl Dump {
             }
         }
         ensure!(!dump.create_database.is_empty(), "the output of pg_dump lacks CREATE DATABASE");
-        dump.database.push(format!("ALTER{new} SET isolation_levels = 'postgresql'"));
+        dump.database.push(format!("ALTER{new} SET compatibility = 'postgresql-18'"));
         Ok(dump)
     }
 

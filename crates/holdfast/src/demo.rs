@@ -152,6 +152,7 @@ fn terminal_lines() -> mpsc::UnboundedReceiver<String> {
 
 /// The directory and the addresses of a node.
 struct NodeSpec {
+    compatibility: Option<String>,
     number: usize,
     dir: PathBuf,
     external_io_dir: PathBuf,
@@ -178,6 +179,7 @@ fn specs(options: &DemoOptions, dir: &Path) -> Result<Vec<NodeSpec>> {
         };
         let sql_port = port(5433)?;
         Ok(NodeSpec {
+            compatibility: options.compatibility.clone(),
             number: usize::from(number),
             dir: dir.join(format!("node{}", number + 1)),
             // One for all, because the nodes get their ids in any order.
@@ -229,6 +231,7 @@ impl Node {
         command.args(["--sql-addr", &spec.sql_addr]);
         command.args(["--rpc-addr", &spec.rpc_addr]);
         command.args(["--http-addr", &spec.http_addr]);
+        command.args(spec.compatibility.iter().map(|name| format!("--compatibility={name}")));
         command.args(["--bootstrap-expect", &all.len().to_string(), "--insecure"]);
         // These may be set for another cluster, and conflict with --insecure.
         command.env_remove("HOLDFAST_CERTS_DIR").env_remove("HOLDFAST_HBA_FILE");

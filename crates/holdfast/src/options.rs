@@ -196,6 +196,10 @@ pub struct StartOptions {
         value_delimiter = ','
     )]
     pub outbound_proxy_bypass: Option<Vec<String>>,
+    /// Default of the setting `compatibility`. With postgresql-18, sessions see the version number, the system tables
+    /// and the isolation levels of PostgreSQL 18 [default: holdfast].
+    #[arg(long, env = "HOLDFAST_COMPATIBILITY", value_name = "NAME", value_parser = server::Compatibility::NAMES, hide_possible_values = true)]
+    pub compatibility: Option<String>,
     /// Greatest number of client connections [default: 10000].
     #[arg(long, env = "HOLDFAST_MAX_CONNECTIONS", value_name = "N")]
     pub max_connections: Option<usize>,
@@ -297,6 +301,10 @@ pub struct DemoOptions {
     /// Directory for backups to nodelocal://, which all nodes share [default: `external` in the directory of the data].
     #[arg(long, value_name = "DIR")]
     pub external_io_dir: Option<PathBuf>,
+    /// Default of the setting `compatibility`. With postgresql-18, sessions see the version number, the system tables
+    /// and the isolation levels of PostgreSQL 18 [default: holdfast].
+    #[arg(long, env = "HOLDFAST_COMPATIBILITY", value_name = "NAME", value_parser = server::Compatibility::NAMES, hide_possible_values = true)]
+    pub compatibility: Option<String>,
     /// SQL port of the first node. The other nodes use the next ports.
     #[arg(long, default_value_t = 5433, value_name = "PORT")]
     pub sql_port: u16,
@@ -335,6 +343,7 @@ impl StartOptions {
             allowed_destinations: self.allowed_destinations.or(file.allowed_destinations),
             outbound_proxy: self.outbound_proxy.or(file.outbound_proxy),
             outbound_proxy_bypass: self.outbound_proxy_bypass.or(file.outbound_proxy_bypass),
+            compatibility: self.compatibility.or(file.compatibility),
             max_connections: self.max_connections.or(file.max_connections),
             superuser_reserved_connections: self
                 .superuser_reserved_connections

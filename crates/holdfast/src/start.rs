@@ -79,6 +79,7 @@ struct NodeSettings {
     bootstrap_expect: Option<u32>,
     join: Vec<String>,
     max_offset: Duration,
+    compatibility: server::Compatibility,
     connections_max: usize,
     connections_reserved: Option<usize>,
     descriptors: descriptors::Shares,
@@ -176,6 +177,7 @@ impl NodeSettings {
             bootstrap_expect: options.bootstrap_expect,
             join: options.join.clone(),
             max_offset: max_offset.unwrap_or(Duration::from_millis(250)),
+            compatibility: compatibility(options.compatibility.as_deref())?,
             connections_max,
             connections_reserved: options.superuser_reserved_connections,
             engine: crate::engine_sizes::options(options, &memory, descriptors.data_files)?,
@@ -202,6 +204,12 @@ impl NodeSettings {
             check_interval,
         })
     }
+}
+
+fn compatibility(name: Option<&str>) -> Result<server::Compatibility> {
+    let Some(name) = name else { return Ok(server::Compatibility::default()) };
+    server::Compatibility::named(name)
+        .ok_or_else(|| WrongOption("--compatibility must be holdfast or postgresql-18".to_owned()).into())
 }
 
 async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
@@ -399,6 +407,7 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         rebalance_rate: settings.rebalance_rate,
         check_interval: settings.check_interval,
         max_offset: settings.max_offset,
+        compatibility: settings.compatibility,
         connections_max: settings.connections_max,
         connections_reserved: settings.connections_reserved,
         descriptors: settings.descriptors,

@@ -63,6 +63,8 @@ pub struct Config {
     pub check_interval: Duration,
     /// The greatest allowed difference between two clocks. Cloud machines with NTP stay far below 250 ms.
     pub max_offset: Duration,
+    /// The default of the setting `compatibility`.
+    pub compatibility: catalog::Compatibility,
     /// The greatest number of connections.
     pub connections_max: usize,
     /// How many of them are only for superusers, unless it is the default.

@@ -32,6 +32,7 @@ pub mod system_keys;
 pub mod telemetry;
 
 pub use backup::Limits as BackupLimits;
+pub use catalog::Compatibility;
 pub use clock::{ClockConfig, ClockReading, stored_bound};
 pub use cluster::Identity;
 pub use config::Config;

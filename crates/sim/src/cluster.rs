@@ -535,6 +535,7 @@ pub fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &We
         rebalance_rate: 0,
         check_interval: Duration::from_secs(3),
         max_offset: settings.max_offset,
+        compatibility: Default::default(),
         connections_max: 100,
         connections_reserved: None,
         descriptors: server::descriptors::Shares::of(usize::MAX),

@@ -604,6 +604,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 allowed_destinations: config.allowed_destinations.clone(),
                 outbound_proxy: config.outbound_proxy.clone(),
                 audit_file,
+                compatibility: config.compatibility,
                 slow_after: config.telemetry.slow_after,
                 shown_settings: vec![
                     ("listen_addresses", host.trim_matches(['[', ']']).to_owned()),

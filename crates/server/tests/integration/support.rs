@@ -88,6 +88,7 @@ pub async fn start(
         rpc_addr: any(),
         http_addr: any(),
         max_offset: Duration::from_millis(20),
+        compatibility: Default::default(),
         connections_max: 100,
         connections_reserved: None,
         descriptors: server::descriptors::Shares::of(usize::MAX),
