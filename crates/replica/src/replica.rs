@@ -54,6 +54,7 @@ mod heartbeats;
 pub mod lease_checker;
 mod liveness;
 mod progress;
+mod quiet_scans;
 mod replica_leases;
 mod transfer;
 
@@ -525,7 +526,8 @@ impl Replica {
         let waits_for_mark = request.is_locking_read() && !self.shared.bugs.has(Bug::GrantBelowMark);
         let is_read = request.is_read();
         let is_served_early = is_read && !waits_for_mark;
-        let was_quiescent = self.wake();
+        let is_quiet = self.is_passing_scan(&request) && Box::pin(self.renew_quietly()).await;
+        let was_quiescent = !is_quiet && self.wake();
         let incarnation = match self.leading(is_served_early) {
             Some(incarnation) if !was_quiescent => incarnation,
             _ => Box::pin(self.get_ready(is_served_early, was_quiescent)).await?,

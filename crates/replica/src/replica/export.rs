@@ -30,11 +30,8 @@ impl Replica {
 
     /// [`Replica::send`] for a read that leaves an idle range quiescent. Its lease takes one round of heartbeats.
     async fn send_quietly(&self, gateway: NodeId, request: Request) -> Result<Response, KvError> {
-        if self.is_quiescent() {
-            if !self.has_quorum().await {
-                return self.send(gateway, request).await;
-            }
-            self.quorum.reset();
+        if self.is_quiescent() && !self.renew_quietly().await {
+            return self.send(gateway, request).await;
         }
         match self.leading(true) {
             Some(incarnation) => self.while_quorum(true, incarnation.evaluator.execute(request)).await,
