@@ -114,7 +114,7 @@ impl<'p> LockNewest<'p> {
                 self.has_table_lock = cx.lock_instead_of_rows(table.table.id).await?;
             }
             if self.has_table_lock && has_too_many {
-                cx.txn.require_unchanged(&keys).await?;
+                cx.txn.require_snapshot_versions(&keys).await?;
                 keys.into_iter().for_each(|key| cx.txn.add_read(base::Span::point(key)));
                 continue;
             }

@@ -96,7 +96,7 @@ impl Transaction {
                 .filter(|(_, is_kept)| !**is_kept)
                 .map(|(key, _)| key.clone())
                 .collect();
-            Box::pin(self.require_unchanged(&skipped)).await?;
+            Box::pin(self.require_snapshot_versions(&skipped)).await?;
         }
         Ok(kept)
     }

@@ -129,7 +129,7 @@ impl Transaction {
     ///
     /// # Errors
     /// `Conflict` if one of them has changed since the kept snapshot.
-    pub async fn require_unchanged(&mut self, keys: &[Key]) -> Result<(), Error> {
+    pub async fn require_snapshot_versions(&mut self, keys: &[Key]) -> Result<(), Error> {
         let Some(read_ts) = self.read_ts().filter(|_| self.reads_kept_snapshot()) else { return Ok(()) };
         let stored = self.unwritten(keys, OwnWrites::All)?;
         if stored.is_empty() {
@@ -176,7 +176,7 @@ impl Transaction {
         self.locks.claims.forget_last();
         if values.iter().any(Option::is_some) {
             if lock.purpose == LockPurpose::ClaimOrLock {
-                self.require_unchanged(&keys_where(keys, &values, true)).await?;
+                self.require_snapshot_versions(&keys_where(keys, &values, true)).await?;
             }
             return Ok(values);
         }

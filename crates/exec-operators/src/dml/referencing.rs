@@ -294,7 +294,7 @@ impl Search<'_> {
                     true => cx.txn.get_now_locked(&keys, lock).await?,
                     false if max == usize::MAX && cx.txn.keeps_snapshot() => {
                         let found = cx.txn.get_now(&keys).await?;
-                        cx.txn.require_unchanged(&keys).await?;
+                        cx.txn.require_snapshot_versions(&keys).await?;
                         found
                     }
                     false => cx.txn.get_now(&keys).await?,

@@ -27,10 +27,10 @@ impl Txn {
         self.inner.has_lost_row()
     }
 
-    /// See [`txn::Transaction::require_unchanged`].
-    pub fn require_unchanged<'a>(&'a mut self, keys: &'a [Key]) -> BoxFuture<'a, Result<()>> {
+    /// See [`txn::Transaction::require_snapshot_versions`].
+    pub fn require_snapshot_versions<'a>(&'a mut self, keys: &'a [Key]) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let checked = self.inner.require_unchanged(keys).await;
+            let checked = self.inner.require_snapshot_versions(keys).await;
             self.note(checked)
         })
     }
