@@ -278,6 +278,7 @@ const BUILTIN_TEXTS: &[&str] = &[
     "", "101", "0.0.0.0/0", "255.255.255.255", "::/0", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff", "ff:ff:ff:ff:ff:ff",
     "-92233720368547758.08", "0/0", "FFFFFFFF/FFFFFFFF", "empty", "(,)", "[1,2)", "[-infinity,infinity]", "{}",
     "{(,1),[2,3)}", "$.**[last].keyvalue()", "strict -$.a", "(NaN,1e308)", "(0,0),(Infinity,1)", "<(0,0),0>",
+    "[-0,65504]", "{1:3e38}/1000000000",
 ];
 
 fn layout() -> Arc<RowLayout> {
