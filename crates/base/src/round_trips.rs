@@ -87,6 +87,15 @@ pub struct FarWait {
 }
 
 impl FarWait {
+    /// Counts one wait if a call to another region is answered. A caller that asks several nodes, and is content with
+    /// the answer of a near one, has not waited.
+    pub async fn if_answered<F: Future + Unpin>(is_far: bool, call: F) -> F::Output {
+        let begun = is_far.then(current).flatten().map(|counter| (counter.far_count() + 1, counter));
+        let answer = call.await;
+        drop(begun.map(|(count_after, counter)| FarWait { counter, count_after }));
+        answer
+    }
+
     /// Call this before a message is sent whose answer takes so many round trips between regions.
     pub fn begin(round_trips: u64) -> Option<FarWait> {
         if round_trips == 0 {

@@ -170,7 +170,9 @@ impl Bootstrap {
     }
 
     async fn ask(&self, env: &Env, addr: &str, question: Question) -> Result<Answer, AdminError> {
-        admin::ask(env, addr, question, ANSWER_WITHIN).await
+        // A new id is a transaction, which may queue behind those of other new nodes.
+        let round_trips = if matches!(question, Question::JoinWith { .. }) { 30 } else { 3 };
+        admin::ask(env, addr, question, ANSWER_WITHIN + env.topology().unmeasured() * round_trips).await
     }
 
     /// Asks a member of a cluster for a node id.

@@ -107,11 +107,13 @@ impl Peers {
         call: &Call,
     ) -> Result<T, CallError> {
         let _trip = RoundTrip::begin();
-        let _far = FarWait::begin(u64::from(self.network.topology().is_far(to)));
-        if has_bulk_answer(call) {
-            return decode_reply(to, &self.network.call_bulk(to, since, &encode(call)).await?);
-        }
-        decode_reply(to, &self.network.call(to, since, &encode(call)).await?)
+        let calling = std::pin::pin!(async {
+            if has_bulk_answer(call) {
+                return self.network.call_bulk(to, since, &encode(call)).await;
+            }
+            self.network.call(to, since, &encode(call)).await
+        });
+        decode_reply(to, &FarWait::if_answered(self.network.topology().is_far(to), calling).await?)
     }
 
     /// Calls another node. If there is no connection to it, tries to relay the call through each of the other nodes.

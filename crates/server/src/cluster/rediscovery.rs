@@ -37,7 +37,8 @@ pub async fn run(env: Env, cluster: u128, network: Network, join: Vec<String>, s
 
 /// The nodes that the node at this address knows; none if it does not answer or belongs to another cluster.
 async fn known_nodes(env: &Env, cluster: u128, addr: &str) -> Vec<NodeEntry> {
-    let ask = async |question| admin::ask(env, addr, question, ANSWER_WITHIN).await.ok();
+    let within = ANSWER_WITHIN + env.topology().unmeasured() * 3;
+    let ask = async |question| admin::ask(env, addr, question, within).await.ok();
     match ask(Question::Meet).await {
         Some(Answer::Member(identity)) if identity.cluster == cluster => {}
         _ => return Vec::new(),
