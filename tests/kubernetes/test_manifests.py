@@ -87,6 +87,9 @@ def test_a_cluster_of_the_earlier_base_can_follow(chart):
     ("encryption.oldSecretName=old", "needs encryption.secretName"),
     ("externalIo.dir=/backups", "must be below /data"),
     ("externalIo.claimName=nfs", "needs externalIo.dir"),
+    ("multiCluster.domain=eu", "one of multiCluster.domains"),
+    ("multiCluster.domain=eu,multiCluster.domains={eu,us}", "needs networkPolicy.rpcFrom"),
+    ("multiCluster.domain=eu,multiCluster.domains={eu,us},tls.certManager.enabled=true", "one authority"),
     ("replica=5", "replica"),
     ("replicas=-1", "replicas"),
     ("tls.enabled=no", "enabled"),
@@ -133,6 +136,17 @@ def test_scaling_restarts_no_pod_and_deletes_no_volume(chart):
         scaled = chart(f"replicas={count}")
         assert scaled["StatefulSet/holdfast"]["spec"]["replicas"] == count and pod(scaled) == pod(chart())
         assert "persistentVolumeClaimRetentionPolicy" not in scaled["StatefulSet/holdfast"]["spec"]
+
+
+@pytest.mark.long
+def test_only_the_first_of_several_kubernetes_clusters_creates_the_database(chart):
+    for domain in ("eu", "us"):
+        rendered = chart(f"multiCluster.domain={domain}", "multiCluster.domains={eu,us}", "networkPolicy.rpcFrom[0].ipBlock.cidr=10.0.0.0/8")
+        flags = dict(argument.partition("=")[::2] for argument in pod(rendered)["containers"][0]["args"])
+        assert flags["--advertise-addr"] == f"$(HOLDFAST_KUBERNETES_POD).{domain}:7433"
+        assert flags["--join"].split(",") == [f"holdfast-{n}.{each}:7433" for each in ("eu", "us") for n in range(3)]
+        assert ("--bootstrap-expect" in flags) == (domain == "eu")
+        assert {"ipBlock": {"cidr": "10.0.0.0/8"}} in rendered["NetworkPolicy/holdfast"]["spec"]["ingress"][0]["from"]
 
 
 @pytest.mark.long

@@ -56,6 +56,13 @@ externalIo:
   # A PersistentVolumeClaim with ReadWriteMany that all pods mount there.
   claimName: ""
 
+# One database across several Kubernetes clusters, with one installation in each. All pods must reach each other.
+multiCluster:
+  # The name under which all clusters find the Service holdfast-nodes of this one, such as holdfast-nodes.db.svc.eu.example.
+  domain: ""
+  # That name of each installation, in the same order everywhere. The first one creates the database.
+  domains: []
+
 # The region and zone of the Kubernetes node are the locality. This needs a ClusterRole that may get nodes.
 zoneAsLocality: true
 # required: never two pods on one machine. preferred: only if no other machine has room.
@@ -85,8 +92,9 @@ extraVolumes: []
 extraVolumeMounts: []
 
 networkPolicy:
-  # Only the nodes reach the rpc port. The two lists have the peers of a NetworkPolicy; an empty one closes its port.
+  # Only the nodes reach the rpc port. The lists have the peers of a NetworkPolicy; an empty one closes its port.
   enabled: true
+  rpcFrom: []    # the nodes in other Kubernetes clusters, such as an ipBlock
   sqlFrom:
   - podSelector: {}    # all pods of this namespace
   httpFrom:

@@ -43,6 +43,17 @@ app.kubernetes.io/part-of: holdfast
 {{- if and .Values.tls.certManager.enabled (not .Values.tls.enabled) }}
 {{- fail "tls.certManager.enabled needs tls.enabled" }}
 {{- end }}
+{{- if or (.Values.multiCluster).domain (.Values.multiCluster).domains }}
+{{- if not (has .Values.multiCluster.domain (.Values.multiCluster.domains | default list)) }}
+{{- fail "multiCluster.domain must be one of multiCluster.domains" }}
+{{- end }}
+{{- if .Values.tls.certManager.enabled }}
+{{- fail "multiCluster needs one authority for all installations: put its certificates into tls.secretName, without tls.certManager" }}
+{{- end }}
+{{- if and .Values.networkPolicy.enabled (not .Values.networkPolicy.rpcFrom) }}
+{{- fail "multiCluster needs networkPolicy.rpcFrom, or the nodes of the other clusters cannot connect" }}
+{{- end }}
+{{- end }}
 {{- with .Values.externalIo }}
 {{- if and .claimName (not .dir) }}
 {{- fail "externalIo.claimName needs externalIo.dir" }}

@@ -17,6 +17,9 @@ spec:
     - podSelector:
         matchLabels:
           {{- include "holdfast.selector" . | nindent 10 }}
+    {{- with .Values.networkPolicy.rpcFrom }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   {{- /* A rule with an empty `from` would admit all sources. */}}
   {{- with .Values.networkPolicy.sqlFrom }}
   - ports:

@@ -2,6 +2,14 @@
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled -}}
 {{- $encryption := .Values.encryption | default dict -}}
 {{- $externalIo := .Values.externalIo | default dict -}}
+{{- $domain := (.Values.multiCluster).domain | default "holdfast-nodes" -}}
+{{- $domains := (.Values.multiCluster).domains | default (list $domain) -}}
+{{- $join := list -}}
+{{- range $each := $domains -}}
+{{- range until 3 -}}
+{{- $join = append $join (printf "holdfast-%d.%s:7433" . $each) -}}
+{{- end -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -92,9 +100,11 @@ spec:
         - --sql-addr=0.0.0.0:5433
         - --rpc-addr=0.0.0.0:7433
         - --http-addr=0.0.0.0:8433
-        - --advertise-addr=$(HOLDFAST_KUBERNETES_POD).holdfast-nodes:7433
-        - --join=holdfast-0.holdfast-nodes:7433,holdfast-1.holdfast-nodes:7433,holdfast-2.holdfast-nodes:7433
+        - --advertise-addr=$(HOLDFAST_KUBERNETES_POD).{{ $domain }}:7433
+        - --join={{ join "," $join }}
+        {{- if eq $domain (first $domains) }}
         - --bootstrap-expect=3
+        {{- end }}
         {{- if $encryption.secretName }}
         - --encryption-key-file=/encryption/key
         {{- end }}
