@@ -114,6 +114,9 @@ RANGES = [
     Panel("Leaseholders", "short", "Ranges that each node leads.", {NODE: "holdfast_range_leaseholders"}),
     Panel("Requests to ranges", "ops", "Reads and writes at the leaseholders.", {"{{instance}} {{kind}}": total("holdfast_range_requests_total", "instance, kind")}),
     Panel("Busiest range", "ops", "Requests to the busiest range of each node. SHOW HOT RANGES names it.", {NODE: "holdfast_range_busiest_request_rate"}),
+    Panel("Replica lag", "short", "The most log entries that a follower of each node's ranges lacks.", {NODE: "holdfast_range_replica_lag_entries"}),
+    Panel("Staleness of follower reads", "s", "Above 4.2 s, some follower reads go to the leaseholder.", {NODE: "holdfast_range_follower_staleness_seconds"}),
+    Panel("Round trips to regions", "s", "Empty without regions.", {"{{instance}} to {{to}}": "holdfast_region_round_trip_seconds > 0"}),
     Panel("Range sizes", "bytes", "Estimates of one replica on disk. A range above --range-max-bytes is split.", {"largest": "max(holdfast_range_largest_bytes)", "mean": "sum(holdfast_range_leaseholder_bytes) / sum(holdfast_range_leaseholders)"}),
     Panel("Placement actions per minute", "short", "Automatic changes of ranges. SHOW RANGE LOG has the reasons.", {
         "{{action}}": "60 * " + total('holdfast_placement_actions_total{result="done"}', "action"),

@@ -59,6 +59,30 @@ spec:
           annotations:
             summary: "{{ $value }} range(s) lack a replica."
             runbook_url: docs/operate/runbooks/under-replicated.md
+        - alert: HoldfastRegionUnreachable
+          expr: max by (namespace, job) (holdfast_regions_unreachable) > 0
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: "Some nodes cannot reach {{ $value }} region(s)."
+            runbook_url: docs/operate/runbooks/regions.md
+        - alert: HoldfastFollowerReadsStale
+          expr: holdfast_range_follower_staleness_seconds > 30
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "A follower on {{ $labels.instance }} serves only reads that are {{ $value | humanizeDuration }} old."
+            runbook_url: docs/operate/runbooks/regions.md
+        - alert: HoldfastReplicaBehind
+          expr: holdfast_range_replica_lag_entries > 10000
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: "A replica lacks {{ $value }} log entries of {{ $labels.instance }}."
+            runbook_url: docs/operate/runbooks/regions.md
         # A node stops itself at twice this offset.
         - alert: HoldfastClockOffset
           expr: abs(holdfast_clock_offset_seconds) > 0.2 * holdfast_clock_offset_max_seconds

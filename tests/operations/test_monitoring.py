@@ -28,7 +28,7 @@ def page(tmp_path_factory):
     """/metrics of a new node that has all features with metrics. Nothing has happened yet: a series that appears only with
     its first event would hide that event from `increase`."""
     directory = tmp_path_factory.mktemp("monitoring")
-    flags = ["--audit-file", str(directory / "audit"), "--process-bytes", str(GIB)]
+    flags = ["--audit-file", str(directory / "audit"), "--process-bytes", str(GIB), "--locality", "region=eu"]
     with harness.cluster(secure=True, flags=flags, folder=directory) as [node]:
         psql(node.url(), "-c", "SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
         # Some background tasks register their metrics when they begin.
@@ -140,6 +140,9 @@ CASES = [
     ("NodeRestarts", "process_start_time_seconds", "1x10 2x19", "1x10 2x5 3x5 4x7", {}),
     ("RangesUnavailable", 'holdfast_ranges{mode="floor"}', "0x29 1", "0x27 1x2", {}),
     ("RangesUnderReplicated", 'holdfast_ranges{mode="degraded"}', "0x20 1x9", "1x30", {}),
+    ("RegionUnreachable", "holdfast_regions_unreachable", "0x28 1 1", "1x30", {}),
+    ("FollowerReadsStale", "holdfast_range_follower_staleness_seconds", "3x25 90x4", "3+60x30", {}),
+    ("ReplicaBehind", "holdfast_range_replica_lag_entries", "200x30", "0+5000x30", {}),
     ("ClockOffset", "holdfast_clock_offset_seconds", "0.04x30", "-0.06x30", {"holdfast_clock_offset_max_seconds": "0.25x30"}),
     ("DiskLow", "holdfast_storage_volume_free_bytes", f"{2 * GIB}x30", f"{GIB}x30", {"holdfast_storage_volume_size_bytes": f"{10 * GIB}x30"}),
     ("DiskFull", "holdfast_storage_volume_free_bytes", f"{GIB}x30", f"{GIB // 3}x30", {}),

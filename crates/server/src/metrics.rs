@@ -1,5 +1,7 @@
 //! [`Sampler`]: the metrics that are read from the parts of a node at each scrape, so that they cost nothing between scrapes.
 
+use std::time::Duration;
+
 use base::metrics::Registry;
 use gateway::Gateway;
 use storage::{EngineStats, Engines};
@@ -112,8 +114,9 @@ impl Sampler {
         let all = regions::nodes(network);
         let lost = all.values().filter(|nodes| !nodes.iter().any(|node| network.is_live(*node))).count();
         self.gauge("regions_unreachable", &[], "Regions of which this node reaches no node.", lost as u64);
-        for (region, round_trip) in regions::distances(network) {
-            let help = "The last measured round trip to another region.";
+        let here = network.topology().region().map(|region| (region.to_owned(), Duration::ZERO));
+        for (region, round_trip) in regions::distances(network).into_iter().chain(here) {
+            let help = "The last measured round trip to a region; 0 for this node's own.";
             self.metrics
                 .float_gauge("region_round_trip_seconds", &[("to", region.as_str())], help)
                 .set(round_trip.as_secs_f64());
