@@ -51,6 +51,15 @@ impl Drop for Demo {
     }
 }
 
+#[test]
+fn a_demo_with_regions_can_lose_one() {
+    let mut demo = Demo::start(&["--regions", "--nodes", "3", "--sql-port", "0"]);
+    let id = demo.line_with("asia  psql").split_whitespace().nth(1).expect("an id").to_owned();
+    demo.line_with("eu to asia 180 ms");
+    demo.child.stdin.as_mut().expect("piped").write_all(b"kill asia\n").expect("it reads");
+    assert!(demo.line_with("has stopped").starts_with(&format!("node {id} ")));
+}
+
 /// The URL and the kill command in a node's line.
 fn url_and_kill(line: &str) -> (&str, &str) {
     let url = line.split_whitespace().find(|word| word.starts_with("postgres://")).expect("a URL");
