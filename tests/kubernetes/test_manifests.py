@@ -140,11 +140,11 @@ def test_scaling_restarts_no_pod_and_deletes_no_volume(chart):
 
 @pytest.mark.long
 def test_only_the_first_of_several_kubernetes_clusters_creates_the_database(chart):
-    for domain in ("eu", "us"):
+    for domain, joined in [("eu", ["eu"]), ("us", ["eu", "us"])]:
         rendered = chart(f"multiCluster.domain={domain}", "multiCluster.domains={eu,us}", "networkPolicy.rpcFrom[0].ipBlock.cidr=10.0.0.0/8")
         flags = dict(argument.partition("=")[::2] for argument in pod(rendered)["containers"][0]["args"])
         assert flags["--advertise-addr"] == f"$(HOLDFAST_KUBERNETES_POD).{domain}:7433"
-        assert flags["--join"].split(",") == [f"holdfast-{n}.{each}:7433" for each in ("eu", "us") for n in range(3)]
+        assert flags["--join"].split(",") == [f"holdfast-{n}.{each}:7433" for each in joined for n in range(3)]
         assert ("--bootstrap-expect" in flags) == (domain == "eu")
         assert {"ipBlock": {"cidr": "10.0.0.0/8"}} in rendered["NetworkPolicy/holdfast"]["spec"]["ingress"][0]["from"]
 

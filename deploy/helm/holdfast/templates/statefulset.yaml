@@ -5,7 +5,8 @@
 {{- $domain := (.Values.multiCluster).domain | default "holdfast-nodes" -}}
 {{- $domains := (.Values.multiCluster).domains | default (list $domain) -}}
 {{- $join := list -}}
-{{- range $each := $domains -}}
+{{- /* The pods that create the database must see exactly three new nodes. */ -}}
+{{- range $each := ternary (list $domain) $domains (eq $domain (first $domains)) -}}
 {{- range until 3 -}}
 {{- $join = append $join (printf "holdfast-%d.%s:7433" . $each) -}}
 {{- end -}}
