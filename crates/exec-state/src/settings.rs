@@ -93,6 +93,8 @@ impl Definition {
             ("archive_mode", ..) => Kind::Enum(&["always", "on", "off"]),
             ("huge_pages", ..) => Kind::Enum(&["off", "on", "try"]),
             ("default_toast_compression", ..) => Kind::Enum(&["pglz", "lz4"]),
+            ("array_nulls" | "standard_conforming_strings", ..) => Kind::Bool,
+            ("autovacuum_vacuum_cost_delay", ..) => Kind::Real,
             ("server_version", ..) => Kind::Text,
             (_, Kind::Fixed | Kind::Text, _) if self.unit.is_some() => whole,
             (_, Kind::Fixed | Kind::Special, "on" | "off") => Kind::Bool,
