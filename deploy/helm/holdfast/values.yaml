@@ -83,6 +83,9 @@ podLabels: {}
 # node (--drain-quorum-timeout). A scale-in moves all data of the node.
 terminationGracePeriodSeconds: 3600
 
+# With postgresql-18, sessions see the version number, the system tables and the isolation levels of PostgreSQL 18.
+compatibility: ""
+
 # Further flags of `holdfast start`, such as --log-json.
 extraArgs: []
 # Further variables and volumes of the nodes, written as in a pod.

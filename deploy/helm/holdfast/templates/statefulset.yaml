@@ -115,6 +115,9 @@ spec:
         {{- with $externalIo.dir }}
         - {{ printf "--external-io-dir=%s" . | quote }}
         {{- end }}
+        {{- with .Values.compatibility }}
+        - --compatibility={{ . }}
+        {{- end }}
         {{- range .Values.extraArgs }}
         - {{ quote . }}
         {{- end }}
