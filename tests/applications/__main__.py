@@ -19,14 +19,14 @@ def psql(url: str, statement: str, check: bool = True) -> None:
     subprocess.run(["psql", "-X", "-q", url, "-c", statement], check=check)
 
 
-def attempt(name: str, url: str, keep: bool, read_committed: bool) -> bool:
+def attempt(name: str, url: str, keep: bool, settings: dict[str, str]) -> bool:
     """Runs one application in a new database, and prints the result. A failure keeps the database and the log."""
     database = f"{name.replace('-', '_')}_{uuid.uuid4().hex[:8]}"
     directory = pathlib.Path(tempfile.mkdtemp(prefix=f"holdfast-{name}-"))
     # Synapse refuses other collations.
     psql(url, f"CREATE DATABASE {database} TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C'")
-    if read_committed:
-        psql(url, f"ALTER DATABASE {database} SET isolation_levels = 'postgresql'")
+    for setting, value in settings.items():
+        psql(url, f"ALTER DATABASE {database} SET {setting} = '{value}'")
     start, problem = time.monotonic(), None
     try:
         run_application(name, directory, urllib.parse.urlsplit(url)._replace(path=f"/{database}").geturl())
@@ -50,10 +50,14 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="name", help=f"default: all of {', '.join(APPLICATIONS)}")
     parser.add_argument("--keep", action="store_true", help="keep the database and the output after a success, too")
     parser.add_argument("--read-committed", action="store_true", help="set Holdfast's isolation_levels = 'postgresql' in each database")
+    parser.add_argument("--compatibility", choices=["holdfast", "postgresql-18"], help="set Holdfast's compatibility in each database")
     arguments = parser.parse_args()
     if unknown := [name for name in arguments.names if name not in APPLICATIONS]:
         parser.error(f"unknown application: {', '.join(unknown)}")
-    results = [attempt(name, arguments.url, arguments.keep, arguments.read_committed) for name in arguments.names or APPLICATIONS]
+    settings = {"isolation_levels": "postgresql"} if arguments.read_committed else {}
+    if arguments.compatibility:
+        settings["compatibility"] = arguments.compatibility
+    results = [attempt(name, arguments.url, arguments.keep, settings) for name in arguments.names or APPLICATIONS]
     print(f"{sum(results)} of {len(results)} passed")
     return 0 if all(results) else 1
 

@@ -2,12 +2,16 @@
 
 import dataclasses
 import fcntl
+import os
 import pathlib
 import shutil
 import subprocess
 import sys
 
 from harness import Missing, cache_dir, conda_forge
+
+# The version of Node.js that is installed if the one on the PATH is too old.
+NODE = 24
 
 
 @dataclasses.dataclass(frozen=True)
@@ -38,18 +42,24 @@ class Npm:
     node: int = 20
     # The only package whose install script runs. Others compile drivers of other databases, or report the installation.
     native: str | None = None
+    # More options of `npm install`.
+    options: tuple[str, ...] = ()
 
     def install(self, directory: pathlib.Path) -> None:
         (directory / "package.json").write_text('{"private": true}')
-        options = ["--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts", "--save-exact"]
-        subprocess.run(["npm", "install", *options, *self.packages], cwd=directory, check=True)
+        version = subprocess.check_output(["node", "--version"], text=True)
+        if int(version.lstrip("v").split(".")[0]) < self.node:
+            # The commands of the application have this directory first on their PATH.
+            (directory / "bin").symlink_to(conda_forge.install(f"nodejs-{NODE}", [f"nodejs={NODE}"], f"Node.js {self.node} or later"))
+        env = os.environ | {"PATH": f"{directory / 'bin'}{os.pathsep}{os.environ['PATH']}"}
+        options = ["--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts", "--save-exact", *self.options]
+        subprocess.run(["npm", "install", *options, *self.packages], cwd=directory, env=env, check=True)
         if self.native:
-            subprocess.run(["npm", "rebuild", "--loglevel=error", self.native], cwd=directory, check=True)
+            subprocess.run(["npm", "rebuild", "--loglevel=error", self.native], cwd=directory, env=env, check=True)
 
     def check(self) -> None:
-        version = subprocess.check_output(["node", "--version"], text=True).strip()
-        if int(version.lstrip("v").split(".")[0]) < self.node:
-            raise Missing(f"needs Node.js {self.node} or later on the PATH, not {version}")
+        if not shutil.which("node"):
+            raise Missing("needs Node.js on the PATH")
 
 
 @dataclasses.dataclass(frozen=True)

@@ -37,6 +37,38 @@ def directus(run: Run) -> None:
         api("DELETE", "/collections/books")
 
 
+def n8n(run: Run) -> None:
+    port = free_port()
+    run.env |= {f"DB_POSTGRESDB_{part.upper()}": str(value) for part, value in run.connection().items()}
+    run.env |= {"DB_TYPE": "postgresdb", "N8N_LISTEN_ADDRESS": "127.0.0.1", "N8N_PORT": str(port), "N8N_SECURE_COOKIE": "false",
+                "N8N_RUNNERS_BROKER_PORT": str(free_port()), "N8N_DISABLE_UI": "true", "N8N_DISABLED_MODULES": "mcp-registry"}
+    # These would call the servers of its makers.
+    for feature in ("DIAGNOSTICS", "VERSION_NOTIFICATIONS", "TEMPLATES", "COMMUNITY_PACKAGES", "LICENSE_AUTO_RENEW"):
+        run.env[f"N8N_{feature}_ENABLED"] = "false"
+    hook = {"name": "order", "type": "n8n-nodes-base.webhook", "typeVersion": 2, "position": [0, 0], "webhookId": "orders",
+            "parameters": {"httpMethod": "POST", "path": "orders", "responseMode": "lastNode"}}
+    end = {"name": "end", "type": "n8n-nodes-base.noOp", "typeVersion": 1, "position": [200, 0], "parameters": {}}
+    edges = {"order": {"main": [[{"node": "end", "type": "main", "index": 0}]]}}
+    # The server migrates its database when it starts.
+    with run.server("n8n", "start"):
+        api = run.client(port, "/healthz/readiness")
+        run.wait("its API was ready", lambda: api.is_up("/rest/settings") and isinstance(api("GET", "/rest/settings"), dict))
+        api("POST", "/rest/owner/setup", {"email": "ann@example.com", "firstName": "Ann", "lastName": "Lee", "password": PASSWORD})
+        flow = api("POST", "/rest/workflows", {"name": "orders", "nodes": [hook, end], "connections": edges, "settings": {}})["data"]
+        path = f"/rest/workflows/{flow['id']}"
+        api("POST", f"{path}/activate", {"versionId": flow["versionId"]})
+        run.wait("the webhook was registered", lambda: run.query("SELECT count(*) FROM webhook_entity") == "1")
+        for number in range(3):
+            expect(api("POST", "/webhook/orders", {"number": number})["body"], {"number": number})
+        run.wait("the executions were stored",
+                 lambda: [found["status"] for found in api("GET", "/rest/executions")["data"]["results"]] == ["success"] * 3)
+        expect([found["name"] for found in api("GET", "/rest/workflows?includeFolders=true")["data"]], ["orders"])
+        api("GET", "/rest/insights/summary")
+        api("POST", f"{path}/archive", {})
+        api("DELETE", path)
+        expect(api("GET", "/rest/workflows")["data"], [])
+
+
 def redmine(run: Run) -> None:
     port = free_port()
     run.env |= {"RAILS_ENV": "production", "REDMINE_LANG": "en", "SCHEMA": str(run.directory / "schema.rb"),
