@@ -90,17 +90,6 @@ def test_a_verbose_error_names_its_source_line(database):
     assert re.search(r"^LOCATION:  \w+, \S+\.rs:\d+$", out, re.MULTILINE), out
 
 
-def test_a_template_with_objects_is_refused(node, database):
-    """CREATE DATABASE used to make an empty database instead of a copy."""
-    name = database.rpartition("/")[2]
-    create = f"CREATE DATABASE {name}_2 TEMPLATE {name}"
-    psql(node.url(), "-c", create, "-c", f"DROP DATABASE {name}_2")
-    for kind, rest in [("TABLE", "(a int)"), ("SCHEMA", ""), ("SEQUENCE", ""), ("TYPE", "AS ENUM ()")]:
-        psql(database, "-c", f"CREATE {kind} x {rest}")
-        assert "copying a database is not supported" in psql(node.url(), "-c", create, check=False)
-        psql(database, "-c", f"DROP {kind} x")
-
-
 def test_root_gets_the_templates_when_postgres_is_dropped(fresh_node):
     owners = "SELECT DISTINCT pg_get_userbyid(datdba) FROM pg_database WHERE datistemplate"
     assert psql(fresh_node.url(), "-c", owners, "-c", "DROP ROLE postgres", "-c", owners) == "postgres\nroot\n"

@@ -1,0 +1,53 @@
+"""CREATE DATABASE … TEMPLATE copies objects and rows."""
+
+import concurrent.futures
+import pathlib
+import re
+import subprocess
+
+import psycopg
+import pytest
+
+from harness import psql
+
+
+def copy_of(node, database: str, suffix: str = "copy") -> str:
+    name = database.rpartition("/")[2]
+    psql(node.url(), "-c", f"CREATE DATABASE {name}_{suffix} TEMPLATE {name}")
+    return f"{database}_{suffix}"
+
+
+def dump(url: str) -> str:
+    return re.sub(r"(?m)^\\(un)?restrict .*", "", subprocess.check_output(["pg_dump", url], text=True))
+
+
+def test_a_copy_has_the_same_dump(node, database):
+    psql(database, "-f", pathlib.Path(__file__).parent / "clinic.sql", "-c", "SELECT lo_from_bytea(0, 'scan')")
+    assert dump(copy_of(node, database)) == dump(database)
+
+
+def test_copies_are_independent_of_their_template(node, database):
+    name = database.rpartition("/")[2]
+    psql(database, "-c", f"""CREATE TYPE mood AS ENUM ('good'); ALTER DATABASE {name} SET work_mem = '9MB';
+        CREATE TABLE t (id serial PRIMARY KEY, code text UNIQUE, m mood DEFAULT 'good'); INSERT INTO t (code) VALUES ('a'), ('b');
+        CREATE TABLE sharded (k int PRIMARY KEY) WITH (distribution_column = 'k', shard_count = 4);
+        INSERT INTO sharded SELECT generate_series(1, 500)""")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        copies = list(pool.map(lambda suffix: copy_of(node, database, suffix), "abc"))
+    psql(node.url(), "-c", f"DROP DATABASE {name}", "-c", f"CREATE DATABASE {name}")
+    for copy in copies:
+        assert "t_code_key" in psql(copy, "-c", "INSERT INTO t VALUES (0, 'a')", check=False)
+        found = psql(copy, "-c", "INSERT INTO t (code) VALUES ('c') RETURNING id > 2, m", "-c", "SELECT count(*) FROM sharded", "-c", "SHOW work_mem")
+        assert found == "t|good\n500\n4MB\n"
+
+
+@pytest.mark.long
+def test_a_template_needs_no_other_sessions_and_the_same_locale(node, database):
+    name = database.rpartition("/")[2]
+    create = f"CREATE DATABASE {name}_copy TEMPLATE {name}"
+    with psycopg.connect(database, autocommit=True) as session:
+        session.execute("CREATE TABLE t (); CREATE TEMP TABLE own ()")
+        assert "is being accessed by other users" in psql(node.url(), "-c", create, check=False)
+        assert "incompatible" in psql(node.url(), "-c", f"{create} LOCALE 'de_DE.UTF-8'", check=False)
+        session.execute(create)
+    assert psql(f"{database}_copy", "-c", "SELECT relname FROM pg_stat_user_tables") == "t\n"
