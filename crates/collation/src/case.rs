@@ -12,6 +12,8 @@ pub enum Case {
     Upper,
     /// `initcap`
     Title,
+    /// `casefold`
+    Fold,
 }
 
 /// Which letters have another case, and what it is.
@@ -49,7 +51,7 @@ impl CaseRules {
         let mapper = CaseMapper::new();
         Some(match (&self.0, case) {
             (Mapping::Simple, _) => return None,
-            (Mapping::Ascii, Case::Lower) => text.to_ascii_lowercase(),
+            (Mapping::Ascii, Case::Lower | Case::Fold) => text.to_ascii_lowercase(),
             (Mapping::Ascii, Case::Upper) => text.to_ascii_uppercase(),
             (Mapping::Ascii, Case::Title) => {
                 let capitalized = |word: &str| {
@@ -59,6 +61,10 @@ impl CaseRules {
                 };
                 text.split_inclusive(|c: char| !c.is_ascii_alphanumeric()).map(capitalized).collect()
             }
+            (Mapping::Full(id), Case::Fold) if has_own_letters(id) => {
+                mapper.fold_turkic_string(text).into_owned()
+            }
+            (Mapping::Full(_), Case::Fold) => mapper.fold_string(text).into_owned(),
             (Mapping::Full(id), Case::Lower) => mapper.lowercase_to_string(text, id).into_owned(),
             (Mapping::Full(id), Case::Upper) => mapper.uppercase_to_string(text, id).into_owned(),
             (Mapping::Full(id), Case::Title) => text

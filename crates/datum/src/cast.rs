@@ -103,6 +103,12 @@ pub static CASTS: &[(Type, Type, CastContext, Volatility, bool)] = &[
     (Type::Int8, Type::RegNamespace, IMPLICIT, IMMUTABLE, false),
     (Type::Int8, Type::RegProc, IMPLICIT, IMMUTABLE, false),
     (Type::Int8, Type::RegType, IMPLICIT, IMMUTABLE, false),
+    (Type::Int2, Type::Bytea, EXPLICIT, IMMUTABLE, false),
+    (Type::Int4, Type::Bytea, EXPLICIT, IMMUTABLE, false),
+    (Type::Int8, Type::Bytea, EXPLICIT, IMMUTABLE, false),
+    (Type::Bytea, Type::Int2, EXPLICIT, IMMUTABLE, false),
+    (Type::Bytea, Type::Int4, EXPLICIT, IMMUTABLE, false),
+    (Type::Bytea, Type::Int8, EXPLICIT, IMMUTABLE, false),
     (Type::Interval, Type::Time, ASSIGNMENT, IMMUTABLE, false),
     (Type::Json, Type::Jsonb, ASSIGNMENT, IMMUTABLE, false),
     (Type::Jsonb, Type::Bool, EXPLICIT, IMMUTABLE, false),
@@ -399,6 +405,12 @@ fn convert(datum: Datum, from: Type, to: ColumnType, explicit: bool, s: &FormatS
         (D::Bool(b), Type::Int4) => D::Int4(b.into()),
         (D::Bool(b), Type::Text | Type::Varchar | Type::Bpchar) => D::text(if b { "true" } else { "false" }),
         (D::Int4(i), Type::Bool) => D::Bool(i != 0),
+        (D::Int2(i), Type::Bytea) => D::bytea(i.to_be_bytes()),
+        (D::Int4(i), Type::Bytea) => D::bytea(i.to_be_bytes()),
+        (D::Int8(i), Type::Bytea) => D::bytea(i.to_be_bytes()),
+        (D::Bytea(b), Type::Int2) => D::Int2(i16::from_be_bytes(zero_extended(&b, "smallint")?)),
+        (D::Bytea(b), Type::Int4) => D::Int4(i32::from_be_bytes(zero_extended(&b, "integer")?)),
+        (D::Bytea(b), Type::Int8) => D::Int8(i64::from_be_bytes(zero_extended(&b, "bigint")?)),
         (D::Int4(i), Type::Char) => match i8::try_from(i) {
             Ok(0) => D::text(""),
             Ok(i) if i > 0 => D::text((i as u8 as char).to_string()),
@@ -471,6 +483,12 @@ fn convert(datum: Datum, from: Type, to: ColumnType, explicit: bool, s: &FormatS
         (D::Time(t), Type::Interval) => D::Interval(Interval { months: 0, days: 0, micros: t }),
         (D::Time(t), Type::TimeTz) => D::TimeTz(t, -datetime::zone_today(s)),
         (D::TimeTz(t, _), Type::Time) => D::Time(t),
+        (D::Interval(i), Type::Time) if i.is_infinite() => {
+            return Err(Error::new(
+                sqlstate::DATETIME_FIELD_OVERFLOW,
+                "cannot convert infinite interval to time",
+            ));
+        }
         (D::Interval(i), Type::Time) => D::Time(i.micros.rem_euclid(datetime::MICROS_PER_DAY)),
         (D::Json(text), Type::Jsonb) => D::Jsonb(Arc::new(Jsonb::parse(&text)?)),
         (D::Jsonb(j), _) if target.is_numeric() || target == Type::Bool => jsonb_to_scalar(&j, to, s)?,
@@ -518,7 +536,7 @@ fn jsonb_to_scalar(value: &Jsonb, to: ColumnType, s: &FormatSettings) -> Result<
         Jsonb::Number(n) if to.ty != Type::Bool => {
             return cast(Datum::Numeric(n.clone()), Type::Numeric, ColumnType::plain(to.ty), true, s);
         }
-        Jsonb::Null => "null",
+        Jsonb::Null => return Ok(Datum::Null),
         Jsonb::Bool(_) => "boolean",
         Jsonb::Number(_) => "numeric",
         Jsonb::String(_) => "string",
@@ -526,4 +544,12 @@ fn jsonb_to_scalar(value: &Jsonb, to: ColumnType, s: &FormatSettings) -> Result<
         Jsonb::Object(_) => "object",
     };
     Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, format!("cannot cast jsonb {what} to type {}", to.ty)))
+}
+
+/// The bytes of an integer, with zeros in front.
+fn zero_extended<const N: usize>(bytes: &[u8], type_name: &str) -> Result<[u8; N]> {
+    let start = N.checked_sub(bytes.len()).ok_or_else(|| crate::error::out_of_range(type_name))?;
+    let mut all = [0; N];
+    all[start..].copy_from_slice(bytes);
+    Ok(all)
 }

@@ -30,6 +30,8 @@ pub mod sqlstate {
         NON_NUMERIC_SQL_JSON_ITEM = "22036"; SINGLETON_SQL_JSON_ITEM_REQUIRED = "22038";
         SQL_JSON_ARRAY_NOT_FOUND = "22039"; SQL_JSON_MEMBER_NOT_FOUND = "2203A"; SQL_JSON_NUMBER_NOT_FOUND = "2203B";
         SQL_JSON_OBJECT_NOT_FOUND = "2203C";
+        DUPLICATE_JSON_OBJECT_KEY = "22030"; MORE_THAN_ONE_SQL_JSON_ITEM = "22034"; NO_SQL_JSON_ITEM = "22035";
+        SQL_JSON_SCALAR_REQUIRED = "2203F";
         DATA_EXCEPTION = "22000"; STRING_DATA_LENGTH_MISMATCH = "22026"; EXCLUSION_VIOLATION = "23P01";
         RESTRICT_VIOLATION = "23001"; NOT_NULL_VIOLATION = "23502"; FOREIGN_KEY_VIOLATION = "23503";
         UNIQUE_VIOLATION = "23505"; CHECK_VIOLATION = "23514"; INVALID_CURSOR_STATE = "24000";
@@ -145,6 +147,17 @@ impl PartialEq for Origin {
 }
 
 impl Error {
+    /// Whether it says that a value does not fit its type or domain. `ON ERROR` and its relatives handle only these.
+    pub fn is_invalid_value(&self) -> bool {
+        let code = self.code();
+        !self.0.is_raised
+            && (code.starts_with("22")
+                || matches!(
+                    code,
+                    sqlstate::NOT_NULL_VIOLATION | sqlstate::CHECK_VIOLATION | sqlstate::SYNTAX_ERROR
+                ))
+    }
+
     /// An error of this code and message.
     #[track_caller]
     pub fn new(code: &'static str, message: impl Into<String>) -> Error {

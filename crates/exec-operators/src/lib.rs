@@ -195,8 +195,8 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
             crate::dml::commutative::around(plan, Box::new(ordinary))
         }
         PlanKind::ByRow { write, plans } => Box::new(crate::dml::by_row::ByRow::new(write, plans)),
-        PlanKind::Merge { table, input, steps, checks } => {
-            Box::new(crate::dml::merge::Merge::new(table, build(input), steps, checks))
+        PlanKind::Merge { table, input, steps, checks, returning } => {
+            Box::new(crate::dml::merge::Merge::new(table, build(input), steps, checks, returning))
         }
         PlanKind::Delete { table, input, returning } => {
             Box::new(crate::dml::delete::Delete::new(table, input, returning))

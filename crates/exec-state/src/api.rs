@@ -32,6 +32,8 @@ pub struct Startup {
     pub tls: Option<security::Encrypted>,
     /// The catalog of the client's credentials, if it was authenticated.
     pub catalog: Option<crate::LoginCatalog>,
+    /// The method and the identity of the authentication, if the client has proved one.
+    pub system_user: Option<String>,
 }
 
 /// Transaction status as ReadyForQuery shows it.

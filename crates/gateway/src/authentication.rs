@@ -23,13 +23,13 @@ use crate::startup::violation;
 /// The longest password or message of SCRAM.
 const MESSAGE_BYTES_MAX: usize = 4096;
 
-/// Returns when the client has proved that it is the role that it names.
+/// Returns when the client has proved that it is the role that it names. The text is its `SYSTEM_USER`.
 pub async fn run(
     gateway: &Gateway,
     security: &Security,
     wire: &mut Wire,
     startup: &Startup,
-) -> Result<LoginCatalog, Ended> {
+) -> Result<(LoginCatalog, Option<String>), Ended> {
     let Startup { user, database, peer, .. } = startup;
     let credentials = gateway.node.credentials(user).await?;
     let address = peer.parse::<SocketAddr>().ok().map(|addr| addr.ip());
@@ -49,7 +49,7 @@ pub async fn run(
     if let Err(Ended::Refused(error)) = &checked {
         gateway.node.login_refused(startup, error).await;
     }
-    checked.map(|()| credentials.catalog)
+    checked.map(|system_user| (credentials.catalog, system_user))
 }
 
 pub fn refused_by_rules(what: &str, client: &Client<'_>) -> Error {
@@ -67,7 +67,7 @@ async fn check(
     startup: &Startup,
     rule: &Rule,
     verifier: Verifier,
-) -> Result<(), Ended> {
+) -> Result<Option<String>, Ended> {
     let user = &startup.user;
     let certificate = wire.encrypted.as_ref().filter(|tls| tls.client.is_some());
     let is_for_role = certificate.is_some_and(|tls| tls.client_name.as_ref() == Some(user));
@@ -81,8 +81,9 @@ async fn check(
     }
     // The message that tells the client of its success, if the method has one.
     let (is_right, last) = match rule.method {
-        Method::Trust | Method::Cert => return Ok(()),
-        Method::CertPassword if is_for_role => return Ok(()),
+        Method::Trust => return Ok(None),
+        Method::Cert => return Ok(Some(format!("cert:CN={user}"))),
+        Method::CertPassword if is_for_role => return Ok(Some(format!("cert:CN={user}"))),
         Method::Reject => (false, None),
         Method::Password => {
             ask(wire, Authentication::CleartextPassword).await?;
@@ -102,10 +103,9 @@ async fn check(
         let message = format!("password authentication failed for user \"{user}\"");
         return Err(Error::new(sqlstate::INVALID_PASSWORD, message).into());
     }
-    match last {
-        Some(last) => ask(wire, Authentication::SASLFinal(last.into())).await,
-        None => Ok(()),
-    }
+    let Some(last) = last else { return Ok(Some(format!("password:{user}"))) };
+    ask(wire, Authentication::SASLFinal(last.into())).await?;
+    Ok(Some(format!("scram-sha-256:{user}")))
 }
 
 /// SCRAM up to the server's last message; `None` if the password is wrong.

@@ -147,7 +147,10 @@ impl Wire {
             self.send(PgWireBackendMessage::NegotiateProtocolVersion(message)).await?;
         }
         if let Some(security) = security {
-            startup.catalog = Some(Box::pin(authentication::run(gateway, security, self, &startup)).await?);
+            let (catalog, system_user) =
+                Box::pin(authentication::run(gateway, security, self, &startup)).await?;
+            startup.catalog = Some(catalog);
+            startup.system_user = system_user;
         }
         Ok(startup)
     }

@@ -8,6 +8,7 @@
 //! an ordinary row. DISTINCT and ORDER BY inside a call, and ordered-set aggregates (WITHIN GROUP), keep their
 //! input and sort it at the end; they have no partial states.
 
+mod json_options;
 mod ordered;
 
 use datum::datetime::Interval;
@@ -26,6 +27,7 @@ use crate::function::{ArgType, ReturnType};
 use crate::functions::arithmetic::{add8, overflow};
 use crate::functions::json_build::{key_text, push_json, to_jsonb_value};
 use crate::window::WindowKind;
+pub use json_options::JsonOptions;
 pub(crate) use ordered::HYPOTHETICAL;
 use ordered::KeptRows;
 pub use ordered::SortedInput;
@@ -177,6 +179,10 @@ pub enum AggregateKind {
     JsonObjectAgg,
     /// jsonb_object_agg
     JsonbObjectAgg,
+    /// One of these four with `_strict` or `_unique` in its name.
+    JsonWith(JsonOptions),
+    /// any_value
+    AnyValue,
     /// Sum of money or of vectors, range_intersect_agg.
     Combine,
     /// range_agg, xmlagg
@@ -229,6 +235,8 @@ impl AggregateCall {
             SumInterval | AvgInterval => vec![Type::Int8, Type::Interval],
             Min | Max | BitAnd | BitOr | BitXor | BoolAnd | BoolOr | Combine => vec![self.ty],
             SpreadNumeric(_) => vec![Type::Int8, Type::Numeric, Type::Numeric],
+            AnyValue => vec![self.ty],
+            JsonWith(_) => Vec::new(),
             Regression(_) => {
                 vec![Type::Int8, Type::Float8, Type::Float8, Type::Float8, Type::Float8, Type::Float8]
             }
@@ -335,6 +343,8 @@ impl Accumulator {
                 State::Items(Vec::new())
             }
             JsonAgg | JsonObjectAgg => State::JsonText { text: String::new() },
+            JsonWith(_) => State::Items(Vec::new()),
+            AnyValue => State::Best(Datum::Null),
             JsonbAgg => State::JsonItems(Vec::new()),
             JsonbObjectAgg => State::JsonFields(Vec::new()),
         };
@@ -545,6 +555,10 @@ impl Accumulator {
                     return Err(too_large());
                 }
             }
+            State::Items(items) if matches!(kind, AggregateKind::JsonWith(_)) => {
+                self.bytes += args.iter().map(Datum::memory_size).sum::<usize>();
+                items.extend_from_slice(args);
+            }
             State::Items(items) => {
                 self.bytes += first.memory_size();
                 items.push(first.clone());
@@ -739,7 +753,7 @@ impl Accumulator {
 
     fn result(&self, ctx: &EvalContext<'_>) -> Result<Datum> {
         use AggregateKind::*;
-        let _ = ctx;
+
         Ok(match &self.state {
             State::Count(n) => Datum::Int8(*n),
             State::Int { n: 0, .. } => Datum::Null,
@@ -790,6 +804,9 @@ impl Accumulator {
             State::Bytes { bytes, .. } => Datum::bytea(bytes.clone()),
             State::Items(items) if self.kind == Collect => crate::builtin::aggregate::collect(items)?,
             State::Items(items) if items.is_empty() => Datum::Null,
+            State::Items(items) if let JsonWith(options) = self.kind => {
+                options.result(items, self.types.clone(), ctx)?
+            }
             State::Items(items) => datum::value::Array::collected(
                 self.types.as_ref().map_or(Type::Text, |types| types[0]),
                 items.clone(),
@@ -849,6 +866,7 @@ fn better(kind: AggregateKind, best: &mut Datum, value: &Datum) -> Result<()> {
         return Ok(());
     }
     match kind {
+        AnyValue => {}
         Min => {
             if value.compare(best).is_lt() {
                 *best = value.clone();

@@ -158,6 +158,10 @@ pub trait Session: Send + Sync {
     fn statement_timestamp(&self) -> i64;
     /// Now.
     fn clock_timestamp(&self) -> i64;
+    /// Now, but later than the last result in this session, so that its UUIDs of version 7 ascend.
+    fn ascending_timestamp(&self) -> i64 {
+        self.clock_timestamp()
+    }
     /// Uniform in [0, 1).
     fn random(&self) -> f64;
     /// 16 random bytes for gen_random_uuid.

@@ -30,6 +30,7 @@ pub mod released;
 pub mod routine;
 pub mod search;
 pub mod semantics;
+pub mod sql_json;
 pub mod variadic;
 pub mod window;
 pub mod wire;

@@ -6,7 +6,8 @@
 
 use std::sync::LazyLock;
 
-use datum::Type;
+use datum::builtin::{Builtin, jsonpath};
+use datum::{Datum, Type};
 
 use crate::released::OidLists;
 use crate::{Expr, function};
@@ -51,11 +52,38 @@ pub fn is_relation(oid: u32) -> bool {
 
 /// Whether a leaseholder of version 0.3.0 lacks a part of an expression.
 pub fn is_expression(expr: &Expr) -> bool {
-    expr.any(&|part| {
-        is_type(part.ty())
-            || match part {
-                Expr::Call { function, .. } | Expr::AnyAll { function, .. } => is_function(function.oid),
-                _ => false,
-            }
-    })
+    expr.any(&|part| is_type(part.ty()) || is_node(part))
+}
+
+/// Whether it lacks the function, the cast or the constant at the top of an expression.
+pub fn is_node(node: &Expr) -> bool {
+    match node {
+        Expr::Call { function, .. } | Expr::AnyAll { function, .. } => {
+            is_function(function.oid)
+                || crate::sql_json::parts(node).is_some()
+                || crate::collation::calls::folds_case(node)
+        }
+        Expr::Cast { expr, to, .. } => {
+            let types = [expr.ty().innermost(), to.ty.innermost()];
+            types.contains(&Type::Bytea) && types.into_iter().any(Type::is_numeric)
+        }
+        Expr::Const(value, _) => is_value(value),
+        _ => false,
+    }
+}
+
+/// Whether it would misread a value of a type that it has: an infinite interval, or a path with a newer method.
+pub fn is_value(value: &Datum) -> bool {
+    match value {
+        Datum::Interval(interval) => interval.is_infinite(),
+        Datum::Packed(Builtin::JsonPath, bytes) => {
+            let methods = jsonpath::methods(bytes.as_slice());
+            jsonpath::CONVERSIONS
+                .iter()
+                .any(|(name, _)| methods.iter().any(|method| method.as_str() == *name))
+        }
+        Datum::Array(array) => array.items.iter().any(is_value),
+        Datum::Record(record) => datum::stack::with_stack(|| record.fields.iter().any(is_value)),
+        _ => false,
+    }
 }

@@ -282,6 +282,9 @@ fn shifted(value: &Datum, offset: &Datum, up: bool, ctx: &EvalContext<'_>) -> Re
             if offset < &datum::datetime::Interval::default() {
                 return Err(negative());
             }
+            if offset.is_infinite() {
+                return Ok(edge);
+            }
             let step = if up { *offset } else { offset.neg()? };
             match value {
                 Datum::Date(i32::MIN | i32::MAX) => {

@@ -515,6 +515,8 @@ pub enum PlanKind {
         steps: Vec<MergeStep>,
         /// As in Insert.
         checks: Vec<(String, Expr)>,
+        /// Over the input row, then the new row or NULLs, then the new or the deleted row, then the name of the action.
+        returning: Vec<Expr>,
     },
     /// DELETE: input is the table's row, then columns of USING.
     Delete {
@@ -562,9 +564,7 @@ pub enum RowStep {
 /// WHEN [NOT] MATCHED of MERGE.
 #[derive(Clone, Debug)]
 pub struct MergeStep {
-    /// For rows of the source with a match in the table (MATCHED), or without.
-    pub matched: bool,
-    /// Over the input row.
+    /// Over the input row. It also tests which sides of the join have a row.
     pub when: Option<Expr>,
     /// What is done.
     pub action: MergeAction,

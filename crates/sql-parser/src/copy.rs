@@ -29,7 +29,11 @@ impl Parser<'_> {
             let statement = self.nested(|p| p.statement())?;
             if !matches!(
                 statement,
-                Statement::Query(_) | Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_)
+                Statement::Query(_)
+                    | Statement::Insert(_)
+                    | Statement::Update(_)
+                    | Statement::Delete(_)
+                    | Statement::Merge(_)
             ) {
                 return Err(self.error());
             }

@@ -62,8 +62,19 @@ impl Parser<'_> {
             };
             on_conflict = Some(OnConflictClause { target, update, pos });
         }
-        let returning = self.returning()?;
-        Ok(Insert { with, table, alias, columns, overriding, source, on_conflict, returning, pos })
+        let (returning, row_aliases) = self.returning()?;
+        Ok(Insert {
+            with,
+            table,
+            alias,
+            columns,
+            overriding,
+            source,
+            on_conflict,
+            returning,
+            row_aliases,
+            pos,
+        })
     }
 
     pub(super) fn target(&mut self) -> Result<Target> {
@@ -110,8 +121,42 @@ impl Parser<'_> {
         })
     }
 
-    fn returning(&mut self) -> Result<Vec<SelectItem>> {
-        if self.eat(K::RETURNING) { self.select_items() } else { Ok(Vec::new()) }
+    pub(super) fn returning(&mut self) -> Result<(Vec<SelectItem>, Option<Box<RowAliases>>)> {
+        if !self.eat(K::RETURNING) {
+            return Ok((Vec::new(), None));
+        }
+        let keyword = self.i - 1;
+        let mut aliases = RowAliases::default();
+        if self.eat(K::WITH) {
+            self.recent_syntax = Some("clause RETURNING WITH");
+            self.paren_list(|p| p.row_alias(&mut aliases))?;
+        }
+        let items = self.select_items()?;
+        // The two rows cost something, so only a statement that has their names gets them.
+        let names_row = self.toks[keyword..self.i].windows(2).any(|pair| {
+            let word = self.text(pair[1]).trim_matches('"');
+            (word.eq_ignore_ascii_case("old") || word.eq_ignore_ascii_case("new"))
+                && pair[0].kw != K::AS
+                && self.text(pair[0]) != "."
+        });
+        Ok((items, names_row.then(|| Box::new(aliases))))
+    }
+
+    /// `OLD AS name` or `NEW AS name`
+    fn row_alias(&mut self, aliases: &mut RowAliases) -> Result<()> {
+        let pos = self.pos();
+        let (word, alias) =
+            if self.is_word(0, "old") { ("OLD", &mut aliases.old) } else { ("NEW", &mut aliases.new) };
+        self.expect_word(word)?;
+        self.expect(K::AS)?;
+        if alias.replace(self.col_id()?).is_some() {
+            return Err(Error::new(
+                sqlstate::SYNTAX_ERROR,
+                format!("{word} cannot be specified multiple times"),
+            )
+            .at(pos as usize));
+        }
+        Ok(())
     }
 
     pub(super) fn target_alias(&mut self) -> Result<Option<Name>> {
@@ -146,8 +191,8 @@ impl Parser<'_> {
         let set = self.set_clauses()?;
         let from = if self.eat(K::FROM) { self.from_list()? } else { Vec::new() };
         let filter = self.where_or_current_of()?;
-        let returning = self.returning()?;
-        Ok(Update { with, table, only, alias, set, from, filter, returning, pos })
+        let (returning, row_aliases) = self.returning()?;
+        Ok(Update { with, table, only, alias, set, from, filter, returning, row_aliases, pos })
     }
 
     /// DELETE.
@@ -159,7 +204,7 @@ impl Parser<'_> {
         let alias = self.target_alias()?;
         let using = if self.eat(K::USING) { self.from_list()? } else { Vec::new() };
         let filter = self.where_or_current_of()?;
-        let returning = self.returning()?;
-        Ok(Delete { with, table, only, alias, using, filter, returning, pos })
+        let (returning, row_aliases) = self.returning()?;
+        Ok(Delete { with, table, only, alias, using, filter, returning, row_aliases, pos })
     }
 }

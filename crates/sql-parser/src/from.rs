@@ -10,7 +10,39 @@ use super::parser::Parser;
 
 impl Parser<'_> {
     pub(crate) fn from_list(&mut self) -> Result<Vec<TableRef>> {
-        self.list(Self::table_ref)
+        let mut items = self.list(Self::table_ref)?;
+        self.name_subqueries(&mut items);
+        Ok(items)
+    }
+
+    /// Gives the subqueries that have no alias the names that PostgreSQL shows in views. The stored text of a view may use
+    /// these names, so they depend only on this list.
+    pub(super) fn name_subqueries(&self, items: &mut [TableRef]) {
+        if self.recent_syntax.is_none() {
+            return;
+        }
+        let mut unnamed = Vec::new();
+        let mut taken = Vec::new();
+        let mut rest: Vec<&mut TableRef> = items.iter_mut().rev().collect();
+        while let Some(item) = rest.pop() {
+            match item {
+                TableRef::Query { alias: alias @ None, .. } => unnamed.push(alias),
+                TableRef::Query { alias, .. } | TableRef::Functions { alias, .. } => {
+                    taken.extend(alias.as_ref().map(|alias| alias.name.text.to_string()))
+                }
+                TableRef::Relation { name, alias, .. } => taken.extend(
+                    alias.as_ref().map(|alias| &alias.name).or(name.last()).map(|name| name.text.to_string()),
+                ),
+                TableRef::Join { left, right, .. } => rest.extend([&mut **right, &mut **left]),
+            }
+        }
+        let numbered = (1_u32..).map(|number| format!("unnamed_subquery_{number}"));
+        let free = std::iter::once("unnamed_subquery".to_owned())
+            .chain(numbered)
+            .filter(|name| !taken.contains(name));
+        for (alias, name) in unnamed.into_iter().zip(free) {
+            *alias = Some(Alias { name: Name { text: name.into(), pos: NO_POS }, columns: Vec::new() });
+        }
     }
 
     /// A table with the joins that follow it. As the right side of a join, it ends at the ON or USING of that join:
@@ -82,9 +114,7 @@ impl Parser<'_> {
                 self.expect_punct(b')')?;
                 let alias = self.alias()?;
                 if alias.is_none() {
-                    return Err(Error::new(sqlstate::SYNTAX_ERROR, "subquery in FROM must have an alias")
-                        .hint("For example, FROM (SELECT ...) [AS] foo.")
-                        .at(pos as usize));
+                    self.recent_syntax = Some("subqueries without an alias");
                 }
                 return Ok(TableRef::Query { lateral, query, alias, pos });
             }
@@ -235,7 +265,7 @@ impl Parser<'_> {
     }
 
     fn try_alias_name(&mut self) -> Result<Option<Name>> {
-        self.try_col_id()
+        if self.format_json_follows() { Ok(None) } else { self.try_col_id() }
     }
 
     /// AS before an alias.

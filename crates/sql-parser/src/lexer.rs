@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use datum::error::sqlstate;
+use datum::numeric::notation;
 use datum::{Error, Result};
 
 use super::keywords::K;
@@ -424,26 +425,31 @@ impl Lexer<'_> {
         Err(Error::new(sqlstate::SYNTAX_ERROR, message).at(start))
     }
 
+    fn digits(&mut self) {
+        self.i += notation::digits_len(&self.s[self.i..], 10);
+    }
+
     fn number(&mut self, start: usize) -> Result<Token> {
         let mut tok = Tok::Integer;
-        while self.at(self.i).is_ascii_digit() {
-            self.i += 1;
+        if let Some(radix) = notation::radix(&self.s[start..])
+            && let len @ 1.. = notation::digits_len(&self.s[start + 2..], radix)
+        {
+            self.i += 2 + len;
+            self.no_junk(start, "numeric literal")?;
+            return Ok(Token { tok, kw: K::IDENT, pos: start as u32, end: self.i as u32 });
         }
+        self.digits();
         if self.at(self.i) == b'.' && self.at(self.i + 1) != b'.' {
             tok = Tok::Decimal;
             self.i += 1;
-            while self.at(self.i).is_ascii_digit() {
-                self.i += 1;
-            }
+            self.digits();
         }
         if matches!(self.at(self.i), b'e' | b'E') {
             let sign = usize::from(matches!(self.at(self.i + 1), b'+' | b'-'));
             if self.at(self.i + 1 + sign).is_ascii_digit() {
                 tok = Tok::Decimal;
                 self.i += 1 + sign;
-                while self.at(self.i).is_ascii_digit() {
-                    self.i += 1;
-                }
+                self.digits();
             }
         }
         self.no_junk(start, "numeric literal")?;

@@ -14,36 +14,49 @@ impl Parser<'_> {
         let (table, only) = self.relation_name()?;
         let alias = self.target_alias()?;
         self.expect(K::USING)?;
-        let source = self.table_ref()?;
+        let mut source = self.table_ref()?;
+        self.name_subqueries(std::slice::from_mut(&mut source));
         self.expect(K::ON)?;
         let on = self.expr()?;
         let mut steps = vec![self.merge_step()?];
         while self.is(K::WHEN) {
             steps.push(self.merge_step()?);
         }
-        Ok(Merge { with, table, only, alias, source, on, steps })
+        if self.is(K::RETURNING) {
+            self.recent_syntax = Some("clause RETURNING of MERGE");
+        }
+        let (returning, row_aliases) = self.returning()?;
+        Ok(Merge { with, table, only, alias, source, on, steps, returning, row_aliases })
     }
 
     fn merge_step(&mut self) -> Result<MergeStep> {
         self.expect(K::WHEN)?;
-        let matched = !self.eat(K::NOT);
+        let mut rows = if self.eat(K::NOT) { MergeMatch::OnlySource } else { MergeMatch::Both };
         self.expect(K::MATCHED)?;
+        if rows == MergeMatch::OnlySource && self.eat(K::BY) {
+            self.recent_syntax = Some("clauses BY SOURCE and BY TARGET");
+            if !self.eat_words(&["target"]) {
+                self.expect_word("source")?;
+                rows = MergeMatch::OnlyTarget;
+            }
+        }
+        let has_target = rows != MergeMatch::OnlySource;
         let when = if self.eat(K::AND) { Some(self.expr()?) } else { None };
         self.expect(K::THEN)?;
         let action = if self.eat(K::DO) {
             self.expect(K::NOTHING)?;
             MergeAction::Nothing
-        } else if matched && self.eat(K::DELETE) {
+        } else if has_target && self.eat(K::DELETE) {
             MergeAction::Delete
-        } else if matched && self.eat(K::UPDATE) {
+        } else if has_target && self.eat(K::UPDATE) {
             self.expect(K::SET)?;
             MergeAction::Update(self.set_clauses()?)
-        } else if !matched && self.eat(K::INSERT) {
+        } else if !has_target && self.eat(K::INSERT) {
             self.merge_insert()?
         } else {
             return Err(self.error());
         };
-        Ok(MergeStep { matched, when, action })
+        Ok(MergeStep { rows, when, action })
     }
 
     fn merge_insert(&mut self) -> Result<MergeAction> {

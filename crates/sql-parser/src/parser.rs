@@ -330,7 +330,7 @@ impl<'a> Parser<'a> {
     /// A label without AS.
     pub(crate) fn try_bare_label(&mut self) -> Result<Option<Name>> {
         let t = self.peek();
-        if t.tok == Tok::Word && !t.kw.bare_label() {
+        if t.tok == Tok::Word && (!t.kw.bare_label() || self.format_json_follows()) {
             return Ok(None);
         }
         self.name_if(|_| true)
@@ -404,6 +404,13 @@ impl<'a> Parser<'a> {
         Ok(value)
     }
 
+    /// The text of a number in decimal digits, without underscores.
+    pub(crate) fn number_text(&mut self, t: Token) -> SmolStr {
+        let Some(plain) = datum::numeric::notation::plain(self.text(t)) else { return self.text(t).into() };
+        self.recent_syntax = Some("numbers with underscores or in other bases");
+        plain.into()
+    }
+
     /// An integer that fits 64 bits, with a sign.
     pub(crate) fn signed_integer(&mut self) -> Result<i64> {
         let negative = if self.eat_op("-") {
@@ -416,8 +423,8 @@ impl<'a> Parser<'a> {
         if t.tok != Tok::Integer {
             return Err(self.error());
         }
-        let text = self.text(t);
-        let signed = if negative { format!("-{text}") } else { text.to_owned() };
+        let text = self.number_text(t);
+        let signed = if negative { format!("-{text}") } else { text.to_string() };
         let value = signed.parse::<i64>().map_err(|_| {
             Error::new(
                 sqlstate::NUMERIC_VALUE_OUT_OF_RANGE,

@@ -10,6 +10,7 @@
 mod expression;
 pub mod partition;
 mod query;
+mod sql_json;
 mod tree;
 
 use catalog::{

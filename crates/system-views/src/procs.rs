@@ -295,6 +295,9 @@ fn pg_proc(ctx: &VirtualContext<'_>) -> Result<Batch> {
     for p in
         PROCS.iter().filter(|p| ctx.keys.admit_oid("oid", p.oid) && ctx.keys.admit_name("proname", p.name))
     {
+        if !ctx.catalog.compatibility.is_18() && sql_eval::functions::postgres18::contains(p.oid) {
+            continue;
+        }
         let schema = super::extensions::schema_of(ctx.catalog, p.oid);
         let Some(schema) = schema.filter(|id| ctx.keys.admit_oid("pronamespace", id.0)) else { continue };
         let variadic = match (p.variadic, p.args.last()) {

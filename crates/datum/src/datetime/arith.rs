@@ -98,10 +98,23 @@ fn plus_days(local: i64, days: i32) -> Result<i64> {
         .and_then(check_timestamp)
 }
 
+fn infinite_sign(ts: i64) -> i32 {
+    i32::from(ts == TIMESTAMP_INFINITY) - i32::from(ts == TIMESTAMP_NEG_INFINITY)
+}
+
+/// A sum in which at least one side is infinite.
+fn infinite_sum(ts: i64, interval: Interval) -> Result<i64> {
+    match infinite_sign(ts) + interval.infinite_sign() {
+        0 => Err(timestamp_out_of_range()),
+        1.. => Ok(TIMESTAMP_INFINITY),
+        _ => Ok(TIMESTAMP_NEG_INFINITY),
+    }
+}
+
 /// timestamp + interval: months, then days, then time.
 pub fn timestamp_plus_interval(ts: i64, interval: Interval) -> Result<i64> {
-    if is_infinite(ts) {
-        return Ok(ts);
+    if is_infinite(ts) || interval.is_infinite() {
+        return infinite_sum(ts, interval);
     }
     let mut result = ts;
     if interval.months != 0 {
@@ -116,8 +129,8 @@ pub fn timestamp_plus_interval(ts: i64, interval: Interval) -> Result<i64> {
 /// timestamptz + interval: months and days are added in local time, so that the hour stays the same across a change to
 /// or from daylight saving time.
 pub fn timestamptz_plus_interval(ts: i64, interval: Interval, zone: &TimeZone) -> Result<i64> {
-    if is_infinite(ts) {
-        return Ok(ts);
+    if is_infinite(ts) || interval.is_infinite() {
+        return infinite_sum(ts, interval);
     }
     let mut result = ts;
     if interval.months != 0 {
@@ -132,7 +145,7 @@ pub fn timestamptz_plus_interval(ts: i64, interval: Interval, zone: &TimeZone) -
 /// a - b in days and time. Serves timestamptz too.
 pub fn timestamp_minus_timestamp(a: i64, b: i64) -> Result<Interval> {
     if is_infinite(a) || is_infinite(b) {
-        return Err(overflow("cannot subtract infinite timestamps"));
+        return Interval::infinite(infinite_sign(a) - infinite_sign(b));
     }
     // PostgreSQL 15 lets differences of more than 292,000 years wrap around.
     Interval { months: 0, days: 0, micros: a.wrapping_sub(b) }.justify_hours()
@@ -146,7 +159,7 @@ pub fn time_plus_interval(time: i64, interval: Interval) -> i64 {
 /// age(a, b): the difference in years, months, days and time. Of timestamptz: convert both to local time first.
 pub fn age(a: i64, b: i64) -> Result<Interval> {
     if is_infinite(a) || is_infinite(b) {
-        return Err(timestamp_out_of_range());
+        return Interval::infinite(infinite_sign(a) - infinite_sign(b));
     }
     let (late, early, negative) = if a < b { (b, a, true) } else { (a, b, false) };
     let (x, y) = (civil_from_timestamp(late), civil_from_timestamp(early));

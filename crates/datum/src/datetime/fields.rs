@@ -248,6 +248,17 @@ pub fn extract_interval(name: &str, interval: Interval) -> Result<Option<Numeric
     let civil = Civil::from_interval(interval);
     let year = civil.year;
     Ok(Some(match field {
+        Field::Epoch
+        | Field::Unit(
+            Unit::Hour | Unit::Day | Unit::Year | Unit::Decade | Unit::Century | Unit::Millennium,
+        ) if interval.is_infinite() => {
+            if interval.months > 0 {
+                Numeric::Infinity
+            } else {
+                Numeric::NegInfinity
+            }
+        }
+        Field::Unit(_) if interval.is_infinite() => return Ok(None),
         Field::Unit(Unit::Day) => int(interval.days.into()),
         Field::Unit(Unit::Month) => int(civil.month.into()),
         Field::Unit(Unit::Quarter) => int((civil.month / 3 + 1).into()),
@@ -255,7 +266,7 @@ pub fn extract_interval(name: &str, interval: Interval) -> Result<Option<Numeric
         Field::Unit(Unit::Decade) => int((year / 10).into()),
         Field::Unit(Unit::Century) => int((year / 100).into()),
         Field::Unit(Unit::Millennium) => int((year / 1000).into()),
-        Field::Unit(Unit::Week) => return Err(not_supported(&name, ty)),
+        Field::Unit(Unit::Week) => int((interval.days / 7).into()),
         Field::Epoch => {
             // A year has 365.25 days here, a month 30.
             let days4 =
@@ -349,6 +360,7 @@ pub fn date_trunc_interval(name: &str, interval: Interval) -> Result<Interval> {
     let months = |n: i32| Interval { months: interval.months / n * n, days: 0, micros: 0 };
     let time = |n: i64| Interval { micros: interval.micros / n * n, ..interval };
     Ok(match unit {
+        _ if interval.is_infinite() && unit != Unit::Week => interval,
         Unit::Microsecond => interval,
         Unit::Millisecond => time(1000),
         Unit::Second => time(MICROS_PER_SECOND),
@@ -375,6 +387,9 @@ pub fn date_bin(stride: Interval, ts: i64, origin: i64) -> Result<i64> {
     let overflow = |message: &str| Error::new(sqlstate::DATETIME_FIELD_OVERFLOW, message);
     if is_infinite(origin) {
         return Err(overflow("origin out of range"));
+    }
+    if stride.is_infinite() {
+        return Err(overflow("timestamps cannot be binned into infinite intervals"));
     }
     if stride.months != 0 {
         return Err(Error::new(

@@ -68,6 +68,36 @@ pub fn interval_typmod_name(typmod: i32) -> String {
 
 #[allow(clippy::should_implement_trait)]
 impl Interval {
+    /// `infinity`. No other interval is as long, so comparisons and keys need no special case.
+    pub const INFINITY: Interval = Interval { months: i32::MAX, days: i32::MAX, micros: i64::MAX };
+    /// `-infinity`
+    pub const NEG_INFINITY: Interval = Interval { months: i32::MIN, days: i32::MIN, micros: i64::MIN };
+
+    /// 1 for `infinity`, -1 for `-infinity`, else 0.
+    #[inline]
+    pub fn infinite_sign(self) -> i32 {
+        match (self.months, self.days, self.micros) {
+            (i32::MAX, i32::MAX, i64::MAX) => 1,
+            (i32::MIN, i32::MIN, i64::MIN) => -1,
+            _ => 0,
+        }
+    }
+
+    /// Whether it is `infinity` or `-infinity`.
+    #[inline]
+    pub fn is_infinite(self) -> bool {
+        self.infinite_sign() != 0
+    }
+
+    /// The infinity with this sign. 22008 for 0, which is what opposite infinities add up to.
+    pub(super) fn infinite(sign: i32) -> Result<Interval> {
+        match sign {
+            0 => Err(out_of_range()),
+            1.. => Ok(Interval::INFINITY),
+            _ => Ok(Interval::NEG_INFINITY),
+        }
+    }
+
     /// Its length in microseconds, with months of 30 days and days of 24 hours. Comparisons use it.
     pub fn span(self) -> i128 {
         (i128::from(self.months) * 30 + i128::from(self.days)) * i128::from(MICROS_PER_DAY)
@@ -87,6 +117,9 @@ impl Interval {
 
     /// a + b. 22008 if a field overflows.
     pub fn add(self, other: Interval) -> Result<Interval> {
+        if self.is_infinite() || other.is_infinite() {
+            return Interval::infinite(self.infinite_sign() + other.infinite_sign());
+        }
         let sum = || {
             Some(Interval {
                 months: self.months.checked_add(other.months)?,
@@ -94,11 +127,14 @@ impl Interval {
                 micros: self.micros.checked_add(other.micros)?,
             })
         };
-        sum().ok_or_else(out_of_range)
+        sum().filter(|sum| !sum.is_infinite()).ok_or_else(out_of_range)
     }
 
     /// a - b. 22008 if a field overflows.
     pub fn sub(self, other: Interval) -> Result<Interval> {
+        if self.is_infinite() || other.is_infinite() {
+            return Interval::infinite(self.infinite_sign() - other.infinite_sign());
+        }
         let difference = || {
             Some(Interval {
                 months: self.months.checked_sub(other.months)?,
@@ -106,7 +142,7 @@ impl Interval {
                 micros: self.micros.checked_sub(other.micros)?,
             })
         };
-        difference().ok_or_else(out_of_range)
+        difference().filter(|difference| !difference.is_infinite()).ok_or_else(out_of_range)
     }
 
     /// -a. 22008 if a field overflows.
@@ -116,6 +152,10 @@ impl Interval {
 
     /// a * factor: fractions of months go into days, fractions of days into time.
     pub fn mul(self, factor: f64) -> Result<Interval> {
+        if self.is_infinite() || factor.is_infinite() {
+            let sign = i32::from(factor > 0.0) - i32::from(factor < 0.0);
+            return Interval::infinite(self.span().signum() as i32 * sign);
+        }
         self.scale(|part| part * factor)
     }
 
@@ -123,6 +163,9 @@ impl Interval {
     pub fn div(self, divisor: f64) -> Result<Interval> {
         if divisor == 0.0 {
             return Err(Error::new(sqlstate::DIVISION_BY_ZERO, "division by zero"));
+        }
+        if self.is_infinite() {
+            return self.mul(divisor.recip());
         }
         self.scale(|part| part / divisor)
     }
@@ -170,6 +213,9 @@ impl Interval {
 
     /// justify_hours: whole days out of the time.
     pub fn justify_hours(self) -> Result<Interval> {
+        if self.is_infinite() {
+            return Ok(self);
+        }
         let mut result = self;
         let days = i32::try_from(result.micros / MICROS_PER_DAY).map_err(|_| out_of_range())?;
         result.micros %= MICROS_PER_DAY;
@@ -179,6 +225,9 @@ impl Interval {
 
     /// justify_days: months of 30 days out of the days.
     pub fn justify_days(self) -> Result<Interval> {
+        if self.is_infinite() {
+            return Ok(self);
+        }
         let mut result = self;
         result.months = result.months.checked_add(result.days / 30).ok_or_else(out_of_range)?;
         result.days %= 30;
@@ -194,6 +243,9 @@ impl Interval {
 
     /// justify_interval: both, and one sign throughout.
     pub fn justify_interval(self) -> Result<Interval> {
+        if self.is_infinite() {
+            return Ok(self);
+        }
         let mut result = self;
         // Days first, where days and time have one sign, so that the carry cannot overflow.
         if (result.days > 0 && result.micros > 0) || (result.days < 0 && result.micros < 0) {
@@ -217,7 +269,7 @@ impl Interval {
 
     /// Removes the fields that a modifier does not allow, and rounds seconds.
     pub fn apply_typmod(self, typmod: i32) -> Result<Interval> {
-        if typmod < 0 {
+        if typmod < 0 || self.is_infinite() {
             return Ok(self);
         }
         let mut result = self;

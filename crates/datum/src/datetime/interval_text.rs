@@ -276,6 +276,10 @@ pub(super) fn decimal(digits: &str, negative: bool) -> Parsed<(i64, f64)> {
 impl Interval {
     /// interval's input function, with the modifier applied.
     pub fn parse(text: &str, typmod: i32, settings: &FormatSettings) -> Result<Interval> {
+        let word = text.trim_ascii();
+        if word.strip_prefix(['+', '-']).unwrap_or(word).eq_ignore_ascii_case("infinity") {
+            return Interval::infinite(if word.starts_with('-') { -1 } else { 1 });
+        }
         let range = range_of(typmod);
         let fields = tokenize(text);
         let result = fields.and_then(|fields| {
@@ -298,6 +302,8 @@ impl Interval {
     /// Appends the text.
     pub fn write(self, settings: &FormatSettings, out: &mut Vec<u8>) {
         match settings.interval_style {
+            _ if self.infinite_sign() > 0 => out.extend_from_slice(b"infinity"),
+            _ if self.infinite_sign() < 0 => out.extend_from_slice(b"-infinity"),
             IntervalStyle::Postgres => self.write_postgres(out),
             IntervalStyle::PostgresVerbose => self.write_verbose(out),
             IntervalStyle::SqlStandard => self.write_sql(out),

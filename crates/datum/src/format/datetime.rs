@@ -289,7 +289,7 @@ pub fn timestamptz_to_char(ts: i64, format: &str, settings: &FormatSettings) -> 
 
 /// to_char(interval, format). `None` is NULL.
 pub fn interval_to_char(interval: Interval, format: &str) -> Result<Option<String>> {
-    if format.is_empty() {
+    if format.is_empty() || interval.is_infinite() {
         return Ok(None);
     }
     Moment { civil: Civil::from_interval(interval), interval: Some(interval), zone: None }

@@ -16,6 +16,7 @@ mod arith;
 mod convert;
 mod decimal;
 mod functions;
+pub mod notation;
 mod parse;
 pub use convert::Groups;
 pub use decimal::{Decimal, Sum};

@@ -11,7 +11,13 @@ impl Numeric {
     /// numeric's input function: digits with point and exponent, `NaN`, `Infinity`, `inf`, blanks around.
     pub fn parse(text: &str) -> Result<Numeric> {
         let trimmed = text.trim_matches(|c: char| c.is_ascii_whitespace() || c == '\x0b');
-        Numeric::parse_exact(trimmed.as_bytes())?.ok_or_else(|| {
+        let mut number = Numeric::parse_exact(trimmed.as_bytes())?;
+        if number.is_none()
+            && let Some(plain) = super::notation::plain(trimmed)
+        {
+            number = Numeric::parse_exact(plain.as_bytes())?;
+        }
+        number.ok_or_else(|| {
             Error::new(
                 sqlstate::INVALID_TEXT_REPRESENTATION,
                 format!("invalid input syntax for type numeric: \"{text}\""),

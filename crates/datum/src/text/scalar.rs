@@ -55,12 +55,25 @@ fn parse_integer(text: &str, min: i64, max: i64, name: &str) -> Result<i64> {
         at += 1;
     }
     if at == start || bytes[at..].iter().any(|b| !is_space(*b)) {
-        return Err(invalid_syntax(name, text));
+        return parse_other_notation(text, min, max, name);
     }
     if negative {
         return Ok(sum);
     }
     sum.checked_neg().filter(|sum| *sum <= max).ok_or_else(|| out_of_range(text, name))
+}
+
+/// `1_000` or `0xff`.
+#[cold]
+fn parse_other_notation(text: &str, min: i64, max: i64, name: &str) -> Result<i64> {
+    let plain = crate::numeric::notation::plain(trim(text)).filter(|_| name != "oid");
+    match plain.map(|plain| parse_integer(&plain, min, max, name)) {
+        Some(Ok(value)) => Ok(value),
+        Some(Err(error)) if error.code() == sqlstate::NUMERIC_VALUE_OUT_OF_RANGE => {
+            Err(out_of_range(text, name))
+        }
+        _ => Err(invalid_syntax(name, text)),
+    }
 }
 
 /// smallint

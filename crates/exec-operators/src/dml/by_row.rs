@@ -8,14 +8,15 @@ use datum::{Batch, Datum, Error, Result};
 use sql::plan::{
     LockWaitPolicy, MergeAction, MergeStep, OnConflict, Plan, PlanKind, RowLock, RowPlan, RowStep,
 };
-use sql_eval::{EvalContext, Expr};
+use sql_eval::Expr;
 
 use super::arbiters::Arbiters;
 use super::changed::{ReadAt, is_upserted_twice};
 use super::insert::{conflicting_row, returning, updated_twice};
 use super::key_set::KeySet;
+use super::merge::{Change, merge_action};
 use super::target::Target;
-use super::{RowWriter, TargetRows, build_target, erased, postponed};
+use super::{TargetRows, build_target, erased, postponed};
 use crate::scan::lock_options;
 use crate::triggers::lookups;
 use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
@@ -124,13 +125,13 @@ impl<'p> Running<'p> {
                 lock = Some(RowLock::Update);
                 (table, input, &[], returning, vec![TriggerEvent::Delete])
             }
-            PlanKind::Merge { table, input, steps, checks } => {
+            PlanKind::Merge { table, input, steps, checks, returning } => {
                 for step in steps {
                     if let MergeAction::Update(set) = &step.action {
                         assigned.extend(ordinals(set));
                     }
                 }
-                (table, input, checks, &[], MergeStep::events(steps))
+                (table, input, checks, returning, MergeStep::events(steps))
             }
             _ => return Err(Error::internal("a plan that runs row by row does not write")),
         };
@@ -179,7 +180,7 @@ impl<'p> Running<'p> {
         let Some(writer) = self.target.writer.as_ref().filter(|_| are_known) else { return Ok(()) };
         let mut keys = Vec::new();
         for input in batch.rows() {
-            let action = cx.guess(|cx| merge_action(steps, writer, input, &cx.eval()));
+            let action = cx.guess(|cx| merge_action(steps, input, &cx.eval()));
             if matches!(action, Some(MergeAction::Update(_) | MergeAction::Delete)) {
                 keys.push(writer.key(&input[..self.target.table.columns.len()], cx)?);
             }
@@ -209,7 +210,7 @@ impl<'p> Running<'p> {
                 let new = target.update(&input[..width], new, ReadAt::statement(cx), cx).await?;
                 Ok(new.map(|new| [&new[..], &input[width..]].concat()))
             }
-            PlanKind::Merge { steps, .. } => Ok(self.merge(steps, input, cx).await?.then(Vec::new)),
+            PlanKind::Merge { steps, .. } => Ok(self.merge(steps, input, cx).await?.returned(input, width)),
             _ => Ok(target.delete(&input[..width], ReadAt::statement(cx), cx).await?.then(|| input.to_vec())),
         }
     }
@@ -261,54 +262,40 @@ impl<'p> Running<'p> {
         Ok(new.map(|new| [new, old].concat()))
     }
 
-    /// Runs the first WHEN clause of MERGE that applies. Returns whether it has written a row.
-    async fn merge(&mut self, steps: &[MergeStep], input: &[Datum], cx: &mut Cx<'_>) -> Result<bool> {
+    /// Runs the first WHEN clause of MERGE that applies. Returns what it has written.
+    async fn merge(&mut self, steps: &[MergeStep], input: &[Datum], cx: &mut Cx<'_>) -> Result<Change> {
         let target = &self.target;
-        let Some(writer) = &target.writer else { return Ok(false) };
         let old = &input[..target.table.columns.len()];
-        let action = eval_rows(cx, |eval| merge_action(steps, writer, input, eval)).await?;
+        let action = eval_rows(cx, |eval| merge_action(steps, input, eval)).await?;
         let new = match action {
-            MergeAction::Nothing => return Ok(false),
+            MergeAction::Nothing => return Ok(Change::Nothing),
             MergeAction::Insert(row) => {
                 let row = eval_rows(cx, |eval| target.inserted_row(row, input, eval)).await?;
-                return Ok(target.insert(row, cx).await?.is_some());
+                return Ok(target.insert(row, cx).await?.map_or(Change::Nothing, Change::Insert));
             }
             MergeAction::Update(set) => {
                 Some(eval_rows(cx, |eval| target.updated_row(set, input, eval)).await?)
             }
             MergeAction::Delete => None,
         };
-        let key = writer.key(old, cx)?;
-        if self.touched.contains(&key)? || super::changed::is_own_change(&key, cx)? {
-            return Err(super::merge::changed_twice());
+        // The rows of a view with INSTEAD OF triggers have no keys.
+        let key = target.writer.as_ref().map(|writer| writer.key(old, cx)).transpose()?;
+        if let Some(key) = &key {
+            if self.touched.contains(key)? || super::changed::is_own_change(key, cx)? {
+                return Err(super::merge::changed_twice());
+            }
+            if !self.locked.contains(key) {
+                let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
+                cx.txn.get(std::slice::from_ref(key), Some(lock)).await?;
+            }
         }
-        if !self.locked.contains(&key) {
-            let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
-            cx.txn.get(std::slice::from_ref(&key), Some(lock)).await?;
-        }
-        let is_written = match new {
-            Some(new) => target.update(old, new, ReadAt::statement(cx), cx).await?.is_some(),
-            None => target.delete(old, ReadAt::statement(cx), cx).await?,
+        let change = match new {
+            Some(new) => target.update(old, new, ReadAt::statement(cx), cx).await?.map(Change::Update),
+            None => target.delete(old, ReadAt::statement(cx), cx).await?.then_some(Change::Delete),
         };
-        if is_written {
+        if let (Some(key), Some(_)) = (key, &change) {
             self.touched.insert(key, cx)?;
         }
-        Ok(is_written)
+        Ok(change.unwrap_or(Change::Nothing))
     }
-}
-
-/// The action of the first WHEN clause that applies to a row of the input.
-fn merge_action<'s>(
-    steps: &'s [MergeStep],
-    writer: &RowWriter,
-    input: &[Datum],
-    eval: &EvalContext<'_>,
-) -> Result<&'s MergeAction> {
-    let matched = writer.layout.key_ordinals.first().is_some_and(|at| !input[*at].is_null());
-    for step in steps.iter().filter(|step| step.matched == matched) {
-        if step.when.as_ref().map_or(Ok(true), |when| when.eval_bool(input, eval))? {
-            return Ok(&step.action);
-        }
-    }
-    Ok(&MergeAction::Nothing)
 }

@@ -19,19 +19,32 @@ pub(crate) struct Merge<'p> {
     input: OneByOne<'p>,
     steps: &'p [MergeStep],
     checks: &'p [(String, Expr)],
-    /// The position of an input column that is NULL only if there is no matching row in the table.
-    key: usize,
+    returning: &'p [Expr],
     writer: Option<RowWriter>,
     /// The primary keys of the table's rows that were changed.
     touched: KeySet,
 }
 
 /// The change that an input row causes.
-enum Change {
+pub(super) enum Change {
     Nothing,
     Delete,
     Update(Vec<Datum>),
     Insert(Vec<Datum>),
+}
+
+impl Change {
+    /// The row that RETURNING reads, unless nothing has changed. The first `width` columns of the input are the table's.
+    pub(super) fn returned(&self, input: &[Datum], width: usize) -> Option<Vec<Datum>> {
+        let nulls = vec![Datum::Null; width];
+        let (new, shown, action) = match self {
+            Change::Nothing => return None,
+            Change::Delete => (&nulls[..], &input[..width], "DELETE"),
+            Change::Update(new) => (&new[..width], &new[..width], "UPDATE"),
+            Change::Insert(new) => (&new[..width], &new[..width], "INSERT"),
+        };
+        Some([input, new, shown, &[Datum::text(action)][..]].concat())
+    }
 }
 
 impl<'p> Merge<'p> {
@@ -40,25 +53,25 @@ impl<'p> Merge<'p> {
         input: BoxOperator<'p>,
         steps: &'p [MergeStep],
         checks: &'p [(String, Expr)],
+        returning: &'p [Expr],
     ) -> Merge<'p> {
-        let key = catalog::layout::primary_key_ordinals(table).first().copied().unwrap_or(0);
         Merge {
             table,
             input: OneByOne::new(input),
             steps,
             checks,
-            key,
+            returning,
             writer: None,
             touched: KeySet::default(),
         }
     }
 
     /// Applies the changes of a batch.
-    async fn apply(&mut self, batch: &Batch, mut changes: Vec<Change>, cx: &mut Cx<'_>) -> Result<()> {
+    async fn apply(&mut self, batch: &Batch, changes: &mut [Change], cx: &mut Cx<'_>) -> Result<()> {
         let Some(writer) = &self.writer else { return Ok(()) };
         let width = self.table.columns.len();
         let mut keys = Vec::new();
-        for (row, change) in batch.rows().zip(&mut changes) {
+        for (row, change) in batch.rows().zip(changes.iter_mut()) {
             match change {
                 Change::Nothing => continue,
                 Change::Insert(new) => {
@@ -83,7 +96,7 @@ impl<'p> Merge<'p> {
             cx.txn.get(&keys, Some(lock)).await?;
         }
         let (mut deleted, mut updated, mut inserted) = (Vec::new(), Vec::new(), Vec::new());
-        for (row, change) in batch.rows().zip(&changes) {
+        for (row, change) in batch.rows().zip(changes.iter()) {
             match change {
                 Change::Nothing => {}
                 Change::Delete => deleted.push(&row[..width]),
@@ -112,36 +125,36 @@ pub(super) fn changed_twice() -> Error {
         .hint("Ensure that not more than one source row matches any one target row.")
 }
 
-/// The change by the first matching WHEN clause. The first `width` columns of the row are the table's.
-fn change(
-    steps: &[MergeStep],
-    matched: bool,
-    row: &[Datum],
-    width: usize,
+/// The action of the first WHEN clause that applies to a row of the input.
+pub(super) fn merge_action<'s>(
+    steps: &'s [MergeStep],
+    input: &[Datum],
     eval: &EvalContext<'_>,
-) -> Result<Change> {
-    for step in steps.iter().filter(|step| step.matched == matched) {
-        if let Some(when) = &step.when
-            && !when.eval_bool(row, eval)?
-        {
-            continue;
+) -> Result<&'s MergeAction> {
+    for step in steps {
+        if step.when.as_ref().map_or(Ok(true), |when| when.eval_bool(input, eval))? {
+            return Ok(&step.action);
         }
-        return Ok(match &step.action {
-            MergeAction::Nothing => Change::Nothing,
-            MergeAction::Delete => Change::Delete,
-            MergeAction::Update(set) => {
-                let mut new = row[..width].to_vec();
-                for (ordinal, value) in set {
-                    new[*ordinal] = value.eval(row, eval)?;
-                }
-                Change::Update(new)
-            }
-            MergeAction::Insert(values) => {
-                Change::Insert(values.iter().map(|value| value.eval(row, eval)).collect::<Result<_>>()?)
-            }
-        });
     }
-    Ok(Change::Nothing)
+    Ok(&MergeAction::Nothing)
+}
+
+/// The change by that action. The first `width` columns of the row are the table's.
+fn change(steps: &[MergeStep], row: &[Datum], width: usize, eval: &EvalContext<'_>) -> Result<Change> {
+    Ok(match merge_action(steps, row, eval)? {
+        MergeAction::Nothing => Change::Nothing,
+        MergeAction::Delete => Change::Delete,
+        MergeAction::Update(set) => {
+            let mut new = row[..width].to_vec();
+            for (ordinal, value) in set {
+                new[*ordinal] = value.eval(row, eval)?;
+            }
+            Change::Update(new)
+        }
+        MergeAction::Insert(values) => {
+            Change::Insert(values.iter().map(|value| value.eval(row, eval)).collect::<Result<_>>()?)
+        }
+    })
 }
 
 impl Operator for Merge<'_> {
@@ -153,18 +166,30 @@ impl Operator for Merge<'_> {
             while let Some(batch) = self.input.next(cx).await? {
                 let mut changes = Vec::with_capacity(batch.len());
                 let session = cx.session().clone();
-                let (steps, key, width) = (self.steps, self.key, self.table.columns.len());
+                let (steps, width) = (self.steps, self.table.columns.len());
                 eval_rows(cx, |eval| {
                     while changes.len() < batch.len() {
                         let row = batch.row(changes.len());
-                        let change = change(steps, !row[key].is_null(), row, width, eval)?;
+                        let change = change(steps, row, width, eval)?;
                         session.row_done();
                         changes.push(change);
                     }
                     Ok(())
                 })
                 .await?;
-                self.apply(&batch, changes, cx).await?;
+                self.apply(&batch, &mut changes, cx).await?;
+                let mut out = Batch::new(self.returning.len());
+                for (at, change) in changes.iter().enumerate() {
+                    if !self.returning.is_empty()
+                        && let Some(row) = change.returned(batch.row(at), width)
+                    {
+                        super::insert::returning(std::iter::once(&row[..]), self.returning, &mut out, cx)
+                            .await?;
+                    }
+                }
+                if !out.is_empty() {
+                    return Ok(Some(out));
+                }
                 cx.yield_point().await?;
             }
             Ok(None)

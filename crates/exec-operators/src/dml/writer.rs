@@ -179,6 +179,12 @@ impl RowWriter {
         if !cx.node.version.is_active(Version::PLACEMENT) && row.iter().any(has_dimensions) {
             cx.node.require_version(Version::PLACEMENT, "an array of several dimensions")?;
         }
+        if !cx.node.version.is_active(Version::RELEASE_0_4) && row.iter().any(sql_eval::recent::is_value) {
+            cx.node.require_version(
+                Version::RELEASE_0_4,
+                "an infinite interval or a newer method of jsonpath",
+            )?;
+        }
         let eval = cx.eval();
         for (name, condition) in checks {
             if condition.eval(row, &eval)?.as_bool() == Some(false) {

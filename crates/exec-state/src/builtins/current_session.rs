@@ -35,6 +35,9 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_export_snapshot", |call| call.session.export_snapshot()),
     function("pg_trigger_depth", pg_trigger_depth),
     function("session_user", |call| Ok(Datum::text(call.session.shared.session_user()))),
+    function("system_user", |call| {
+        Ok(call.session.shared.connection.system_user.as_ref().map_or(Datum::Null, Datum::text))
+    }),
     function("txid_current", |call| Ok(txid(call.session.transaction_id()))),
     function("txid_current_if_assigned", |call| if_assigned(call, txid)),
     function("txid_current_snapshot", |call| call.session.current_snapshot(Builtin::TxidSnapshot)),

@@ -14,6 +14,7 @@ mod sequences;
 mod server;
 mod session_state;
 mod sizes;
+mod type_names;
 mod waiting;
 
 use std::sync::LazyLock;
@@ -39,6 +40,7 @@ static FUNCTIONS: &[&[SessionFunction]] = &[
     server::FUNCTIONS,
     sizes::FUNCTIONS,
     session_state::FUNCTIONS,
+    type_names::FUNCTIONS,
     waiting::FUNCTIONS,
 ];
 
@@ -154,6 +156,14 @@ impl sql_eval::expr::Session for StatementSession {
 
     fn clock_timestamp(&self) -> i64 {
         self.recorded.clock(|| self.node.now())
+    }
+
+    fn ascending_timestamp(&self) -> i64 {
+        self.recorded.clock(|| {
+            let mut last = self.shared.last_ascending_timestamp.lock();
+            *last = self.node.now().max(*last + 1);
+            *last
+        })
     }
 
     fn random(&self) -> f64 {

@@ -86,6 +86,8 @@ pub struct SessionShared {
     pub prepared: Mutex<BTreeMap<String, Arc<super::ListedStatement>>>,
     /// The source of random() after setseed().
     pub(crate) seeded: Mutex<Option<super::seeded_random::SeededRandom>>,
+    /// The time in the session's last UUID of version 7.
+    pub(crate) last_ascending_timestamp: Mutex<i64>,
     pub advisory: SessionLocks,
     pub table_locks: table_locks::SessionLocks,
     pub builds: super::builds::OwnedJobs,
@@ -132,6 +134,8 @@ pub struct ClientConnection {
     pub tls: Option<security::Encrypted>,
     /// It is a replication connection.
     pub(crate) is_replication: bool,
+    /// The value of `SYSTEM_USER`.
+    pub(crate) system_user: Option<String>,
 }
 
 /// What `currval` and `lastval` return.
@@ -194,6 +198,7 @@ impl SessionShared {
                 socket: startup.socket.clone(),
                 tls: startup.tls.clone(),
                 is_replication: startup.is_replication,
+                system_user: startup.system_user.clone(),
             },
             started,
             cancel: CancelHandle::new(),
@@ -210,6 +215,7 @@ impl SessionShared {
             notifications: Notifications::default(),
             prepared: Mutex::default(),
             seeded: Mutex::default(),
+            last_ascending_timestamp: Mutex::new(i64::MIN),
             advisory,
             table_locks,
             builds: Default::default(),

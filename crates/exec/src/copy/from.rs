@@ -20,6 +20,7 @@ use sql::statement::{Copy, CopyFormat, CopyWhat};
 
 use super::encoding_of;
 use super::reader::Reader;
+use super::skipping::{SkippedLines, check_domains};
 use crate::session::{Output, Session, guard, utf8};
 
 /// The maximum number of characters of a line or value in a message.
@@ -45,8 +46,8 @@ pub(crate) struct CopyIn {
     state: StatementState,
     rows: u64,
     progress: CopyProgress,
-    /// The number of the last line that produced a row.
-    lines: u64,
+    /// With `ON_ERROR ignore`.
+    skipped: Option<SkippedLines>,
     names: Vec<String>,
     types: Vec<ColumnType>,
     /// The encoding of the data, unless it is UTF8.
@@ -78,16 +79,18 @@ impl Session {
         let binary = copy.options.format == CopyFormat::Binary;
         let count = columns.len();
         let reader = Reader::new(copy.options.clone(), count);
+        let width = if copy.options.default.is_some() { 2 * count } else { count };
+        let skipped = copy.options.skipping.map(SkippedLines::new);
         self.set_copy(CopyIn {
             copy,
             reader,
-            batch: Batch::new(count),
+            batch: Batch::new(width),
             texts: Texts::default(),
             row: Vec::with_capacity(count),
             state,
             rows: 0,
             progress,
-            lines: 0,
+            skipped,
             names,
             types,
             encoding,
@@ -126,16 +129,30 @@ impl Session {
                 }
                 copy.row.clear();
                 let types = (&copy.names[..], &copy.types[..]);
-                values(types, copy.encoding, &copy.copy, &copy.reader, &*session, &mut copy.row)?;
-                copy.lines = copy.reader.line;
+                let mut converted =
+                    values(types, copy.encoding, &copy.copy, &copy.reader, &*session, &mut copy.row);
+                if converted.is_ok() && copy.skipped.is_some() {
+                    converted =
+                        erased(check_domains(&mut copy.row, &copy.types, &copy.reader.defaults, &mut cx))
+                            .await;
+                }
+                if let Err(error) = converted {
+                    let Some(skipped) = &mut copy.skipped else { return Err(error) };
+                    skipped.skip(error, copy.row.len(), &copy.names, &copy.reader, &cx)?;
+                    continue;
+                }
+                if copy.copy.options.default.is_some() {
+                    mark_defaults(&copy.copy, &copy.reader, &mut copy.row)?;
+                }
+                copy.texts.numbers.push(copy.reader.line);
                 copy.batch.push(copy.row.drain(..));
                 copy.texts.push(copy.reader.line_bytes());
                 copy.texts.whole_bytes += copy.reader.fields().flatten().map(<[u8]>::len).sum::<usize>();
                 if copy.batch.len() >= ROWS.get() || copy.texts.whole_bytes >= BYTES.get() {
-                    let empty = Batch::with_capacity(copy.names.len(), ROWS.get());
+                    let empty = Batch::with_capacity(copy.batch.width(), ROWS.get());
                     let batch = std::mem::replace(&mut copy.batch, empty);
                     let texts = std::mem::take(&mut copy.texts);
-                    let rows = write(&copy.copy, batch, &texts, copy.reader.line, &mut cx).await?;
+                    let rows = write(&copy.copy, batch, &texts, &mut cx).await?;
                     copy.progress.add(texts.counts(rows));
                     copy.rows += rows;
                 }
@@ -143,8 +160,10 @@ impl Session {
             if last {
                 let batch = std::mem::replace(&mut copy.batch, Batch::new(copy.names.len()));
                 let texts = std::mem::take(&mut copy.texts);
-                let lines = copy.lines;
-                let rows = write(&copy.copy, batch, &texts, lines, &mut cx).await?;
+                let rows = write(&copy.copy, batch, &texts, &mut cx).await?;
+                if let Some(skipped) = &copy.skipped {
+                    skipped.finish(&cx);
+                }
                 copy.progress.add(texts.counts(rows));
                 copy.rows += rows;
                 if let Some(operation) = triggered(&copy.copy, &cx) {
@@ -170,6 +189,8 @@ impl Session {
 struct Texts {
     bytes: Vec<u8>,
     ends: Vec<usize>,
+    /// The numbers of the lines.
+    numbers: Vec<u64>,
     /// The size of all values in these lines.
     whole_bytes: usize,
 }
@@ -194,7 +215,7 @@ impl Texts {
 }
 
 /// Cuts a text to the length that messages show.
-fn cut(text: &str) -> String {
+pub(super) fn cut(text: &str) -> String {
     match text.char_indices().nth(SHOWN_MAX) {
         Some((at, _)) => format!("{}...", &text[..at]),
         None => text.to_owned(),
@@ -275,6 +296,25 @@ fn values(
     Ok(())
 }
 
+/// Appends to the values of a line whether each of them stands for the default of its column.
+fn mark_defaults(copy: &Copy, reader: &Reader, row: &mut Vec<Datum>) -> Result<()> {
+    let CopyWhat::From { table, columns, .. } = &copy.what else { return Ok(()) };
+    for (at, column) in columns.iter().map(|ordinal| &table.columns[*ordinal]).enumerate() {
+        let is_marked = reader.defaults.contains(&at);
+        if is_marked
+            && column.default.is_none()
+            && column.generated == catalog::Generated::No
+            && column.ty.domain().is_none()
+        {
+            let error = Error::new(sqlstate::BAD_COPY_FILE_FORMAT, "unexpected default marker in COPY data")
+                .detail(format!("Column \"{}\" has no default value.", column.name));
+            return Err(with_context(error, copy, reader.line, None, &reader.text()));
+        }
+        row.push(Datum::Bool(is_marked));
+    }
+    Ok(())
+}
+
 /// The operation of a COPY into a table or view that has triggers for it.
 fn triggered<'c>(copy: &'c Copy, cx: &Cx<'_>) -> Option<Operation<'c>> {
     let CopyWhat::From { table, .. } = &copy.what else { return None };
@@ -300,20 +340,14 @@ async fn write_line(target: &Target<'_>, copy: &Copy, line: &[Datum], cx: &mut C
 }
 
 /// Writes lines one by one. Returns the number of rows.
-async fn write_lines(
-    copy: &Copy,
-    batch: &Batch,
-    texts: &Texts,
-    first_line: u64,
-    cx: &mut Cx<'_>,
-) -> Result<u64> {
+async fn write_lines(copy: &Copy, batch: &Batch, texts: &Texts, cx: &mut Cx<'_>) -> Result<u64> {
     let CopyWhat::From { table, checks, .. } = &copy.what else { return Ok(0) };
     let (target, mut count) = (Target::new(table, checks, &[], cx)?, 0);
     for (i, line) in batch.rows().enumerate() {
         let written = erased(write_line(&target, copy, line, cx)).await.map_err(|mut error| {
             // The context of a trigger function comes first.
             let inner = error.fields_mut().context.take();
-            let mut error = with_context(error, copy, first_line + i as u64, None, &texts.get(i));
+            let mut error = with_context(error, copy, texts.numbers[i], None, &texts.get(i));
             if let (Some(inner), Some(context)) = (inner, &mut error.fields_mut().context) {
                 *context = format!("{inner}\n{context}");
             }
@@ -325,20 +359,20 @@ async fn write_lines(
 }
 
 /// Writes a batch of lines. Returns the number of rows.
-async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mut Cx<'_>) -> Result<u64> {
+async fn write(copy: &Copy, batch: Batch, texts: &Texts, cx: &mut Cx<'_>) -> Result<u64> {
     let CopyWhat::From { table, row, checks, filter, .. } = &copy.what else { return Ok(0) };
     if batch.is_empty() {
         return Ok(0);
     }
-    let first_line = last_line.saturating_sub(batch.len() as u64 - 1);
+
     // A volatile function sees the rows before its own.
     let mut exprs = row.iter().chain(checks.iter().map(|(_, check)| check)).chain(filter);
     if triggered(copy, cx).is_some() || exprs.any(sql_eval::Expr::may_write) {
-        return erased(write_lines(copy, &batch, texts, first_line, cx)).await;
+        return erased(write_lines(copy, &batch, texts, cx)).await;
     }
     let at_line = |error: Error, i: usize| {
         let mut error = error;
-        let line = first_line + i as u64;
+        let line = texts.numbers[i];
         error.fields_mut().context.get_or_insert(format!("COPY {}, line {line}", table.name));
         error
     };
@@ -348,7 +382,7 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mu
         Ok(rows) => rows,
         // An earlier line may have a duplicate key, or WHERE may exclude the bad line.
         Err(error) if is_about_row(&error) => {
-            return erased(write_lines(copy, &batch, texts, first_line, cx)).await;
+            return erased(write_lines(copy, &batch, texts, cx)).await;
         }
         // Converts the lines one by one to find the wrong one.
         Err(error) => {
@@ -356,7 +390,7 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mu
                 let mut one = Batch::new(line.len());
                 one.push_row(line);
                 if let Err(error) = make_rows(&one, row, checks, &writer, cx).await {
-                    return Err(with_context(error, copy, first_line + i as u64, None, &texts.get(i)));
+                    return Err(with_context(error, copy, texts.numbers[i], None, &texts.get(i)));
                 }
             }
             return Err(error);

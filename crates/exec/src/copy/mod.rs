@@ -2,6 +2,7 @@
 
 pub(crate) mod from;
 pub(crate) mod reader;
+mod skipping;
 pub(crate) mod to;
 
 use datum::charset::Encoding;

@@ -31,6 +31,8 @@ pub(crate) struct Reader {
     content: (usize, usize),
     /// The fields of the current row.
     fields: Vec<Option<Place>>,
+    /// The positions of those that stand for their defaults. They count as NULL.
+    pub defaults: Vec<usize>,
     /// The bytes of fields that had escapes.
     unescaped: Vec<u8>,
 }
@@ -47,6 +49,10 @@ enum Header {
     /// The header of the binary format, or the line of column names.
     Expected,
     Done,
+}
+
+fn is_default_marker(raw: &[u8], options: &CopyOptions) -> bool {
+    options.default.as_ref().is_some_and(|marker| marker.as_bytes() == raw)
 }
 
 fn bad(message: impl Into<String>) -> Error {
@@ -71,6 +77,7 @@ impl Reader {
             line: 0,
             content: (0, 0),
             fields: Vec::with_capacity(columns),
+            defaults: Vec::new(),
             unescaped: Vec::new(),
         }
     }
@@ -141,6 +148,7 @@ impl Reader {
                 return Ok(false);
             }
             self.fields.clear();
+            self.defaults.clear();
             self.unescaped.clear();
             match self.options.format {
                 CopyFormat::Csv => self.cut_csv()?,
@@ -213,7 +221,7 @@ impl Reader {
     }
 
     fn cut_text(&mut self) {
-        let Reader { options, buffer, content, fields, unescaped, .. } = self;
+        let Reader { options, buffer, content, fields, defaults, unescaped, .. } = self;
         let (mut i, end) = *content;
         let line = &buffer[..end];
         let (delimiter, null) = (options.delimiter, options.null.as_bytes());
@@ -229,7 +237,9 @@ impl Reader {
                 Place::Buffer(start, i)
             };
             // NULL is recognized by the raw text, before escapes are replaced.
-            fields.push((line[start..i] != *null).then_some(place));
+            let is_default = is_default_marker(&line[start..i], options);
+            defaults.extend(is_default.then_some(fields.len()));
+            fields.push((line[start..i] != *null && !is_default).then_some(place));
             if i >= end {
                 return;
             }
@@ -238,7 +248,7 @@ impl Reader {
     }
 
     fn cut_csv(&mut self) -> Result<()> {
-        let Reader { options, buffer, content, fields, unescaped, .. } = self;
+        let Reader { options, buffer, content, fields, defaults, unescaped, .. } = self;
         let (mut i, end) = *content;
         let line = &buffer[..end];
         let (quote, escape, delimiter) = (options.quote, options.escape, options.delimiter);
@@ -291,7 +301,9 @@ impl Reader {
                 } else {
                     !options.force_not_null.contains(&column)
                 };
-            fields.push((!is_null).then_some(place));
+            let is_default = is_default_marker(&line[start..i], options);
+            defaults.extend(is_default.then_some(column));
+            fields.push((!is_null && !is_default).then_some(place));
             if i >= end {
                 return Ok(());
             }
@@ -452,6 +464,8 @@ mod tests {
             force_not_null: vec![],
             force_null: vec![],
             encoding: None,
+            default: None,
+            skipping: None,
         }
     }
 

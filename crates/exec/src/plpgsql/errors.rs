@@ -158,6 +158,7 @@ impl Interpreter<'_, '_> {
                     datum: Datum::Int8(i64::try_from(self.row_count).unwrap_or(i64::MAX)),
                     ty: Type::Int8,
                 },
+                Diagnostic::RoutineOid => Value { datum: Datum::Oid(self.call.routine.id.0), ty: Type::Oid },
                 Diagnostic::Context => Value::text(&self.stack.with_callers(self.stack.line(self.place))),
                 Diagnostic::ErrorContext => {
                     Value::text(&self.stack.with_callers(fields.context.clone().unwrap_or_default()))

@@ -31,6 +31,8 @@ pub(crate) static PARTS: &[&Part] = &[
     &crate::aggregate::HYPOTHETICAL,
     &crate::functions::internal::PART,
     &crate::functions::record_image::PART,
+    &crate::functions::postgres18::PART,
+    &crate::sql_json::PART,
     &crate::functions::large_objects::PART,
     &crate::extensions::vector::registry::PART,
     &crate::search::registry::PART,

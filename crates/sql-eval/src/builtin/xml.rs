@@ -12,6 +12,7 @@ scalars! {
     xml_is_well_formed_content(text: txt) => check(text, false).is_ok();
     xml_is_well_formed_document(text: txt) => check(text, true).is_ok();
     xmlcomment(text: txt) => comment(text);
+    xmltext(text: txt) => Builtin::Xml.value(escaped(text));
     xmlconcat2(a: any, b: any) => concatenated(&[a.clone(), b.clone()]);
 }
 
@@ -29,4 +30,9 @@ fn comment(text: &str) -> Result<Datum> {
         return Err(Error::new(sqlstate::INVALID_XML_COMMENT, "invalid XML comment"));
     }
     Ok(Builtin::Xml.value(format!("<!--{text}-->")))
+}
+
+fn escaped(text: &str) -> String {
+    let entities = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;"), ('\r', "&#13;")];
+    entities.into_iter().fold(text.to_owned(), |text, (character, entity)| text.replace(character, entity))
 }

@@ -182,6 +182,7 @@ pub fn case_of(function: &str) -> Option<Case> {
     match function {
         "lower" => Some(Case::Lower),
         "upper" => Some(Case::Upper),
+        "casefold" => Some(Case::Fold),
         "initcap" => Some(Case::Title),
         _ => None,
     }
@@ -194,6 +195,11 @@ pub fn with_case(function: &str, value: Expr, collation: Collation) -> Expr {
         args: vec![value, text(collation.rules().tag()), text(function)],
         ty: Type::Text,
     }
+}
+
+/// Whether it is [`with_case`] for `casefold`.
+pub(crate) fn folds_case(expr: &Expr) -> bool {
+    matches!(args_of(expr, &CASE).and_then(|args| args.last()), Some(Expr::Const(name, _)) if name.as_str() == Some("casefold"))
 }
 
 /// An expression of the catalog in both forms. It has the value of the first, and folds to it. The second is what

@@ -43,15 +43,15 @@ scalars! {
     interval_pl_timestamptz[ctx](i: interval, t: timestamptz) => datetime::timestamptz_plus_interval(t, i, &ctx.settings().timezone).map(tstz);
     timestamp_mi(a: any, b: any) => difference(a, b);
     timestamp_finite(t: any) => !matches!(t, Datum::Timestamp(i64::MIN | i64::MAX) | Datum::TimestampTz(i64::MIN | i64::MAX));
-    interval_finite(i: interval) => true;
+    interval_finite(i: interval) => !i.is_infinite();
 
-    time_pl_interval(t: time, i: interval) => Datum::Time(datetime::time_plus_interval(t, i));
-    interval_pl_time(i: interval, t: time) => Datum::Time(datetime::time_plus_interval(t, i));
-    time_mi_interval(t: time, i: interval) => Datum::Time((t - i.micros % DAY).rem_euclid(DAY));
+    time_pl_interval(t: time, i: interval) => time_plus(t, i).map(Datum::Time);
+    interval_pl_time(i: interval, t: time) => time_plus(t, i).map(Datum::Time);
+    time_mi_interval(t: time, i: interval) => time_minus(t, i).map(Datum::Time);
     time_mi_time(a: time, b: time) => Interval { months: 0, days: 0, micros: a - b };
-    timetz_pl_interval(t: timetz, i: interval) => Datum::TimeTz(datetime::time_plus_interval(t.0, i), t.1);
-    interval_pl_timetz(i: interval, t: timetz) => Datum::TimeTz(datetime::time_plus_interval(t.0, i), t.1);
-    timetz_mi_interval(t: timetz, i: interval) => Datum::TimeTz((t.0 - i.micros % DAY).rem_euclid(DAY), t.1);
+    timetz_pl_interval(t: timetz, i: interval) => time_plus(t.0, i).map(|time| Datum::TimeTz(time, t.1));
+    interval_pl_timetz(i: interval, t: timetz) => time_plus(t.0, i).map(|time| Datum::TimeTz(time, t.1));
+    timetz_mi_interval(t: timetz, i: interval) => time_minus(t.0, i).map(|time| Datum::TimeTz(time, t.1));
 
     interval_pl(a: interval, b: interval) => a.add(b);
     interval_mi(a: interval, b: interval) => a.sub(b);
@@ -115,6 +115,12 @@ scalars! {
     timestamptz_izone(zone: interval, t: timestamptz) => shift(zone, t, 1).map(ts);
     timetz_izone(zone: interval, t: timetz) => offset_of(zone).map(|micros| turn(t, -(micros / 1_000_000) as i32));
 
+    timestamp_at_local[ctx](t: timestamp) => to_utc(&ctx.settings().timezone, t).map(tstz);
+    timestamptz_at_local[ctx](t: timestamptz) => ts(local(t, ctx));
+    timetz_at_local[ctx](t: timetz) => turn(t, -ctx.settings().timezone.offset_at(ctx.session.transaction_timestamp()));
+    timestamptz_pl_interval_at_zone(t: timestamptz, i: interval, zone: txt) => plus_in_zone(t, i, zone);
+    timestamptz_mi_interval_at_zone(t: timestamptz, i: interval, zone: txt) => plus_in_zone(t, i.neg()?, zone);
+
     now[ctx]() => tstz(ctx.session.transaction_timestamp());
     statement_timestamp[ctx]() => tstz(ctx.session.statement_timestamp());
     clock_timestamp[ctx]() => tstz(ctx.session.clock_timestamp());
@@ -132,6 +138,27 @@ fn sane_zone(zone: &str) -> Result<TimeZone> {
         Some(("-", hours)) => TimeZone::parse(&format!("+{hours}")),
         _ => TimeZone::parse(zone),
     }
+}
+
+fn plus_in_zone(t: i64, interval: Interval, zone: &str) -> Result<Datum> {
+    datetime::timestamptz_plus_interval(t, interval, &TimeZone::parse(zone)?).map(tstz)
+}
+
+fn time_plus(time: i64, interval: Interval) -> Result<i64> {
+    if interval.is_infinite() {
+        return Err(Error::new(sqlstate::DATETIME_FIELD_OVERFLOW, "cannot add infinite interval to time"));
+    }
+    Ok(datetime::time_plus_interval(time, interval))
+}
+
+fn time_minus(time: i64, interval: Interval) -> Result<i64> {
+    if interval.is_infinite() {
+        return Err(Error::new(
+            sqlstate::DATETIME_FIELD_OVERFLOW,
+            "cannot subtract infinite interval from time",
+        ));
+    }
+    Ok((time - interval.micros % DAY).rem_euclid(DAY))
 }
 
 fn date_range() -> Error {
@@ -243,7 +270,7 @@ pub(crate) fn overlaps(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
             Datum::TimestampTz(t) => {
                 tstz(datetime::timestamptz_plus_interval(*t, *i, &ctx.settings().timezone)?)
             }
-            Datum::Time(t) => Datum::Time(datetime::time_plus_interval(*t, *i)),
+            Datum::Time(t) => Datum::Time(time_plus(*t, *i)?),
             _ => Datum::Null,
         })
     };

@@ -24,7 +24,8 @@ scalars! {
     json_extract_path_text_op(j: json, path: arr) => Ok(raw_path(j, &path.items)?.map(Raw::text).transpose()?.flatten());
     json_array_length(j: json) => raw_length(j);
     json_typeof(j: json) => Raw::of(j).type_name();
-    json_strip_nulls(j: json) => strip_raw(j).map(|s| Datum::Json(s.into()));
+    json_strip_nulls(j: json) => strip_raw(j, false).map(|s| Datum::Json(s.into()));
+    json_strip_nulls_in(j: json, arrays: boolean) => strip_raw(j, arrays).map(|s| Datum::Json(s.into()));
 
     jsonb_object_field(j: jsonb, key: txt) => j.get(key).map(|v| Datum::jsonb(v.clone()));
     jsonb_object_field_text(j: jsonb, key: txt) => j.get(key).and_then(text_of);
@@ -51,7 +52,8 @@ scalars! {
     jsonb_insert_3(j: jsonb, path: arr, value: jsonb) => set(j, path, value, Mode::Before);
     jsonb_set_lax_3(j: any, path: any, value: any) => set_lax(j, path, value, &Datum::Bool(true), &Datum::text("use_json_null"));
     jsonb_set_lax_4(j: any, path: any, value: any, create: any) => set_lax(j, path, value, create, &Datum::text("use_json_null"));
-    jsonb_strip_nulls(j: jsonb) => Datum::jsonb(strip(j));
+    jsonb_strip_nulls(j: jsonb) => Datum::jsonb(strip(j, false));
+    jsonb_strip_nulls_in(j: jsonb, arrays: boolean) => Datum::jsonb(strip(j, arrays));
     jsonb_pretty(j: jsonb) => pretty(j);
 }
 
@@ -119,8 +121,8 @@ fn raw_length(text: &str) -> Result<i32> {
     }
 }
 
-fn strip_raw(text: &str) -> Result<String> {
-    fn walk(raw: Raw<'_>, depth: usize, out: &mut String) -> Result<()> {
+fn strip_raw(text: &str, in_arrays: bool) -> Result<String> {
+    fn walk(raw: Raw<'_>, in_arrays: bool, depth: usize, out: &mut String) -> Result<()> {
         // Text can be nested deeper than the parser allows, and each level is scanned again for the next.
         if depth > DEPTH_MAX {
             return Err(Error::new(sqlstate::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
@@ -139,17 +141,19 @@ fn strip_raw(text: &str) -> Result<String> {
                     first = false;
                     push_string(&key, out);
                     out.push(':');
-                    datum::stack::with_stack(|| walk(value, depth + 1, out))?;
+                    datum::stack::with_stack(|| walk(value, in_arrays, depth + 1, out))?;
                 }
                 out.push('}');
             }
             Kind::Array => {
                 out.push('[');
-                for (i, value) in raw.elements()?.into_iter().enumerate() {
+                let kept =
+                    raw.elements()?.into_iter().filter(|value| !in_arrays || value.kind() != Kind::Null);
+                for (i, value) in kept.enumerate() {
                     if i > 0 {
                         out.push(',');
                     }
-                    datum::stack::with_stack(|| walk(value, depth + 1, out))?;
+                    datum::stack::with_stack(|| walk(value, in_arrays, depth + 1, out))?;
                 }
                 out.push(']');
             }
@@ -159,7 +163,7 @@ fn strip_raw(text: &str) -> Result<String> {
         Ok(())
     }
     let mut out = String::with_capacity(text.len());
-    walk(Raw::of(text), 0, &mut out)?;
+    walk(Raw::of(text), in_arrays, 0, &mut out)?;
     Ok(out)
 }
 
@@ -437,17 +441,18 @@ fn set_lax(j: &Datum, path: &Datum, value: &Datum, create: &Datum, treatment: &D
     }
 }
 
-fn strip(j: &Jsonb) -> Jsonb {
+fn strip(j: &Jsonb, in_arrays: bool) -> Jsonb {
     match j {
         Jsonb::Object(fields) => Jsonb::Object(
             fields
                 .iter()
                 .filter(|(_, v)| !matches!(v, Jsonb::Null))
-                .map(|(k, v)| (k.clone(), datum::stack::with_stack(|| strip(v))))
+                .map(|(k, v)| (k.clone(), datum::stack::with_stack(|| strip(v, in_arrays))))
                 .collect(),
         ),
         Jsonb::Array(items) => {
-            Jsonb::Array(items.iter().map(|i| datum::stack::with_stack(|| strip(i))).collect())
+            let kept = items.iter().filter(|item| !in_arrays || !matches!(item, Jsonb::Null));
+            Jsonb::Array(kept.map(|i| datum::stack::with_stack(|| strip(i, in_arrays))).collect())
         }
         other => other.clone(),
     }

@@ -29,6 +29,7 @@ pub(crate) mod math;
 pub(crate) mod misc;
 pub(crate) mod pattern;
 pub mod populate;
+pub mod postgres18;
 pub(crate) mod record_image;
 pub(crate) mod regexp;
 pub mod registry;

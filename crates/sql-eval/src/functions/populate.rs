@@ -65,6 +65,17 @@ fn one_row(name: &str, args: &[Datum], types: &[Type], ctx: &EvalContext<'_>) ->
     }
 }
 
+pub(crate) fn jsonb_populate_record_valid(
+    args: &[Datum],
+    types: &[Type],
+    ctx: &EvalContext<'_>,
+) -> Result<Datum> {
+    match one_row("jsonb_populate_record", args, types, ctx) {
+        Err(error) if !error.is_invalid_value() => Err(error),
+        row => Ok(Datum::Bool(row.is_ok())),
+    }
+}
+
 fn all_rows(name: &str, args: &[Datum], types: &[Type], ctx: &EvalContext<'_>) -> Result<Datum> {
     let ([base, json, rest @ ..], [ty, ..]) = (args, types) else { return Err(arity(name)) };
     let shape = Shape::of(name, base, *ty, rest.first())?;
@@ -166,7 +177,13 @@ pub(crate) fn unknown_row_type(name: &str) -> Error {
 }
 
 /// The value of a key, or of an element of its array, as a value of a type.
-fn value(json: Raw<'_>, key: &str, ty: ColumnType, default: &Datum, ctx: &EvalContext<'_>) -> Result<Datum> {
+pub(crate) fn value(
+    json: Raw<'_>,
+    key: &str,
+    ty: ColumnType,
+    default: &Datum,
+    ctx: &EvalContext<'_>,
+) -> Result<Datum> {
     match (json.kind(), ty.ty) {
         (Kind::Null, _) => Ok(Datum::Null),
         (_, Type::Json | Type::Jsonb) => text::from_text(json.0, ty, ctx.settings()),

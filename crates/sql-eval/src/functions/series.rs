@@ -36,7 +36,7 @@ impl Series {
     pub(crate) fn new(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Series> {
         let (start, stop, step) = match args {
             [start, stop] => (start, stop, None),
-            [start, stop, step] => (start, stop, Some(step)),
+            [start, stop, step] | [start, stop, step, _] => (start, stop, Some(step)),
             _ => return Err(arity("generate_series")),
         };
         let (step, direction) = match start {
@@ -57,7 +57,14 @@ impl Series {
             }
             Datum::Timestamp(_) | Datum::TimestampTz(_) => {
                 let step = step.ok_or_else(|| arity("generate_series")).and_then(get::interval)?;
-                (Step::Time(step, ctx.settings().timezone.clone()), step.cmp(&Interval::default()))
+                if step.is_infinite() {
+                    return Err(invalid("step size cannot be infinite"));
+                }
+                let zone = match args.get(3) {
+                    Some(name) => TimeZone::parse(get::txt(name)?)?,
+                    None => ctx.settings().timezone.clone(),
+                };
+                (Step::Time(step, zone), step.cmp(&Interval::default()))
             }
             _ => {
                 let step = step.map_or(Ok(1), get::int)?;

@@ -37,6 +37,10 @@ session! {
     lastval;
     setval;
     getpgusername;
+    system_user;
+    pg_basetype;
+    pg_input_error_info;
+    to_regtypemod;
     pg_get_indexdef;
     pg_get_constraintdef;
     pg_get_expr;

@@ -338,8 +338,11 @@ pub enum Rel {
         old: Vec<ColId>,
         steps: Vec<MergeStep>,
         checks: Vec<(String, Expr)>,
-        /// Ids of a row that is written, for `checks`.
+        /// Ids of a row that is written. RETURNING sees NULLs after a deletion.
         cols: Vec<ColId>,
+        /// For RETURNING: ids of the written or deleted row, and then of the name of the action.
+        outcome: Vec<ColId>,
+        returning: Vec<(ColId, Expr)>,
     },
     Delete {
         table: Arc<TableDescriptor>,
@@ -426,7 +429,7 @@ impl Rel {
             Rel::Insert { returning, .. } | Rel::Update { returning, .. } | Rel::Delete { returning, .. } => {
                 returning.iter().map(|(id, _)| *id).collect()
             }
-            Rel::Merge { .. } => Vec::new(),
+            Rel::Merge { returning, .. } => returning.iter().map(|(id, _)| *id).collect(),
             Rel::ByRow { write, .. } => write.cols(),
         }
     }
@@ -547,9 +550,12 @@ impl Rel {
                 .chain(checks.iter().map(|c| &c.1))
                 .chain(returning.iter().map(|r| &r.1))
                 .collect(),
-            Rel::Merge { steps, checks, .. } => {
-                steps.iter().flat_map(MergeStep::exprs).chain(checks.iter().map(|c| &c.1)).collect()
-            }
+            Rel::Merge { steps, checks, returning, .. } => steps
+                .iter()
+                .flat_map(MergeStep::exprs)
+                .chain(checks.iter().map(|c| &c.1))
+                .chain(returning.iter().map(|r| &r.1))
+                .collect(),
             Rel::Delete { returning, .. } => returning.iter().map(|r| &r.1).collect(),
             Rel::Scan { .. }
             | Rel::Virtual { .. }
@@ -618,10 +624,11 @@ impl Rel {
                 .chain(checks.iter_mut().map(|c| &mut c.1))
                 .chain(returning.iter_mut().map(|r| &mut r.1))
                 .collect(),
-            Rel::Merge { steps, checks, .. } => steps
+            Rel::Merge { steps, checks, returning, .. } => steps
                 .iter_mut()
                 .flat_map(MergeStep::exprs_mut)
                 .chain(checks.iter_mut().map(|c| &mut c.1))
+                .chain(returning.iter_mut().map(|r| &mut r.1))
                 .collect(),
             Rel::Delete { returning, .. } => returning.iter_mut().map(|r| &mut r.1).collect(),
             Rel::Scan { .. }
@@ -665,6 +672,7 @@ impl Rel {
                     out.extend(existing);
                 }
                 Rel::Update { cols, .. } => out.extend(cols),
+                Rel::Merge { cols, outcome, .. } => out.extend(cols.iter().chain(outcome)),
                 Rel::ByRow { row, .. } => out.extend(row),
                 _ => {}
             }

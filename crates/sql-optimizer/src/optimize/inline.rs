@@ -211,7 +211,12 @@ fn rename(
             returning.iter_mut().for_each(|r| to(&mut r.0));
         }
         Rel::ByRow { row, .. } => row.iter_mut().for_each(to),
-        Rel::Merge { cols, old, .. } => cols.iter_mut().chain(old).for_each(to),
+        Rel::Merge { cols, old, outcome, returning, .. } => cols
+            .iter_mut()
+            .chain(old)
+            .chain(outcome)
+            .chain(returning.iter_mut().map(|(id, _)| id))
+            .for_each(to),
         Rel::Delete { old, returning, .. } => {
             old.iter_mut().for_each(to);
             returning.iter_mut().for_each(|r| to(&mut r.0));

@@ -71,10 +71,13 @@ impl Lowering<'_, '_> {
     }
 
     pub(super) fn merge(&mut self, rel: &Rel, rows: f64) -> Result<Subplan> {
-        let Rel::Merge { table, input, old, steps, checks, cols } = rel else {
+        let Rel::Merge { table, input, old, steps, checks, cols, outcome, returning } = rel else {
             return Err(Error::internal("not a merge"));
         };
-        let shape = target_first(input, old, steps.iter().flat_map(MergeStep::exprs).flat_map(expr_cols));
+        let read = steps.iter().flat_map(MergeStep::exprs).chain(returning.iter().map(|r| &r.1));
+        let shape = target_first(input, old, read.flat_map(expr_cols));
+        let returned = [&shape[..], &cols[..], &outcome[..]].concat();
+        let returned = positions(&returned);
         let input = self.exactly(input, &shape)?;
         let map = positions(&shape);
         let written = positions(cols);
@@ -90,9 +93,10 @@ impl Lowering<'_, '_> {
                 .iter()
                 .map(|(n, e)| Ok((n.clone(), self.expr(e, &written)?)))
                 .collect::<Result<_>>()?,
+            returning: returning.iter().map(|(_, e)| self.expr(e, &returned)).collect::<Result<_>>()?,
             input: Box::new(input),
         };
-        Ok(self.done(kind, Vec::new(), rows, cost))
+        Ok(self.done(kind, returning.iter().map(|r| r.0).collect(), rows, cost))
     }
 
     pub(super) fn by_row(

@@ -21,6 +21,8 @@ pub struct Insert {
     pub on_conflict: Option<OnConflictClause>,
     /// RETURNING
     pub returning: Vec<SelectItem>,
+    /// The names of the old and the new row, if RETURNING may use them.
+    pub row_aliases: Option<Box<RowAliases>>,
     /// Position in the source text.
     pub pos: Pos,
 }
@@ -93,6 +95,8 @@ pub struct Update {
     pub filter: Option<Expr>,
     /// RETURNING
     pub returning: Vec<SelectItem>,
+    /// The names of the old and the new row, if RETURNING may use them.
+    pub row_aliases: Option<Box<RowAliases>>,
     /// Position in the source text.
     pub pos: Pos,
 }
@@ -114,6 +118,8 @@ pub struct Delete {
     pub filter: Option<Expr>,
     /// RETURNING
     pub returning: Vec<SelectItem>,
+    /// The names of the old and the new row, if RETURNING may use them.
+    pub row_aliases: Option<Box<RowAliases>>,
     /// Position in the source text.
     pub pos: Pos,
 }
@@ -135,13 +141,37 @@ pub struct Merge {
     pub on: Expr,
     /// WHEN …
     pub steps: Vec<MergeStep>,
+    /// RETURNING
+    pub returning: Vec<SelectItem>,
+    /// The names of the old and the new row, if RETURNING may use them.
+    pub row_aliases: Option<Box<RowAliases>>,
+}
+
+/// `RETURNING WITH (OLD AS …, NEW AS …)`. Without these, the names are `old` and `new`.
+#[derive(Clone, Debug, Default)]
+pub struct RowAliases {
+    /// OLD AS
+    pub old: Option<Name>,
+    /// NEW AS
+    pub new: Option<Name>,
+}
+
+/// The rows that a WHEN clause of MERGE is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MergeMatch {
+    /// MATCHED
+    Both,
+    /// NOT MATCHED, with or without BY TARGET.
+    OnlySource,
+    /// NOT MATCHED BY SOURCE
+    OnlyTarget,
 }
 
 /// WHEN [NOT] MATCHED [AND …] THEN …
 #[derive(Clone, Debug)]
 pub struct MergeStep {
-    /// Not NOT MATCHED.
-    pub matched: bool,
+    /// Which sides have a row.
+    pub rows: MergeMatch,
     /// AND
     pub when: Option<Expr>,
     /// THEN

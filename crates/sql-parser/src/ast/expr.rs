@@ -1,6 +1,7 @@
 //! Expressions, calls and windows.
 
 use smol_str::SmolStr;
+use sql_eval::sql_json::{Clauses, Form};
 use sql_eval::window::{FrameExclude, FrameUnit};
 
 use super::{Name, OpName, OrderItem, Pos, QName, Query, TypeName};
@@ -202,6 +203,37 @@ pub struct FunctionCall {
     pub filter: Option<Box<Expr>>,
     /// OVER
     pub over: Option<Box<WindowSpec>>,
+    /// The clauses of SQL/JSON. A call such as `json_value(a, b)` has none, and may mean a user's function.
+    pub json: Option<Box<JsonSyntax>>,
+}
+
+/// A construct of SQL/JSON without its operands. Those are the arguments of a [`FunctionCall`], in the order in which they
+/// are written. The columns of `JSON_TABLE` are such calls too, and always have a path.
+#[derive(Clone, Debug)]
+pub struct JsonSyntax {
+    /// The form and its key words.
+    pub clauses: Clauses,
+    /// RETURNING, or the type of a column.
+    pub returning: Option<TypeName>,
+    /// The names of PASSING.
+    pub variables: Vec<Name>,
+    /// The name of a column or of a path.
+    pub label: Option<Name>,
+    /// A column has FORMAT JSON.
+    pub is_formatted: bool,
+}
+
+impl JsonSyntax {
+    /// A form without clauses.
+    pub fn of(form: Form) -> JsonSyntax {
+        JsonSyntax {
+            clauses: Clauses::of(form),
+            returning: None,
+            variables: Vec::new(),
+            label: None,
+            is_formatted: false,
+        }
+    }
 }
 
 impl FunctionCall {
@@ -217,6 +249,7 @@ impl FunctionCall {
             within_group: None,
             filter: None,
             over: None,
+            json: None,
         }
     }
 }
@@ -257,6 +290,30 @@ pub struct FrameSpec {
 pub type FrameBound = sql_eval::window::FrameBound<Box<Expr>>;
 
 impl FunctionCall {
+    /// The function of SQL/JSON that has its name, if the arguments have nothing that this function does not allow.
+    pub fn json_form(&self) -> Option<Form> {
+        let form = match self.name.as_slice() {
+            [name] => Form::named(name)?,
+            [schema, name] if schema.text == "pg_catalog" => Form::named(name)?,
+            _ => return None,
+        };
+        let has_names = self.args.iter().any(|arg| arg.name.is_some());
+        (!(self.star || self.distinct || self.variadic || has_names)).then_some(form)
+    }
+
+    /// The same for a call without clauses, if it has the right number of arguments.
+    pub fn plain_json_form(&self) -> Option<Form> {
+        self.json_form().filter(|form| {
+            matches!(
+                (form, self.args.len()),
+                (Form::Array, _)
+                    | (Form::Object, 0)
+                    | (Form::Parse | Form::Scalar | Form::Serialize | Form::ArrayAgg, 1)
+                    | (Form::Exists | Form::Value | Form::Query, 2)
+            )
+        })
+    }
+
     /// Whether it has only arguments by position: no names, no VARIADIC, and no clause of an aggregate or a window.
     pub fn is_plain(&self) -> bool {
         let is_aggregate = self.star || self.distinct || self.filter.is_some() || !self.order_by.is_empty();

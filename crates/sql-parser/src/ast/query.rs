@@ -214,6 +214,8 @@ pub enum CteBody {
     Update(Box<Update>),
     /// DELETE …
     Delete(Box<Delete>),
+    /// MERGE …
+    Merge(Box<super::Merge>),
 }
 
 /// An item of FROM.

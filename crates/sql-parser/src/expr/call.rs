@@ -2,6 +2,7 @@
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use sql_eval::sql_json::Form;
 use sql_eval::window::{FrameExclude, FrameUnit};
 
 use super::expr;
@@ -15,10 +16,13 @@ impl Parser<'_> {
     pub(crate) fn function_call(&mut self, name: QName, pos: Pos) -> Result<Expr> {
         self.expect_punct(b'(')?;
         let mut call = FunctionCall::new(name, Vec::new());
+        if self.query_follows() && call.json_form() == Some(Form::Array) {
+            return self.json_array_query(pos);
+        }
         if self.is_op("*") && self.is_punct_at(1, b')') {
             self.next();
             call.star = true;
-        } else if !self.is_punct(b')') {
+        } else if !self.is_punct(b')') && !self.is(K::RETURNING) {
             if self.eat(K::DISTINCT) {
                 call.distinct = true;
             } else {
@@ -45,6 +49,11 @@ impl Parser<'_> {
             if self.is(K::ORDER) {
                 call.order_by = self.order_by()?;
             }
+        }
+        if !self.is_punct(b')')
+            && let Some(form) = call.json_form()
+        {
+            self.json_clauses(form, &mut call, pos)?;
         }
         self.expect_punct(b')')?;
         if self.eat(K::WITHIN) {

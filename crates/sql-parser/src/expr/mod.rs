@@ -9,7 +9,9 @@
 //! This file reads operators, `primary` reads operands, `call` reads functions and windows, `type_name` reads types.
 
 mod call;
+mod json_table;
 mod primary;
+mod sql_json;
 mod type_name;
 
 use datum::{Error, Result};
@@ -135,6 +137,10 @@ impl Parser<'_> {
                     left = self.postfix(left)?;
                     barred = BETWEEN;
                 }
+                AT if self.eat_all(&[K::AT, K::LOCAL]) => {
+                    self.recent_syntax = Some("operator AT LOCAL");
+                    left = call("timezone", vec![left], t.pos);
+                }
                 AT => {
                     self.i += 3;
                     let zone = self.expr_above(AT + 1)?;
@@ -201,6 +207,7 @@ impl Parser<'_> {
                 K::OPERATOR if self.is_punct_at(1, b'(') => OTHER,
                 K::OVERLAPS => OTHER,
                 K::AT if self.kw_at(1) == K::TIME && self.kw_at(2) == K::ZONE => AT,
+                K::AT if self.kw_at(1) == K::LOCAL => AT,
                 K::COLLATE => COLLATE,
                 _ => 0,
             },
@@ -256,6 +263,10 @@ impl Parser<'_> {
                 self.expect(K::FROM)?;
                 let right = self.expr_above(COMPARE)?;
                 return Ok((expr(ExprKind::IsDistinct(left, Box::new(right), negated), pos), IS));
+            }
+            _ if self.eat_words(&["json"]) => {
+                let test = self.json_predicate(*left, pos);
+                return Ok((if negated { expr(ExprKind::Not(Box::new(test)), pos) } else { test }, 0));
             }
             K::DOCUMENT => return Err(Error::unsupported("IS DOCUMENT").at(pos as usize)),
             K::NORMALIZED | K::NFC | K::NFD | K::NFKC | K::NFKD => {

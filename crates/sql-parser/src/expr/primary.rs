@@ -16,11 +16,11 @@ impl Parser<'_> {
         match t.tok {
             Tok::Integer => {
                 self.next();
-                Ok(expr(ExprKind::Integer(self.text(t).into()), pos))
+                Ok(expr(ExprKind::Integer(self.number_text(t)), pos))
             }
             Tok::Decimal => {
                 self.next();
-                Ok(expr(ExprKind::Decimal(self.text(t).into()), pos))
+                Ok(expr(ExprKind::Decimal(self.number_text(t)), pos))
             }
             Tok::String | Tok::Escape | Tok::UnicodeString | Tok::Dollar => {
                 let text = self.string()?;

@@ -109,9 +109,7 @@ impl Binder<'_> {
         if all.is_empty() {
             all = super::exactly_once::functions(name);
         }
-        if all.is_empty() {
-            all = self.uuid_functions(name)?;
-        }
+
         if all.is_empty() {
             return Ok(None);
         }

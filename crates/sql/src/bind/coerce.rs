@@ -532,6 +532,9 @@ impl Binder<'_> {
         // The fields of the interval type give the unit of a number without a unit.
         let read = if to.ty == Type::Interval { to } else { ColumnType::plain(to.ty) };
         let plain = self.semantics.scope(|| datum::text::from_text(text, read, self.ctx.settings))?;
+        if sql_eval::recent::is_value(&plain) {
+            self.note_recent(&format!("{} value '{text}'", to.ty));
+        }
         let value = if to.typmod >= 0 { cast::apply_typmod(plain, to, explicit)? } else { plain };
         Ok(if to.typmod >= 0 && explicit {
             // Keeps the modifier known; folding takes the cast away.

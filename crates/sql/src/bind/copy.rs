@@ -1,10 +1,12 @@
 //! COPY: its table or query, and its options.
 
+mod input_options;
+
 use catalog::RelationKind;
 use catalog::access::Privileges;
 use datum::charset::Encoding;
 use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::{Error, Result, Type};
 use sql_eval::Expr;
 
 use super::collation::column_types;
@@ -31,6 +33,7 @@ impl Binder<'_> {
                 Some(Ast::Insert(insert)) => self.insert(insert)?,
                 Some(Ast::Update(update)) => self.update(update)?,
                 Some(Ast::Delete(delete)) => self.delete(delete)?,
+                Some(Ast::Merge(merge)) => self.merge(merge)?,
                 _ => return Err(Error::internal("COPY without a table or query")),
             };
             if rel.cols().is_empty() && !matches!(copy.query.as_deref(), Some(Ast::Query(_))) {
@@ -46,7 +49,7 @@ impl Binder<'_> {
             return Ok(copy_to(self.finish(rel)?, None, options));
         };
         let table = self.table(name)?;
-        if table.materialized.is_some() || (table.is_partitioned() && !copy.from) {
+        if (table.materialized.is_some() && copy.from) || (table.is_partitioned() && !copy.from) {
             let what = if table.is_partitioned() { "partitioned table" } else { "materialized view" };
             let error = |direction| {
                 Error::new(
@@ -138,6 +141,9 @@ impl Binder<'_> {
                 None => self.default_of(column)?,
             });
         }
+        if options.default.is_some() {
+            self.defaults_for_marked(&table, &columns, &mut row)?;
+        }
         for i in 0..table.columns.len() {
             if generated(i) {
                 row[i] = self.generated_value(&table, i, &row)?;
@@ -146,7 +152,9 @@ impl Binder<'_> {
         let ids: Vec<u32> = (0..table.columns.len() as u32).collect();
         let mut checks = self.checks(&table, &ids)?;
         for value in &mut row {
-            *value = self.evaluated(value.clone(), columns.iter().map(|at| table.columns[*at].ty))?;
+            let marks = columns.iter().map(|_| datum::ColumnType::plain(Type::Bool));
+            *value =
+                self.evaluated(value.clone(), columns.iter().map(|at| table.columns[*at].ty).chain(marks))?;
         }
         for (_, condition) in &mut checks {
             *condition = self.evaluated(condition.clone(), column_types(&table))?;
@@ -163,6 +171,26 @@ impl Binder<'_> {
         let id = table.id;
         let what = CopyWhat::From { table, columns, row, checks, filter };
         Ok(Bound::Complete(Statement::Copy(Box::new(Copy { what, table: Some(id), options }))))
+    }
+
+    /// Makes each copied column of a row take its default where the line has the marker of [`CopyOptions::default`].
+    fn defaults_for_marked(
+        &mut self,
+        table: &catalog::TableDescriptor,
+        columns: &[usize],
+        row: &mut [Expr],
+    ) -> Result<()> {
+        for (at, ordinal) in columns.iter().enumerate() {
+            let column = &table.columns[*ordinal];
+            let is_marked = Expr::Column((columns.len() + at) as u32, Type::Bool);
+            let otherwise = Some(Box::new(row[*ordinal].clone()));
+            row[*ordinal] = Expr::Case {
+                whens: vec![(is_marked, self.default_of(column)?)],
+                otherwise,
+                ty: column.ty.ty,
+            };
+        }
+        Ok(())
     }
 }
 
@@ -247,6 +275,7 @@ fn copy_options(copy: &ast::Copy, columns: &[String]) -> Result<(CopyOptions, Co
             "force_quote" => force_quote = Some(value),
             "force_not_null" => force_not_null = Some(value),
             "force_null" => force_null = Some(value),
+            other if input_options::NAMES.contains(&other) => {}
             other => {
                 return Err(Error::new(sqlstate::SYNTAX_ERROR, format!("option \"{other}\" not recognized"))
                     .at(*pos as usize));
@@ -360,7 +389,10 @@ fn copy_options(copy: &ast::Copy, columns: &[String]) -> Result<(CopyOptions, Co
         force_not_null: Vec::new(),
         force_null: Vec::new(),
         encoding,
+        default: None,
+        skipping: None,
     };
+    let plain = input_options::add(copy, plain)?;
     // The query is not bound yet: the names of its columns are looked up in a second call.
     if columns.is_empty() {
         return Ok((plain.clone(), plain));

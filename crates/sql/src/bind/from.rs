@@ -370,6 +370,8 @@ impl Binder<'_> {
         if ordinality {
             cols.push(self.new_col("ordinality", ColumnType::plain(Type::Int8)));
         }
+        let lists_columns = bound.iter().any(|call| call.0 == sql_eval::sql_json::table::NAME)
+            || calls.iter().any(|call| !call.columns.is_empty());
         let mut rel = Rel::Functions { calls: bound, ordinality, cols: cols.clone() };
         if !pending.is_empty() {
             // Subqueries in arguments run first, and the function reads their results.
@@ -386,9 +388,7 @@ impl Binder<'_> {
         };
         let mut item = self.item(Some(&name), cols, alias, pos)?;
         item.scalar = only_scalar && !ordinality;
-        if let Some(alias) =
-            alias.filter(|alias| alias.columns.is_empty() && calls.iter().all(|call| call.columns.is_empty()))
-        {
+        if let Some(alias) = alias.filter(|alias| alias.columns.is_empty() && !lists_columns) {
             self.note_function_columns(alias.name.pos, &item.cols);
         }
         Ok((rel, vec![item]))
@@ -403,7 +403,9 @@ impl Binder<'_> {
         let mut bound = Vec::new();
         let mut names = Vec::new();
         for table_function in calls {
-            if let Some((function, columns)) = self.populate_in_from(table_function)? {
+            if let Some((function, columns)) =
+                self.json_table(table_function)?.or(self.populate_in_from(table_function)?)
+            {
                 bound.push(function);
                 names.push(columns);
                 continue;

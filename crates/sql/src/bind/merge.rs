@@ -1,18 +1,23 @@
 //! MERGE: the rows of the source, each with the matching row of the table, and the actions for them.
 
+mod join;
+mod returning;
+
 use catalog::access::Privileges;
-use catalog::{Generated, RelationKind, TriggerEvent};
+use catalog::{Generated, TriggerEvent};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use sql_eval::Expr;
 
+use self::join::MergeJoin;
+use super::dml::finish_returning;
 use super::row_security::{Policies, Test, refusal};
-use super::scope::{Clause, ScopeItem};
+use super::scope::Clause;
 use super::writable::WriteTarget;
 use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel, volatile};
-use crate::parse::ast::{self, ExprKind, NO_POS, Target};
-use crate::plan::{JoinKind, MergeAction, MergeStep, RowStep};
+use crate::parse::ast::{self, ExprKind, MergeMatch, NO_POS, Target};
+use crate::plan::{MergeAction, MergeStep, RowStep};
 
 impl Binder<'_> {
     pub(crate) fn merge(&mut self, merge: &ast::Merge) -> Result<Rel> {
@@ -20,8 +25,8 @@ impl Binder<'_> {
     }
 
     fn merge_inner(&mut self, merge: &ast::Merge) -> Result<Rel> {
-        for matched in [true, false] {
-            let steps = merge.steps.iter().filter(|step| step.matched == matched);
+        for rows in [MergeMatch::Both, MergeMatch::OnlySource, MergeMatch::OnlyTarget] {
+            let steps = merge.steps.iter().filter(|step| step.rows == rows);
             if steps.rev().skip(1).any(|step| step.when.is_none()) {
                 return Err(Error::new(
                     sqlstate::SYNTAX_ERROR,
@@ -29,86 +34,23 @@ impl Binder<'_> {
                 ));
             }
         }
-        if let Some(view) =
-            self.find_table(&merge.table)?.filter(|t| matches!(t.kind, RelationKind::View { .. }))
-        {
-            return Err(Error::new(
-                sqlstate::FEATURE_NOT_SUPPORTED,
-                format!("cannot execute MERGE on relation \"{}\"", view.name),
-            )
-            .detail("This operation is not supported for views."));
-        }
+        let event = |step: &ast::MergeStep| match step.action {
+            ast::MergeAction::Nothing => None,
+            ast::MergeAction::Delete => Some(TriggerEvent::Delete),
+            ast::MergeAction::Update(_) => Some(TriggerEvent::Update),
+            ast::MergeAction::Insert { .. } => Some(TriggerEvent::Insert),
+        };
+        self.views.merge_events = merge.steps.iter().filter_map(event).collect();
         let target = self.target_table(&merge.table, "merge into", merge.only)?;
         let table = target.table.clone();
-        let (scan, old) = self.scan(&table);
-        self.may_read(&target, &old)?;
-        let own = self.target_item(&target, merge.alias.as_ref(), &old);
-        let source = self.from_list(std::slice::from_ref(&merge.source))?;
-        let others = std::mem::take(&mut self.level().items);
-        if let Some(clash) = others.iter().find(|i| i.rel_visible && i.name == own.name) {
-            let name = clash.name.clone().unwrap_or_default();
-            return Err(Error::new(
-                sqlstate::DUPLICATE_ALIAS,
-                format!("name \"{name}\" specified more than once"),
-            )
-            .detail("The name is used both as MERGE target table and data source."));
-        }
-        self.show(&own, &others, true);
-        let on = self.in_clause(Clause::On, |b| {
-            let found = b.expr(&merge.on)?;
-            b.coerce_bool(found, merge.on.pos, "JOIN/ON")
-        })?;
-        let pending = std::mem::take(&mut self.level().pending);
-        // Rows of the source without a match are needed only if there is a WHEN NOT MATCHED.
-        let inserts = merge.steps.iter().any(|step| !step.matched);
-        let kind = if inserts { JoinKind::Left } else { JoinKind::Inner };
-        let joined = self.join_with_pending(source, scan, kind, vec![on], pending)?;
-
-        let key = catalog::layout::primary_key_ordinals(&table).first().and_then(|at| old.get(*at));
-        let key = key.ok_or_else(|| Error::internal("a table without a primary index"))?;
-        let is_missing = Expr::is_null_value(self.column(*key));
+        let (joined, join) = self.merge_join(merge, &target)?;
+        let available = joined.cols();
+        let old = join.old.clone();
         let mut once = Vec::new();
         let mut steps = Vec::with_capacity(merge.steps.len());
         let mut refuted: Vec<Expr> = Vec::new();
         for step in &merge.steps {
-            self.show(&own, &others, step.matched);
-            let side =
-                if step.matched { Expr::Not(Box::new(is_missing.clone())) } else { is_missing.clone() };
-            let from = self.level().pending.len();
-            let when = match &step.when {
-                Some(e) => {
-                    let bound = self.in_clause(Clause::MergeWhen, |b| b.expr(e))?;
-                    Some(self.coerce_bool(bound, e.pos, "WHEN")?)
-                }
-                None => None,
-            };
-            super::conditional_subqueries::only_where(
-                &mut self.level().pending[from..],
-                &refuted,
-                vec![side.clone()],
-            );
-            let from = self.level().pending.len();
-            let action = match &step.action {
-                ast::MergeAction::Nothing => MergeAction::Nothing,
-                ast::MergeAction::Delete => {
-                    self.need(&target, Privileges::DELETE, &[]);
-                    MergeAction::Delete
-                }
-                ast::MergeAction::Update(set) => {
-                    MergeAction::Update(self.assignments(&target, set, &old, &mut once)?)
-                }
-                ast::MergeAction::Insert { columns, overriding, values } => MergeAction::Insert(
-                    self.merge_insert(&target, columns, *overriding, values, &mut once)?,
-                ),
-            };
-            let holds: Vec<Expr> = std::iter::once(side).chain(when.clone()).collect();
-            super::conditional_subqueries::only_where(
-                &mut self.level().pending[from..],
-                &refuted,
-                holds.clone(),
-            );
-            refuted.push(Expr::And(holds));
-            steps.push(MergeStep { matched: step.matched, when, action });
+            steps.push(self.merge_step(step, &target, &join, &mut refuted, &mut once)?);
         }
         let mut input = self.attach(joined);
         if !once.is_empty() {
@@ -120,21 +62,44 @@ impl Binder<'_> {
         if steps.iter().all(|step| matches!(step.action, MergeAction::Nothing)) {
             self.need(&target, Privileges::SELECT, &[]);
         }
+        let cols = self.table_cols(&table);
+        self.note_written_row(&table, &cols);
+        self.may_read(&target, &cols)?;
+        let outcome = self.merge_outcome(merge, &target, &join, &cols)?;
+        let (returning, wrap) =
+            self.returning(&merge.returning, &[&available[..], &cols[..], &outcome[..]].concat())?;
+        let inserted =
+            &[Test::New(Privileges::INSERT), Test::NewVisible][..1 + usize::from(!returning.is_empty())];
         let is_by_row = target.is_by_row(&MergeStep::events(&steps));
         if let (Some(policies), Some(first)) = (&target.policies, old.first()) {
             self.hide_rows(&mut input, *first, policies, Privileges::SELECT)?;
-            input = self.check_steps(input, policies, &mut steps, refuted, &old, is_by_row)?;
+            input = self.check_steps(
+                input,
+                policies,
+                &mut steps,
+                refuted,
+                &old,
+                (!is_by_row).then_some(inserted),
+            )?;
         }
-        let cols = self.table_cols(&table);
         let checks = self.checks(&table, &cols)?;
         let (events, mut plans) = (MergeStep::events(&steps), Vec::new());
-        let rel = Rel::Merge { table, input: Box::new(input), old, steps, checks, cols: cols.clone() };
+        let rel = Rel::Merge {
+            table,
+            input: Box::new(input),
+            old,
+            steps,
+            checks,
+            cols: cols.clone(),
+            outcome,
+            returning,
+        };
         if !is_by_row {
-            return Ok(rel);
+            return Ok(finish_returning(rel, wrap));
         }
         for (policies, event) in target.policies.iter().flat_map(|p| events.iter().map(move |e| (p, e))) {
             let (step, tests) = match event {
-                TriggerEvent::Insert => (RowStep::InsertPolicy, &[Test::New(Privileges::INSERT)][..]),
+                TriggerEvent::Insert => (RowStep::InsertPolicy, inserted),
                 TriggerEvent::Update => {
                     (RowStep::UpdatePolicy, &[Test::New(Privileges::UPDATE), Test::NewVisible][..])
                 }
@@ -142,11 +107,55 @@ impl Binder<'_> {
             };
             plans.push((step, self.policy_plan(policies, tests, &cols, None)?));
         }
-        self.by_row(rel, &target, (&cols, &[]), plans)
+        Ok(finish_returning(self.by_row(rel, &target, (&cols, &[]), plans)?, wrap))
     }
 
-    /// Fails for a row whose step the policies refuse. `applies` has the condition of each step. Row by row, new
-    /// rows are checked later.
+    /// A WHEN clause. `refuted` has the conditions of those before it, and gets its own.
+    fn merge_step(
+        &mut self,
+        step: &ast::MergeStep,
+        target: &WriteTarget,
+        join: &MergeJoin,
+        refuted: &mut Vec<Expr>,
+        once: &mut Vec<(ColId, Expr)>,
+    ) -> Result<MergeStep> {
+        self.level().items = join.scope(step.rows);
+        let side = join.test(step.rows);
+        let from = self.level().pending.len();
+        let when = match &step.when {
+            Some(e) => {
+                let bound = self.in_clause(Clause::MergeWhen, |b| b.expr(e))?;
+                Some(self.coerce_bool(bound, e.pos, "WHEN")?)
+            }
+            None => None,
+        };
+        super::conditional_subqueries::only_where(
+            &mut self.level().pending[from..],
+            refuted,
+            vec![side.clone()],
+        );
+        let from = self.level().pending.len();
+        let action = match &step.action {
+            ast::MergeAction::Nothing => MergeAction::Nothing,
+            ast::MergeAction::Delete => {
+                self.need(target, Privileges::DELETE, &[]);
+                MergeAction::Delete
+            }
+            ast::MergeAction::Update(set) => {
+                MergeAction::Update(self.assignments(target, set, &join.old, once)?)
+            }
+            ast::MergeAction::Insert { columns, overriding, values } => {
+                MergeAction::Insert(self.merge_insert(target, columns, *overriding, values, once)?)
+            }
+        };
+        let holds: Vec<Expr> = std::iter::once(side).chain(when).collect();
+        super::conditional_subqueries::only_where(&mut self.level().pending[from..], refuted, holds.clone());
+        refuted.push(Expr::And(holds));
+        Ok(MergeStep { when: refuted.last().cloned(), action })
+    }
+
+    /// Fails for a row whose step the policies refuse. `applies` has the condition of each step. `inserted` has the tests of
+    /// inserted rows. It is `None` if the statement runs row by row, and checks new rows later.
     fn check_steps(
         &mut self,
         input: Rel,
@@ -154,8 +163,9 @@ impl Binder<'_> {
         steps: &mut [MergeStep],
         applies: Vec<Expr>,
         old: &[ColId],
-        is_by_row: bool,
+        inserted: Option<&[Test]>,
     ) -> Result<Rel> {
+        let is_by_row = inserted.is_none();
         // The step of a row is chosen once, and so are its values.
         let number = |at: usize| Expr::Const(Datum::Int8(at as i64), Type::Int8);
         let whens = applies.into_iter().enumerate().map(|(at, applies)| (applies, number(at))).collect();
@@ -187,7 +197,7 @@ impl Binder<'_> {
                 MergeAction::Insert(_) if is_by_row => {}
                 MergeAction::Update(_) if is_by_row => test(self, &[Test::Target(Privileges::UPDATE)], &old)?,
                 MergeAction::Delete => test(self, &[Test::Target(Privileges::DELETE)], &old)?,
-                MergeAction::Insert(row) => test(self, &[Test::New(Privileges::INSERT)], row)?,
+                MergeAction::Insert(row) => test(self, inserted.unwrap_or_default(), row)?,
                 MergeAction::Update(set) => {
                     test(self, &[Test::Target(Privileges::UPDATE)], &old)?;
                     let mut new = old.clone();
@@ -197,13 +207,6 @@ impl Binder<'_> {
             }
         }
         Ok(Rel::Filter { input: Box::new(attach_all(input, subqueries)), conds })
-    }
-
-    /// Sets which items an action can name: the source, and the table if a row of it matches.
-    fn show(&mut self, own: &ScopeItem, others: &[ScopeItem], matched: bool) {
-        let mut own = own.clone();
-        (own.rel_visible, own.cols_visible) = (matched, matched);
-        self.level().items = std::iter::once(own).chain(others.iter().cloned()).collect();
     }
 
     /// The complete row of INSERT. As in assignments, values that generated columns read are computed once.
@@ -224,6 +227,10 @@ impl Binder<'_> {
         }
         let extra = values.get(targets.len()).map_or(NO_POS, |e| e.pos);
         self.check_width(values.len(), &targets, !columns.is_empty(), columns, extra)?;
+        target.require_stored(&targets[..values.len()], "merge into")?;
+        if !target.refusable_defaults()?.is_empty() {
+            return Err(Error::unsupported("MERGE into a view that has a default for a generated column"));
+        }
         self.need(target, Privileges::INSERT, &targets[..values.len()]);
         self.level().clause = Clause::InsertTarget;
         let mut given = Vec::with_capacity(values.len());
@@ -239,7 +246,7 @@ impl Binder<'_> {
                 self.coerce_assignment(value, e.pos, column.ty, &column.name)?
             });
         }
-        let mut row = self.complete_row(table, &targets, &given, &defaulted, overriding)?;
+        let mut row = self.complete_row(&target.defaults, &targets, &given, &defaulted, overriding)?;
         let is_stored = |ordinal: usize| matches!(table.columns[ordinal].generated, Generated::Stored { .. });
         if !(0..row.len()).any(is_stored) {
             return Ok(row);

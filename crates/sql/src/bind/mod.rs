@@ -56,6 +56,7 @@ mod sample;
 pub(crate) mod scope;
 pub(crate) mod semantics;
 pub(crate) mod set_functions;
+mod sql_json;
 mod statement;
 pub(crate) mod statistics;
 pub(crate) mod system_time;
@@ -64,7 +65,6 @@ pub(crate) mod trigger;
 mod types;
 pub(crate) mod user_aggregate;
 pub(crate) mod uses;
-mod uuids;
 pub(crate) mod variables;
 mod view_text;
 mod window;
@@ -77,6 +77,7 @@ pub use ddl::exclusion_operator;
 pub(crate) use ddl::expression_name;
 pub use ddl::index_key_name;
 pub use ddl::routine_names::routine_of_text;
+pub use types::type_of_text;
 pub use view_text::{PolicyText, Renaming, ViewText, rename as rename_in_view};
 
 use std::sync::Arc;
@@ -177,6 +178,8 @@ pub(crate) struct ViewState {
     count: u32,
     /// Columns of written views that stand for expressions.
     computed: Vec<writable::ComputedColumn>,
+    /// The operations of the MERGE whose target is being looked up.
+    merge_events: Vec<catalog::TriggerEvent>,
     /// See [`Binder::query_of_view`].
     ignores_collate: bool,
     /// The version that has created the innermost of them.

@@ -14,6 +14,22 @@ use crate::parse::ast::{Arg, FunctionCall, Pos};
 /// with an empty default can be left out if it is the last one.
 const PARAMETERS: &[(&[&str], &[&str])] = &[
     (&["make_interval"], &["years=0", "months=0", "weeks=0", "days=0", "hours=0", "mins=0", "secs=0"]),
+    (&["array_sort"], &["array", "descending", "nulls_first="]),
+    (&["json_strip_nulls", "jsonb_strip_nulls"], &["target", "strip_in_arrays="]),
+    (&["pg_input_error_info"], &["value", "type_name"]),
+    (&["random"], &["min", "max"]),
+    (&["random_normal"], &["mean=0", "stddev=1"]),
+    (&["regexp_count"], &["string", "pattern", "start=1", "flags="]),
+    (&["regexp_instr"], &["string", "pattern", "start=1", "N=1", "endoption=0", "flags=''", "subexpr="]),
+    (
+        &["regexp_like", "regexp_match", "regexp_matches", "regexp_split_to_array", "regexp_split_to_table"],
+        &["string", "pattern", "flags="],
+    ),
+    (&["regexp_replace"], &["string", "pattern", "replacement", "flags="]),
+    (&["regexp_replace"], &["string", "pattern", "replacement", "start"]),
+    (&["regexp_replace"], &["string", "pattern", "replacement", "start", "N", "flags="]),
+    (&["regexp_substr"], &["string", "pattern", "start=1", "N=1", "flags=''", "subexpr="]),
+    (&["uuidv7"], &["shift"]),
     (&["make_date"], &["year", "month", "day"]),
     (&["make_time"], &["hour", "min", "sec"]),
     (&["make_timestamp"], &["year", "month", "mday", "hour", "min", "sec"]),
@@ -107,7 +123,12 @@ pub(super) fn check_names(call: &FunctionCall) -> Result<()> {
 
 fn positional(call: &FunctionCall) -> Option<Vec<Arg>> {
     let name = call.name.last()?;
-    let (_, params) = PARAMETERS.iter().find(|(functions, _)| functions.contains(&name.text.as_str()))?;
+    let named = PARAMETERS.iter().filter(|(functions, _)| functions.contains(&name.text.as_str()));
+    named.map(|(_, params)| *params).find_map(|params| in_order(call, params))
+}
+
+/// The arguments of a call in the order of these parameters, if they fit.
+fn in_order(call: &FunctionCall, params: &[&str]) -> Option<Vec<Arg>> {
     let (mut args, mut used) = (Vec::with_capacity(params.len()), 0);
     for (at, param) in params.iter().enumerate() {
         let (name, default) = param.split_once('=').map_or((*param, None), |(name, text)| (name, Some(text)));
@@ -137,6 +158,11 @@ impl Binder<'_> {
         }
         check_names(call)?;
         if let Some(args) = positional(call) {
+            if let Some(name) =
+                call.name.last().filter(|name| name.starts_with("regexp_") || name.ends_with("_strip_nulls"))
+            {
+                self.note_recent(&format!("names of the parameters of {}", name.text));
+            }
             return Ok(Some(FunctionCall { args, ..call.clone() }));
         }
         let types =

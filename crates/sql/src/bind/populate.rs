@@ -13,7 +13,7 @@ use super::coerce::Coercion;
 use crate::parse::ast::{self, ExprKind, FunctionCall, Pos};
 
 /// A function in FROM as the plan has it, and the names of its columns.
-type FromFunction = ((&'static str, Vec<Expr>, Vec<Type>), Vec<String>);
+pub(super) type FromFunction = ((&'static str, Vec<Expr>, Vec<Type>), Vec<String>);
 
 impl Binder<'_> {
     /// A call of json_populate_record or its family outside of FROM. `None` for other functions.
@@ -174,6 +174,7 @@ pub(super) fn is_expanded(
 ) -> bool {
     let is_composite = |arg: &Expr| arg.ty().innermost().composite().is_some();
     written.iter().any(|function| !function.columns.is_empty())
+        || *name == sql_eval::sql_json::table::NAME
         || matches!(*name, "" | "unnest") && args.iter().any(is_composite)
 }
 

@@ -5,10 +5,11 @@
 
 use datum::Result;
 use datum::error::sqlstate;
+use sql_eval::sql_json::Form;
 use sql_eval::{Expr, function, recent};
 
 use super::Binder;
-use crate::parse::ast::{FunctionCall, Name, Pos};
+use crate::parse::ast::{FunctionCall, JsonSyntax, Name, Pos};
 
 impl Binder<'_> {
     /// Notes that the text has something that must not be stored below cluster version 7.
@@ -18,6 +19,20 @@ impl Binder<'_> {
 
     /// A call as written.
     pub(crate) fn call(&mut self, call: &FunctionCall, pos: Pos) -> Result<Expr> {
+        if let Some(syntax) = &call.json {
+            return self.json_call(call, syntax, pos);
+        }
+        if let Some(form) = call.plain_json_form() {
+            // `json(x)` has always been a cast.
+            let bound = self.call_of_other(call, form == Form::Parse, pos)?;
+            return bound.map_or_else(|| self.json_call(call, &JsonSyntax::of(form), pos), Ok);
+        }
+        if matches!(call.name.as_slice(), [name] if name.text == "merge_action")
+            && call.args.is_empty()
+            && call.is_plain()
+        {
+            return self.call_of_other(call, false, pos)?.map_or_else(|| self.merge_action(pos), Ok);
+        }
         let name = match call.name.as_slice() {
             [name] if recent::overloads(name).any(recent::yields_to_routines) => name,
             _ => return self.named_call(call, pos),
@@ -33,6 +48,17 @@ impl Binder<'_> {
                 built_in.map_err(|other| if is_undefined_at(&other, pos) { error } else { other })
             }
             bound => bound,
+        }
+    }
+
+    /// A call that looks like newer syntax, if a user's routine takes it. `is_older`: or an older built-in function.
+    fn call_of_other(&mut self, call: &FunctionCall, is_older: bool, pos: Pos) -> Result<Option<Expr>> {
+        if !is_older && self.routines_named(&call.name)?.is_empty() {
+            return Ok(None);
+        }
+        match self.named_call(call, pos) {
+            Err(error) if is_undefined_at(&error, pos) => Ok(None),
+            bound => bound.map(Some),
         }
     }
 
@@ -53,6 +79,6 @@ impl Binder<'_> {
 }
 
 /// Whether an error says that the function at this position does not exist, and not one in its arguments.
-pub(super) fn is_undefined_at(error: &datum::Error, pos: Pos) -> bool {
+fn is_undefined_at(error: &datum::Error, pos: Pos) -> bool {
     error.code() == sqlstate::UNDEFINED_FUNCTION && error.fields().position == Some(pos as usize)
 }

@@ -35,6 +35,9 @@ impl Binder<'_> {
 /// The types of the columns of a function in FROM, with the modifiers of its row type or its column definition list,
 /// and the collations of its row type.
 pub(super) fn of_function(name: &str, args: &[Expr], types: &[Type]) -> Vec<ColumnType> {
+    if let (sql_eval::sql_json::table::NAME, Some(top)) = (name, args.last()) {
+        return sql_eval::sql_json::table::columns(top).iter().map(|column| column.returning).collect();
+    }
     let numbers = |all: &[Datum]| -> Vec<i32> {
         all.iter().map(|typmod| if let Datum::Int4(typmod) = typmod { *typmod } else { -1 }).collect()
     };

@@ -48,6 +48,9 @@ impl Binder<'_> {
 
     /// Gives a new call or cast the meaning in which the binder works.
     pub(crate) fn with_semantics(&self, node: Expr) -> Expr {
+        if matches!(node, Expr::Cast { .. }) && sql_eval::recent::is_node(&node) {
+            self.note_recent("casts between integers and bytea");
+        }
         if self.semantics == Semantics::Legacy { legacy::of_node(node) } else { self.with_address_type(node) }
     }
 

@@ -108,3 +108,22 @@ impl Binder<'_> {
         }
     }
 }
+
+/// The type that a text such as `varchar(10)` names.
+///
+/// # Errors
+/// 42601 if the text is no name of a type, 42704 if the type does not exist.
+pub fn type_of_text(
+    text: &str,
+    catalog: &dyn catalog::CatalogView,
+    context: &crate::BindContext<'_>,
+) -> Result<ColumnType> {
+    let ty = crate::parse::parser::Parser::new(text).and_then(|mut parser| {
+        let name = parser.type_name()?;
+        if parser.peek().tok != crate::parse::lexer::Tok::End {
+            return Err(parser.error());
+        }
+        Binder::new(catalog, context, text.into()).type_of(&name)
+    });
+    ty.map_err(super::from::without_position)
+}

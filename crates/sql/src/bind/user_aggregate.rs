@@ -257,6 +257,17 @@ impl Binder<'_> {
         )))
     }
 
+    /// The arguments of the aggregate or window function that gives this value.
+    pub(super) fn aggregate_arguments(&self, value: &Expr) -> Option<&[Expr]> {
+        let is_it = |id: &u32| matches!(value, Expr::Column(own, _) if own == id);
+        let args = self.levels.iter().find_map(|level| {
+            let grouped = level.aggs.calls.iter().find(|call| is_it(&call.0)).map(|call| &call.1.args);
+            let mut windows = level.windows.iter().flat_map(|group| &group.calls);
+            grouped.or_else(|| windows.find(|call| is_it(&call.0)).map(|call| &call.1.args))
+        });
+        args.map(Vec::as_slice)
+    }
+
     /// `array_agg` of the rows of a call's arguments, and the types of the arguments.
     fn collected_rows(&mut self, call: &FunctionCall, pos: Pos) -> Result<(Expr, Vec<Type>)> {
         let row = ExprKind::Row(call.args.iter().map(|arg| arg.value.clone()).collect());
@@ -267,13 +278,7 @@ impl Binder<'_> {
             ..call.clone()
         };
         let rows = self.call(&collect, pos)?;
-        let is_it = |id: &u32| matches!(rows, Expr::Column(own, _) if own == *id);
-        let args = self.levels.iter().find_map(|level| {
-            let grouped = level.aggs.calls.iter().find(|call| is_it(&call.0)).map(|call| &call.1.args);
-            let mut windows = level.windows.iter().flat_map(|group| &group.calls);
-            grouped.or_else(|| windows.find(|call| is_it(&call.0)).map(|call| &call.1.args))
-        });
-        match args.map(Vec::as_slice) {
+        match self.aggregate_arguments(&rows) {
             Some([Expr::Row(items, _)]) if items.len() == call.args.len() => {
                 let types = items.iter().map(Expr::ty).collect();
                 Ok((rows, types))

@@ -77,6 +77,13 @@ pub(crate) struct ComputedColumn {
     pub(super) value: Option<Expr>,
 }
 
+impl ComputedColumn {
+    /// A column that belongs to no view, and stands for this value.
+    pub(super) fn alone(id: ColId, value: Expr) -> ComputedColumn {
+        ComputedColumn { first: ColId::MAX, id, value: Some(value) }
+    }
+}
+
 impl WriteTarget {
     /// Whether a statement with these operations must run row by row: see [`Rel::ByRow`].
     pub(super) fn is_by_row(&self, events: &[TriggerEvent]) -> bool {
@@ -140,6 +147,7 @@ impl Binder<'_> {
         let event = match verb {
             "update" => TriggerEvent::Update,
             "delete from" => TriggerEvent::Delete,
+            "merge into" => self.merge_event(&table)?,
             _ => TriggerEvent::Insert,
         };
         match &table.kind {
@@ -189,6 +197,22 @@ impl Binder<'_> {
             }
             RelationKind::Virtual => Err(system_catalog(&table.name)),
         }
+    }
+
+    /// The operation that decides how MERGE writes to a view: with INSTEAD OF triggers for all its actions, or for none.
+    fn merge_event(&self, table: &TableDescriptor) -> Result<TriggerEvent> {
+        let events = &self.views.merge_events;
+        let has_trigger =
+            |event: &TriggerEvent| table.triggers.has_row_trigger(TriggerTiming::InsteadOf, *event);
+        if events.iter().any(has_trigger) && !events.iter().all(has_trigger) {
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, format!("cannot merge into view \"{}\"", table.name))
+.detail("MERGE is not supported for views with INSTEAD OF triggers for some actions but not all.")
+.hint("To enable merging into the view, either provide a full set of INSTEAD OF triggers or drop the existing INSTEAD OF triggers."));
+        }
+        if matches!(table.kind, RelationKind::View { .. }) {
+            self.note_recent("statement MERGE for views");
+        }
+        Ok(events.first().copied().unwrap_or(TriggerEvent::Delete))
     }
 
     fn through_view(

@@ -155,6 +155,15 @@ impl Show<'_> {
             self.show(operand, implicit);
             return self.push(&after);
         }
+        let names = self.names;
+        let operand = |operand: &Expr| {
+            let mut text = String::new();
+            Show { names, out: &mut text }.show(operand, true);
+            text
+        };
+        if let Some(text) = super::sql_json::bound(expr, &operand) {
+            return self.push(&text);
+        }
         if let Some(check) = sql_eval::domains::as_check_call(expr) {
             if check.to.named_domain().is_none() || !(check.explicit || implicit) {
                 return self.show(check.value, implicit);

@@ -117,7 +117,9 @@ impl Printer<'_> {
             self.gave_up |= cte.search.is_some() || cte.cycle.is_some();
             match &cte.body {
                 CteBody::Query(query) => self.subquery(query),
-                CteBody::Insert(_) | CteBody::Update(_) | CteBody::Delete(_) => self.gave_up = true,
+                CteBody::Insert(_) | CteBody::Update(_) | CteBody::Delete(_) | CteBody::Merge(_) => {
+                    self.gave_up = true
+                }
             }
             self.line();
             self.push(")");

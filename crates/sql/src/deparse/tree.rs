@@ -60,14 +60,21 @@ fn negative_number(expr: &Expr) -> Option<(&SmolStr, &'static str)> {
 /// Whether it is printed as `name(…)`: index keys that are need no parentheses.
 pub(super) fn looks_like_a_call(expr: &Expr) -> bool {
     match &expr.kind {
-        ExprKind::Function(call) => !is_at_time_zone(call),
+        ExprKind::Function(call) => {
+            !is_at_time_zone(call)
+                && call.json.as_ref().is_none_or(|syntax| !syntax.clauses.form.name().is_empty())
+        }
         ExprKind::Coalesce(_) | ExprKind::MinMax(..) | ExprKind::NullIf(..) | ExprKind::SqlValue(..) => true,
         _ => false,
     }
 }
 
+fn is_built_in(call: &FunctionCall) -> bool {
+    matches!(call.name.as_slice(), [schema, _] if schema.text == "pg_catalog")
+}
+
 fn is_at_time_zone(call: &FunctionCall) -> bool {
-    call.args.len() == 2 && call.name.last().is_some_and(|name| &**name == "timezone")
+    (call.args.len() == 2 || is_built_in(call)) && call.name.last().is_some_and(|name| &**name == "timezone")
 }
 
 fn is_textual(ty: &TypeName) -> bool {
@@ -187,7 +194,7 @@ impl<'a> Printer<'a> {
     }
 
     /// A part that gets parentheses of its own where pretty printing needs them (in full it has them anyway).
-    fn part(&mut self, expr: &Expr, parent: Parent<'_>) {
+    pub(super) fn part(&mut self, expr: &Expr, parent: Parent<'_>) {
         let parens = self.style.pretty && !is_simple(expr, parent);
         if parens {
             self.push("(");
@@ -623,6 +630,9 @@ impl<'a> Printer<'a> {
     }
 
     fn function(&mut self, call: &FunctionCall) {
+        if self.json_call(call) {
+            return self.after_arguments(call);
+        }
         let name = call.name.last().map_or("", |name| name);
         match (name, call.args.as_slice()) {
             ("timezone", [zone, time]) if is_at_time_zone(call) => {
@@ -632,6 +642,12 @@ impl<'a> Printer<'a> {
                 self.part(&zone.value, Parent::Other);
                 return self.push(")");
             }
+            ("timezone", [time]) if is_built_in(call) => {
+                self.push("(");
+                self.part(&time.value, Parent::Other);
+                return self.push(" AT LOCAL)");
+            }
+            ("system_user", []) if is_built_in(call) => return self.push("SYSTEM_USER"),
             ("extract", [field, from]) => {
                 if let ExprKind::String(field) = &field.value.kind {
                     self.push("EXTRACT(");
@@ -689,6 +705,11 @@ impl<'a> Printer<'a> {
             self.order_by(&call.order_by);
         }
         self.push(")");
+        self.after_arguments(call);
+    }
+
+    /// WITHIN GROUP, FILTER and OVER.
+    fn after_arguments(&mut self, call: &FunctionCall) {
         if let Some(within) = &call.within_group {
             self.push(" WITHIN GROUP (ORDER BY ");
             self.order_by(within);

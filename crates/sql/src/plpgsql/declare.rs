@@ -128,11 +128,13 @@ impl Compiler<'_> {
         let start = self.p.i;
         let path = self.path()?;
         if !path.is_empty() && self.p.eat_op("%") {
-            if self.eat("rowtype") {
-                return self.row_type(&path);
-            }
-            self.expect("type")?;
-            return self.type_of(&path);
+            let ty = if self.eat("rowtype") {
+                self.row_type(&path)?
+            } else {
+                self.expect("type")?;
+                self.type_of(&path)?
+            };
+            return self.with_brackets(ty);
         }
         self.p.i = start;
         if self.p.is_punct(b';') {
@@ -145,6 +147,28 @@ impl Compiler<'_> {
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
         }
         Ok(ty)
+    }
+
+    /// The array of a type, if `[]` or ARRAY follows.
+    fn with_brackets(&mut self, ty: ColumnType) -> Result<ColumnType> {
+        if !self.eat("array") && !self.p.is_punct(b'[') {
+            return Ok(ty);
+        }
+        self.binder.note_recent("arrays of %TYPE and %ROWTYPE");
+        while self.p.eat_punct(b'[') {
+            if self.p.peek().tok == crate::parse::lexer::Tok::Integer {
+                self.p.next();
+            }
+            self.p.expect_punct(b']')?;
+        }
+        let array = ty.ty.innermost().array_of().filter(|_| ty.ty != Type::Record);
+        let missing = || {
+            Error::new(
+                sqlstate::UNDEFINED_OBJECT,
+                format!("could not find array type for data type {}", ty.ty),
+            )
+        };
+        Ok(ColumnType { ty: array.ok_or_else(missing)?, ..ty })
     }
 
     /// The type of the rows of a table or a view, or a composite type.

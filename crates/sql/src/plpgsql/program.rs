@@ -387,6 +387,8 @@ pub enum RaiseOption {
 pub enum Diagnostic {
     /// ROW_COUNT
     RowCount,
+    /// PG_ROUTINE_OID
+    RoutineOid,
     /// PG_CONTEXT
     Context,
     /// PG_EXCEPTION_CONTEXT

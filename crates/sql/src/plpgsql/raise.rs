@@ -32,6 +32,7 @@ const OPTIONS: &[(&str, RaiseOption)] = &[
 
 const DIAGNOSTICS: &[(&str, Diagnostic)] = &[
     ("row_count", Diagnostic::RowCount),
+    ("pg_routine_oid", Diagnostic::RoutineOid),
     ("pg_context", Diagnostic::Context),
     ("pg_exception_context", Diagnostic::ErrorContext),
     ("returned_sqlstate", Diagnostic::Error(RaiseOption::Errcode)),
@@ -124,7 +125,12 @@ impl Compiler<'_> {
             let name = self.p.text(self.p.peek()).to_ascii_uppercase();
             let item =
                 self.choice(DIAGNOSTICS).ok_or_else(|| self.near("unrecognized GET DIAGNOSTICS item"))?;
-            if item != Diagnostic::Context && is_stacked == (item == Diagnostic::RowCount) {
+            if item == Diagnostic::RoutineOid {
+                self.binder.note_recent("diagnostics item PG_ROUTINE_OID");
+            }
+            if item != Diagnostic::Context
+                && is_stacked == matches!(item, Diagnostic::RowCount | Diagnostic::RoutineOid)
+            {
                 let area = if is_stacked { "STACKED" } else { "CURRENT" };
                 return Err(syntax(
                     format!("diagnostics item {name} is not allowed in GET {area} DIAGNOSTICS"),

@@ -74,4 +74,20 @@ pub struct CopyOptions {
     pub force_null: Vec<usize>,
     /// ENCODING; the client's if there is none.
     pub encoding: Option<&'static datum::charset::Encoding>,
+    /// DEFAULT: the text of a field that stands for the default of its column. The values of a line are then followed by
+    /// one boolean for each, which says whether it had this text.
+    pub default: Option<String>,
+    /// `ON_ERROR ignore`
+    pub skipping: Option<CopySkipping>,
+}
+
+/// How COPY FROM skips lines with a value that does not fit its column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CopySkipping {
+    /// REJECT_LIMIT
+    pub lines_max: u64,
+    /// A notice names each line: `LOG_VERBOSITY verbose`.
+    pub reports_lines: bool,
+    /// A notice gives their number: not `LOG_VERBOSITY silent`.
+    pub reports_count: bool,
 }

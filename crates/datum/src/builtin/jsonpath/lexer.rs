@@ -3,7 +3,7 @@
 use smol_str::SmolStr;
 
 use crate::error::{Error, Result, sqlstate};
-use crate::numeric::Numeric;
+use crate::numeric::{Numeric, notation};
 
 #[derive(Clone)]
 pub(super) enum Token {
@@ -67,13 +67,17 @@ pub(super) fn next<'t>(rest: &mut &'t str) -> Result<(Token, &'t str)> {
 
 fn number(rest: &mut &str) -> Result<Token> {
     fn digits(text: &str) -> &str {
-        text.trim_start_matches(|c: char| c.is_ascii_digit())
+        &text[notation::digits_len(text.as_bytes(), 10)..]
     }
     let start = *rest;
     let junk = |message: &str, after: &str| syntax_error(message, &start[..start.len() - after.len()]);
     let mut after = start.strip_prefix('0').unwrap_or_else(|| digits(start));
     after = after.strip_prefix('.').map_or(after, digits);
-    if let Some(exponent) = after.strip_prefix(['e', 'E']) {
+    if let Some(radix) = notation::radix(start.as_bytes())
+        && start[2..].starts_with(|c: char| c.is_digit(radix))
+    {
+        after = &start[2 + notation::digits_len(&start.as_bytes()[2..], radix)..];
+    } else if let Some(exponent) = after.strip_prefix(['e', 'E']) {
         let unsigned = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
         if digits(unsigned).len() < unsigned.len() {
             after = digits(unsigned);

@@ -81,6 +81,40 @@ pub enum Step {
     Filter(Node),
     /// A method by its name, with the template of `datetime`.
     Method(&'static str, Option<SmolStr>),
+    /// One of the [`CONVERSIONS`], with its precision and scale.
+    Convert(&'static str, Vec<i32>),
+}
+
+/// The methods that convert an item to another type, and how many arguments each may have.
+pub const CONVERSIONS: [(&str, usize); 11] = [
+    ("bigint", 0),
+    ("boolean", 0),
+    ("date", 0),
+    ("decimal", 2),
+    ("integer", 0),
+    ("number", 0),
+    ("string", 0),
+    ("time", 1),
+    ("time_tz", 1),
+    ("timestamp", 1),
+    ("timestamp_tz", 1),
+];
+
+/// The names of the methods that a path in its normal form calls.
+pub fn methods(bytes: &[u8]) -> Vec<SmolStr> {
+    let mut rest = std::str::from_utf8(bytes).unwrap_or_default();
+    let mut names = Vec::new();
+    let mut follows_dot = false;
+    while !rest.is_empty()
+        && let Ok((token, text)) = lexer::next(&mut rest)
+    {
+        // Keys have quotes in the normal form.
+        if follows_dot && let lexer::Token::Word(name) = token {
+            names.push(name);
+        }
+        follows_dot = text == ".";
+    }
+    names
 }
 
 pub const LAST_LEVEL: u32 = u32::MAX;

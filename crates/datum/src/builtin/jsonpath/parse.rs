@@ -3,7 +3,7 @@
 use smol_str::SmolStr;
 
 use super::lexer::{self, Token, syntax_error};
-use super::{COMPARISON, LAST_LEVEL, Node, Path, Step, priority, regex_flags};
+use super::{COMPARISON, CONVERSIONS, LAST_LEVEL, Node, Path, Step, priority, regex_flags};
 use crate::error::{Error, Result, sqlstate};
 use crate::json::Jsonb;
 use crate::regexp_engine;
@@ -256,10 +256,30 @@ impl Parser<'_> {
                     self.expect(")")?;
                     Step::Method(name, template)
                 }
-                _ => Step::Key(word),
+                _ => self.conversion(&word)?.unwrap_or(Step::Key(word)),
             },
             _ => return Err(error),
         }))
+    }
+
+    /// The arguments of a method that converts, if the word is its name.
+    fn conversion(&mut self, word: &str) -> Result<Option<Step>> {
+        let found = CONVERSIONS.into_iter().find(|(name, _)| word.eq_ignore_ascii_case(name));
+        let Some((name, args_max)) = found else { return Ok(None) };
+        if !self.eat("(")? {
+            return Ok(None);
+        }
+        let mut args = Vec::new();
+        while !self.eat(")")? {
+            if args.len() == args_max || (!args.is_empty() && !self.eat(",")?) {
+                return Err(self.error());
+            }
+            let is_negative = name == "decimal" && !self.eat("+")? && self.eat("-")?;
+            let value = self.text.parse::<i32>().map_err(|_| self.error())?;
+            self.advance()?;
+            args.push(if is_negative { -value } else { value });
+        }
+        Ok(Some(Step::Convert(name, args)))
     }
 
     fn subscripts(&mut self) -> Result<Step> {

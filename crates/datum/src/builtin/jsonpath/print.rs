@@ -98,6 +98,10 @@ impl Printer {
             Step::Levels(first, last) if first == last => self.text(&format!(".**{{{}}}", level(*first))),
             Step::Levels(first, last) => self.text(&format!(".**{{{} to {}}}", level(*first), level(*last))),
             Step::Filter(condition) => self.between("?(", condition, ")"),
+            Step::Convert(name, args) => {
+                let args: Vec<String> = args.iter().map(i32::to_string).collect();
+                self.text(&format!(".{name}({})", args.join(",")));
+            }
             Step::Method(name, template) => {
                 self.text(&format!(".{name}("));
                 template.iter().for_each(|template| self.string("", template));

@@ -114,12 +114,7 @@ fn compare_moments(a: &Datum, b: &Datum, zone: Option<&FormatSettings>) -> Resul
         _ if from == to => return Ok(Some(a.cmp(b))),
         (Type::Date, Type::Timestamp) => datum::settings::default_settings(),
         (Type::Date | Type::Timestamp, Type::TimestampTz) | (Type::Time, Type::TimeTz) => {
-            zone.ok_or_else(|| {
-                let (from, to) = (from.pg_name(), to.pg_name());
-                let message = format!("cannot convert value from {from} to {to} without time zone usage");
-                Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message)
-                    .hint("Use *_tz() function for time zone support.")
-            })?
+            zone.ok_or_else(|| needs_zone(from, to))?
         }
         (Type::Timestamp | Type::TimestampTz, Type::Date)
         | (Type::TimestampTz, Type::Timestamp)
@@ -132,4 +127,21 @@ fn compare_moments(a: &Datum, b: &Datum, zone: Option<&FormatSettings>) -> Resul
         Err(_) if matches!(a, Datum::Date(..0) | Datum::Timestamp(..0)) => Ordering::Less,
         Err(_) => Ordering::Greater,
     }))
+}
+
+pub(super) fn needs_zone(from: Type, to: Type) -> Error {
+    let message =
+        format!("cannot convert value from {} to {} without time zone usage", from.pg_name(), to.pg_name());
+    Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).hint("Use *_tz() function for time zone support.")
+}
+
+/// A date or time as an item, with the offset that it has in the session's zone.
+pub(super) fn moment(value: Datum, settings: &FormatSettings) -> Item<'static> {
+    let east = match &value {
+        Datum::TimeTz(_, west) => Some(-*west),
+        Datum::TimestampTz(i64::MIN | i64::MAX) => None,
+        Datum::TimestampTz(utc) => Some(settings.timezone.offset_at(*utc)),
+        _ => None,
+    };
+    Item::Moment(value, east)
 }

@@ -35,7 +35,7 @@ impl From<Error> for Stop {
     }
 }
 
-type Flow<T = ()> = Result<T, Stop>;
+pub(super) type Flow<T = ()> = Result<T, Stop>;
 type Sink<'s> = &'s mut dyn FnMut(&Item<'_>) -> Flow;
 
 /// What stays the same during one evaluation.
@@ -43,6 +43,8 @@ pub(super) struct Evaluation<'a> {
     pub(super) root: &'a Jsonb,
     /// Without an object of variables, each variable is null.
     pub(super) variables: Option<&'a Jsonb>,
+    /// The variables that are dates or times.
+    pub(super) moments: &'a [(smol_str::SmolStr, Item<'static>)],
     pub(super) lax: bool,
     /// The settings, if the session's time zone may be used.
     pub(super) zone: Option<&'a FormatSettings>,
@@ -60,7 +62,7 @@ pub(super) struct Scope<'a> {
     below_levels: bool,
 }
 
-fn soft<T>(code: &'static str, message: impl Into<String>) -> Flow<T> {
+pub(super) fn soft<T>(code: &'static str, message: impl Into<String>) -> Flow<T> {
     Err(Stop::Soft(Error::new(code, message)))
 }
 
@@ -68,7 +70,7 @@ fn borrowed(value: &Jsonb) -> Item<'_> {
     Item::Json(Cow::Borrowed(value))
 }
 
-fn made(value: Jsonb) -> Item<'static> {
+pub(super) fn made(value: Jsonb) -> Item<'static> {
     Item::Json(Cow::Owned(value))
 }
 
@@ -138,6 +140,11 @@ impl Evaluation<'_> {
             Node::Root => sink(&borrowed(self.root)),
             Node::Current => scope.current.map_or(Ok(()), sink),
             Node::Last => sink(&made(Jsonb::Number(Numeric::from_i64(scope.last)))),
+            Node::Variable(name)
+                if let Some((_, moment)) = self.moments.iter().find(|(own, _)| own == name) =>
+            {
+                sink(moment)
+            }
             Node::Variable(name) => match self.variables.map_or(Some(&Jsonb::Null), |all| all.get(name)) {
                 Some(value) => sink(&borrowed(value)),
                 None => {
@@ -220,7 +227,7 @@ impl Evaluation<'_> {
         self.count_work()?;
         let Some((step, rest)) = steps.split_first() else { return sink(item) };
         let unwraps = match step {
-            Step::Key(_) | Step::AnyKey | Step::Filter(_) => true,
+            Step::Key(_) | Step::AnyKey | Step::Filter(_) | Step::Convert(..) => true,
             Step::Method(name, _) => !matches!(*name, "type" | "size"),
             _ => false,
         };
@@ -318,6 +325,7 @@ impl Evaluation<'_> {
                     next(&made(Jsonb::object(pair.into_iter().map(|(name, v)| (name.into(), v)).collect())))
                 })
             }
+            (Step::Convert(name, args), _) => next(&super::convert::convert(name, args, item, self.zone)?),
             (Step::Method(name, template), _) => next(&method(name, template.as_deref(), item)?),
             (Step::Levels(first, last), _) => self.levels(item, 0, (*first, *last), next),
         }

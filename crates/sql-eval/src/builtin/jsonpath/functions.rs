@@ -117,6 +117,7 @@ fn run<T>(
     let evaluation = Evaluation {
         root: get::jsonb(document)?,
         variables: Some(variables).filter(|_| !matches!(mode, Mode::Operator)),
+        moments: &[],
         lax: !path.strict,
         zone: if let Mode::WithZone(ctx) = mode { Some(ctx.settings()) } else { None },
         work: 0.into(),
@@ -131,7 +132,7 @@ fn run<T>(
 }
 
 /// A path is mostly a constant, so each thread keeps the last short ones that it has parsed.
-fn parsed(bytes: &[u8]) -> Result<Rc<Path>> {
+pub(super) fn parsed(bytes: &[u8]) -> Result<Rc<Path>> {
     const PATHS_MAX: usize = 8;
     const PATH_BYTES_MAX: usize = 4096;
     thread_local! {

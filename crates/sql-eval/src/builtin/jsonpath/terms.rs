@@ -49,7 +49,7 @@ impl Scope {
                 Step::Key(key) => place = place.map(|path| below_key(path, key)),
                 Step::AnyElement | Step::Elements(_) => {}
                 Step::Filter(condition) => known.push(Scope { current: place, ..inner }.truth(condition)?),
-                Step::AnyKey | Step::Levels(..) | Step::Method(..) => place = None,
+                Step::AnyKey | Step::Levels(..) | Step::Method(..) | Step::Convert(..) => place = None,
             }
         }
         Ok((place, known))

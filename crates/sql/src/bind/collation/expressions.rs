@@ -247,10 +247,9 @@ fn compares_inside(name: &str) -> Option<Purpose> {
     match name {
         "array_position" | "array_positions" | "array_remove" | "array_replace" | "arraycontained"
         | "arraycontains" | "arrayoverlap" => Some(Purpose::Equality),
-        "array_larger" | "array_smaller" | "bpchar_larger" | "bpchar_smaller" | "text_larger"
-        | "text_smaller" | "btarraycmp" | "btrecordcmp" | "btnamecmp" | "bttextcmp" | "width_bucket" => {
-            Some(Purpose::Order)
-        }
+        "array_sort" | "array_larger" | "array_smaller" | "bpchar_larger" | "bpchar_smaller"
+        | "text_larger" | "text_smaller" | "btarraycmp" | "btrecordcmp" | "btnamecmp" | "bttextcmp"
+        | "width_bucket" => Some(Purpose::Order),
         _ => None,
     }
 }

@@ -159,14 +159,17 @@ impl Lowering<'_> {
     /// A node whose expressions are only evaluated.
     fn other(&mut self, rel: &mut Rel) -> Result<()> {
         let mut returned = match rel {
-            Rel::Insert { returning, .. } | Rel::Update { returning, .. } | Rel::Delete { returning, .. } => {
-                std::mem::take(returning)
-            }
+            Rel::Insert { returning, .. }
+            | Rel::Update { returning, .. }
+            | Rel::Delete { returning, .. }
+            | Rel::Merge { returning, .. } => std::mem::take(returning),
             _ => Vec::new(),
         };
         rel.exprs_mut().into_iter().try_for_each(|e| self.lower(e).map(drop))?;
-        if let Rel::Insert { returning, .. } | Rel::Update { returning, .. } | Rel::Delete { returning, .. } =
-            rel
+        if let Rel::Insert { returning, .. }
+        | Rel::Update { returning, .. }
+        | Rel::Delete { returning, .. }
+        | Rel::Merge { returning, .. } = rel
         {
             self.outputs(&mut returned)?;
             *returning = returned;

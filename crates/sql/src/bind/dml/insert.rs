@@ -8,7 +8,7 @@ use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
 use sql_eval::Expr;
 
-use super::finish_returning;
+use super::{ReturnedRow, finish_returning};
 use crate::bind::errors::duplicate_column;
 use crate::bind::row_security::Test;
 use crate::bind::scope::{Clause, PendingSubquery};
@@ -157,7 +157,13 @@ impl Binder<'_> {
         self.level().items = vec![self.target_item(&target, insert.alias.as_ref(), &cols)];
         let is_upsert = on_conflict.is_some() && !insert.returning.is_empty();
         let xmax = if is_upsert { self.add_xmax(&table, &existing) } else { None };
-        let (mut returning, mut wrap) = self.returning(&insert.returning, &cols)?;
+        let returns_old =
+            insert.row_aliases.is_some() && is_upsert && table.kind == catalog::RelationKind::Table;
+        let old = if returns_old { ReturnedRow::Sometimes(&existing) } else { ReturnedRow::Never };
+        self.add_row_aliases(insert.row_aliases.as_deref(), &target, [old, ReturnedRow::Always(&cols)])?;
+        let available: Vec<ColId> =
+            cols.iter().chain(existing.iter().filter(|_| returns_old)).copied().collect();
+        let (mut returning, mut wrap) = self.returning(&insert.returning, &available)?;
         let mut updates = None;
         let may_update = matches!(on_conflict, Some(OnConflict::Update { .. }));
         let events = &[TriggerEvent::Insert, TriggerEvent::Update][..1 + usize::from(may_update)];

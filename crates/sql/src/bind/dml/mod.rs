@@ -2,6 +2,7 @@
 
 mod insert;
 mod on_conflict;
+mod row_aliases;
 mod update;
 mod xmax;
 
@@ -20,6 +21,8 @@ use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel};
 use crate::parse::ast::{self, Name, Target};
 use crate::plan::JoinKind;
+
+pub(super) use row_aliases::ReturnedRow;
 
 impl Binder<'_> {
     /// Binds a statement that writes, in a scope of its own that contains the expressions of its WITH.
@@ -81,7 +84,7 @@ impl Binder<'_> {
 
     /// RETURNING: the node's own output, and a projection on top where it has subqueries.
     #[allow(clippy::type_complexity)]
-    fn returning(
+    pub(super) fn returning(
         &mut self,
         items: &[ast::SelectItem],
         available: &[ColId],
@@ -100,7 +103,7 @@ impl Binder<'_> {
     }
 }
 
-fn finish_returning(rel: Rel, wrap: Option<(Vec<PendingSubquery>, Vec<(ColId, Expr)>)>) -> Rel {
+pub(super) fn finish_returning(rel: Rel, wrap: Option<(Vec<PendingSubquery>, Vec<(ColId, Expr)>)>) -> Rel {
     match wrap {
         None => rel,
         Some((pending, exprs)) => Rel::Project { input: Box::new(attach_all(rel, pending)), exprs },
@@ -108,6 +111,16 @@ fn finish_returning(rel: Rel, wrap: Option<(Vec<PendingSubquery>, Vec<(ColId, Ex
 }
 
 impl Binder<'_> {
+    /// The rows that a statement can change, and the ids of the table's columns.
+    pub(super) fn target_rows(&mut self, written: &WriteTarget) -> Result<(Rel, Vec<ColId>)> {
+        let (scan, old) = match &written.table.kind {
+            RelationKind::View { query, search_path } => self.view(&written.table, query, search_path)?,
+            _ => self.scan(&written.table),
+        };
+        self.may_read(written, &old)?;
+        Ok((self.seen_rows(written, scan, &old)?, old))
+    }
+
     /// The target's scan and the items of FROM or USING, joined.
     fn target_and_from(
         &mut self,
@@ -115,13 +128,9 @@ impl Binder<'_> {
         alias: Option<&Name>,
         from: &[ast::TableRef],
     ) -> Result<(Rel, Vec<ColId>, Vec<ScopeItem>)> {
-        let (scan, old) = match &written.table.kind {
-            RelationKind::View { query, search_path } => self.view(&written.table, query, search_path)?,
-            _ => self.scan(&written.table),
-        };
-        self.may_read(written, &old)?;
+        let (mut rel, old) = self.target_rows(written)?;
         let item = self.target_item(written, alias, &old);
-        let mut rel = self.seen_rows(written, scan, &old)?;
+
         let mut items = Vec::new();
         if !from.is_empty() {
             let source = self.from_list(from)?;
@@ -181,6 +190,11 @@ impl Binder<'_> {
         let (rel, old, _) = self.target_and_from(&target, delete.alias.as_ref(), &delete.using)?;
         let mut input = self.filtered(rel, delete.filter.as_ref(), (&target, &old))?;
         let available = input.cols();
+        self.add_row_aliases(
+            delete.row_aliases.as_deref(),
+            &target,
+            [ReturnedRow::Always(&old), ReturnedRow::Never],
+        )?;
         let (returning, wrap) = self.returning(&delete.returning, &available)?;
         self.need(&target, Privileges::DELETE, &[]);
         self.hide_targets(&mut input, &target, &old, Privileges::DELETE, self.reads_any(&old))?;

@@ -6,7 +6,7 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use sql_eval::Expr;
 
-use super::finish_returning;
+use super::{ReturnedRow, finish_returning};
 use crate::bind::Binder;
 use crate::bind::row_security::{Test, refusal};
 use crate::bind::scope::Clause;
@@ -36,7 +36,14 @@ impl Binder<'_> {
                 .hint("A cursor finds its row by the primary key. Name the key in WHERE instead."));
         }
         let mut input = self.attach(rel);
-        let shown = input.cols();
+        let mut shown = input.cols();
+        // The update replaces the old row in its input, so RETURNING reads a copy.
+        let mut copied = Vec::new();
+        if update.row_aliases.is_some() {
+            copied = self.table_cols(&table);
+            self.may_read(&target, &copied)?;
+            once.extend(copied.iter().copied().zip(self.columns(&old)));
+        }
         if !once.is_empty() {
             let mut exprs: Vec<(ColId, Expr)> = shown.iter().map(|id| (*id, self.column(*id))).collect();
             exprs.extend(once);
@@ -47,13 +54,19 @@ impl Binder<'_> {
         self.may_read(&target, &cols)?;
         let mut checks = self.checks(&table, &cols)?;
         let item = self.target_item(&target, update.alias.as_ref(), &cols);
+        shown.extend(&copied);
         let mut available = cols.clone();
         available.extend(shown.into_iter().filter(|id| !old.contains(id)));
         self.level().items = std::iter::once(item).chain(from_items).collect();
+        self.add_row_aliases(
+            update.row_aliases.as_deref(),
+            &target,
+            [ReturnedRow::Always(&copied), ReturnedRow::Always(&cols)],
+        )?;
         let (returning, wrap) = self.returning(&update.returning, &available)?;
         let (is_by_row, mut plans) = (target.is_by_row(&[TriggerEvent::Update]), Vec::new());
         if let Some(policies) = &target.policies {
-            let reads = self.reads_any(&old) || self.reads_any(&cols);
+            let reads = self.reads_any(&old) || self.reads_any(&cols) || self.reads_any(&copied);
             self.hide_targets(&mut input, &target, &old, Privileges::UPDATE, reads)?;
             let tests = &[Test::New(Privileges::UPDATE), Test::NewVisible][..1 + usize::from(reads)];
             let mut subqueries = Vec::new();

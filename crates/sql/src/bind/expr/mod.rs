@@ -110,6 +110,12 @@ impl Binder<'_> {
                 self.ctx.session.note_new_feature("notation table.function");
                 return Ok(call);
             }
+            // SYSTEM_USER is no key word here, so that a column of this name keeps working.
+            (Err(missing), [only])
+                if only.text == "system_user" && missing.code() == sqlstate::UNDEFINED_COLUMN =>
+            {
+                return self.function_by_name("system_user", Vec::new(), pos);
+            }
             (Err(error), _) => return self.xmin_or(name, pos, error),
             (Ok(referent), _) => referent,
         };

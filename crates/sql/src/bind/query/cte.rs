@@ -60,6 +60,7 @@ impl Binder<'_> {
                     CteBody::Insert(insert) => self.insert(insert)?,
                     CteBody::Update(update) => self.update(update)?,
                     CteBody::Delete(delete) => self.delete(delete)?,
+                    CteBody::Merge(merge) => self.merge(merge)?,
                     CteBody::Query(_) => {
                         return Err(Error::internal(
                             "unexpected query in place of a data-modifying statement",
@@ -106,6 +107,7 @@ impl Binder<'_> {
             CteBody::Insert(insert) => insert.returning.is_empty(),
             CteBody::Update(update) => update.returning.is_empty(),
             CteBody::Delete(delete) => delete.returning.is_empty(),
+            CteBody::Merge(merge) => merge.returning.is_empty(),
         };
         let kind = if silent { CteKind::Silent } else { CteKind::Scan(index) };
         Ok(CteEntry { name, columns, kind })

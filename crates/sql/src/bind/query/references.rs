@@ -1,8 +1,8 @@
 //! Finds the places where the text of a query names a common table expression.
 
 use crate::parse::ast::{
-    AnyRight, CteBody, Distinct, Expr, ExprKind, GroupItem, JoinCondition, JoinType, OrderItem, Pos, Query,
-    Select, SelectItem, SetClause, SetExpr, SetOperator, Subscript, TableRef, WindowSpec, With,
+    AnyRight, CteBody, Distinct, Expr, ExprKind, GroupItem, JoinCondition, JoinType, MergeAction, OrderItem,
+    Pos, Query, Select, SelectItem, SetClause, SetExpr, SetOperator, Subscript, TableRef, WindowSpec, With,
 };
 use crate::stack::with_stack;
 
@@ -52,6 +52,21 @@ impl<'n> References<'n> {
                     update.from.iter().for_each(|table| self.table(table, place));
                     self.exprs(assigned(&update.set).chain(&update.filter));
                     self.items(&update.returning);
+                }
+            }
+            CteBody::Merge(merge) => {
+                if self.with(merge.with.as_deref(), place) {
+                    self.table(&merge.source, place);
+                    self.exprs([&merge.on]);
+                    for step in &merge.steps {
+                        self.exprs(&step.when);
+                        match &step.action {
+                            MergeAction::Update(set) => self.exprs(assigned(set)),
+                            MergeAction::Insert { values, .. } => self.exprs(values),
+                            MergeAction::Nothing | MergeAction::Delete => {}
+                        }
+                    }
+                    self.items(&merge.returning);
                 }
             }
             CteBody::Delete(delete) => {
