@@ -84,6 +84,7 @@ fn describe(table: &SystemTable, columns: &[(&str, ColumnType)]) -> TableDescrip
         hidden: false,
         owned_sequence: None,
         commutative: false,
+        is_virtual: false,
     });
     TableDescriptor {
         id: DescriptorId(table.oid),

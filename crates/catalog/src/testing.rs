@@ -25,6 +25,7 @@ pub fn table() -> TableDescriptor {
             hidden: false,
             owned_sequence: Some(DescriptorId(7)),
             commutative: false,
+            is_virtual: false,
         }],
         next_column_id: 2,
         indexes: vec![IndexDescriptor {

@@ -155,6 +155,9 @@ impl Ddl<'_> {
             }
             GeneratedSpec::Stored(expr) => generated = Generated::Stored { expr: expr.text.clone() },
         }
+        if spec.is_virtual {
+            self.node.require_version(base::version::Version::RELEASE_0_4, "a virtual column")?;
+        }
         let column = ColumnDescriptor {
             id,
             name: spec.name.clone(),
@@ -166,6 +169,7 @@ impl Ddl<'_> {
             hidden: false,
             owned_sequence,
             commutative: spec.commutative,
+            is_virtual: spec.is_virtual,
         };
         table.next_column_id += 1;
         if let Some(comment) = &spec.comment {
@@ -592,6 +596,7 @@ impl Ddl<'_> {
                 hidden: false,
                 owned_sequence: None,
                 commutative: false,
+                is_virtual: false,
             });
         }
         table.next_column_id = table.columns.len() as ColumnId + 1;

@@ -206,9 +206,13 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
                         Generated::No => ("", ""),
                         Generated::Identity { always: true, .. } => ("a", ""),
                         Generated::Identity { always: false, .. } => ("d", ""),
+                        // pg_dump 15 would take the expression of a virtual column for a default.
+                        Generated::Stored { .. } if c.is_virtual && ctx.catalog.compatibility.is_18() => {
+                            ("", "v")
+                        }
                         Generated::Stored { .. } => ("", "s"),
                     };
-                    let has_default = c.default.is_some() || generated == "s";
+                    let has_default = c.default.is_some() || !generated.is_empty();
                     let is_unvalidated = ctx.catalog.compatibility.is_18()
                         && t.checks
                             .iter()

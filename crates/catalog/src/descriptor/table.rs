@@ -135,6 +135,9 @@ pub struct ColumnDescriptor {
     pub owned_sequence: Option<DescriptorId>,
     /// It has the option [`COMMUTATIVE`]: its increments may be left to the commit.
     pub commutative: bool,
+    /// If it is [`Generated::Stored`]: it was declared VIRTUAL. Its values are stored all the same, but the catalog and
+    /// logical replication treat it as PostgreSQL does.
+    pub is_virtual: bool,
 }
 
 impl ColumnDescriptor {
@@ -151,6 +154,7 @@ impl ColumnDescriptor {
             hidden: true,
             owned_sequence: None,
             commutative: false,
+            is_virtual: false,
         }
     }
 

@@ -211,22 +211,26 @@ impl<'a> Reader<'a> {
 
     pub fn column(&mut self) -> Result<ColumnDescriptor> {
         let (id, name, ty) = (self.small()?, self.text()?, self.column_type()?);
+        let nullable = self.flag()?;
+        let default = self.option(|r| r.text())?;
+        let generation = self.byte()?;
         Ok(ColumnDescriptor {
             id,
             name,
             ty,
-            nullable: self.flag()?,
-            default: self.option(|r| r.text())?,
-            generated: match self.byte()? {
+            nullable,
+            default,
+            generated: match generation {
                 0 => Generated::No,
                 1 => Generated::Identity { always: self.flag()?, sequence: self.id()? },
-                2 => Generated::Stored { expr: self.text()? },
+                2 | 3 => Generated::Stored { expr: self.text()? },
                 other => return Err(corrupt(format!("descriptor has unknown generation {other}"))),
             },
             missing: self.datum(ty.ty)?,
             hidden: self.flag()?,
             owned_sequence: self.option(|r| r.id())?,
             commutative: false,
+            is_virtual: generation == 3,
         })
     }
 

@@ -180,7 +180,7 @@ impl Writer {
                 self.id(*sequence);
             }
             Generated::Stored { expr } => {
-                self.byte(2);
+                self.byte(if c.is_virtual { 3 } else { 2 });
                 self.text(expr);
             }
         }

@@ -498,6 +498,7 @@ impl Mapper<'_> {
             hidden,
             owned_sequence,
             commutative,
+            is_virtual,
         } = old;
         let generated = match generated {
             Generated::No => Generated::No,
@@ -519,6 +520,7 @@ impl Mapper<'_> {
             hidden,
             owned_sequence,
             commutative,
+            is_virtual,
         }
     }
 

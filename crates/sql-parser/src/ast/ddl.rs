@@ -80,6 +80,8 @@ pub enum ColumnConstraintKind {
     Identity(bool, Vec<SeqOption>),
     /// GENERATED ALWAYS AS (…) STORED
     Stored(Expr),
+    /// GENERATED ALWAYS AS (…), with or without VIRTUAL.
+    Virtual(Expr),
     /// PRIMARY KEY, with the number of buckets
     PrimaryKey(Option<u16>),
     /// UNIQUE, with the number of buckets

@@ -78,8 +78,8 @@ impl Parser<'_> {
                         self.expect_punct(b'(')?;
                         let value = self.expr()?;
                         self.expect_punct(b')')?;
-                        // A virtual column of PostgreSQL 18 is stored too. Its expression is immutable, so the values are the same.
-                        if !self.eat(K::STORED) {
+                        let is_virtual = !self.eat(K::STORED);
+                        if is_virtual {
                             self.eat_words(&["virtual"]);
                         }
                         if !always {
@@ -89,7 +89,11 @@ impl Parser<'_> {
                             )
                             .at(pos as usize));
                         }
-                        ColumnConstraintKind::Stored(value)
+                        if is_virtual {
+                            ColumnConstraintKind::Virtual(value)
+                        } else {
+                            ColumnConstraintKind::Stored(value)
+                        }
                     }
                 }
                 // Attributes of the previous constraint.

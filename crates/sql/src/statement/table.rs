@@ -46,6 +46,8 @@ pub struct ColumnSpec {
     pub comment: Option<String>,
     /// A counter, as in a parent, or after LIKE … INCLUDING STORAGE.
     pub commutative: bool,
+    /// Its generation is declared VIRTUAL.
+    pub is_virtual: bool,
 }
 
 /// How a new column gets values.

@@ -268,6 +268,7 @@ fn column(id: ColumnId, name: &str, ty: datum::ColumnType) -> ColumnDescriptor {
         hidden: false,
         owned_sequence: None,
         commutative: false,
+        is_virtual: false,
     }
 }
 

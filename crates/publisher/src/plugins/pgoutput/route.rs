@@ -221,7 +221,8 @@ fn sent_columns<'t>(table: &'t TableDescriptor, published: &Published) -> Vec<&'
     let columns = visible_columns(table).map(|(_, column)| column);
     columns
         .filter(|column| {
-            (published.sends_generated || !matches!(column.generated, Generated::Stored { .. }))
+            ((published.sends_generated && !column.is_virtual)
+                || !matches!(column.generated, Generated::Stored { .. }))
                 && is_listed(column)
         })
         .collect()

@@ -41,6 +41,7 @@ impl Binder<'_> {
             generated: if serial { GeneratedSpec::Serial } else { GeneratedSpec::No },
             comment: None,
             commutative: false,
+            is_virtual: false,
         };
         let mut constraints = Vec::new();
         let mut null_at = None;
@@ -98,7 +99,8 @@ impl Binder<'_> {
                         GeneratedSpec::Identity { always: *always, options: self.sequence_options(options)? };
                     spec.not_null = true;
                 }
-                ColumnConstraintKind::Stored(e) => {
+                ColumnConstraintKind::Stored(e) | ColumnConstraintKind::Virtual(e) => {
+                    spec.is_virtual = matches!(constraint.kind, ColumnConstraintKind::Virtual(_));
                     let value = self.generated_text(table, known, &name, ty, e)?;
                     spec.generated = GeneratedSpec::Stored(value);
                 }

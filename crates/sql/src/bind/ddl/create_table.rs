@@ -155,6 +155,7 @@ impl Binder<'_> {
                 generated: GeneratedSpec::No,
                 comment: None,
                 commutative: column.commutative && wanted("storage"),
+                is_virtual: column.is_virtual && wanted("generated"),
             };
             if wanted("defaults")
                 && let Some(text) = &column.default
@@ -332,6 +333,7 @@ impl Binder<'_> {
                 generated: GeneratedSpec::No,
                 comment: None,
                 commutative: false,
+                is_virtual: false,
             });
         }
         if columns.len() > COLUMNS_MAX {

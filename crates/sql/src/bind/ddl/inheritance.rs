@@ -87,6 +87,7 @@ impl Binder<'_> {
             generated,
             comment: None,
             commutative: column.commutative,
+            is_virtual: column.is_virtual,
         })
     }
 
@@ -291,6 +292,7 @@ impl ParentDefinitions {
             };
             return Err(Error::new(sqlstate::INVALID_COLUMN_DEFINITION, message));
         }
+        known.is_virtual = own.is_virtual;
         (known.default, known.generated) = (own.default, own.generated);
         self.conflicts.retain(|conflict| *conflict != name);
         Ok(())
