@@ -150,6 +150,7 @@ impl Service {
         };
         let from: Vec<_> = plan.moves.iter().map(|moved| moved.from.clone()).collect();
         if job.stage() < WRITING {
+            node.place_restore(&plan).await?;
             let stage = Stage { number: WRITING, activity: "writing rows".to_owned(), percent: 0..100 };
             job.begin_stage(stage, spans::pieces_of_files(&input.path, &from, &input.collection.limits))
                 .await?;

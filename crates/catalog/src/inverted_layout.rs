@@ -106,13 +106,13 @@ impl InvertedLayout {
         Ok(out)
     }
 
-    /// The entries with the terms from `first` to `last` of one key.
+    /// The entries with the terms from `first` to `last` of one key: one span, or one in each region.
     ///
     /// # Errors
     /// None are expected.
-    pub fn span(&self, key: usize, first: &[u8], last: &[u8]) -> Result<Span> {
-        let prefix = |term| self.layout.encode_key_prefix(&[numbered(key, term)]).map(Key::from);
-        Ok(Span { start: prefix(first)?, end: prefix(last)?.prefix_end() })
+    pub fn spans(&self, key: usize, first: &[u8], last: &[u8]) -> Result<Vec<Span>> {
+        let prefix = |term| self.layout.first_key_prefix(&[numbered(key, term)]).map(Key::from);
+        Ok(self.layout.in_each_region(Span { start: prefix(first)?, end: prefix(last)?.prefix_end() }, 1))
     }
 }
 

@@ -4,7 +4,7 @@
 //!   02 a c <node>                  the challenge of a node that has advisory locks and does not answer
 //!   02 a b                         only deleted: the fence for commits that are dated back (`txn::backdating`)
 //!   02 a d                         the nodes that leave or have left the cluster
-//!   02 a f <id>                    the values that a sequence in a database with regions has given as fresh
+//!   02 a f <id>                    the greatest value that a sequence in a database with regions has given as fresh
 //!   02 a g                         the cluster settings
 //!   02 a h                         the secret that seals the handles of unknown commits
 //!   02 a i                         the next free id
@@ -271,7 +271,7 @@ pub fn sequence(id: DescriptorId) -> Key {
     Key::from(key)
 }
 
-/// The least and the greatest value that a sequence has given as fresh (MR11). It outlasts restarts of the sequence.
+/// The greatest value that a sequence has given as fresh (MR11). It outlasts restarts of the sequence.
 pub fn fresh_values(sequence: DescriptorId) -> Key {
     let mut key = apart(b'f');
     put_u32(&mut key, sequence.0);

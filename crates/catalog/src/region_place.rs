@@ -98,6 +98,8 @@ pub enum Marker {
     Serial = b's',
     /// Only deleted: another region has got a given value of a column with random ones (MR12).
     Random = b'r',
+    /// Only locked: transactions take turns here before they lock hot rows.
+    Gate = b'g',
 }
 
 impl Marker {

@@ -9,6 +9,7 @@
 mod constraints;
 mod home;
 mod map;
+mod places;
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -75,6 +75,15 @@ impl Table {
         self.layout.primary.encode_key(row).map(Key::from)
     }
 
+    /// The values that the region of a row can have, unless its primary key includes that. Each with the column's position.
+    pub fn open_regions(&self) -> Vec<(usize, datum::Datum)> {
+        let Some((at, regions)) = self.descriptor.region_ordinal().zip(self.layout.primary.unique_across())
+        else {
+            return Vec::new();
+        };
+        regions.iter().map(|region| (at, datum::Datum::Int8(catalog::Region::rank(region)))).collect()
+    }
+
     /// The secondary indexes that a consumer would check for each row.
     fn checked_indexes(&self) -> impl Iterator<Item = &IndexLayout> {
         let is_exclusion = |index: &IndexLayout| self.descriptor.indexes[index.position].is_exclusion();

@@ -179,15 +179,19 @@ impl Scan {
             return Ok(rows.into_iter().map(RowChange::Insert).collect());
         };
         for successor in successors {
-            rows = self.missing_in(successor, rows, commit_ts, history).await?;
+            let regions = successor.open_regions();
+            for at in 0..regions.len().max(1) {
+                rows = self.missing_in(successor, regions.get(at), rows, commit_ts, history).await?;
+            }
         }
         Ok(rows.into_iter().map(RowChange::Delete).collect())
     }
 
-    /// The rows for which no row of another table has messages with the same key.
+    /// The rows for which no row of another table has messages with the same key. It looks in one of its regions.
     async fn missing_in(
         &self,
         other: &Table,
+        region: Option<&(usize, Datum)>,
         rows: Vec<Row>,
         read_ts: Timestamp,
         history: &History,
@@ -203,6 +207,9 @@ impl Scan {
             for (from, to) in old_key.iter().zip(&new_key) {
                 let shown = text::to_string(&row[*from], old.columns[*from].ty.ty, &settings);
                 there[*to] = text::from_text(&shown, new.columns[*to].ty, &settings).ok()?;
+            }
+            if let Some((at, value)) = region {
+                there[*at] = value.clone();
             }
             other.key_of(&there).ok()
         };

@@ -2,7 +2,7 @@
 //! keys will lie. No result depends on this (IB2).
 
 use base::Key;
-use catalog::TableSpans;
+use catalog::Place;
 use datum::Result;
 use exec_state::sample_source::{SampleSource, stored_rows};
 use proto::BoxFuture;
@@ -76,7 +76,7 @@ async fn range_starts(context: &BuildContext, step: usize, moment: Moment) -> Re
         starts.extend(task.step.targets.iter().map(|target| target.start.clone()));
     }
     // The ranges of shards belong to their whole group.
-    starts.retain(|start| TableSpans::around(start).is_none());
+    starts.retain(|start| Place::shard_around(start).is_none());
     starts.sort();
     starts.dedup();
     Ok(starts)

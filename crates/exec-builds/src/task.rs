@@ -9,7 +9,7 @@ use datum::{Datum, Error, Result};
 use exec_operators::dml::existing_rows::{self, contains_nulls, duplicated};
 use exec_operators::dml::routing::PartitionConstraint;
 use exec_operators::dml::writer::row_value;
-use exec_operators::dml::{RowWriter, exclusion, foreign_keys, inverted, unique, violation};
+use exec_operators::dml::{RowWriter, exclusion, foreign_keys, inverted, regional_keys, unique, violation};
 use exec_operators::{AsOwner, Cx};
 use exec_state::error::corrupt;
 use exec_state::kv::SpanScan;
@@ -232,11 +232,24 @@ impl<'c> Task<'c> {
     /// Checks rows of the source, for a step that writes nothing.
     pub async fn check(&self, rows: &[(Key, Bytes)], moment: Moment) -> Result<()> {
         let mut view = self.view(moment.of(self.step.derived.lookups)).await?;
+        let checked = self.check_regions(rows, &mut view.cx()).await;
+        view.checked(checked)?;
         for chunk in rows.chunks(CHUNK_ROWS.get()) {
             let checked = self.check_chunk(chunk, &mut view.cx()).await;
             view.checked(checked)?;
         }
         Ok(())
+    }
+
+    /// Looks for the keys of a new unique index in the other regions, with one request for all rows.
+    async fn check_regions(&self, stored: &[(Key, Bytes)], cx: &mut Cx<'_>) -> Result<()> {
+        let (Work::Neighbours(index), Some(_)) = (&self.step.work, self.table.region_column()) else {
+            return Ok(());
+        };
+        let rows = decode(&self.table, stored, cx)?;
+        let rows: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
+        let mut owner = AsOwner::restricted(&self.table, cx);
+        exec_operators::dml::erased(regional_keys::check_built(&self.table, *index, &rows, owner.cx())).await
     }
 
     async fn check_chunk(&self, stored: &[(Key, Bytes)], cx: &mut Cx<'_>) -> Result<()> {
@@ -271,6 +284,7 @@ impl<'c> Task<'c> {
                     }
                 }
             }
+            Work::Neighbours(index) if catalog::layout::is_primary_index(table, *index) => {}
             Work::Neighbours(index) => {
                 let mut owner = AsOwner::restricted(table, cx);
                 let cx = owner.cx();

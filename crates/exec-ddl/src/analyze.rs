@@ -85,6 +85,9 @@ impl Ddl<'_> {
             if !self.node.version.is_active(Version::PLACEMENT) {
                 (statistics.taken, statistics.distributions) = Default::default();
             }
+            if self.catalog().is_restricted(&table) {
+                statistics.distributions.clear();
+            }
             self.node.changes.reset(table.id);
             self.node.note_analysis(&table, Analysis::Statement, statistics.rows, counted);
             self.tx.put_statistics(table.id, statistics)?;

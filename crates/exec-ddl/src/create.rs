@@ -45,6 +45,7 @@ impl Ddl<'_> {
         }
         let parent = create.inheritance.parents.first().filter(|_| create.inheritance.bound.is_some());
         self.create_sharding(&mut table, &create.options, parent.copied())?;
+        self.create_locality(&mut table, &create.options, parent.copied()).await?;
         for spec in &create.constraints {
             self.add_table_constraint(&mut table, spec).await?;
         }
@@ -500,6 +501,7 @@ impl Ddl<'_> {
         table.options.extend(create.options.iter().filter(|(name, _)| name == UNLOGGED).cloned());
         self.add_rowid(&mut table).await?;
         self.create_sharding(&mut table, &create.options, None)?;
+        self.create_locality(&mut table, &create.options, None).await?;
         let table = self.put_table(table)?;
         self.join_group(table.id).await?;
         let rows = if create.with_data { self.fill(&table, query).await? } else { 0 };

@@ -87,6 +87,12 @@ impl Ddl<'_> {
             }
             AlterDatabase::Name(NameChange::Owner(owner)) => next.owner = self.owner(owner)?,
             AlterDatabase::Name(NameChange::Schema(_)) | AlterDatabase::Options(_) => return Ok(()),
+            AlterDatabase::Regions(change) => {
+                return exec_operators::dml::erased(
+                    self.change_regions(&database, std::slice::from_ref(change)),
+                )
+                .await;
+            }
             AlterDatabase::Set(setting, value) => {
                 return self
                     .set_defaults(Some(database.id), None, setting.as_deref(), value.as_deref())

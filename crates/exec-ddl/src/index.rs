@@ -209,6 +209,13 @@ async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &mut Cx<'_>)
                 result.map_err(exclusion::in_existing_rows)?;
             }
         }
+        if table.region_column().is_some() {
+            let rows: Vec<_> = rows.rows().collect();
+            exec_operators::dml::erased(exec_operators::dml::regional_keys::check_built(
+                table, index, &rows, cx,
+            ))
+            .await?;
+        }
     }
     Ok(())
 }

@@ -27,6 +27,7 @@ mod impact;
 mod index;
 mod inheritance;
 mod large_objects;
+mod locality;
 mod locks;
 mod materialized;
 mod mistyped;
@@ -38,6 +39,8 @@ mod partition_triggers;
 mod partitions;
 mod policies;
 mod publications;
+mod region_type;
+mod regions;
 mod reindex;
 mod replica_identity;
 mod rewrite;
@@ -140,7 +143,10 @@ impl Ddl<'_> {
                     self.create_schema(name, *if_not_exists, owner.as_deref()).await?;
                 }
                 Statement::AlterSchema { name, change } => self.alter_schema(name, change)?,
-                Statement::CreateDatabase { name, options } => self.create_database(name, options).await?,
+                Statement::CreateDatabase { name, options } => {
+                    self.create_database(name, options).await?;
+                    self.create_regions(name, options).await?;
+                }
                 Statement::AlterDatabase { name, change } => self.alter_database(name, change).await?,
                 Statement::Truncate { tables, restart_identity, cascade } => {
                     self.truncate(tables, *restart_identity, *cascade).await?;
@@ -179,6 +185,7 @@ impl Ddl<'_> {
                 Statement::Cluster(_) => {}
                 _ => return Err(Error::unsupported(tag)),
             }
+            self.restore_region_type(statement).await?;
             self.follow_row_types(&began.catalog, statement).await?;
             let before = began.catalog.snapshot.clone();
             self.tx.note_impact(written, &|id| impact::broken_by(statement, id, &before));
@@ -285,6 +292,7 @@ impl Ddl<'_> {
         inheritance::settle(&mut table)?;
         ttl::check_table(&table)?;
         self.check_counters(&table)?;
+        self.check_locality(&table)?;
         self.check_sharding(&table)?;
         if table.indexes.iter().any(|index| index.buckets.is_some()) {
             self.node.require_version(Version::PLACEMENT, "USING HASH")?;

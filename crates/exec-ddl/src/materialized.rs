@@ -96,6 +96,10 @@ impl Ddl<'_> {
         let mut past = past.map(|past| PastScan::new(&past, &self.state));
         let mut cx = self.cx();
         let writer = RowWriter::new(table, &cx)?;
+        let hidden_region = table.region_ordinal().filter(|at| table.columns[*at].hidden);
+        let region = hidden_region
+            .and_then(|_| cx.session().home_region())
+            .map(|home| Datum::Int8(catalog::Region::rank(home)));
         let mut count = 0;
         loop {
             let next = match &mut past {
@@ -104,6 +108,7 @@ impl Ddl<'_> {
             };
             let Some(batch) = next else { return Ok(count) };
             let complete = |mut row: Vec<Datum>| {
+                row.extend(region.clone());
                 row.push(Datum::Null);
                 writer.complete(&mut row, &cx);
                 row

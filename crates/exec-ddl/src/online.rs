@@ -159,6 +159,25 @@ fn rows_of(table: &TableDescriptor) -> Span {
     table.row_spans().hull()
 }
 
+/// Whether the index is unique, and equal keys could lie in different regions.
+fn has_twins(table: &TableDescriptor, index: &IndexDescriptor) -> bool {
+    index.unique && table.region_column().is_some_and(|region| !layout::key_columns(index).contains(&region))
+}
+
+/// Whether a rewrite with these values leaves each row its primary key, which is unique already.
+fn keeps_key(old: &TableDescriptor, new: &TableDescriptor, values: &[Option<Expr>]) -> bool {
+    let source = |at: usize| match &values[at] {
+        Some(Expr::Column(from, _)) if !matches!(new.columns[at].generated, Generated::Stored { .. }) => {
+            Some(*from as usize).filter(|from| old.columns[*from].ty == new.columns[at].ty)
+        }
+        _ => None,
+    };
+    layout::declared_key_ordinals(new)
+        .into_iter()
+        .map(source)
+        .eq(layout::declared_key_ordinals(old).into_iter().map(Some))
+}
+
 fn has_entries(index: &IndexDescriptor) -> bool {
     index.is_ordered() || index.is_inverted() || index.is_exclusion()
 }
@@ -273,7 +292,10 @@ impl Ddl<'_> {
         let span = |index: &&IndexDescriptor| table.index_spans(index.id).hull();
         let work = Work::Indexes(indexes.iter().map(|index| index.id).collect());
         self.add_step(table, work, indexes.iter().map(span).collect(), (&[], &[]))?;
-        for index in indexes.iter().filter(|it| it.rules != KeyRules::default() || it.is_exclusion()) {
+        for index in indexes
+            .iter()
+            .filter(|it| it.rules != KeyRules::default() || it.is_exclusion() || has_twins(table, it))
+        {
             self.add_step(table, Work::Neighbours(index.id), Vec::new(), (&[span(index)], &[]))?;
         }
         Ok(())
@@ -331,6 +353,11 @@ impl Ddl<'_> {
             self.discard_all(source.spans());
         }
         self.add_rewrite_step(&source, new, &values)?;
+        if let Some(key) = new.indexes.first().filter(|key| key.primary && has_twins(new, key))
+            && !keeps_key(&source, new, &values)
+        {
+            self.add_step(new, Work::Neighbours(key.id), Vec::new(), (&[rows_of(new)], &[]))?;
+        }
         self.add_index_steps(new, new.indexes.iter().skip(1).collect())
     }
 

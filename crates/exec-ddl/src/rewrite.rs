@@ -117,6 +117,7 @@ impl Ddl<'_> {
         let (storage, deferred) = (self.next_id().await?.0, self.deferred_storage(old).await?);
         new.storage_id = deferred.unwrap_or(storage);
         self.settle_sharding(&mut new);
+        self.settle_locality(&mut new);
         for column in &mut new.columns {
             // All columns of every row are written.
             column.missing = Datum::Null;

@@ -22,7 +22,7 @@ base::threshold! {
 }
 
 /// The name of an option, and its new value. `None` is RESET.
-type OptionChange = (String, Option<String>);
+pub(super) type OptionChange = (String, Option<String>);
 
 const RESET_HINT: &str = "ALTER TABLE ... RESET (distribution_column) makes it an ordinary table.";
 
@@ -40,7 +40,7 @@ impl Ddl<'_> {
             let parent = self.table(parent)?;
             table.sharding = translated(parent.chosen_sharding(), &parent, table);
         }
-        let own = options.iter().filter(|(name, _)| is_sharding_option(name));
+        let own = options.iter().filter(|(name, _)| is_sharding_option(name) && !is_locality_option(name));
         let changes: Vec<OptionChange> =
             own.map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
         table.sharding = self.changed_sharding(table, &changes)?;
@@ -54,6 +54,14 @@ impl Ddl<'_> {
         alter: &AlterTable,
         changes: &[OptionChange],
     ) -> Result<()> {
+        if super::locality::names_locality(changes) {
+            if changes.iter().any(|(name, _)| !is_locality_option(name)) {
+                return Err(Error::unsupported(
+                    "changing the locality and the distribution column in one statement",
+                ));
+            }
+            return exec_operators::dml::erased(self.alter_locality(alter, changes)).await;
+        }
         let table = self.table(alter.table.id)?;
         let sharding = self.changed_sharding(&table, changes)?;
         if let Some(column) = sharding.and_then(|it| column_of(&table, it)).filter(|column| column.nullable) {
@@ -226,8 +234,9 @@ impl Ddl<'_> {
     }
 }
 
-/// Returns 42P16 if this is the distribution column. `action` follows "cannot".
+/// Returns 42P16 if this is the distribution or region column. `action` follows "cannot".
 pub(super) fn refuse_distribution_column(table: &TableDescriptor, id: ColumnId, action: &str) -> Result<()> {
+    super::locality::refuse_region_column(table, id, action)?;
     let sharding = table.chosen_sharding().filter(|sharding| sharding.column == id);
     let Some(column) = sharding.and_then(|sharding| column_of(table, sharding)) else { return Ok(()) };
     let message =

@@ -15,7 +15,7 @@ use super::Ddl;
 /// The maximum length of an enum value's name in bytes.
 const LABEL_MAX: usize = 63;
 
-fn check_label(name: &str) -> Result<()> {
+pub(super) fn check_label(name: &str) -> Result<()> {
     if name.len() <= LABEL_MAX {
         return Ok(());
     }
@@ -33,7 +33,7 @@ fn label_exists(name: &str) -> Error {
 
 impl Ddl<'_> {
     /// Returns 42710 if a type or a relation has this name: every relation has a type of the same name.
-    fn type_is_free(&self, schema: DescriptorId, name: &str) -> Result<()> {
+    pub(super) fn type_is_free(&self, schema: DescriptorId, name: &str) -> Result<()> {
         let relation = self.catalog().table(schema, name).is_some();
         let extension = datum::extensions::of_type_named(name)
             .and_then(|owner| self.catalog().extension(self.database(), owner.name));
@@ -53,6 +53,9 @@ impl Ddl<'_> {
         kind: &TypeKind,
     ) -> Result<()> {
         let schema = self.schema_for(name).await?;
+        if self.repeats_region_type(schema, &name.name, labels)? {
+            return Ok(());
+        }
         self.type_is_free(schema, &name.name)?;
         let mut made: Vec<LabelDescriptor> = Vec::with_capacity(labels.len());
         for ((label, rank), place) in labels.iter().zip(first_ranks()).zip(1_u16..) {
@@ -121,6 +124,7 @@ impl Ddl<'_> {
     }
 
     pub(super) async fn alter_type(&mut self, old: &Arc<TypeDescriptor>, change: &AlterType) -> Result<()> {
+        self.check_region_type_change(old, change)?;
         let mut new = (**old).clone();
         let mut views = None;
         let before = self.state.session.catalog.clone();

@@ -50,6 +50,17 @@ impl Ddl<'_> {
         for other in &others {
             self.store_zone(other.id, &config).await?;
         }
+        if let Some(table) =
+            before.table_by_id(of).or_else(|| before.index_by_oid(of).map(|(table, _)| table))
+            && table.locality.is_some()
+        {
+            self.check_zones_in_place(table)?;
+        }
+        if let Some(database) =
+            before.database_by_id(of).filter(|it| it.regions.is_some() && config.places_replicas())
+        {
+            return Err(super::regions::placed_by_regions(&database.name));
+        }
         if let Some(first) = others.first() {
             let message = match others.len() - 1 {
                 0 => format!("the zone also applies to the colocated table \"{}\"", first.name),
@@ -95,7 +106,7 @@ impl Ddl<'_> {
     /// The other tables in the group of a table. Other objects have none.
     fn colocated_tables(&self, of: DescriptorId) -> Vec<Arc<TableDescriptor>> {
         let catalog = self.catalog();
-        let Some(group) = catalog.table_by_id(of).and_then(|table| table.shard_group()) else {
+        let Some(group) = catalog.table_by_id(of).and_then(|table| table.colocation_group()) else {
             return Vec::new();
         };
         catalog

@@ -294,7 +294,13 @@ impl<'p> PushedAggregate<'p> {
         cx: &Cx<'_>,
     ) -> Result<Option<PushedAggregate<'p>>> {
         let Some((scan, exprs)) = Self::scan(input) else { return Ok(None) };
-        if scan.skips_locked || scan.limit.is_some() || scan.searches() || scan.table.is_unpopulated() {
+        if scan.skips_locked
+            || scan.limit.is_some()
+            || scan.searches()
+            || scan.table.is_unpopulated()
+            || scan.finds_homes()
+            || cx.session().shared.enforces_home_region(cx.node)
+        {
             return Ok(None);
         }
         let eval = cx.eval();

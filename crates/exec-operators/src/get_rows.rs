@@ -55,7 +55,11 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
         ReadRemedy::Lock { gate } => gate,
     };
     if needs_gate && !cx.txn.seen.has_guarded_table(path) {
-        match cx.txn.lock_guarded(path.gate(), options(LockStrength::Update), &node.env).await {
+        let gate = keys
+            .first()
+            .and_then(|key| catalog::Marker::Gate.beside(key, &[]))
+            .unwrap_or_else(|| path.gate());
+        match cx.txn.lock_guarded(gate, options(LockStrength::Update), &node.env).await {
             Err(error) if is_lock_failure(&error) => drop(cx.txn.take_conflict()),
             Err(error) => return Err(error),
             Ok(()) => node.counters.replays.gates.inc(),

@@ -111,10 +111,9 @@ pub fn indexed_tables(node: &Node) -> BoxFuture<'_, Result<Vec<IndexedTable>>> {
         let (_, snapshot) = node.read_now().await?;
         let mut all = Vec::new();
         for database in snapshot.databases() {
-            for table in snapshot
-                .tables(database.id)
-                .filter(|table| table.indexes.len() > 1 || table.sharding.is_some())
-            {
+            for table in snapshot.tables(database.id).filter(|table| {
+                table.indexes.len() > 1 || table.sharding.is_some() || table.region_column().is_some()
+            }) {
                 let schema = snapshot.schema_by_id(table.schema).map_or("", |schema| &schema.name);
                 all.push(IndexedTable {
                     id: table.id.0,

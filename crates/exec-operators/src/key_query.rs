@@ -160,7 +160,9 @@ impl Builder<'_, '_> {
             self.spans(layout, &[KeyBounds { eq: eq.to_vec(), lower, upper, ..KeyBounds::default() }])
         };
         // The transaction's own ranges may overlap until the constraint is checked.
-        let is_checked = !layout.spans().iter().any(|span| self.cx.txn.has_writes_in(span));
+        // And each region has a last range before the operand.
+        let is_checked =
+            layout.regions().is_none() && !layout.spans().iter().any(|span| self.cx.txn.has_writes_in(span));
         let (spans, before) = match range::keys_within(tag, operand, is_element)? {
             Some((first, end)) if is_checked => {
                 (between(Some(&first), Some(&end))?, between(None, Some(&first))?)
@@ -220,7 +222,7 @@ fn of_terms(terms: &TermQuery, index: &InvertedLayout, key: usize, depth: usize)
         _ if depth > DEPTH_MAX => KeyQuery::ALL,
         TermQuery::All => KeyQuery::ALL,
         TermQuery::Between(first, last) => {
-            KeyQuery::Entries(Entries::new(index.id, &index.layout, vec![index.span(key, first, last)?]))
+            KeyQuery::Entries(Entries::new(index.id, &index.layout, index.spans(key, first, last)?))
         }
         TermQuery::And(parts) => KeyQuery::And(each(parts)?),
         TermQuery::Or(parts) => KeyQuery::any_of(each(parts)?),

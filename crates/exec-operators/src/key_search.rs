@@ -208,6 +208,7 @@ impl Search<'_> {
         found: &mut BTreeSet<Key>,
         cx: &mut Cx<'_>,
     ) -> Result<Option<usize>> {
+        cx.require_home(&self.table.table, [&span.start], crate::homes::Access::Read)?;
         let mut stream =
             cx.txn.scan(span.clone(), ScanOptions { untracked: self.untracked, plain: true, ..options });
         let (decoder, mut entry, mut count) = (entries.layout.decoder(None), Vec::new(), 0);

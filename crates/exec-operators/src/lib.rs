@@ -30,6 +30,7 @@ mod get_rows;
 mod groups;
 mod hash_join;
 mod held_error;
+mod homes;
 pub mod index_check;
 pub mod kept_rows;
 mod key_filters;

@@ -19,6 +19,7 @@ use txn::ScanOptions;
 
 use super::ahead::{Window, is_limited};
 use super::filter::filter_batch;
+use super::homes::{Access, HomeSearch};
 use super::key_filters::have_no_effect;
 use super::scan::{self, Fetcher};
 use super::{BATCH_BYTES, BoxOperator, Cx, Next, Operator, batch_bytes, build};
@@ -100,10 +101,15 @@ impl<'p> LookupJoin<'p> {
             self.right.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
         let primary = catalog::layout::is_primary_index(&self.right.table, self.right.index);
         let is_by_value = !layout.primary.key.iter().any(|column| column.is_nondeterministic());
-        let source = if primary && is_by_value && self.keys.len() == layout.primary.key.len() {
+        let source = if primary && is_by_value && self.keys.len() == self.right.table.indexes[0].keys.len() {
             // Rows are matched by their primary keys, so these are needed even if they are not in the output.
             let needed: Vec<usize> = self.right.output.iter().chain(&layout.key_ordinals).copied().collect();
-            Source::Points { fetcher: Fetcher::new(&layout, &needed, filter.as_ref(), None), filter }
+            let mut fetcher = Fetcher::new(&layout, &needed, filter.as_ref(), None);
+            fetcher.search = layout
+                .primary
+                .unique_across()
+                .map(|_| HomeSearch::with_filter(&layout.primary, filter.as_ref(), cx));
+            Source::Points { fetcher, filter }
         } else {
             let mut scan = scan::Open::of_index(
                 self.right,
@@ -145,8 +151,11 @@ impl Open {
             let mut wanted = keys[..count]
                 .iter()
                 .flatten()
-                .map(|key| self.layout.key_of(key))
+                .map(|key| self.layout.primary.first_key_prefix(key).map(Key::from))
                 .collect::<Result<Vec<_>>>()?;
+            if let Some(search) = &fetcher.search {
+                wanted.iter_mut().for_each(|key| *key = search.first_key(key));
+            }
             wanted.sort_unstable();
             wanted.dedup();
             if let Some(rows) = fetcher.fetch(&wanted, cx).await? {
@@ -157,11 +166,11 @@ impl Open {
         if let Some(filter) = filter {
             rows = filter_batch(rows, filter, cx).await?;
         }
+        let declared = &self.layout.key_ordinals[..plan.table.indexes[0].keys.len()];
         for row in rows.rows() {
             let mut one = Batch::with_capacity(plan.output.len(), 1);
             one.push(plan.output.iter().map(|o| row[*o].clone()));
-            self.found
-                .insert(self.layout.key_ordinals.iter().map(|o| row[*o].clone()).collect(), Arc::new(one));
+            self.found.insert(declared.iter().map(|o| row[*o].clone()).collect(), Arc::new(one));
         }
         Ok(count)
     }
@@ -181,6 +190,7 @@ impl Open {
         if is_first {
             let index = self.layout.row_layout(plan.index)?;
             let spans = spans_of(index, key, options)?;
+            cx.require_home_spans(&plan.table, &spans, Access::Read)?;
             if !later.is_empty() && want_scans(&spans, options, cx) {
                 let count = self.window.miss(later.len() + 1, cx.state.rows_wanted);
                 for key in later[..count - 1].iter().flatten() {

@@ -146,7 +146,7 @@ impl Pipeline {
         if !reads_plainly || !has_few_spans || may_lock || shards::is_merged(scan) {
             return Ok(None);
         }
-        if scan.searches() || scan.table.is_unpopulated() || !is_enabled(cx) {
+        if scan.searches() || scan.finds_homes() || scan.table.is_unpopulated() || !is_enabled(cx) {
             return Ok(None);
         }
         let table = cx.layout(&scan.table)?;
@@ -174,6 +174,7 @@ impl Pipeline {
             cx.waiting(|cx| bounds::spans(&layout, &scan.bounds, filter.as_ref(), &cx.eval())).await?;
         let mut spans = narrow_spans(spans, &layout, &key_filters, &cx.eval())?;
         spans.retain(|span| shards::is_read(&span.start, cx));
+        cx.require_home_spans(&scan.table, &spans, crate::homes::Access::Read)?;
         let is_far = spans.iter().any(|span| cx.txn.is_far(&span.start, &span.end));
         Ok(Some(Box::new(Pipeline {
             span_rows: plan.cost / spans.len().max(1) as f64,

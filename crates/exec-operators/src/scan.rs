@@ -13,7 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Key, Span};
-use catalog::TableLayout;
+use bytes::Bytes;
+use catalog::{TableDescriptor, TableLayout};
 use datum::row::Decoder;
 use datum::{Batch, Result};
 use exec_state::counters::ScanTarget;
@@ -29,6 +30,7 @@ use txn::{PartSize, ScanOptions, ScanStream};
 use super::ahead::{Window, gathers, want_spans};
 use super::filter::filter_batch;
 use super::get_rows::get_rows;
+use super::homes::{self, Access, HomeSearch};
 use super::one_by_one::PendingRows;
 use super::shards::{self, ShardMerge};
 use super::way_out::Watch;
@@ -218,7 +220,13 @@ impl Open {
         }
         let primary = catalog::layout::is_primary_index(&plan.table, index_id);
         let index = layout.row_layout(index_id)?;
+        let mut search = None;
         let points = match candidates {
+            None if plan.finds_homes() => {
+                let found = crate::dml::erased(homes::row_keys(plan, &layout, filter.as_ref(), cx)).await?;
+                search = found.1;
+                Some(found.0)
+            }
             None if primary => {
                 cx.waiting(|cx| bounds::points(index, &plan.bounds, filter.as_ref(), &cx.eval())).await?
             }
@@ -234,6 +242,7 @@ impl Open {
             let mut fetcher =
                 Fetcher::new(&layout, &plan.output, filter.as_ref(), lock).untracked(plan.skips_locked);
             fetcher.listed_keys = keys.len();
+            fetcher.search = search;
             return Ok(Open {
                 source: Source::Points(keys.into_iter()),
                 is_spread: false,
@@ -260,6 +269,7 @@ impl Open {
         let mut spans =
             cx.waiting(|cx| bounds::spans(index, &plan.bounds, filter.as_ref(), &cx.eval())).await?;
         spans.retain(|span| shards::is_read(&span.start, cx));
+        cx.require_home_spans(&plan.table, &spans, Access::of_lock(lock))?;
         if plan.reverse {
             spans.reverse();
         }
@@ -582,8 +592,8 @@ impl Open {
 
 /// Reads rows by primary key.
 pub(crate) struct Fetcher {
+    table: Arc<TableDescriptor>,
     decoder: Decoder,
-    width: usize,
     lock: Option<LockOptions>,
     untracked: bool,
     path: AccessPath,
@@ -591,6 +601,8 @@ pub(crate) struct Fetcher {
     listed_keys: usize,
     /// How many rows it reads at once.
     pub part: PartSize,
+    /// Set if the rows may lie in other regions than their keys say.
+    pub search: Option<HomeSearch>,
 }
 
 impl Fetcher {
@@ -609,8 +621,9 @@ impl Fetcher {
         }
         let path = AccessPath::new(&layout.table, &needed);
         Fetcher {
+            table: layout.table.clone(),
+            search: None,
             decoder: layout.primary.decoder(Some(&needed)),
-            width,
             lock,
             untracked: false,
             path,
@@ -637,29 +650,49 @@ impl Fetcher {
     /// The existing rows of these keys, in the same order, with all columns. `None` if they are too large to be read at
     /// once: [`Fetcher::part`] then allows fewer keys.
     pub async fn fetch(&mut self, keys: &[Key], cx: &mut Cx<'_>) -> Result<Option<Batch>> {
-        // A lock settles postponed checks first, whose reads must not be refused.
-        let may_refuse = keys.len() > 1 && !(self.lock.is_some() && cx.txn.has_postponed());
-        let refusal = may_refuse.then(|| cx.txn.inner().refuse_wide_reads());
-        let values = match self.lock {
-            Some(lock) if cx.txn.is_relaxed() => {
-                Box::pin(cx.txn.lock_newest(keys, lock, keys.len() < self.listed_keys)).await
-            }
-            Some(_) => cx.txn.get(keys, self.lock).await,
-            None if self.untracked => cx.txn.get_untracked(keys).await,
-            None => get_rows(self.path, keys, cx).await,
-        };
-        if values.is_err() && refusal.is_some_and(|refusal| refusal.has_happened()) {
-            self.part.refused(keys.len());
-            return Ok(None);
+        let Some(mut values) = self.read(keys, keys.len(), cx).await? else { return Ok(None) };
+        if let Some(misses) = self.search.as_ref().map(|search| search.misses(keys, &values))
+            && !misses.keys.is_empty()
+        {
+            let Some(found) = crate::dml::erased(self.read(&misses.keys, keys.len(), cx)).await? else {
+                return Ok(None);
+            };
+            misses.fill(found, &mut values);
         }
-        let values = values?;
         self.part.answered(&values);
-        let mut out = Batch::with_capacity(self.width, keys.len());
+        let mut out = Batch::with_capacity(self.table.columns.len(), keys.len());
         for (key, value) in keys.iter().zip(&values) {
             if let Some(value) = value {
                 self.decoder.push_to(key.as_bytes(), value, &mut out)?;
             }
         }
         Ok(Some(out))
+    }
+
+    /// The values of keys, of which at most `rows` exist. `None` if they are too large.
+    async fn read(
+        &mut self,
+        keys: &[Key],
+        rows: usize,
+        cx: &mut Cx<'_>,
+    ) -> Result<Option<Vec<Option<Bytes>>>> {
+        cx.require_home(&self.table, keys, Access::of_lock(self.lock))?;
+        let may_have_moved = rows < self.listed_keys || self.search.is_some();
+        // A lock settles postponed checks first, whose reads must not be refused.
+        let may_refuse = rows > 1 && !(self.lock.is_some() && cx.txn.has_postponed());
+        let refusal = may_refuse.then(|| cx.txn.inner().refuse_wide_reads());
+        let values = match self.lock {
+            Some(lock) if cx.txn.is_relaxed() => {
+                Box::pin(cx.txn.lock_newest(keys, lock, may_have_moved)).await
+            }
+            Some(_) => cx.txn.get(keys, self.lock).await,
+            None if self.untracked => cx.txn.get_untracked(keys).await,
+            None => get_rows(self.path, keys, cx).await,
+        };
+        if values.is_err() && refusal.is_some_and(|refusal| refusal.has_happened()) {
+            self.part.refused(rows);
+            return Ok(None);
+        }
+        values.map(Some)
     }
 }

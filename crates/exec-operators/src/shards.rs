@@ -41,7 +41,8 @@ pub(super) fn in_index(key: &Key) -> &[u8] {
 
 /// Puts the primary keys that a scan reads into its order, if they lie in shards.
 pub(super) fn sort_keys(scan: &Scan, keys: &mut [Key]) {
-    if scan.table.sharding.is_some() && (scan.ordered || MERGES_ALL.get()) {
+    let has_regions = scan.table.region_column().is_some() && !scan.finds_homes();
+    if (has_regions || scan.table.sharding.is_some()) && (scan.ordered || MERGES_ALL.get()) {
         keys.sort_unstable_by(|a, b| in_index(a).cmp(in_index(b)));
     }
 }

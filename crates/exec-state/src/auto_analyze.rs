@@ -120,7 +120,10 @@ impl Node {
         let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
         let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
         let sample = Sample::draw(self, &mut txn, &layout.primary, &self.memory, None).await?;
-        let statistics = sample.statistics(&table, taken);
+        let mut statistics = sample.statistics(&table, taken);
+        if catalog.snapshot.is_restricted(&table) {
+            statistics.distributions.clear();
+        }
         if is_first && statistics.rows < ROWS_MIN {
             return Ok(());
         }

@@ -152,6 +152,24 @@ pub fn points(
     Ok(Some(keys))
 }
 
+/// The keys of bounds that are whole unique keys, in the first region of their table: sorted and without duplicates.
+pub fn unique_keys(
+    layout: &RowLayout,
+    bounds: &[KeyBounds],
+    filter: Option<&Expr>,
+    eval: &EvalContext<'_>,
+) -> Result<Vec<Key>> {
+    let mut keys = BTreeSet::new();
+    if !Preconditions::of_scan(bounds, filter).exclude_all(&[], eval)? {
+        for bound in &*unfolded(bounds, eval)? {
+            if let Some(values) = equal_values(layout, &bound.eq, &[], eval)? {
+                keys.insert(Key::from(layout.first_key_prefix(&values)?));
+            }
+        }
+    }
+    Ok(keys.into_iter().collect())
+}
+
 /// The values of the first key columns that equal these expressions over a row. `None` if no key can have them.
 pub fn key_values(
     layout: &RowLayout,

@@ -99,7 +99,9 @@ impl Record {
             let ranges = node.ranges.statuses(&self.span).await.map_err(|error| from_kv(&error))?;
             spans.retain(|span| ranges.iter().any(|it| span.contains(it.descriptor.span.start.as_bytes())));
             let catalog = node.newest_catalog().await?;
-            if catalog.tables(group.database).all(|table| table.shard_group() != Some(group)) {
+            if !group.is_regional()
+                && catalog.tables(group.database).all(|table| table.shard_group() != Some(group))
+            {
                 // No statement could name the splits between its shards any more.
                 spans = vec![group.span()];
             }
@@ -248,6 +250,7 @@ pub async fn collect(node: &Arc<Node>, times: &mut CommitTimes) -> datum::Result
             .await
             .map_err(|error| from_txn(&error))?;
     }
+    crate::regions::release_former_places(node).await?;
     Ok(next)
 }
 

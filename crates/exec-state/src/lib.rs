@@ -53,6 +53,7 @@ pub mod private_load;
 pub mod publisher;
 pub mod pushdown;
 pub mod range_parts;
+pub mod regions;
 pub mod remedies;
 pub mod replay_metrics;
 pub mod restore;

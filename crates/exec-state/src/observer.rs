@@ -144,7 +144,7 @@ impl Observer {
                 if let Some(group) = table.shard_group() {
                     names.tables.push((group.span(), name.clone(), number));
                 }
-                if table.indexes.iter().any(|index| table.shard_key(index).is_none()) {
+                if table.indexes.iter().any(|index| !table.is_in_group(index)) {
                     names.tables.push((Span::prefix(table.spans().start()), name, number));
                 }
             }

@@ -20,6 +20,7 @@ use txn::{Coordinator, TxnOptions};
 
 use crate::error::{corrupt, from_txn};
 use crate::node::Node;
+use crate::regions::FreshValues;
 
 /// The number of values that a node takes at once, unless the sequence has a larger CACHE. Values that are left when
 /// the node stops are lost, as after a crash of PostgreSQL.
@@ -79,6 +80,8 @@ pub struct Sequences {
     /// A task holds the sequence's mutex while it fetches a block. The mutex contains the size and the time of the
     /// last block.
     last_blocks: Mutex<HashMap<DescriptorId, LastBlock>>,
+    /// Which of the values need no check in other regions.
+    pub fresh: FreshValues,
 }
 
 impl Sequences {
@@ -89,6 +92,7 @@ impl Sequences {
             env: env.clone(),
             blocks: Mutex::default(),
             last_blocks: Mutex::default(),
+            fresh: FreshValues::default(),
         })
     }
 
@@ -173,6 +177,7 @@ impl Sequences {
 
     /// Takes up to so many values from the stored state.
     async fn reserve(&self, sequence: &SequenceDescriptor, want: i64) -> Result<Block> {
+        let wants_fresh = self.fresh.is_wanted(sequence.id);
         let taken = self
             .coordinator
             .run(TxnOptions::default(), |txn| {
@@ -187,11 +192,19 @@ impl Sequences {
                     let (first, count) = take(&sequence, state, want).map_err(txn::Error::User)?;
                     let last = first + (count - 1) * sequence.increment;
                     txn.put(key, encode(SequenceState { last, called: true }))?;
-                    Ok((first, count))
+                    let fresh = if wants_fresh {
+                        FreshValues::reserve(txn, sequence.id, first..=last).await?
+                    } else {
+                        None
+                    };
+                    Ok((first, count, fresh))
                 })
             })
             .await;
-        let (first, count) = taken.map_err(|error| from_txn(&error))?;
+        let (first, count, fresh) = taken.map_err(|error| from_txn(&error))?;
+        if let Some(fresh) = fresh {
+            self.fresh.add(sequence.id, fresh);
+        }
         Ok(Block { next: first, left: count as u64, increment: sequence.increment })
     }
 

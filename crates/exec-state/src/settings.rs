@@ -188,6 +188,7 @@ static DEFINITIONS: &[Definition] = &[
     s("enable_seqscan", "on", Kind::Bool, "Lets the optimiser scan whole tables."),
     s("enable_sort", "on", Kind::Bool, "Lets the optimiser sort rows that an index could give in order."),
     s("enable_tidscan", "on", Kind::Bool, "Accepted and ignored."),
+    s("enforce_home_region", "off", Kind::Bool, "Refuses statements that need rows in another region."),
     s("enforce_privileges", "off", Kind::Bool, "Checks privileges on an insecure node. A secure node always checks them."),
     s("escape_string_warning", "on", Kind::Bool, "Accepted and ignored."),
     s("extra_float_digits", "1", Kind::Int(-15, 3), "Sets the number of digits displayed for floating-point values."),
@@ -388,6 +389,8 @@ pub struct Fast {
     pub replay: bool,
     /// commit_wait
     pub commit_wait: bool,
+    /// enforce_home_region
+    pub enforce_home_region: bool,
     /// read_after
     pub read_after: Option<Timestamp>,
     /// enforce_privileges
@@ -535,6 +538,7 @@ impl Settings {
                 .and_then(|level| isolation_level(&level)),
             replay: self.is_on("transaction_replay"),
             commit_wait: self.is_on("commit_wait"),
+            enforce_home_region: self.is_on("enforce_home_region"),
             read_after: self.get(READ_AFTER).and_then(|token| from_decimal(&token)),
             enforce_privileges: self.is_on("enforce_privileges"),
             is_replica: self.get("session_replication_role").is_some_and(|role| role == "replica"),

@@ -6,6 +6,7 @@
 
 mod key_search;
 mod pace;
+mod regions;
 mod shards;
 mod way_out;
 mod window_flow;

@@ -36,6 +36,7 @@ mod prepare;
 mod query;
 mod ranges;
 mod redact;
+mod regions;
 mod search_cycle;
 mod secrets;
 mod settings;
@@ -365,6 +366,7 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
         S::ShowRanges { .. } => StatementKind::Utility("SHOW RANGES"),
         S::ShowRangeLog => StatementKind::Utility("SHOW RANGE LOG"),
         S::ConfigureZone { .. } => StatementKind::Ddl("CONFIGURE ZONE"),
+        S::ShowRegions(_) => StatementKind::Utility("SHOW REGIONS"),
         S::ShowZone(_) => StatementKind::Utility("SHOW ZONE CONFIGURATION"),
         S::Job(job) => StatementKind::Job(job.command.tag()),
         S::Analyze(_) => StatementKind::Utility("ANALYZE"),

@@ -85,6 +85,8 @@ impl Parser<'_> {
                     Ok(ranges)
                 } else if let Some(zone) = self.show_zone()? {
                     Ok(zone)
+                } else if let Some(regions) = self.show_regions()? {
+                    Ok(regions)
                 } else if self.eat(K::ALL) {
                     Ok(Statement::Show(None))
                 } else if self.eat_all(&[K::TRANSACTION, K::ISOLATION, K::LEVEL]) {

@@ -77,7 +77,9 @@ pub use crate::statement::{Statement, StatementKind};
 /// The functions that the binder declares and a session evaluates, by the names that [`Session::call`] gets.
 pub const SESSION_FUNCTIONS: &[&str] = &[
     "cluster_logical_timestamp",
+    "default_to_database_primary_region",
     "follower_read_timestamp",
+    "gateway_region",
     "holdfast_far_round_trips",
     "holdfast_last_read",
     "holdfast_round_trips",

@@ -123,9 +123,9 @@ fn subset<'a>(
 ) -> (Option<Vec<ColumnId>>, Option<&'a str>) {
     let member: Option<&PublicationMember> =
         publication.tables.get(&table.id).filter(|_| !publication.schemas.contains_key(&table.schema));
-    // pg_attribute has the hidden column of row TTL, but no stream sends it.
+    // pg_attribute has the hidden columns of row TTL and of regions, but no stream sends them.
     let without_hidden = || -> Option<Vec<ColumnId>> {
-        table.expiration_column()?;
+        table.addressable_hidden_columns().next()?;
         let sent =
             table.columns.iter().filter(|it| !it.hidden && !matches!(it.generated, Generated::Stored { .. }));
         Some(sent.map(|column| column.id).collect())

@@ -101,7 +101,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             _ => None,
         };
         let options = match &relation {
-            Relation::Table(t) => table_options(t),
+            Relation::Table(t) => [table_options(t), ctx.catalog.snapshot.locality_options(t)].concat(),
             Relation::Index(_, i) => sql::deparse::index_options(i),
             Relation::Sequence(_) => Vec::new(),
         };

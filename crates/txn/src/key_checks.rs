@@ -103,12 +103,17 @@ impl Transaction {
         Ok(Some(KeyCheck { kind, keys, positions, sequence }))
     }
 
+    /// Whether it is no retry of an earlier transaction.
+    pub fn is_first_attempt(&self) -> bool {
+        self.txn.age == self.start_ts
+    }
+
     /// For a unique key that was just drawn at random: only the commit checks that it is absent (W6). Returns `false` if
     /// the key needs a claim after all. That is so in each retry, which may follow such a commit.
     pub fn assume_absent(&mut self, key: &Key) -> bool {
         let is_unwritten =
             || matches!(self.buffer.get(key, self.buffer.read_sequence(OwnWrites::All)), Ok(None));
-        let may_assume = self.txn.age == self.start_ts
+        let may_assume = self.is_first_attempt()
             && self.can_gather_checks()
             && self.is_led_elsewhere(key)
             && self.guards.has_room()

@@ -45,8 +45,11 @@ impl Transaction {
             let span = || Span::new(run[0].clone(), run[run.len() - 1].next());
             // Exact guards let a later statement update a row between these keys that another transaction has changed.
             let has_guards_left = self.is_read_committed() && !self.is_short_of_guards();
+            // MR10 also claims keys of other regions, which are never written.
+            let is_regional = datum::regions::home_of(run[0].as_bytes()).is_some();
             let claims = &mut self.locks.claims;
-            if run.len() >= RUN_KEYS_MIN || claims.listed < LISTED_MAX.get() || has_guards_left {
+            if run.len() >= RUN_KEYS_MIN || claims.listed < LISTED_MAX.get() || has_guards_left || is_regional
+            {
                 claims.listed += 1;
                 self.add_read(span());
                 continue;

@@ -151,6 +151,13 @@ impl Locality {
     }
 }
 
+impl Region {
+    /// The stored form of its value in [`REGION_TYPE`]. It is the inverse of [`datum::regions::region_of_rank`].
+    pub fn rank(number: u16) -> i64 {
+        i64::from(datum::regions::REGIONS_MAX + number)
+    }
+}
+
 impl TableDescriptor {
     /// Whether it has LOCALITY GLOBAL.
     pub fn is_global(&self) -> bool {
@@ -177,6 +184,11 @@ impl Snapshot {
     /// The regions of a database, if it has any.
     pub fn regions_of(&self, database: DescriptorId) -> Option<&DatabaseRegions> {
         self.database_by_id(database)?.regions.as_deref()
+    }
+
+    /// Whether the values of a table must stay in their regions. Its statistics then have none, because each node keeps these.
+    pub fn is_restricted(&self, table: &TableDescriptor) -> bool {
+        !table.is_global() && self.regions_of(table.database).is_some_and(|all| all.is_restricted)
     }
 
     /// The options that give a new table the same locality, as `pg_class.reloptions` shows them.

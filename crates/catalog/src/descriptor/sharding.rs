@@ -11,9 +11,10 @@ pub const COLOCATION_GROUP: &str = "colocation_group";
 /// The option that takes the group from another table. It is not stored.
 pub const COLOCATE_WITH: &str = "colocate_with";
 
-/// Whether it is one of these options.
+/// Whether it is one of these options, or one of a locality. All of them choose the places of a table.
 pub fn is_sharding_option(name: &str) -> bool {
     [DISTRIBUTION_COLUMN, SHARD_COUNT, COLOCATION_GROUP, COLOCATE_WITH].contains(&name)
+        || super::is_locality_option(name)
 }
 
 /// How a table's rows are spread over shards. It changes only together with the table's storage.
@@ -58,6 +59,11 @@ impl TableDescriptor {
         }
         let Sharding { group, shard_count, .. } = self.sharding?;
         Some(ShardGroup { database: self.database, number: group, shard_count })
+    }
+
+    /// Its group, if it has a distribution column. The tables of such a group have one zone.
+    pub fn colocation_group(&self) -> Option<ShardGroup> {
+        self.sharding.and(self.shard_group())
     }
 
     /// Whether an index lies in the table's group. With a locality all do.

@@ -93,6 +93,12 @@ impl ColumnDescriptor {
 }
 
 impl TableDescriptor {
+    /// The positions of the hidden columns that statements can name.
+    pub fn addressable_hidden_columns(&self) -> impl Iterator<Item = usize> {
+        (0..self.columns.len())
+            .filter(move |at| self.columns[*at].hidden && self.columns[*at].is_addressable())
+    }
+
     /// The position of the hidden [`EXPIRATION_COLUMN`].
     pub fn expiration_column(&self) -> Option<usize> {
         self.columns.iter().position(|column| column.hidden && column.name == EXPIRATION_COLUMN)

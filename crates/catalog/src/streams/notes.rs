@@ -136,7 +136,8 @@ pub fn origin(database: DescriptorId, subscription: u32) -> Key {
 
 /// The key to delete for [`Note::Relocated`], if the row needs one. `number` counts the new keys of the transaction.
 pub fn relocation(number: usize, from: &Key, to: &Key) -> Option<Key> {
-    let mut key = head(ShardGroup::of_key(from)?.database);
+    let mut key =
+        head(ShardGroup::of_key(from).filter(|it| !it.is_regional() || it.shard_count > 1)?.database);
     let (from, to) = (from.as_bytes(), to.as_bytes());
     if number > RELOCATIONS_MAX || from.len() + to.len() > RELOCATION_BYTES_MAX {
         return None;

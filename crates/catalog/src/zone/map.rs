@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use base::{Key, Span};
 
-use super::{DEFAULT, SYSTEM, Zone, ZoneConfig};
-use crate::{Descriptor, DescriptorId, RelationKind, ReservedZone, ShardGroup, Snapshot, keys};
+use super::{DEFAULT, Home, SYSTEM, Zone, ZoneConfig};
+use crate::{Descriptor, DescriptorId, RegionPlace, RelationKind, ReservedZone, ShardGroup, Snapshot, keys};
 
 /// The number of replicas of the system keys in a cluster with at least so many nodes.
 const SYSTEM_REPLICAS: usize = 5;
@@ -28,6 +28,9 @@ impl Snapshot {
         let table = || self.index_by_oid(of).map(|(table, _)| table.id);
         let parent = self.table_by_id(of).map(|table| table.database).or_else(table).unwrap_or(DEFAULT);
         let mut zone = self.zone(parent, flags, nodes).with(config);
+        if let Some(home) = self.home(of).filter(|_| of != SYSTEM) {
+            zone = zone.at_home(home);
+        }
         if of == SYSTEM && config.is_none_or(|config| config.num_replicas.is_none()) {
             // Every table depends on the system keys.
             zone.num_replicas = zone.num_replicas.max(Zone::default().num_replicas);
@@ -39,9 +42,18 @@ impl Snapshot {
         zone
     }
 
+    /// The home of a database with regions, or of a table with one place. Other objects inherit theirs.
+    fn home(&self, of: DescriptorId) -> Option<Home> {
+        let Some(table) = self.table_by_id(of) else {
+            return Some(self.regions_of(of)?.home(RegionPlace::Primary));
+        };
+        let locality = table.locality.filter(|_| table.region_column().is_none())?;
+        Some(self.regions_of(table.database)?.home(locality.first_place()))
+    }
+
     /// The settings that an object does not inherit. The tables of a group of shards share theirs.
     pub fn own_zone_config(&self, of: DescriptorId) -> Option<&ZoneConfig> {
-        match self.table_by_id(of).and_then(|table| table.shard_group()) {
+        match self.table_by_id(of).and_then(|table| table.colocation_group()) {
             Some(group) => self.group_zone_config(group),
             None => self.zone_config(of).map(|(_, config)| config),
         }
@@ -66,7 +78,11 @@ impl ZoneMap {
         let zone = |of| catalog.zone(of, flags, nodes);
         let mut starts = vec![(Key::MIN, zone(SYSTEM)), (keys::first_row(), zone(DEFAULT))];
         let has_own = catalog.zone_configs().any(|(of, _)| of != DEFAULT && of != SYSTEM);
-        if has_own || catalog.reservations().any(|reservation| !reservation.zones.is_empty()) {
+        let places = super::places::starts(catalog, &zone);
+        if has_own
+            || !places.is_empty()
+            || catalog.reservations().any(|reservation| !reservation.zones.is_empty())
+        {
             let mut reserved_groups: BTreeMap<ShardGroup, Zone> = BTreeMap::new();
             let mut groups: BTreeMap<ShardGroup, Zone> = BTreeMap::new();
             for reservation in catalog.reservations() {
@@ -87,7 +103,7 @@ impl ZoneMap {
             }
             for (_, descriptor) in catalog.descriptors() {
                 let Descriptor::Table(table) = descriptor else { continue };
-                if table.kind != RelationKind::Table {
+                if table.kind != RelationKind::Table || table.locality.is_some() {
                     continue;
                 }
                 let of_table = match table.shard_group() {
@@ -104,11 +120,15 @@ impl ZoneMap {
                     starts.push((spans.start(), of_table.with(own)));
                 }
             }
-            reserved_groups.retain(|group, _| !groups.contains_key(group));
+            reserved_groups.retain(|group, _| !group.is_regional() && !groups.contains_key(group));
             starts.extend(
                 groups.into_iter().chain(reserved_groups).map(|(group, zone)| (group.span().start, zone)),
             );
         }
+        for home in places.values().filter_map(|zone| zone.home.as_ref()) {
+            starts[0].1.support(home);
+        }
+        starts.extend(places);
         // A historical read needs the catalog of its time.
         starts[0].1.gc_ttl = starts.iter().map(|(_, zone)| zone.gc_ttl).max().unwrap_or(flags.gc_ttl);
         starts.sort_by(|a, b| a.0.cmp(&b.0));

@@ -106,9 +106,12 @@ fn keys_of(
     }
     // A guess lacks the values that are drawn later.
     let has_key = writer.layout.key_ordinals.iter().all(|at| !row[*at].is_null());
-    let keys =
-        arbiter_keys(writer, row, arbiter, cx)?.into_iter().filter(|(_, index)| has_key || index.is_some());
+    let mut keys = arbiter_keys(writer, row, arbiter, cx)?;
+    keys.retain(|(_, index)| has_key || index.is_some());
+    let twins = super::regional_keys::arbiter_twins(&writer.layout, &keys, cx)?;
     Ok(keys
+        .into_iter()
+        .chain(twins)
         .map(|(key, index)| ArbiterKey { key, index: index.map(|at| (writer.layout.clone(), at)) })
         .collect())
 }

@@ -258,7 +258,8 @@ impl<'p> Source<'p> {
         } else {
             index.unique && matches!(scan.bounds.as_slice(), [one] if one.eq.len() == index.keys.len())
         };
-        (is_by_key && scan.limit.is_none() && !scan.table.has_xmin()).then_some(Source { scan, projection })
+        (is_by_key && !scan.finds_homes() && scan.limit.is_none() && !scan.table.has_xmin())
+            .then_some(Source { scan, projection })
     }
 
     /// The keys in its index; `None` if its bounds are more than keys.

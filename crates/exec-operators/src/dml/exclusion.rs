@@ -16,6 +16,7 @@ use base::{Key, Span};
 use catalog::{IndexLayout, TableDescriptor};
 use datum::builtin::range;
 use datum::error::sqlstate;
+use datum::regions::{home_of, in_region};
 use datum::{Datum, Error, Result, Type};
 use exec_state::error::corrupt;
 use sql_eval::function::Function;
@@ -78,7 +79,7 @@ pub(super) struct Probe<'t> {
     table: &'t TableDescriptor,
     index: &'t IndexLayout,
     own: Vec<Datum>,
-    /// The entries that are equal in the keys that are compared with `=`.
+    /// The entries that are equal in the keys that are compared with `=`: in the first region, if these leave it open.
     pub span: Span,
     /// The other keys: position, type and operator.
     tests: Vec<(usize, Type, &'static Function)>,
@@ -108,7 +109,7 @@ impl<'t> Probe<'t> {
                 }
             }
         }
-        let span = Span::prefix(Key::from(index.layout.encode_key_prefix(&equal)?));
+        let span = Span::prefix(Key::from(index.layout.first_key_prefix(&equal)?));
         Ok(Some(Probe { table, index, own, span, tests }))
     }
 
@@ -150,17 +151,24 @@ pub(crate) async fn conflict(
     cx: &mut Cx<'_>,
 ) -> Result<Option<Key>> {
     let Some(probe) = Probe::new(table, index, entry)? else { return Ok(None) };
-    let (all, tests) = (probe.span.clone(), &probe.tests);
+    let tests = &probe.tests;
+    let spans = index
+        .layout
+        .in_each_region(probe.span.clone(), table.indexes[index.position].keys.len() - tests.len());
+    cx.require_home_spans(table, &spans, crate::homes::Access::Read)?;
     let by_neighbours = probe.is_by_neighbours();
     // Each scan is a span, its direction and its limit. The entry itself is the first one at or after its key.
     let predecessors = if cx.txn.is_relaxed() { PREDECESSORS } else { 1 };
-    let mut scans = match by_neighbours {
-        true => vec![
-            (Span::new(entry.clone(), all.end.clone()), false, 2),
-            (Span::new(all.start.clone(), entry.clone()), true, predecessors),
-        ],
-        false => vec![(all, false, if tests.is_empty() { 2 } else { PAGE_ROWS.get() })],
-    };
+    let mut scans = Vec::new();
+    for all in spans {
+        if by_neighbours {
+            let entry = in_region_of(entry, &all);
+            scans.push((Span::new(entry.clone(), all.end), false, 2));
+            scans.push((Span::new(all.start, entry), true, predecessors));
+        } else {
+            scans.push((all, false, if tests.is_empty() { 2 } else { PAGE_ROWS.get() }));
+        }
+    }
     while let Some((span, reverse, row_limit)) = scans.pop() {
         cx.yield_point().await?;
         // Under READ COMMITTED, new entries that do not conflict must not fail the commit.
@@ -212,6 +220,11 @@ fn refuse_empty_period(table: &TableDescriptor, index: &IndexLayout, row: &[Datu
         table.columns[at].name, table.name
     );
     Err(Error::new(sqlstate::CHECK_VIOLATION, message))
+}
+
+/// An entry as it would be in the region of a span.
+pub(super) fn in_region_of(entry: &Key, span: &Span) -> Key {
+    in_region(entry, home_of(span.start.as_bytes()).unwrap_or(0))
 }
 
 /// The table's columns and the index's expressions. Those that are no key of the constraint are NULL.

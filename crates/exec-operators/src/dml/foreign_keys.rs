@@ -16,11 +16,16 @@ use exec_state::counters::ScanTarget;
 use exec_state::error::corrupt;
 use exec_state::state::StatementSession;
 use exec_state::state::deferred::{Check, RemovedKey, UnreferencedKey};
+use proto::LockOptions;
 use sql::plan::{LockWaitPolicy, RowLock};
 
 use super::references::{self, Reference};
 use super::referencing::{assigned, convert, referencing};
-use super::{RowWriter, erased, many_references, periods, postponed, routing, target, unique, violation};
+use super::{
+    RowWriter, erased, many_references, periods, postponed, regional_targets, routing, target, unique,
+    violation,
+};
+use crate::homes::HomeSearch;
 use crate::scan::lock_options;
 use crate::triggers;
 use crate::{AsOwner, Cx, eval_rows};
@@ -423,23 +428,29 @@ pub(super) fn target_key(
     cx: &Cx<'_>,
 ) -> Result<Option<(Key, ScanTarget)>> {
     if !target.is_partitioned() {
-        return unique_key(&*cx.layout(target)?, columns, values);
+        return unique_key(&*cx.layout(target)?, columns, values, cx);
     }
     let (holder, columns) = routing::holder_of_key(target, columns, values, cx)?;
-    unique_key(&*cx.layout(&holder)?, &columns, values)
+    unique_key(&*cx.layout(&holder)?, &columns, values, cx)
 }
 
-/// The key of the index entry for these values, in a unique index over exactly these columns.
+/// The key of the index entry for these values, in a unique index over exactly these columns. If they leave
+/// its region open, it is the gateway's.
 fn unique_key(
     layout: &TableLayout,
     columns: &[ColumnId],
     values: &[Datum],
+    cx: &Cx<'_>,
 ) -> Result<Option<(Key, ScanTarget)>> {
     let Some(index) = unique_index(&layout.table, columns) else { return Ok(None) };
     let value = |id: &ColumnId| columns.iter().position(|c| c == id).map(|at| values[at].clone());
     let ordered: Vec<Datum> = layout::key_columns(index).iter().filter_map(value).collect();
-    let key = layout.row_layout(index.id)?.encode_key_prefix(&ordered)?;
-    Ok(Some((Key::from(key), ScanTarget::index(&layout.table, index))))
+    let entries = layout.row_layout(index.id)?;
+    let mut key = Key::from(entries.first_key_prefix(&ordered)?);
+    if let Some(regions) = entries.unique_across() {
+        key = HomeSearch::new(regions.iter(), cx).first_key(&key);
+    }
+    Ok(Some((key, ScanTarget::index(&layout.table, index))))
 }
 
 /// The index in which a foreign key looks up these columns.
@@ -532,10 +543,24 @@ pub(super) async fn find_targets(checks: &[Check], keys: &[Key], cx: &mut Cx<'_>
     distinct.dedup();
     let are_few = distinct.len() <= LOCKED_TARGETS_MAX.get()
         || cx.txn.is_relaxed() && cx.txn.locked_rows() < crate::recheck::LOCKED_ROWS_MAX.get();
-    if cx.txn.postpones(keys) && erased(postponed::targets(checks, keys, are_few, cx)).await? {
+    let lock = are_few.then(|| lock_options(RowLock::KeyShare, LockWaitPolicy::Block, cx));
+    if keys.iter().any(|key| RegionPlace::of_key(key.as_bytes()).is_some()) {
+        return erased(regional_targets::find(checks, keys, lock, cx)).await;
+    }
+    find_keys(checks, keys, lock, cx).await
+}
+
+/// The same for targets that can only have these very keys.
+pub(super) async fn find_keys(
+    checks: &[Check],
+    keys: &[Key],
+    lock: Option<LockOptions>,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<bool>> {
+    if cx.txn.postpones(keys) && erased(postponed::targets(checks, keys, lock.is_some(), cx)).await? {
         return Ok(vec![true; keys.len()]);
     }
-    let lock = are_few.then(|| lock_options(RowLock::KeyShare, LockWaitPolicy::Block, cx));
+
     cx.txn.are_present(keys, lock).await
 }
 
@@ -570,7 +595,8 @@ async fn check_each_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> R
         }
         let target = target_of(key, cx.session())?;
         if let Some((entry, index)) = target_key(&target, &key.target_columns, &gone.values, cx)? {
-            let found = cx.txn.get_now(&[entry]).await?.iter().flatten().count();
+            let entries = regional_targets::successors(entry, &target, key, cx);
+            let found = cx.txn.get_now(&entries).await?.iter().flatten().count();
             cx.counters().looked_up(index, 1, found);
             if found > 0 {
                 continue;

@@ -14,7 +14,7 @@ use sql_eval::Expr;
 use super::arbiters::Arbiters;
 use super::first_error::FirstError;
 use super::key_set::KeySet;
-use super::{RowWriter, claims, postponed};
+use super::{RowWriter, claims, postponed, regional_keys};
 use crate::scan::lock_options;
 use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
 
@@ -123,7 +123,8 @@ impl Operator for Insert<'_> {
         Box::pin(async move {
             if self.writer.is_none() {
                 let writer = self.writer.insert(RowWriter::new(self.table, cx)?);
-                if cx.txn.may_batch_far_reads() {
+                writer.is_plain_insert = self.on_conflict.is_none() && self.table.triggers.is_empty();
+                if cx.txn.may_batch_far_reads() || writer.is_regional() {
                     writer.random = postponed::random_columns(self.row, self.source);
                 }
             }
@@ -206,17 +207,59 @@ pub(super) async fn conflicting_row(
     if let Some(tree) = &writer.tree {
         return tree.conflicting_row(row, conflict, cx).await;
     }
-    let table = writer.table();
-    let arbiter = match conflict {
+    // A conflict in the row's own region spares the others (MR9). That look takes no lock, because all keys of a
+    // new row must be claimed together.
+    if writer.is_regional()
+        && super::erased(conflicts_at_home(writer, row, conflict, cx)).await?
+        && let Some(found) = super::erased(find_conflict(writer, row, conflict, false, cx)).await?
+    {
+        return Ok(Some(found));
+    }
+    find_conflict(writer, row, conflict, writer.is_regional(), cx).await
+}
+
+fn arbiter_of(conflict: &OnConflict) -> Option<IndexId> {
+    match conflict {
         OnConflict::Nothing(index) => *index,
         OnConflict::Update { index, .. } => Some(*index),
-    };
+    }
+}
+
+async fn conflicts_at_home(
+    writer: &RowWriter,
+    row: &[Datum],
+    conflict: &OnConflict,
+    cx: &mut Cx<'_>,
+) -> Result<bool> {
+    let keys = cx.waiting(|cx| arbiter_keys(writer, row, arbiter_of(conflict), cx)).await?;
+    let keys: Vec<Key> = keys.into_iter().map(|(key, _)| key).collect();
+    if cx.txn.has_claimed(&keys, LockPurpose::Claim) {
+        // A batch of rows has claimed its keys ahead, in all regions.
+        return Ok(false);
+    }
+    Ok(cx.txn.peek(&keys).await?.iter().any(Option::is_some))
+}
+
+async fn find_conflict(
+    writer: &RowWriter,
+    row: &[Datum],
+    conflict: &OnConflict,
+    in_all_regions: bool,
+    cx: &mut Cx<'_>,
+) -> Result<Option<Vec<Datum>>> {
+    let table = writer.table();
+    let arbiter = arbiter_of(conflict);
     let mark = cx.txn.guard_mark();
     let mut candidates = cx.waiting(|cx| arbiter_keys(writer, row, arbiter, cx)).await?;
+    if in_all_regions {
+        let twins = regional_keys::arbiter_twins(&writer.layout, &candidates, cx)?;
+        candidates.extend(twins);
+    }
     if super::unique::is_needed(table) {
         candidates.extend(Box::pin(super::unique::equal_entries(&writer.layout, row, arbiter, cx)).await?);
     }
     let keys: Vec<Key> = candidates.iter().map(|(key, _)| key.clone()).collect();
+    cx.require_home(table, &keys, crate::homes::Access::Write)?;
     let indexes: Vec<Option<usize>> = candidates.iter().map(|(_, at)| *at).collect();
     let purpose = match conflict {
         OnConflict::Nothing(_) => LockPurpose::Claim,

@@ -33,6 +33,8 @@ mod periods;
 mod postponed;
 pub(crate) mod references;
 mod referencing;
+pub mod regional_keys;
+mod regional_targets;
 pub mod replica;
 pub mod routing;
 pub mod row_update;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base::Key;
 use catalog::{ReferentialAction, TableDescriptor};
+use datum::regions::{in_region, region_of_rank};
 use datum::{Datum, Result};
 use exec_state::counters::ScanTarget;
 use exec_state::state::deferred::{RemovedKey, UnreferencedKey};
@@ -29,10 +30,13 @@ pub(crate) struct Reference {
     pub old: Vec<Datum>,
     /// Their new values, if the row was updated.
     pub new: Option<Vec<Datum>>,
+    /// The region of the old row, if its table is regional by row.
+    home: Option<u16>,
 }
 
 /// The foreign keys that act on the removal of a row or of its key, in the order of their actions.
 pub(crate) fn to(gone: &RemovedKey, cx: &Cx<'_>) -> Result<Vec<Reference>> {
+    let home = gone.table.region_ordinal().and_then(|at| gone.old[at].as_i64()).map(region_of_rank);
     let mut all = Vec::new();
     for child in children(&gone.table, cx)? {
         for (position, key) in child.foreign_keys.iter().enumerate() {
@@ -46,7 +50,14 @@ pub(crate) fn to(gone: &RemovedKey, cx: &Cx<'_>) -> Result<Vec<Reference>> {
             let old = values_of(&gone.table, &key.target_columns, &gone.old);
             let new = gone.new.as_ref().map(|new| values_of(&gone.table, &key.target_columns, new));
             if !old.iter().any(Datum::is_null) && !new.as_ref().is_some_and(|new| are_identical(new, &old)) {
-                all.push(Reference { target: gone.table.clone(), child: child.clone(), position, old, new });
+                all.push(Reference {
+                    target: gone.table.clone(),
+                    child: child.clone(),
+                    position,
+                    old,
+                    new,
+                    home,
+                });
             }
         }
     }
@@ -58,7 +69,8 @@ impl Reference {
     pub(super) fn secondary_entry(&self, cx: &Cx<'_>) -> Result<Option<Key>> {
         let key = &self.child.foreign_keys[self.position];
         let found = target_key(&self.target, &key.target_columns, &self.old, cx)?;
-        Ok(found.filter(|(_, index)| matches!(index, ScanTarget::Index(_))).map(|(entry, _)| entry))
+        let found = found.filter(|(_, index)| matches!(index, ScanTarget::Index(_)));
+        Ok(found.map(|(entry, _)| in_region(&entry, self.home.unwrap_or(0))))
     }
 
     /// The scans that its action or check makes within the statement.

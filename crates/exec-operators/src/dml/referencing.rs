@@ -277,10 +277,13 @@ impl Search<'_> {
         };
         let lock = lock_options(lock, LockWaitPolicy::Block, cx);
         let mut matches = 0;
+        cx.require_home_spans(&layout.table, &self.spans, crate::homes::Access::Read)?;
+        // All regions are asked at once.
+        let ahead = if layout.primary.regions().is_some() { self.spans.len() } else { 0 };
         for (at, span) in self.spans.iter().enumerate() {
             let options = scan_options(layout, &self.program, max, cx);
             if !cx.txn.is_relaxed() {
-                cx.txn.inner().read_spans_ahead(&self.spans[at..], at, &options).await;
+                cx.txn.inner().read_spans_ahead(&self.spans[at..], at.max(ahead), &options).await;
             }
             let mut stream = cx.txn.scan(span.clone(), options);
             while let Some(page) = cx.txn.next_checked_page(&mut stream).await? {
@@ -398,7 +401,11 @@ fn hash_search(
             continue;
         }
         let terms = TermClass::Hash.terms(value)?;
-        let spans = terms.iter().map(|term| hashes.span(0, term, term)).collect::<Result<Vec<Span>>>()?;
+        let spans = terms
+            .iter()
+            .map(|term| hashes.spans(0, term, term))
+            .collect::<Result<Vec<Vec<Span>>>>()?
+            .concat();
         let output =
             layout.key_ordinals.iter().map(|&at| Expr::Column(at as u32, table.columns[at].ty.ty)).collect();
         let program = Program { layout: hashes.layout.clone(), filter: None, output: Output::Rows(output) };
@@ -415,7 +422,7 @@ fn reads_hashes(layout: &TableLayout, program: &Program) -> bool {
 fn unindexed_spans(layout: &TableLayout, wanted: &[ColumnValue]) -> Result<Vec<Span>> {
     let (table, rows) = (&layout.table, &layout.primary);
     let fixed = wanted.iter().find(|column| {
-        table.sharding.is_some_and(|sharding| sharding.column == column.id)
+        table.sharding.map(|sharding| sharding.column).or(table.region_column()) == Some(column.id)
             && column.equality == table.equality(column.id)
             && !column.is_padded
     });

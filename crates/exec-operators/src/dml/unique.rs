@@ -55,7 +55,7 @@ pub async fn prefix(
     if !is_scanned {
         return Ok(None);
     }
-    Ok(Some(Key::from(index.layout.encode_key_prefix(&values)?)))
+    Ok(Some(Key::from(index.layout.first_key_prefix(&values)?)))
 }
 
 /// Call this after writing rows, each with the row that it has replaced. With `at_once`, no check is deferred.
@@ -219,7 +219,9 @@ async fn check_waiting(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
     for (key, row) in &pending.keys {
         let probe = if is_exclusion { exclusion::Probe::new(table, index, key)? } else { None };
         let span = probe.as_ref().map_or_else(|| Span::point(key.clone()), |probe| probe.span.clone());
-        let announcing = claims::announce(key, span, cx).await;
+        // The rivals of all regions meet in the first one.
+        let announced = exclusion::in_region_of(key, &span);
+        let announcing = claims::announce(&announced, span, cx).await;
         let is_relaxed = cx.txn.is_relaxed();
         let others = if is_relaxed {
             // Before the scan, which would miss a rival that commits between the two.
@@ -237,7 +239,7 @@ async fn check_waiting(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
             }
         }
         if !rivals.is_empty() {
-            super::erased(claims::wait_for_rivals(key, &rivals, cx)).await?;
+            super::erased(claims::wait_for_rivals(&announced, &rivals, cx)).await?;
         }
         if is_relaxed || !rivals.is_empty() {
             super::erased(check_key(table, index, key, row, cx)).await?;
@@ -258,11 +260,28 @@ pub async fn check_key(
         return exclusion::check(table, index, key, cx).await;
     }
     cx.yield_point().await?;
-    if cx.txn.scan_checked(Span::prefix(key.clone())).await?.len() < 2 {
+    if entries_with(table, index, key, cx).await?.len() < 2 {
         return Ok(());
     }
     let exprs = eval_rows(cx, |eval| RowWriter::expression_values(index, row, eval)).await?;
     Err(violation::unique(table, descriptor, row, &exprs, cx.session()))
+}
+
+/// The entries with a [`prefix`], in all regions.
+async fn entries_with(
+    table: &TableDescriptor,
+    index: &IndexLayout,
+    prefix: &Key,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<Key>> {
+    let spans =
+        index.layout.in_each_region(Span::prefix(prefix.clone()), table.indexes[index.position].keys.len());
+    cx.require_home_spans(table, &spans, crate::homes::Access::Read)?;
+    let mut keys = Vec::new();
+    for span in spans {
+        keys.extend(cx.txn.scan_checked(span).await?.into_iter().map(|(key, _)| key));
+    }
+    Ok(keys)
 }
 
 /// ON CONFLICT with NULLS NOT DISTINCT: the entries whose keys have NULLs and equal those of a row. Each comes with the
@@ -288,7 +307,7 @@ pub(crate) async fn equal_entries(
                 continue;
             }
             out.extend(
-                cx.txn.scan_checked(Span::prefix(key)).await?.into_iter().map(|(key, _)| (key, Some(at))),
+                entries_with(&layout.table, index, &key, cx).await?.into_iter().map(|key| (key, Some(at))),
             );
         }
     }

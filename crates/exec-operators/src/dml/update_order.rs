@@ -5,6 +5,7 @@
 
 use base::Key;
 use catalog::{IndexLayout, TableDescriptor, TableLayout};
+use datum::regions::in_region;
 use datum::{Datum, Result};
 use exec_state::state::RowWrite;
 use exec_state::unique_order::{self, KeyMoves, Order};
@@ -65,7 +66,7 @@ async fn key_moves(
     Ok(all)
 }
 
-/// The key with which a row can be in the way of another one.
+/// The key with which a row can be in the way of another one, whatever their regions are.
 async fn checked_key(
     table: &TableDescriptor,
     index: &IndexLayout,
@@ -73,7 +74,7 @@ async fn checked_key(
     cx: &mut Cx<'_>,
 ) -> Result<Option<Key>> {
     if let Some(prefix) = unique::prefix(table, index, row, cx).await? {
-        return Ok(Some(prefix));
+        return Ok(Some(in_region(&prefix, 0)));
     }
     let entry = cx.waiting(|cx| RowWriter::entry(index, row, &cx.eval())).await?;
     Ok(entry.filter(|entry| entry.unique).map(|entry| entry.key))
@@ -81,6 +82,7 @@ async fn checked_key(
 
 fn add_moves(keys: KeyPairs, all: &mut [KeyMoves]) {
     for ((old, new), moves) in keys.into_iter().zip(all) {
+        let [old, new] = [old, new].map(|key| key.map(|key| in_region(&key, 0)));
         if old != new {
             moves.gives.extend(old.map(|key| key.as_bytes().to_vec()));
             moves.takes.extend(new.map(|key| key.as_bytes().to_vec()));
@@ -103,11 +105,12 @@ async fn add_overlaps(
         let Some(new) = new else { continue };
         let Some(probe) = Probe::new(table, index, new)? else { continue };
         let is_by_neighbours = probe.is_by_neighbours();
-        let mut first = freed.partition_point(|key| *key < probe.span.start);
+        let [start, end] = [&probe.span.start, &probe.span.end].map(|key| in_region(key, 0));
+        let mut first = freed.partition_point(|key| *key < start);
         if is_by_neighbours {
             first = first.max(freed.partition_point(|key| key < new).saturating_sub(1));
         }
-        for other in freed[first..].iter().take_while(|key| **key < probe.span.end) {
+        for other in freed[first..].iter().take_while(|key| **key < end) {
             if !probe.conflicts_with(other, cx)? {
                 if is_by_neighbours && other > new {
                     break;

@@ -1,5 +1,6 @@
 //! [`RowWriter`]: writes rows of one table and their index entries, and checks the constraints.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -15,10 +16,12 @@ use parking_lot::Mutex;
 use sql_eval::{EvalContext, Expr};
 
 use super::claims::{self, KeySource};
+use super::regional_keys::{self, NewKeys, are_twins};
 use super::routing::PartitionConstraint;
 use super::tree_writer::TreeWriter;
 use super::{unique, violation};
 use crate::Cx;
+use crate::homes::Access;
 
 /// Writes rows of one table.
 pub struct RowWriter {
@@ -37,6 +40,8 @@ pub struct RowWriter {
     pub(crate) tree: Option<Box<TreeWriter>>,
     /// The positions of the columns for which each inserted row has drawn a random UUID.
     pub(crate) random: Vec<usize>,
+    /// It belongs to an INSERT without triggers and ON CONFLICT.
+    pub(crate) is_plain_insert: bool,
 }
 
 /// An entry of a secondary index.
@@ -72,10 +77,7 @@ impl RowWriter {
         let constraint = PartitionConstraint::new(table, catalog)?;
         let layout = cx.layout(table)?;
         let not_null = (0..table.columns.len()).filter(|i| !table.columns[*i].nullable).collect();
-        let hidden_key = match layout.key_ordinals.as_slice() {
-            [.., last] if table.columns[*last].hidden => Some(*last),
-            _ => None,
-        };
+        let hidden_key = layout.key_ordinals.iter().copied().find(|at| !table.columns[*at].is_addressable());
         let (greatest, is_allowed) = (Mutex::new(None), Default::default());
         Ok(RowWriter {
             layout,
@@ -86,6 +88,7 @@ impl RowWriter {
             is_allowed,
             tree,
             random: Vec::new(),
+            is_plain_insert: false,
         })
     }
 
@@ -99,6 +102,11 @@ impl RowWriter {
     /// Whether it was made by [`RowWriter::filling`].
     pub(crate) fn is_filling(&self) -> bool {
         self.greatest.lock().is_some()
+    }
+
+    /// Whether its table is regional by row.
+    pub(crate) fn is_regional(&self) -> bool {
+        self.layout.primary.regions().is_some()
     }
 
     /// Whether another row may have this key.
@@ -277,17 +285,26 @@ impl RowWriter {
                 .map(|&(index, row, _)| (row, index))
                 .min()
         };
+        cx.require_home(&self.layout.table, puts.iter().map(|(key, _)| key), Access::Write)?;
+        let mut checked = NewKeys::default();
+        if self.is_regional() {
+            let new = NewKeys {
+                keys: uniques.iter().map(|unique| key(unique).clone()).collect(),
+                sources: uniques.iter().map(|&(index, row, _)| KeySource { row, index }).collect(),
+            };
+            checked = super::erased(regional_keys::twins_to_check(self, &new, (rows, &BTreeSet::new()), cx))
+                .await?;
+        }
         uniques.retain(|unique| unique.0.is_some() || self.may_be_taken(key(unique)));
         if !self.random.is_empty() {
             uniques.retain(|unique| {
                 !(self.has_random_key(unique.0) && cx.txn.inner().assume_absent(key(unique)))
             });
         }
-        if !uniques.is_empty() {
-            let keys: Vec<Key> = uniques.iter().map(|unique| key(unique).clone()).collect();
-            let sources: Vec<KeySource> =
-                uniques.iter().map(|&(index, row, _)| KeySource { row, index }).collect();
-            claims::require_absent(self, &keys, &sources, rows, cx).await?;
+        checked.keys.extend(uniques.iter().map(|unique| key(unique).clone()));
+        checked.sources.extend(uniques.iter().map(|&(index, row, _)| KeySource { row, index }));
+        if !checked.keys.is_empty() {
+            claims::require_absent(self, &checked.keys, &checked.sources, rows, cx).await?;
         }
         if let Some((row, index)) = duplicate {
             return Err(cx.waiting(|cx| self.unique_violation(rows[row], index, cx)).await?);
@@ -357,6 +374,7 @@ impl RowWriter {
         super::changed::require_same_layout(&self.layout.table, cx)?;
         self.check_replica_identity(KeyedChange::Delete, cx)?;
         let mut keys = vec![self.layout.row_key(row)?];
+        cx.require_home(&self.layout.table, &keys, Access::Write)?;
         {
             let eval = cx.eval();
             for index in &self.layout.secondary {
@@ -386,6 +404,7 @@ impl RowWriter {
         let mut deletes: Vec<Key> = Vec::new();
         let mut puts: Vec<(Key, Bytes)> = Vec::new();
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();
+        let mut moved: BTreeSet<KeySource> = BTreeSet::new();
         let mut in_place = 0;
         let (xmin, mut buffer) = (pairs.first().and_then(|_| cx.session().stored_xmin()), Vec::new());
         {
@@ -395,6 +414,7 @@ impl RowWriter {
                 if old_key != new_key {
                     cx.txn.note_moved(&old_key)?;
                     cx.txn.note_relocated(&old_key, &new_key)?;
+                    moved.extend(are_twins(&old_key, &new_key).then_some(KeySource { row: i, index: None }));
                     deletes.push(old_key);
                     checks.push((new_key.clone(), i, None));
                 }
@@ -415,12 +435,14 @@ impl RowWriter {
                     if index.state == IndexState::DeleteOnly {
                         continue;
                     }
-                    if same_key && before.is_some_and(|before| before.value == after.value) {
+                    if same_key && before.as_ref().is_some_and(|before| before.value == after.value) {
                         // A write-only index may not have the entry yet.
                         if index.state == IndexState::Public {
                             continue;
                         }
                     } else if !same_key && after.unique {
+                        let is_moved = before.is_some_and(|before| are_twins(&before.key, &after.key));
+                        moved.extend(is_moved.then_some(KeySource { row: i, index: Some(at) }));
                         checks.push((after.key.clone(), i, Some(at)));
                     }
                     puts.push((after.key, after.value));
@@ -437,21 +459,13 @@ impl RowWriter {
             super::erased(super::update_order::note_updates(&self.layout, pairs, !deletes.is_empty(), cx))
                 .await?;
         }
+        cx.require_home(&self.layout.table, puts.iter().map(|(key, _)| key), Access::Write)?;
         for key in deletes {
             cx.txn.delete(key)?;
         }
         if !checks.is_empty() {
-            let keys: Vec<Key> = checks.iter().map(|(key, ..)| key.clone()).collect();
-            let sources: Vec<KeySource> =
-                checks.iter().map(|&(_, row, index)| KeySource { row, index }).collect();
             let rows: Vec<&[Datum]> = pairs.iter().map(|(_, new)| *new).collect();
-            super::erased(claims::require_absent(self, &keys, &sources, &rows, cx)).await?;
-            if checks.len() > 1 {
-                let mut seen: HashSet<&Key> = HashSet::default();
-                if let Some((_, row, index)) = checks.iter().find(|(key, ..)| !seen.insert(key)) {
-                    return Err(cx.waiting(|cx| self.unique_violation(pairs[*row].1, *index, cx)).await?);
-                }
-            }
+            super::erased(self.check_changed_keys(&checks, &rows, &moved, cx)).await?;
         }
         for (key, value) in puts {
             cx.txn.put(key, value)?;
@@ -462,5 +476,28 @@ impl RowWriter {
             super::erased(unique::written(&self.layout, rows, false, cx)).await?;
         }
         Ok(())
+    }
+
+    /// Checks the new unique keys of updated rows. Each comes with the positions of its row and of its index.
+    async fn check_changed_keys(
+        &self,
+        checks: &[(Key, usize, Option<usize>)],
+        rows: &[&[Datum]],
+        moved: &BTreeSet<KeySource>,
+        cx: &mut Cx<'_>,
+    ) -> Result<()> {
+        let mut new = NewKeys {
+            keys: checks.iter().map(|(key, ..)| key.clone()).collect(),
+            sources: checks.iter().map(|&(_, row, index)| KeySource { row, index }).collect(),
+        };
+        if self.is_regional() {
+            let twins = super::erased(regional_keys::twins_to_check(self, &new, (rows, moved), cx)).await?;
+            new.keys.extend(twins.keys);
+            new.sources.extend(twins.sources);
+        }
+        claims::require_absent(self, &new.keys, &new.sources, rows, cx).await?;
+        let mut seen: HashSet<&Key> = HashSet::default();
+        let Some(&(_, row, index)) = checks.iter().find(|(key, ..)| !seen.insert(key)) else { return Ok(()) };
+        Err(cx.waiting(|cx| self.unique_violation(rows[row], index, cx)).await?)
     }
 }

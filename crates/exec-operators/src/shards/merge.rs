@@ -169,6 +169,10 @@ impl ShardMerge {
         }
         let values = cursor.page.row(cursor.at).get(self.width..).unwrap_or_default();
         let mut key = self.layout.encode_key_prefix(values)?;
+        if self.layout.regions().is_some() {
+            // An old snapshot can have a key in one region, and the transaction's own row with that key in another.
+            key.extend_from_within(Shards::KEY_BYTES);
+        }
         key.drain(..Shards::KEY_BYTES.end);
         match self.cursors.insert(Key::from(key), cursor) {
             None => Ok(()),

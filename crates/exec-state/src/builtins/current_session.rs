@@ -17,7 +17,11 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("current_schema", current_schema),
     function("current_schemas", current_schemas),
     function("current_user", |call| Ok(Datum::text(&call.session.user))),
+    function("default_to_database_primary_region", nearest_region),
     function("follower_read_timestamp", |call| Ok(call.session.follower_read_timestamp())),
+    function("gateway_region", |call| {
+        Ok(call.session.node.env.topology().region().map_or(Datum::Null, Datum::text))
+    }),
     function("getpgusername", |call| Ok(Datum::text(&call.session.user))),
     function("holdfast_last_read", |call| Ok(call.session.last_read())),
     function("holdfast_far_round_trips", |call| {
@@ -101,4 +105,13 @@ fn domain_value(call: &Call<'_>) -> Result<Datum> {
         return Err(unsupported(call.name));
     };
     crate::domains::value(call.session, *domain, value, *explicit)
+}
+
+/// The argument if it is a region of the database, else the primary one. NULL in a database without regions.
+fn nearest_region(call: &Call<'_>) -> Result<Datum> {
+    let [wanted] = call.args()?;
+    Ok(call
+        .session
+        .regions()
+        .map_or(Datum::Null, |all| Datum::text(all.name_of(all.nearest(wanted.as_str())))))
 }

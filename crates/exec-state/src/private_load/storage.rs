@@ -62,7 +62,7 @@ impl PrivateStorage {
         let mut hulls = Vec::new();
         for table in tables {
             let spans = table.new.spans();
-            hulls.push(Span::prefix(spans.start()));
+            hulls.extend(spans.unsharded.then(|| Span::prefix(spans.start())));
             hulls.extend(spans.group.map(|_| TableSpans { unsharded: false, ..spans }.hull()));
         }
         let unpublished = hulls.clone();
@@ -73,6 +73,15 @@ impl PrivateStorage {
         let reservation = Arc::new(Reservation { id, zones });
         node.coordinator.repeat(RETRIES, || store(node.clone(), record.clone(), reservation.clone())).await?;
         Ok(storage)
+    }
+
+    /// Zones without storage. They stay reserved until the result is dropped.
+    pub(crate) async fn of_zones(
+        node: &Arc<Node>,
+        id: DescriptorId,
+        zones: Vec<ReservedZone>,
+    ) -> Result<PrivateStorage> {
+        PrivateStorage::reserve(node, id, &[], zones).await
     }
 
     /// For the commit. From now on only the record says whether the storage may be cleared (PV5).
@@ -208,7 +217,9 @@ async fn abandon(node: &Arc<Node>, record: &LoadRecord) -> Result<()> {
     tx.discarded.extend(record.hulls.iter().flat_map(TableSpans::within));
     tx.commit(node).await.map_err(|(error, _)| error)?;
     clear(node, &record.hulls).await.map_err(|error| from_txn(&error))?;
-    node.counters.loads.abandoned.inc();
+    if !record.hulls.is_empty() {
+        node.counters.loads.abandoned.inc();
+    }
     Ok(())
 }
 

@@ -141,7 +141,10 @@ impl Mapper<'_> {
             collation: collation.map(|collation| self.ids.collation(collation)),
             // A backup has no slots.
             change_order: catalog::ChangeOrder::Net,
-            regions,
+            regions: regions.map(|all| {
+                let enum_type = self.ids.object(all.enum_type);
+                catalog::DatabaseRegions { enum_type, ..(*all).clone() }.into()
+            }),
             // A database that only holds restored tables has none.
             large_objects: if selection.objects.contains(&id) {
                 self.plan.storage(large_objects)?
@@ -422,6 +425,7 @@ impl Mapper<'_> {
             referenced_by,
             storage_id,
             sharding,
+            locality,
             inheritance,
             materialized,
             not_nulls,
@@ -469,6 +473,7 @@ impl Mapper<'_> {
             referenced_by: self.own(referenced_by),
             storage_id,
             sharding,
+            locality,
             inheritance: self.inheritance(inheritance, home),
             materialized: materialized.map(|Materialized { query, search_path, is_populated }| {
                 Materialized { query: ids.text(&query), search_path, is_populated }

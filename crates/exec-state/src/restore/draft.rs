@@ -98,6 +98,7 @@ impl Draft {
         }
 
         shards::check_groups(plan, &restored)?;
+        super::regions::join_databases(restore, &mut restored)?;
         shards::settle_zones(restore, &mut restored, &mut warnings);
         roles::settle(restore, &roles, &wanted, &mut restored, &mut warnings);
         left_out::settle(restore, &ids, &mut restored, &mut warnings);
@@ -147,7 +148,9 @@ impl Draft {
         let config = |of: DescriptorId| self.catalog.own_zone_config(of).cloned().unwrap_or_default();
         let mut zones = Vec::new();
         let mut groups = BTreeMap::new();
-        for table in self.tables().filter(|table| table.kind == RelationKind::Table) {
+        for table in
+            self.tables().filter(|table| table.kind == RelationKind::Table && table.locality.is_none())
+        {
             let own = config(table.id).or(&config(table.database)).or(&config(zone::DEFAULT));
             if let Some(group) = table.row_spans().group {
                 groups.insert(

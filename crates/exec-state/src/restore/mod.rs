@@ -19,6 +19,7 @@ mod left_out;
 mod names;
 mod occupied;
 mod plan;
+mod regions;
 mod roles;
 mod selection;
 mod shards;

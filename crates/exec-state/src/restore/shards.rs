@@ -71,7 +71,7 @@ pub(super) fn settle_zones(restore: &Restore<'_>, restored: &mut Restored, warni
     let mut joining = BTreeMap::new();
     for descriptor in restored.values() {
         if let Descriptor::Table(table) = descriptor
-            && let Some(group) = table.shard_group()
+            && let Some(group) = table.colocation_group()
             && live.tables(group.database).any(|other| other.shard_group() == Some(group))
         {
             joining.insert(table.id, (table.name.clone(), group));

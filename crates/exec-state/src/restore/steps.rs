@@ -139,6 +139,7 @@ async fn try_out(
     let draft = Draft::new(&restore, &Plan::new(&restore, TRIAL_PLAN, u32::MAX), TRIAL_DRAFT)?;
     contents::check_large_objects(&mut tx, &restore, &draft).await?;
     tx.txn.commit_read_only();
+    super::regions::check_cluster(node, &draft).await?;
     Ok(draft)
 }
 
@@ -169,6 +170,7 @@ async fn prepare(
         zone.storage = zone.storage - TRIAL_PLAN + first;
         zone.group = zone.group.and(groups.get(&zone.storage)).map(|(_, new)| *new);
     }
+    zones.extend(super::regions::reserved_zones(&restore, &plan));
     let id = plan.reservation();
     tx.put(id, Descriptor::Reservation(Arc::new(Reservation { id, zones })))?;
     commit(node, tx, within, &plan).await?;
@@ -224,6 +226,7 @@ async fn abandon(node: &Arc<Node>, plan: &Plan, within: Within<'_, ()>) -> Resul
             Span::new(keys::storage_span(storages.start).start, keys::storage_span(storages.end).start);
         tx.discarded.extend((!storages.is_empty()).then_some(span));
         tx.discarded.extend(plan.spans_in_shards(|_| true));
+        crate::regions::keep_abandoned_places(&mut tx, plan.reservation(), node).await?;
         tx.remove(plan.reservation())?;
     }
     commit(node, tx, within, &()).await

@@ -20,6 +20,9 @@ impl StatementSession {
             AsyncOperation::Next(id) => {
                 let sequence =
                     self.catalog.snapshot.sequence_by_id(id).cloned().ok_or_else(|| undefined(id))?;
+                if self.regions().is_some() {
+                    self.node.sequences.fresh.want(sequence.id);
+                }
                 self.node.sequences.fetch(&sequence).await
             }
             AsyncOperation::Set(id, last, called) => {

@@ -81,6 +81,8 @@ pub struct Tx {
     pub has_used_large_objects: bool,
     /// It may have changed the record of a job, so its commit makes all nodes look.
     pub wakes_jobs: bool,
+    /// Set if it has changed the regions of a database.
+    pub places: Option<Box<crate::regions::PendingPlaces>>,
 }
 
 /// A named savepoint, and the state that it restores.
@@ -228,6 +230,7 @@ impl Tx {
             open_objects: OpenObjects::default(),
             has_used_large_objects: false,
             wakes_jobs: false,
+            places: None,
         }
     }
 

@@ -376,6 +376,7 @@ impl Session {
                 let past = tx.is_as_of.then(|| tx.txn.read_ts());
                 self.log.has_sent_counters |= tx.txn.deferred_updates > 0;
                 let write_count = tx.txn.writes;
+                let places = tx.places.take();
                 self.shared.note_commit_sent();
                 let result = tx.commit(&self.node).await;
                 self.shared.note_commit_result(&result);
@@ -383,6 +384,9 @@ impl Session {
                     Ok(txn::Committed { commit_ts, pieces }) => {
                         self.count_committed_ranges(write_count, pieces);
                         self.learn_from_commit(&seen, wrote);
+                        if let Some(places) = places {
+                            self.wait_for_places(&places).await;
+                        }
                         match commit_ts {
                             Some(commit_ts) => self.acknowledge_commit(commit_ts).await,
                             None => {
@@ -402,6 +406,20 @@ impl Session {
                 }
             }
             None => Ok(()),
+        }
+    }
+
+    /// After a commit that has changed regions. Ranges go on moving if this wait ends early, so that is no error.
+    async fn wait_for_places(&mut self, places: &exec_state::regions::PendingPlaces) {
+        let deadline = self.statement_deadline();
+        if let Err(cause) = guard(&self.shared.cancel, deadline, places.settle(&self.node)).await {
+            let warning =
+                Error::new(sqlstate::WARNING, "the change is committed, but some ranges are still moving")
+                    .detail(cause.fields().message.clone())
+                    .hint(
+                        "SHOW RANGES lists their replicas. Setting the same PLACEMENT again waits for them.",
+                    );
+            self.shared.notice(Severity::Warning, warning);
         }
     }
 

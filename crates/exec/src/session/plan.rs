@@ -287,6 +287,7 @@ impl Session {
             | Statement::Unsplit { .. }
             | Statement::ShowRanges { .. }
             | Statement::ShowRangeLog
+            | Statement::ShowRegions(_)
             | Statement::ShowZone(_) => (Some(super::ranges::fields(&statement)), Vec::new()),
             Statement::Job(job) => (exec_state::job_rows::fields(&job.command), job.params.clone()),
             Statement::Fetch { name, only_move: false, .. } => {

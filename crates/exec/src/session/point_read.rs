@@ -118,7 +118,8 @@ impl Session {
             // The operators report the same error.
             PointRead::new(scan, self.node.layouts.get(&scan.table, &catalog).ok()?)
         });
-        made.as_ref()
+        // The operators check the region.
+        made.as_ref().filter(|_| !self.shared.enforces_home_region(&self.node))
     }
 
     /// Runs a point read to its end.

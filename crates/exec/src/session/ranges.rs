@@ -55,6 +55,7 @@ pub(super) fn fields(statement: &Statement) -> Vec<Field> {
     let columns = match statement {
         Statement::SplitAt { .. } | Statement::Unsplit { .. } => &SPLIT_COLUMNS[..],
         Statement::ShowZone(_) => &ZONE_COLUMNS,
+        Statement::ShowRegions(shown) => exec_state::regions::columns(shown),
         Statement::ShowRangeLog => &LOG_COLUMNS,
         _ => &RANGE_COLUMNS[..],
     };
@@ -65,9 +66,14 @@ pub(super) fn fields(statement: &Statement) -> Vec<Field> {
 /// In key order. The whole group stands for the parts that a table has in its shards.
 fn spans_of(of: &RangesOf) -> Vec<Span> {
     let table = &of.table;
+    if let Some(locality) = table.locality {
+        let prefix = |place: catalog::RegionPlace| {
+            place.in_database(table.database).prefix(table.storage_id, of.index)
+        };
+        return locality.places().into_iter().map(prefix).map(Span::prefix).collect();
+    }
     let spans = of.index.map_or_else(|| table.spans(), |index| table.index_spans(index));
-    let has_others =
-        spans.group.is_none() || table.indexes.iter().any(|index| table.shard_key(index).is_none());
+    let has_others = spans.group.is_none() || table.indexes.iter().any(|index| !table.is_in_group(index));
     let unsharded = (spans.unsharded && has_others).then(|| Span::prefix(spans.start()));
     unsharded.into_iter().chain(spans.group.map(ShardGroup::span)).collect()
 }
@@ -131,7 +137,10 @@ impl Session {
             let row = row.iter().map(|value| value.eval(&[], &context)).collect::<Result<Vec<Datum>>>()?;
             let mut keys: Vec<Key> = layout.key_prefixes(&row)?.into_iter().map(Key::from).collect();
             // Only values behind the distribution column ask for a split inside of a shard.
-            if layout.shards.is_some_and(|shards| row.len() <= shards.column as usize + 1) {
+            if layout
+                .shards
+                .is_some_and(|shards| shards.regions.is_none() && row.len() <= shards.column as usize + 1)
+            {
                 keys = keys.iter().filter_map(Place::shard_around).map(|shard| shard.start).collect();
                 keys.dedup();
             }

@@ -43,6 +43,7 @@ fn has_only_primary_key(table: &TableDescriptor) -> bool {
     !table.is_partition()
         && !table.is_tree()
         && table.indexes.len() == 1
+        && table.region_column().is_none()
         && table.foreign_keys.is_empty()
         && table.on_commit == OnCommit::PreserveRows
 }
@@ -74,6 +75,7 @@ impl Session {
             && matches!(portal.progress, Progress::New)
             && self.situation().sends_single_row(is_whole_transaction)
             && self.read_at.is_none()
+            && !self.shared.enforces_home_region(&self.node)
     }
 
     /// Converts the statement to a change of one row, if it can be pushed down.

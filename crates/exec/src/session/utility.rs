@@ -97,6 +97,11 @@ impl Session {
                     let rows = self.unsplit(of, values.as_deref()).await?;
                     give(portal, bound, rows, tag)
                 }
+                Statement::ShowRegions(shown) => {
+                    let catalog = self.session_catalog();
+                    let rows = self.node.show_regions(&catalog, shown).await?;
+                    give(portal, bound, rows, tag)
+                }
                 Statement::ShowZone(of) => {
                     let catalog = self.session_catalog();
                     let rows = self.node.show_zones(&catalog.snapshot, of.as_ref()).await?;

@@ -9,10 +9,11 @@ use super::{KeyBounds, Scan};
 use crate::logical::{same_expr, strip, volatile};
 
 /// How many shards a search reads that knows the values of the first `known` keys of an index. 1 outside of shards.
+/// Another region counts as many shards.
 pub fn shards_searched(table: &TableDescriptor, index: &IndexDescriptor, known: usize) -> u16 {
     match table.sharding.zip(table.shard_key(index)) {
         Some((sharding, position)) if position >= known => sharding.shard_count,
-        _ => 1,
+        _ => super::regions::searches(table, index, known),
     }
 }
 
@@ -41,9 +42,10 @@ pub fn fixed_values(condition: &Expr, column: u32, ty: Type) -> Option<&[Expr]> 
     values.iter().all(|value| is_known(value) && Shards::hash_alike(ty, value.ty())).then_some(values)
 }
 
-/// The position and type of the distribution column, unless its collation is nondeterministic.
+/// The position and type of the distribution or region column, unless its collation is nondeterministic.
 pub(crate) fn plain_distribution_column(table: &TableDescriptor) -> Option<(usize, Type)> {
-    let column = table.sharding.filter(|sharding| table.equality(sharding.column).is_none())?.column;
+    let column = table.sharding.map(|sharding| sharding.column).or(table.region_column());
+    let column = column.filter(|column| table.equality(*column).is_none())?;
     table.column_ordinal(column).map(|ordinal| (ordinal, table.columns[ordinal].ty.ty))
 }
 
@@ -82,6 +84,7 @@ impl Scan {
 
     /// Whether it may have to merge the rows of several shards, to return them in the order of its index.
     pub fn merges_shards(&self) -> bool {
-        self.ordered && self.shards_in_bounds().is_none_or(|shards| shards > 1)
+        let has_regions = self.table.region_column().is_some() && !self.finds_homes();
+        self.ordered && (has_regions || self.shards_in_bounds().is_none_or(|shards| shards > 1))
     }
 }

@@ -306,6 +306,8 @@ pub enum Statement {
     },
     /// SHOW ZONE CONFIGURATION; `None` is SHOW ZONE CONFIGURATIONS
     ShowZone(Option<ZoneOf>),
+    /// SHOW REGIONS, SURVIVAL GOAL or LOCALITIES
+    ShowRegions(crate::clause::ShowRegions),
     /// A statement about backups, jobs, schedules or external connections.
     Job(Box<JobStatement>),
     Analyze(Vec<MaintainedTable>),

@@ -22,6 +22,8 @@ pub enum AlterDatabase {
     Set(Option<String>, Option<Vec<String>>),
     /// Options: accepted.
     Options(Vec<(String, String)>),
+    /// Its regions, goal or placement.
+    Regions(super::RegionChange),
 }
 
 /// What CONFIGURE ZONE changes.

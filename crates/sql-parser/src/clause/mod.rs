@@ -5,6 +5,7 @@ mod extension;
 mod job;
 mod locking;
 mod publication;
+mod region;
 mod role;
 mod session;
 mod subscription;
@@ -15,6 +16,7 @@ pub use extension::ExtensionChange;
 pub use job::{Argument, Control, FeedChanges, IfExists, JobCommand, TableTarget, Targets};
 pub use locking::{LockWaitPolicy, RowLock};
 pub use publication::{IdentityChoice, PublicationAction, PublicationOptions};
+pub use region::{RegionChange, ShowRegions};
 pub use role::{GrantChange, MembershipOptions, PolicyAction, RoleOptions};
 pub use session::{
     Discard, FetchDirection, IsolationLevel, REQUESTED_ISOLATION, TableLockMode, TransactionModes,

@@ -90,10 +90,11 @@ impl Parser<'_> {
                 Ok(AlterAction::OwnerTo(self.role()?))
             }
             K::SET => {
-                if self.is_punct(b'(') {
-                    let options = self.relation_options()?.into_iter();
+                if self.is_punct(b'(') || self.is_word(0, "locality") {
+                    let options =
+                        if self.is_punct(b'(') { self.relation_options()? } else { self.locality()? };
                     return Ok(AlterAction::SetOptions(
-                        options.map(|(name, value)| (name, Some(value))).collect(),
+                        options.into_iter().map(|(name, value)| (name, Some(value))).collect(),
                     ));
                 } else if self.eat(K::TABLESPACE) || self.eat_all(&[K::ACCESS, K::METHOD]) {
                     if !self.eat(K::DEFAULT) {

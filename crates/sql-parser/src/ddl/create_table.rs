@@ -40,7 +40,9 @@ impl Parser<'_> {
                 }
             }
         };
-        if as_columns || matches!(self.kw(), K::AS | K::WITH | K::ON | K::USING | K::TABLESPACE | K::WITHOUT)
+        if as_columns
+            || self.is_word(0, "locality")
+            || matches!(self.kw(), K::AS | K::WITH | K::ON | K::USING | K::TABLESPACE | K::WITHOUT)
         {
             let columns = if as_columns { self.name_list()? } else { Vec::new() };
             if self.eat(K::USING) {
@@ -53,6 +55,7 @@ impl Parser<'_> {
             if self.eat(K::TABLESPACE) {
                 self.col_id()?;
             }
+            options.extend(self.locality()?);
             self.expect(K::AS)?;
             let (prepared, query) = match self.is(K::EXECUTE) {
                 true => (Some(self.execute()?), Query::empty()),
@@ -103,6 +106,7 @@ impl Parser<'_> {
         if self.eat(K::TABLESPACE) {
             self.col_id()?;
         }
+        options.extend(self.locality()?);
         Ok(Statement::CreateTable(Box::new(CreateTable {
             name,
             if_not_exists,

@@ -10,6 +10,11 @@ impl Parser<'_> {
     pub(super) fn database_options(&mut self) -> Result<Vec<(String, String)>> {
         let mut out = Vec::new();
         while matches!(self.peek().tok, Tok::Word) {
+            let regions = self.region_options()?;
+            if !regions.is_empty() {
+                out.extend(regions);
+                continue;
+            }
             let mut name = self.col_label()?.text.to_string();
             if name == "connection" {
                 self.expect(K::LIMIT)?;

@@ -180,6 +180,9 @@ impl Parser<'_> {
                 if self.is_configure_zone() {
                     return self.configure_zone(ZoneOf::Database(name));
                 }
+                if let Some(change) = self.region_change()? {
+                    return Ok(Statement::AlterDatabase { name, change: AlterDatabase::Regions(change) });
+                }
                 let change = match self.kw() {
                     K::RENAME => {
                         self.next();

@@ -218,6 +218,7 @@ impl Binder<'_> {
             Ast::ConfigureZone { of, change } => {
                 Ok(Statement::ConfigureZone { of: self.zone_of(of)?, change: change.clone() })
             }
+            Ast::ShowRegions(shown) => Ok(Statement::ShowRegions(shown.clone())),
             Ast::ShowZone(of) => Ok(Statement::ShowZone(of.as_ref().map(|of| self.zone_of(of)).transpose()?)),
             Ast::ShowRanges { of, hot } => {
                 let of = of.as_ref().map(|of| self.ranges_of(of)).transpose()?;

@@ -38,6 +38,7 @@ pub enum TimeBound {
 
 const MIN_TIMESTAMP: &str = "with_min_timestamp";
 const MAX_STALENESS: &str = "with_max_staleness";
+const NEAREST_REGION: &str = "default_to_database_primary_region";
 
 const fn function(
     name: &'static str,
@@ -69,6 +70,23 @@ fn only_in_clause(_: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
 }
 
 static FUNCTIONS: &[Function] = &[
+    Function {
+        oid: 15_701,
+        ..function("gateway_region", &[], Type::Text, Volatility::Stable, |args, context| {
+            context.session.call("gateway_region", args)
+        })
+    },
+    Function {
+        oid: 15_702,
+        strict: false,
+        ..function(
+            NEAREST_REGION,
+            &[ArgType::Exact(Type::Text)],
+            Type::Text,
+            Volatility::Stable,
+            |args, context| context.session.call(NEAREST_REGION, args),
+        )
+    },
     function("holdfast_round_trips", &[], Type::Int8, Volatility::Volatile, |args, context| {
         context.session.call("holdfast_round_trips", args)
     }),

@@ -241,7 +241,7 @@ impl Binder<'_> {
         let target = self.writable(base, verb, only);
         self.policies.view_owner = before;
         let mut target = target?;
-        let named = target.order.iter().copied().chain(target.shown.expiration_column());
+        let named = target.order.iter().copied().chain(target.shown.addressable_hidden_columns());
         let columns: Vec<(SmolStr, usize)> =
             named.map(|at| (SmolStr::new(&target.shown.columns[at].name), at)).collect();
         let name = alias.map_or_else(|| SmolStr::new(&target.shown.name), |alias| alias.text.clone());
@@ -275,7 +275,9 @@ impl Binder<'_> {
             match order.iter().position(|o| *o == at).and_then(|i| view.columns.get(i)) {
                 Some(seen) => (column.name, column.hidden) = (seen.name.clone(), false),
                 // A hidden column of this name could still be written.
-                None if column.name == catalog::EXPIRATION_COLUMN => {
+                None if [catalog::EXPIRATION_COLUMN, catalog::REGION_COLUMN]
+                    .contains(&column.name.as_str()) =>
+                {
                     (column.name, column.hidden) = (String::new(), true);
                 }
                 None => column.hidden = true,

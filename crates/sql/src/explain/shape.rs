@@ -758,6 +758,9 @@ impl<'p> Shape<'p> {
         if let Some(condition) = condition {
             shown.properties.push(("Index Cond", text(condition)));
         }
+        if let Some(regions) = scan.regions_read() {
+            shown.properties.push(("Regions", text(regions)));
+        }
         if let Some(count) = scan.shard_count() {
             let most = scan.shards_in_bounds().into_iter().chain(scan.shards_in_filter()).min();
             let read = match most {

@@ -28,8 +28,9 @@ pub use routine::*;
 pub use sql_parser::StatementKind;
 pub use sql_parser::clause::{
     AlterDatabase, Discard, ExtensionChange, FetchDirection, GrantChange, IsolationLevel, MembershipOptions,
-    NameChange, PolicyAction, REQUESTED_ISOLATION, RoleOptions, SubscriptionAction, SubscriptionChange,
-    TableLockMode, TransactionModes, TriggerAction, Triggers, ZoneChange,
+    NameChange, PolicyAction, REQUESTED_ISOLATION, RegionChange, RoleOptions, ShowRegions,
+    SubscriptionAction, SubscriptionChange, TableLockMode, TransactionModes, TriggerAction, Triggers,
+    ZoneChange,
 };
 pub use table::*;
 pub use trigger::*;
@@ -375,6 +376,8 @@ pub enum Statement {
     },
     /// SHOW ZONE CONFIGURATION; `None` is all objects that have settings of their own.
     ShowZone(Option<ZoneOf>),
+    /// SHOW REGIONS, SURVIVAL GOAL or LOCALITIES.
+    ShowRegions(ShowRegions),
     /// ANALYZE.
     Analyze(Maintained),
     /// VACUUM: it is only counted; with `analyze`, as ANALYZE.

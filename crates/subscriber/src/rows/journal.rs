@@ -16,16 +16,18 @@ use txn::Transaction;
 type KeyForm = Vec<(u32, u32, bool)>;
 type Entry = Vec<(u32, KeyForm, Vec<(usize, Vec<u8>)>)>;
 
-/// The key of a row, from the bytes after its prefix.
-fn row_key(layout: &RowLayout, suffix: &[u8]) -> datum::Result<Key> {
+/// The key of a row, from the bytes after its prefix. If these lack its region, it is one in each region.
+fn row_keys(layout: &RowLayout, suffix: &[u8]) -> datum::Result<Vec<Key>> {
+    let in_shard = |shard: u16| Key::from([layout.prefix_in(shard).as_slice(), suffix].concat());
+    if let Some(regions) = layout.unique_across() {
+        return Ok(regions.iter().map(in_shard).collect());
+    }
     let mut rest = suffix.get(usize::from(layout.buckets.is_some())..).unwrap_or_default();
     let mut values = Vec::new();
     for column in layout.key.iter().take(layout.shards.map_or(0, |shards| shards.column as usize + 1)) {
         values.push(column.decode(&mut rest)?);
     }
-    let mut key = layout.prefix_in(layout.shard_of(&values)?.unwrap_or(0));
-    key.extend_from_slice(suffix);
-    Ok(Key::from(key))
+    Ok(vec![in_shard(layout.shard_of(&values)?.unwrap_or(0))])
 }
 
 fn key_form(table: &TableDescriptor) -> KeyForm {
@@ -75,7 +77,8 @@ pub(crate) async fn decode(
         for (shared, rest) in keys {
             suffix.truncate(shared);
             suffix.extend(rest);
-            rows.push(RowKey { table: table.id, key: row_key(&layout, &suffix).map_err(txn::Error::User)? });
+            let keys = row_keys(&layout, &suffix).map_err(txn::Error::User)?;
+            rows.extend(keys.into_iter().map(|key| RowKey { table: table.id, key }));
         }
     }
     Ok(rows)

@@ -115,7 +115,9 @@ impl Target {
             Target { relation, table, plan, ordinals, key: None, formats, names: session.names() };
         let primary = target.table.indexes.first().filter(|index| index.primary);
         target.key = primary
-            .and_then(|index| layout::row_layout(&target.table, index.id).zip(target.positions(index)));
+            .and_then(|index| layout::row_layout(&target.table, index.id).zip(target.positions(index)))
+            // A query finds the region of a row.
+            .filter(|(layout, _)| layout.unique_across().is_none());
         Ok(target)
     }
 

@@ -1,0 +1,91 @@
+//! The targets of foreign keys in a database with regions.
+//!
+//! A row of a table that is regional by row is searched in the gateway's region first (MR9). A row of a global table is
+//! not locked, because only the primary region has its locks: the commit validates that it still exists.
+
+use base::{Key, Span};
+use catalog::{ForeignKeyDescriptor, TableDescriptor};
+use datum::Result;
+use datum::regions::{RegionSet, in_region};
+use exec_state::error::corrupt;
+use exec_state::planted::{self, Bug};
+use exec_state::state::deferred::Check;
+use proto::LockOptions;
+
+use super::foreign_keys::{find_keys, foreign_key, target_of};
+use crate::Cx;
+use crate::homes::{Access, twins};
+
+/// The regions in which the target of a key may lie, unless the key says it.
+fn open_regions(target: &TableDescriptor, key: &ForeignKeyDescriptor) -> Option<RegionSet> {
+    target
+        .row_regions()
+        .filter(|_| target.region_column().is_some_and(|region| !key.target_columns.contains(&region)))
+}
+
+/// Whether the target of each check exists. `keys` are their entries, in the gateway's region if that is open.
+pub(super) async fn find(
+    checks: &[Check],
+    keys: &[Key],
+    lock: Option<LockOptions>,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<bool>> {
+    let mut found = vec![false; keys.len()];
+    let mut constraints: Vec<_> = checks.iter().map(|check| check.constraint).collect();
+    constraints.sort_unstable();
+    constraints.dedup();
+    for constraint in constraints {
+        let positions: Vec<usize> =
+            (0..checks.len()).filter(|at| checks[*at].constraint == constraint).collect();
+        let own: Vec<Check> = positions.iter().map(|at| checks[*at].clone()).collect();
+        let entries: Vec<Key> = positions.iter().map(|at| keys[*at].clone()).collect();
+        let key = foreign_key(&own[0].table, constraint)
+            .ok_or_else(|| corrupt("the foreign key to be checked does not exist"))?;
+        let target = target_of(key, cx.session())?;
+        cx.require_home(&target, &entries, Access::Read)?;
+        let are_present = match open_regions(&target, key) {
+            Some(regions) => find_anywhere(&target, &entries, regions, lock, cx).await?,
+            None => find_keys(&own, &entries, if target.is_global() { None } else { lock }, cx).await?,
+        };
+        positions.into_iter().zip(are_present).for_each(|(at, is_present)| found[at] = is_present);
+    }
+    Ok(found)
+}
+
+async fn find_anywhere(
+    target: &TableDescriptor,
+    keys: &[Key],
+    regions: RegionSet,
+    lock: Option<LockOptions>,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<bool>> {
+    let mut found = cx.txn.are_present(keys, lock).await?;
+    // The first region is asked again: under READ COMMITTED a row may have moved there meanwhile.
+    let mut everywhere = Vec::new();
+    for (key, _) in keys.iter().zip(&found).filter(|(_, is_found)| !**is_found) {
+        everywhere.extend(regions.iter().map(|region| in_region(key, region)));
+    }
+    if everywhere.is_empty() || planted::on(Bug::MissReadsOneRegion) {
+        return Ok(found);
+    }
+    cx.require_home(target, &everywhere, Access::Read)?;
+    let answers = cx.txn.are_present(&everywhere, lock).await?;
+    let missed = found.iter_mut().filter(|is_found| !**is_found);
+    for (is_found, answers) in missed.zip(answers.chunks(usize::from(regions.count()))) {
+        *is_found = answers.contains(&true);
+    }
+    Ok(found)
+}
+
+/// Where another row can have a key that the transaction has removed. Only the transaction itself can have written one.
+pub(super) fn successors(
+    entry: Key,
+    target: &TableDescriptor,
+    key: &ForeignKeyDescriptor,
+    cx: &Cx<'_>,
+) -> Vec<Key> {
+    let mut keys = open_regions(target, key).map(|regions| twins(&entry, regions)).unwrap_or_default();
+    keys.retain(|twin| cx.txn.has_writes_in(&Span::point(twin.clone())));
+    keys.push(entry);
+    keys
+}
