@@ -38,7 +38,8 @@ class Suite:
 
 SUITES = {
     "golden": Suite([*PYTEST, "thresholds/test_golden.py::test_session"]),
-    "locks": Suite([*PYTEST, "locks/test_schedules.py", "locks/test_read_committed.py::test_schedule"], SAME_WAITS),
+    "locks": Suite([*PYTEST, "locks/test_schedules.py", "locks/test_read_committed.py::test_schedule",
+                    "locks/test_repeatable_read.py::test_schedule"], SAME_WAITS),
     "writers": Suite([*PYTEST, "features/test_concurrent_writers.py"], SAME_WAITS),
     "compare": Suite(["compare", "--seed", "{seed}", "--minutes", "0.25"], needs_postgres=True),
     "sessions": Suite(["compare.sessions", "--seed", "{seed}000", "--schedules", "10", "--no-shrink"], SAME_WAITS, needs_postgres=True),

@@ -17,19 +17,20 @@ from psycopg.conninfo import make_conninfo
 import harness
 
 from ..database import new_database
-from .generate import schedule
+from .generate import at_repeatable_read, schedule
 from .judge import Difference, Servers
 from .play import Server
 
 
-def search(databases: list[Servers], seeds: Iterator[int], seconds: float, shrinks: bool) -> int:
+def search(databases: list[Servers], seeds: Iterator[int], seconds: float, shrinks: bool, repeatable_read: bool) -> int:
     """Compares the schedules of these seeds, one in each database at a time. Returns how many differ."""
     end = time.monotonic() + seconds
 
     def work(servers: Servers) -> list[str]:
         found = []
         for seed in seeds:
-            verdict = servers.compare(schedule(random.Random(seed)))
+            steps = schedule(random.Random(seed))
+            verdict = servers.compare(at_repeatable_read(steps) if repeatable_read else steps)
             if isinstance(verdict, Difference):
                 print(f"Seed {seed} differs.\n{servers.shrink(verdict) if shrinks else verdict}\n", flush=True)
                 verdict = "different"
@@ -53,6 +54,7 @@ def main() -> int:
     parser.add_argument("--schedules", type=int, metavar="N", help="plays N schedules, however long that takes")
     parser.add_argument("--jobs", type=int, default=1, metavar="N", help="plays N schedules at a time, each in its own database")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32), help="the seed of the first schedule")
+    parser.add_argument("--repeatable-read", action="store_true", help="runs the blocks at REPEATABLE READ, without DDL")
     parser.add_argument("--no-shrink", action="store_true", help="prints schedules that differ as they are")
     parser.add_argument("--self-check", action="store_true", help="compares PostgreSQL with itself, to test new statements")
     options = parser.parse_args()
@@ -71,7 +73,7 @@ def main() -> int:
             databases.append(Servers(ours, theirs))
         seeds = itertools.islice(itertools.count(options.seed), options.schedules)
         seconds = math.inf if options.schedules else options.minutes * 60
-        return 1 if search(databases, seeds, seconds, not options.no_shrink) else 0
+        return 1 if search(databases, seeds, seconds, not options.no_shrink, options.repeatable_read) else 0
 
 
 sys.exit(main())

@@ -5,6 +5,7 @@ wait for a row changes only one: PostgreSQL leaves open in which order it locks 
 """
 
 import random
+import re
 from dataclasses import dataclass
 
 SESSIONS = "abc"
@@ -20,7 +21,7 @@ SETUP = [
 ]
 TEARDOWN = "DROP TABLE IF EXISTS large, small, calls; DROP FUNCTION IF EXISTS noted"
 # It has the same answer on PostgreSQL, which lacks these settings.
-SETTINGS = ("SELECT count(set_config(name, wanted, false)) >= 0 FROM pg_settings JOIN (VALUES ('isolation_levels', 'postgresql'), "
+SETTINGS = ("SELECT count(set_config(name, wanted, false)) >= 0 FROM pg_settings JOIN (VALUES ('compatibility', 'postgresql-18'), "
             "('schema_change_online_rows', '10')) own (name, wanted) USING (name)")
 FINAL_QUERIES = [f"SELECT string_agg(t::text, ' ' ORDER BY t::text) FROM {table} t" for table in ("large", "small", "calls")]
 
@@ -92,6 +93,21 @@ def schedule(rng: random.Random) -> list[Step]:
             mode=rng.choice(["ROW EXCLUSIVE", "SHARE", "EXCLUSIVE", "ACCESS EXCLUSIVE"]))
         steps.append(Step(len(steps), name, sql))
     return steps
+
+
+def at_repeatable_read(steps: list[Step]) -> list[Step]:
+    """The same schedule with its blocks at REPEATABLE READ, and without the two things that differ at that level.
+
+    A snapshot keeps its catalog, so DDL is left out. A key that the snapshot has cannot be inserted again, so only the
+    key 2 is deleted, and never inserted."""
+    changed: list[Step] = []
+    for step in steps:
+        sql = re.sub(r"^(DELETE .* id =) \d", r"\1 2", step.sql).replace("VALUES (2,", "VALUES (3,")
+        if not sql.startswith(("TRUNCATE", "CREATE", "ALTER", "COMMENT")):
+            changed.append(Step(len(changed), step.session, sql))
+        if sql == "BEGIN":
+            changed.append(Step(len(changed), step.session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"))
+    return changed
 
 
 def in_order(statements: list[str], order: list[str]) -> list[str]:

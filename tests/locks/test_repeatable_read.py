@@ -1,0 +1,80 @@
+"""REPEATABLE READ as snapshot isolation (SI1 to SI4). The expectations of the schedules are PostgreSQL's own."""
+
+import pathlib
+
+import psycopg
+import pytest
+from schedule import play
+
+from harness import eventually
+
+FOLDER = pathlib.Path(__file__).parent / "repeatable_read"
+SCHEDULES = sorted(FOLDER.glob("*.steps"))
+BEGIN = "BEGIN ISOLATION LEVEL REPEATABLE READ"
+
+
+def compatible(url):
+    return psycopg.conninfo.make_conninfo(url, options="-c compatibility=postgresql-18")
+
+
+def check(url, schedule):
+    assert play(compatible(url), schedule.read_text()) == schedule.with_suffix(".out").read_text()
+
+
+@pytest.mark.parametrize("schedule", SCHEDULES, ids=lambda path: path.stem)
+def test_schedule(database, schedule):
+    check(database, schedule)
+
+
+@pytest.mark.parametrize("schedule", SCHEDULES, ids=lambda path: path.stem)
+def test_through_a_far_node(urls, schedule):
+    check(urls[1], schedule)
+
+
+@pytest.mark.long
+def test_beyond_the_limits_of_locks_and_claims(start):
+    pins = "contention.read_committed_row_locks=8,contention.claimed_keys=4,sql.batch_rows=4,locks.guarded=2"
+    node = start(env={"HOLDFAST_TEST_THRESHOLDS": pins, "HOLDFAST_TEST_DISPOSABLE_NODE": "1"})
+    check(node.url(), FOLDER / "rows.steps")
+    check(node.url(), FOLDER / "constraints.steps")
+
+
+def test_a_key_of_the_snapshot_is_not_inserted_again(database):
+    with psycopg.connect(compatible(database), autocommit=True) as a, psycopg.connect(database, autocommit=True) as b:
+        b.execute("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+        a.execute(f"{BEGIN}; SELECT 1")
+        b.execute("DELETE FROM t")
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            a.execute("INSERT INTO t VALUES (1)")
+
+
+@pytest.mark.parametrize("online_rows", [10, 10_000])
+@pytest.mark.parametrize("ddl", ["CREATE UNIQUE INDEX ON t (v)", "ALTER TABLE t ADD CHECK (id = v)", "ALTER TABLE t ALTER w SET NOT NULL"])
+def test_ddl_does_not_miss_rows_above_a_snapshot_that_cannot_move(database, online_rows, ddl):
+    with psycopg.connect(compatible(database), autocommit=True) as a, psycopg.connect(database, autocommit=True) as b:
+        b.execute("CREATE TABLE t (id int PRIMARY KEY, v int, w int); INSERT INTO t SELECT i, i, i FROM generate_series(1, 30) i")
+        a.execute(f"SET schema_change_online_rows = {online_rows}")
+        a.execute(f"{BEGIN}; SELECT count(*) FROM t")
+        b.execute("INSERT INTO t VALUES (31, 1, NULL)")
+        with pytest.raises((psycopg.errors.SerializationFailure, psycopg.IntegrityError)):
+            a.execute(f"{ddl}; COMMIT")
+
+
+def test_without_compatibility_it_is_serializable_and_the_operator_is_told(fresh_node):
+    def write_skew(begin):
+        with fresh_node.connect() as a, fresh_node.connect() as b:
+            for session in a, b:
+                session.execute(f"{begin}; SELECT count(*) FROM t; INSERT INTO t VALUES (1)")
+            a.execute("COMMIT")
+            with pytest.raises(psycopg.errors.SerializationFailure):
+                b.execute("COMMIT")
+
+    advice = "never asked for SERIALIZABLE"
+    fresh_node.sql("CREATE TABLE t (n int)")
+    write_skew("BEGIN ISOLATION LEVEL SERIALIZABLE")
+    assert advice not in fresh_node.get("/")
+    write_skew("BEGIN")
+    write_skew(f"{BEGIN}; SET LOCAL isolation_levels = 'postgresql'")
+    assert fresh_node.get("/").count(advice) == 1
+    eventually(lambda: advice in fresh_node.log.read_text())
+    assert fresh_node.log.read_text().count(advice) == 1
