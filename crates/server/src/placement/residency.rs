@@ -3,6 +3,8 @@
 //! Plans follow zones that are seconds old, and a node that has just started has none. So they cannot guarantee that.
 //! The leaseholder does: before the first replica of a range leaves its region, it reads the present zones.
 
+use std::time::Duration;
+
 use base::NodeId;
 use base::version::Version;
 use proto::RangeDescriptor;
@@ -11,6 +13,9 @@ use rpc::Network;
 
 use super::overview::Overview;
 use super::{Locality, fit};
+
+/// The repairs of other ranges wait while the zones are read.
+const READ_WITHIN: Duration = Duration::from_secs(2);
 
 /// Returns the term in which a range that is led here may get these members. The caller has claimed the range, so it
 /// cannot be confirmed as settled ([`super::settle`]) between this check and the change.
@@ -37,7 +42,9 @@ pub async fn permit(
     if leaving.is_empty() || !may_be_restricted {
         return Ok(term);
     }
-    let zones = overview.refresh_zones(network).await?;
+    let reading =
+        tokio::time::timeout(READ_WITHIN + topology.farthest() * 8, overview.refresh_zones(network));
+    let zones = reading.await.map_err(|_| "the catalog does not answer".to_owned())??;
     let places: Vec<Locality> =
         leaving.iter().map(|node| Locality::greeted(topology, *node).unwrap_or_default()).collect();
     let is_refused = zones.zones_in(&range.span).any(|zone| places.iter().any(|at| !fit::admits(zone, at)));

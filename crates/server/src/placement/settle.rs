@@ -13,6 +13,7 @@ use std::time::Duration;
 use base::{Key, NodeId, RangeId, Span};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt as _};
+use parking_lot::Mutex;
 use proto::{BoxFuture, RangeDescriptor, RangeEvent, RangeStatus};
 use replica::Members;
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,8 @@ use crate::ranges::Ranges;
 
 /// How long no range may change before the statement fails.
 const STUCK_AFTER: Duration = Duration::from_secs(30);
+/// A range whose descriptor has changed more often is moving back and forth. That is no progress.
+const CHANGES_MAX: u64 = 60;
 /// The pause between two rounds.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -63,7 +66,9 @@ pub async fn run(ranges: &Ranges, statuses: &RangeStatuses, mut spans: Vec<Span>
         spans.push(system);
     }
     let mut changed_at = Instant::now();
-    let mut generations: BTreeMap<RangeId, u64> = BTreeMap::new();
+    // The first and the last generation of each range.
+    let mut generations: BTreeMap<RangeId, (u64, u64)> = BTreeMap::new();
+    let settled: &Mutex<BTreeSet<(RangeId, u64)>> = &Mutex::default();
     loop {
         let mut obstacle = None;
         let mut listing = Vec::new();
@@ -72,7 +77,7 @@ pub async fn run(ranges: &Ranges, statuses: &RangeStatuses, mut spans: Vec<Span>
         }
         let mut found: BTreeMap<RangeId, RangeStatus> = BTreeMap::new();
         for (span, listed) in spans.iter().zip(join_all(listing).await) {
-            let listed = listed.map_err(|error| error.to_string())?;
+            let listed = listed.unwrap_or_default();
             if !covers(&listed, span) {
                 obstacle = Some("no node with a replica of some keys can be reached".to_owned());
             }
@@ -82,8 +87,16 @@ pub async fn run(ranges: &Ranges, statuses: &RangeStatuses, mut spans: Vec<Span>
         let mut steps: Vec<BoxFuture<'_, Result<(), String>>> = Vec::new();
         for (id, range) in found {
             let generation = range.descriptor.generation;
-            has_changed |= generations.insert(id, generation) != Some(generation);
-            steps.push(Box::pin(advance(ranges, statuses, range)));
+            let (first, last) = generations.get(&id).copied().unwrap_or((generation, 0));
+            has_changed |= last < generation && generation < first + CHANGES_MAX;
+            generations.insert(id, (first, last.max(generation)));
+            if !settled.lock().contains(&(id, generation)) {
+                steps.push(Box::pin(async move {
+                    advance(ranges, statuses, range).await?;
+                    settled.lock().insert((id, generation));
+                    Ok::<(), String>(())
+                }));
+            }
         }
         let begun = Instant::now();
         let Some(why) = first_error(steps).await.or(obstacle) else { return Ok(()) };
