@@ -64,7 +64,11 @@ enum Source<'p> {
 /// Whether each run of a scan reads the same rows, and keeps a few that equal an outer value.
 pub(crate) fn fits(plan: &Plan, scan: &plan::Scan) -> bool {
     let Some(filter) = scan.filter.as_ref().filter(|filter| is_correlated(filter)) else { return false };
-    let is_plain = plan.pace == Pace::Pure && !scan.skips_locked && !scan.searches() && !scan.keys_only;
+    let is_plain = plan.pace == Pace::Pure
+        && !scan.skips_locked
+        && !scan.searches()
+        && !scan.finds_homes()
+        && !scan.keys_only;
     is_plain
         && plan.rows <= ROWS_MAX
         && !scan.bounds.iter().flat_map(plan::KeyBounds::exprs).any(is_correlated)
@@ -86,7 +90,7 @@ fn try_key(exprs: &[Expr], row: &[Datum], cx: &Cx<'_>) -> Option<Vec<Datum>> {
     if eval_into(exprs, row, &cx.eval(), &mut key).is_ok() {
         return Some(key);
     }
-    drop(cx.state.session.take_operation());
+    cx.state.session.take_operation();
     None
 }
 
