@@ -251,6 +251,7 @@ impl Ddl<'_> {
         }
         self.change_column(old, name, |column| {
             column.generated = Generated::No;
+            column.is_virtual = false;
             Ok(())
         })
     }

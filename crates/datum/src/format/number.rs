@@ -375,6 +375,28 @@ fn scientific(value: &Numeric, post: i32) -> Result<String> {
     Ok(format!("{significand}e{}{:02}", if exponent < 0 { '-' } else { '+' }, exponent.abs()))
 }
 
+/// The Roman numeral at the start of a text. It must have the form that [`roman`] writes.
+fn read_roman(text: &str) -> Result<Numeric> {
+    let letters: String = text
+        .trim_start()
+        .chars()
+        .map(|c| c.to_ascii_uppercase())
+        .take_while(|c| "IVXLCDM".contains(*c))
+        .take(15)
+        .collect();
+    let values: Vec<i32> = letters
+        .chars()
+        .filter_map(|c| "IVXLCDM".find(c))
+        .map(|at| [1, 5, 10, 50, 100, 500, 1000][at])
+        .collect();
+    let signed = |at: usize| if values.get(at + 1) > values.get(at) { -values[at] } else { values[at] };
+    let total: i32 = (0..values.len()).map(signed).sum();
+    if roman(Some(total)) != Some(letters) {
+        return Err(Error::new(sqlstate::INVALID_TEXT_REPRESENTATION, "invalid Roman numeral"));
+    }
+    Ok(Numeric::from_i64(total.into()))
+}
+
 /// Roman numerals from 1 to 3999, else fifteen `#`.
 fn roman(value: Option<i32>) -> Option<String> {
     const STEPS: [(i32, &str); 13] = [
@@ -647,7 +669,7 @@ pub fn to_number(text: &str, format: &str) -> Result<Option<Numeric>> {
         return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "\"EEEE\" not supported for input"));
     }
     if shape.roman {
-        return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "\"RN\" not supported for input"));
+        return read_roman(text).map(Some);
     }
     let mut reader = NumberReader {
         text: text.as_bytes(),

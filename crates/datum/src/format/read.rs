@@ -160,6 +160,26 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// An abbreviation with a fixed offset, such as `CET`.
+    fn zone_abbreviation(&mut self, name: &str) -> Result<()> {
+        let rest = self.rest();
+        let letters = rest.bytes().take(10).take_while(u8::is_ascii_alphabetic).count();
+        let known =
+            (1..=letters).rev().find_map(|len| Some((len, crate::TimeZone::abbreviation(&rest[..len])?)));
+        let Some((len, east)) = known else {
+            return Err(Error::new(
+                sqlstate::INVALID_DATETIME_FORMAT,
+                format!("invalid value \"{rest}\" for \"{name}\""),
+            )
+            .detail("Time zone abbreviation is not recognized."));
+        };
+        self.at += len;
+        self.found.zone_sign = if east < 0 { -1 } else { 1 };
+        self.found.zone_hours = east.abs() / 3600;
+        self.found.zone_minutes = east.abs() / 60 % 60;
+        Ok(())
+    }
+
     fn rest(&self) -> &'a str {
         &self.text[self.at..]
     }
@@ -307,13 +327,10 @@ impl<'a> Reader<'a> {
                     self.found.micros = scaled as i32;
                 }
             }
-            Key::Tz | Key::Of => {
-                return Err(Error::new(
-                    sqlstate::FEATURE_NOT_SUPPORTED,
-                    format!("formatting field \"{name}\" is only supported in to_char"),
-                ));
+            Key::Tz if self.rest().starts_with(|c: char| c.is_ascii_alphabetic()) => {
+                self.zone_abbreviation(name)?
             }
-            Key::Tzh => {
+            Key::Tzh | Key::Tz | Key::Of => {
                 self.found.zone_sign = match self.rest().as_bytes().first() {
                     Some(b'-') => {
                         self.at += 1;
@@ -328,6 +345,10 @@ impl<'a> Reader<'a> {
                     _ => 1,
                 };
                 self.found.zone_hours = self.number(2, free, name)?;
+                if key != Key::Tzh && self.rest().starts_with(':') {
+                    self.at += 1;
+                    self.found.zone_minutes = self.number(2, free, name)?;
+                }
             }
             Key::Tzm => {
                 if self.found.zone_sign == 0 {
