@@ -367,7 +367,12 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, cx: &mut Cx<'_>) -> Res
 
     // A volatile function sees the rows before its own.
     let mut exprs = row.iter().chain(checks.iter().map(|(_, check)| check)).chain(filter);
-    if triggered(copy, cx).is_some() || exprs.any(sql_eval::Expr::may_write) {
+    // The expression of a generated column contains the defaults that it reads, and must not draw other values.
+    let repeats_default = table.columns.iter().zip(row).any(|(column, value)| {
+        matches!(column.generated, catalog::Generated::Stored { .. })
+            && value.volatility() == datum::volatility::Volatility::Volatile
+    });
+    if repeats_default || triggered(copy, cx).is_some() || exprs.any(sql_eval::Expr::may_write) {
         return erased(write_lines(copy, &batch, texts, cx)).await;
     }
     let at_line = |error: Error, i: usize| {

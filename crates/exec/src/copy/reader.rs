@@ -139,11 +139,17 @@ impl Reader {
                     return Err(error);
                 }
             };
+            let may_be_data = self.options.reads_past_end_marker;
+            let is_marker =
+                self.buffer[self.at..content_end] == *b"\\." && (!may_be_data || next == self.buffer.len());
+            if is_marker && may_be_data && !last {
+                return Ok(false);
+            }
             self.content = (self.at, content_end);
             self.at = next;
             self.searched = (next, false);
             self.line += 1;
-            if self.line_bytes() == b"\\." {
+            if is_marker {
                 self.ended = true;
                 return Ok(false);
             }
@@ -466,6 +472,7 @@ mod tests {
             encoding: None,
             default: None,
             skipping: None,
+            reads_past_end_marker: false,
         }
     }
 

@@ -108,7 +108,8 @@ impl Binder<'_> {
                 (0..table.columns.len()).filter(|i| !table.columns[*i].hidden && !generated(*i)).collect();
         }
         let names: Vec<String> = columns.iter().map(|i| table.columns[*i].name.clone()).collect();
-        let (options, _) = copy_options(copy, &names)?;
+        let (mut options, _) = copy_options(copy, &names)?;
+        options.reads_past_end_marker = options.format == CopyFormat::Csv && self.compatibility().is_18();
         if !copy.from {
             let (scan, ids) = self.read(&table)?;
             self.seen.extend(columns.iter().map(|i| (ids[*i], ast::NO_POS)));
@@ -391,6 +392,7 @@ fn copy_options(copy: &ast::Copy, columns: &[String]) -> Result<(CopyOptions, Co
         encoding,
         default: None,
         skipping: None,
+        reads_past_end_marker: false,
     };
     let plain = input_options::add(copy, plain)?;
     // The query is not bound yet: the names of its columns are looked up in a second call.

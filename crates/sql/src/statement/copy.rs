@@ -77,6 +77,8 @@ pub struct CopyOptions {
     /// DEFAULT: the text of a field that stands for the default of its column. The values of a line are then followed by
     /// one boolean for each, which says whether it had this text.
     pub default: Option<String>,
+    /// A line `\.` is data unless it is the last one, which older versions of psql send after their data.
+    pub reads_past_end_marker: bool,
     /// `ON_ERROR ignore`
     pub skipping: Option<CopySkipping>,
 }
