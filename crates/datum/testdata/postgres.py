@@ -3,7 +3,9 @@
 
 Run it with PGHOST, PGPORT and PGUSER naming a PostgreSQL 15 (collation C); it creates temporary objects only.
 """
-import os,random,subprocess
+import os,random,re,subprocess
+# PostgreSQL 18 and Holdfast have an answer where 15 has these errors. The golden sessions of exec test them.
+ANSWERED=re.compile(r'''(smallint|integer|bigint|numeric): "(0x10|1_000)"$|"week" not supported for type interval$|interval: "infinity"$|(smallint|integer|bigint) to bytea$|bytea to (smallint|integer|bigint)$|cast jsonb null|only supported in to_char''')
 PSQL=["psql","-X","-q","-At","-v","VERBOSITY=verbose"]
 D=os.path.dirname(os.path.abspath(__file__))+"/"
 setup="""
@@ -27,7 +29,8 @@ def run(lines, exprs, out, pre=""):
     assert len(res)==len(exprs),(len(res),len(exprs))
     with open(out,"w") as f:
         f.write("# What PostgreSQL 15 says. Fields are parted by tabs: the case, then `ok` and the text, or `err`, SQLSTATE and message.\n")
-        for l,x in zip(lines,res): f.write("\t".join(l)+"\t"+x+"\n")
+        for l,x in zip(lines,res):
+            if not ANSWERED.search(x): f.write("\t".join(l)+"\t"+x+"\n")
     print(out,len(exprs))
 
 # Input of every type.

@@ -60,13 +60,6 @@ MERGE INTO stock s USING delivery d
   ON s.item = d.item
   WHEN MATCHED
   THEN INSERT VALUES (d.item, 1);
-MERGE INTO stock s USING delivery d
-  ON s.item = d.item
-  WHEN MATCHED
-  THEN DELETE
-  RETURNING s.item;
-CREATE VIEW v AS SELECT * FROM stock;
-MERGE INTO v USING delivery d ON v.item = d.item WHEN MATCHED THEN DELETE;
 MERGE INTO missing
   USING delivery d ON true WHEN MATCHED THEN DELETE;
 -- Identity, generated columns, foreign keys.

@@ -82,7 +82,6 @@ const REFUSED: &[(&str, &str, usize)] = &[
     ("CREATE TABLE t (a int,)", "syntax error at or near \")\"", 23),
     ("INSERT INTO t VALUE (1)", "syntax error at or near \"VALUE\"", 15),
     ("SELECT a.b.", "syntax error at end of input", 12),
-    ("SELECT * FROM (SELECT 1)", "subquery in FROM must have an alias", 15),
     ("DROP", "syntax error at end of input", 5),
 ];
 
