@@ -36,8 +36,8 @@ const ANY_MULTIRANGE: u32 = 4537;
 const ANY_NON_ARRAY: u32 = 2776;
 const INTERNAL: u32 = 2281;
 
-/// Functions that only types refer to, such as input and output functions, with PostgreSQL's OIDs. They cannot be
-/// called.
+/// Functions that only types refer to, such as input and output functions, with PostgreSQL's OIDs. Only those
+/// that the registry has too can be called.
 #[rustfmt::skip]
 static IO_FUNCTIONS: &[(&str, u32)] = &[
     ("array_in", 750), ("array_out", 751), ("array_recv", 2400), ("array_send", 2401), ("array_subscript_handler",
@@ -82,6 +82,10 @@ static IO_FUNCTIONS: &[(&str, u32)] = &[
     ("vector_in", 15170), ("vector_out", 15171), ("vector_recv", 15172), ("vector_send", 15173),
     ("halfvec_in", 15174), ("halfvec_out", 15175), ("halfvec_recv", 15176), ("halfvec_send", 15177),
     ("sparsevec_in", 15178), ("sparsevec_out", 15179), ("sparsevec_recv", 15180), ("sparsevec_send", 15181),
+    ("cstring_in", 2292), ("cstring_out", 2293), ("cstring_send", 2501),
+    ("regconfigin", 3736), ("regconfigout", 3737), ("regconfigsend", 3739),
+    ("regprocedurein", 2212), ("regprocedureout", 2213), ("regproceduresend", 2447),
+    ("regrolein", 4098), ("regroleout", 4092), ("regrolesend", 4095),
     ("bit_in", 1564), ("bit_out", 1565), ("bit_recv", 2456), ("bit_send", 2457), ("bittypmodin", 2919),
     ("bittypmodout", 2920), ("box_in", 123), ("box_out", 124), ("box_recv", 2484), ("box_send", 2485), ("cash_in",
     886), ("cash_out", 887), ("cash_recv", 2492), ("cash_send", 2493), ("cidr_in", 1267), ("cidr_out", 1427),

@@ -27,7 +27,6 @@ const ROOT: Datum = Datum::Oid(system::ROOT.0);
 
 /// Types of parameters that values cannot have: OID, name, length, alignment.
 pub const PSEUDO_TYPES: &[(u32, &str, i16, &str)] = &[
-    (2275, "cstring", -2, "c"),
     (2276, "any", 4, "i"),
     (2277, "anyarray", -1, "d"),
     (2279, "trigger", 4, "i"),
@@ -54,7 +53,7 @@ fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let schema = super::extensions::schema_of(ctx.catalog, facts.oid);
         let schema = schema.filter(|schema| is_wanted([facts.oid, facts.array_oid], facts.name, *schema));
         let Some(schema) = schema else { continue };
-        let pseudo = matches!(facts.ty, Type::Record | Type::Void | Type::Unknown);
+        let pseudo = matches!(facts.ty, Type::Record | Type::Void | Type::Unknown) || facts.category == 'P';
         rows.push([
             ("oid", Datum::Oid(facts.oid)),
             ("typname", text(facts.name)),

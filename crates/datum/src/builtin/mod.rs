@@ -11,6 +11,7 @@
 //! The functions and operators of these types are in `sql_eval::builtin`.
 
 pub mod bit;
+pub mod cstring;
 pub mod geometry;
 pub mod inet;
 pub mod jsonpath;
@@ -97,6 +98,7 @@ builtins! {
     Sparsevec => crate::extensions::vector::SPARSEVEC,
     PgSnapshot => snapshot::PG_SNAPSHOT,
     TxidSnapshot => snapshot::TXID_SNAPSHOT,
+    CString => cstring::CSTRING,
 }
 
 /// An input function: from text to the bytes of a value.

@@ -37,6 +37,7 @@ pub mod series;
 pub mod session;
 pub(crate) mod sets;
 pub mod text;
+pub(crate) mod type_io;
 
 use datum::FormatSettings;
 use datum::error::{Error, Result};

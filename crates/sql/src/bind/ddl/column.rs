@@ -228,9 +228,12 @@ impl Binder<'_> {
                 .at(ty.pos as usize));
         }
         let found = self.type_of(ty)?;
-        if found.ty == Type::Record {
-            return Err(Error::new(sqlstate::INVALID_TABLE_DEFINITION, "column has pseudo-type record")
-                .at(ty.pos as usize));
+        if found.ty == Type::Record || found.ty.innermost() == datum::builtin::cstring::TYPE {
+            return Err(Error::new(
+                sqlstate::INVALID_TABLE_DEFINITION,
+                format!("column has pseudo-type {}", found.ty),
+            )
+            .at(ty.pos as usize));
         }
         Ok((found, false))
     }

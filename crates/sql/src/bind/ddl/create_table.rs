@@ -319,10 +319,10 @@ impl Binder<'_> {
             if columns.iter().any(|c| c.name == column) {
                 return Err(duplicate_column(&column));
             }
-            if meta.ty.ty == Type::Record {
+            if meta.ty.ty == Type::Record || meta.ty.ty.innermost() == datum::builtin::cstring::TYPE {
                 return Err(Error::new(
                     sqlstate::INVALID_TABLE_DEFINITION,
-                    format!("column \"{column}\" has pseudo-type record"),
+                    format!("column \"{column}\" has pseudo-type {}", meta.ty.ty),
                 ));
             }
             columns.push(ColumnSpec {

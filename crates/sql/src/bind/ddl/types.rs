@@ -56,7 +56,7 @@ impl Binder<'_> {
 
     fn attribute_type(&mut self, name: &Name, ty: &ast::TypeName) -> Result<ColumnType> {
         let found = self.type_of(ty)?;
-        if found.ty.innermost() == Type::Record || ty.setof {
+        if [Type::Record, datum::builtin::cstring::TYPE].contains(&found.ty.innermost()) || ty.setof {
             let message = format!("column \"{}\" has pseudo-type {}", name.text, found.ty);
             return Err(Error::new(sqlstate::INVALID_TABLE_DEFINITION, message));
         }
