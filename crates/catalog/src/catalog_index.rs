@@ -136,6 +136,7 @@ fn names(descriptor: &Descriptor) -> Vec<Arc<str>> {
         Descriptor::Sequence(sequence) => vec![&sequence.name],
         Descriptor::Routine(routine) => vec![&routine.name],
         Descriptor::Collation(collation) => vec![&collation.name],
+        Descriptor::Auxiliary(object) => vec![&object.name],
         _ => Vec::new(),
     };
     all.into_iter().filter(|name| !name.is_empty()).map(|name| Arc::from(name.as_str())).collect()
@@ -149,6 +150,7 @@ fn entries(descriptor: &Descriptor) -> BTreeSet<Entry> {
         Descriptor::Type(ty) => add_type(ty, &mut out),
         Descriptor::Sequence(sequence) => out.extend(sequence.owned_by.map(|(table, _)| Entry::Uses(table))),
         Descriptor::Routine(routine) => out.extend(routine.dependencies().into_iter().map(Entry::Uses)),
+        Descriptor::Auxiliary(object) => out.extend(object.dependencies().into_iter().map(Entry::Uses)),
         Descriptor::Access(_, access) => {
             for policy in &access.policies {
                 out.insert(Entry::Part(policy.id));

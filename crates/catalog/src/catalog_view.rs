@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::access::Rights;
 use crate::{
-    CollationDescriptor, DatabaseDescriptor, DescriptorId, IndexId, SchemaDescriptor, SequenceDescriptor,
-    TableDescriptor, TableStatistics, TypeDescriptor,
+    AuxiliaryDescriptor, AuxiliaryKind, CollationDescriptor, DatabaseDescriptor, DescriptorId, IndexId,
+    SchemaDescriptor, SequenceDescriptor, TableDescriptor, TableStatistics, TypeDescriptor,
 };
 
 /// The catalog as the binder reads it. It is immutable: the same call always gives the same result.
@@ -94,6 +94,23 @@ pub trait CatalogView: Send + Sync {
             return Some(quote(&own.name));
         }
         Some(format!("{}.{}", quote(&self.schema_by_id(own.schema)?.name), quote(&own.name)))
+    }
+    /// See [`crate::Snapshot::auxiliaries`].
+    fn auxiliaries(&self, _kind: AuxiliaryKind, _name: Option<&str>) -> Vec<Arc<AuxiliaryDescriptor>> {
+        Vec::new()
+    }
+    /// An auxiliary object of the current database by id.
+    fn auxiliary(&self, _id: DescriptorId) -> Option<Arc<AuxiliaryDescriptor>> {
+        None
+    }
+    /// A user's configuration or dictionary by name.
+    fn auxiliary_in(
+        &self,
+        schema: DescriptorId,
+        kind: AuxiliaryKind,
+        name: &str,
+    ) -> Option<Arc<AuxiliaryDescriptor>> {
+        self.auxiliaries(kind, Some(name)).into_iter().find(|found| found.schema == Some(schema))
     }
     /// An extension of the current database.
     fn extension(&self, _name: &str) -> Option<Arc<crate::ExtensionDescriptor>> {

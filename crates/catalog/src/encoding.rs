@@ -2,6 +2,7 @@
 //! begin with their length. The decoder rejects unknown versions and tags (XX001).
 
 mod access;
+mod auxiliary;
 mod change_order;
 mod collation;
 mod constraints;
@@ -38,6 +39,7 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::Database(d) if d.large_objects != d.id.0 => w.restored_database(d),
         Descriptor::Reservation(d) => w.reservation(d),
         Descriptor::Publication(d) => w.publication(d),
+        Descriptor::Auxiliary(d) => w.auxiliary(d),
         Descriptor::Database(d) => {
             w.byte(if d.collation.is_some() { collation::DATABASE_KIND } else { 1 });
             w.id(d.id);
@@ -187,6 +189,7 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
         kind @ (restore::RESERVATION_KIND | restore::SHARDED_RESERVATION_KIND) => {
             Descriptor::Reservation(r.reservation(kind)?.into())
         }
+        auxiliary::AUXILIARY_KIND => Descriptor::Auxiliary(r.auxiliary()?.into()),
         publication::PUBLICATION_KIND => Descriptor::Publication(r.publication()?.into()),
         collation::COLLATION_KIND => Descriptor::Collation(r.collation_descriptor()?.into()),
         kind @ (2 | 8) => Descriptor::Schema(

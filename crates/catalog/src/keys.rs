@@ -158,6 +158,7 @@ pub fn name_lock(name: &ObjectName, object: &Descriptor) -> Option<Key> {
         ObjectName::Relation(schema, name) => (b'r', schema.0, name),
         ObjectName::Routine(schema, name) => (b'f', schema.0, name),
         ObjectName::Collation(schema, name) => (b'c', schema.0, name),
+        ObjectName::Auxiliary(database, _, name) => (b'a', object.schema().unwrap_or(*database).0, name),
         _ => return None,
     };
     let mut key = system(b'n', 5 + name.len());

@@ -10,6 +10,7 @@
 //! computes the rows of system tables.
 
 pub mod access;
+mod auxiliaries;
 pub mod backup;
 pub mod builtin_routines;
 mod catalog_index;
@@ -39,6 +40,7 @@ mod table_layout;
 mod table_spans;
 #[doc(hidden)]
 pub mod testing;
+pub mod text_search;
 pub mod user_types;
 mod users;
 pub mod zone;

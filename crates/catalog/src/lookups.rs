@@ -43,6 +43,7 @@ pub(crate) enum Listing {
     Defaults,
     Zones,
     Publications,
+    Auxiliaries(DescriptorId, crate::AuxiliaryKind),
 }
 
 impl Listing {
@@ -55,6 +56,9 @@ impl Listing {
             Listing::Accesses => matches!(descriptor, Descriptor::Access(..)),
             Listing::Defaults => matches!(descriptor, Descriptor::DefaultPrivileges(_)),
             Listing::Zones => matches!(descriptor, Descriptor::Zone(..)),
+            Listing::Auxiliaries(database, kind) => {
+                matches!(descriptor, Descriptor::Auxiliary(it) if it.database == database && it.kind() == kind)
+            }
             Listing::Publications => matches!(descriptor, Descriptor::Publication(_)),
         }
     }

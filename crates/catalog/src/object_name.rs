@@ -31,6 +31,8 @@ pub enum ObjectName {
     Settings(Option<DescriptorId>, Option<DescriptorId>),
     /// The default privileges in a database for the objects of a role.
     Defaults(DescriptorId, DescriptorId),
+    /// The auxiliary objects of this kind and name, in all schemas of a database.
+    Auxiliary(DescriptorId, crate::AuxiliaryKind, String),
 }
 
 impl Descriptor {
@@ -57,6 +59,7 @@ impl Descriptor {
             }
             Descriptor::Routine(d) => vec![N::Routine(d.schema, d.name.clone())],
             Descriptor::Collation(d) => vec![N::Collation(d.schema, d.name.clone())],
+            Descriptor::Auxiliary(d) => vec![N::Auxiliary(d.database, d.kind(), d.name.clone())],
             Descriptor::Comment(on, _) => vec![N::Comment(*on)],
             Descriptor::Zone(of, _) => vec![N::Zone(*of)],
             Descriptor::Settings(d) => vec![N::Settings(d.database, d.role)],

@@ -208,6 +208,14 @@ impl CatalogView for SessionCatalog {
         }
     }
 
+    fn auxiliaries(&self, kind: AuxiliaryKind, name: Option<&str>) -> Vec<Arc<AuxiliaryDescriptor>> {
+        self.snapshot.auxiliaries(self.database, kind, name)
+    }
+
+    fn auxiliary(&self, id: DescriptorId) -> Option<Arc<AuxiliaryDescriptor>> {
+        self.snapshot.auxiliary(id).filter(|found| found.database == self.database)
+    }
+
     fn extension(&self, name: &str) -> Option<Arc<ExtensionDescriptor>> {
         self.snapshot.extension(self.database, name).cloned()
     }

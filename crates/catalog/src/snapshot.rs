@@ -56,6 +56,8 @@ pub struct Snapshot {
     extensions: OrdMap<(DescriptorId, String), DescriptorId>,
     /// Publications by database and name.
     publications: OrdMap<(DescriptorId, String), DescriptorId>,
+    /// Database, kind, name and id of each auxiliary object.
+    pub(crate) auxiliaries: OrdSet<(DescriptorId, AuxiliaryKind, String, DescriptorId)>,
     /// Indexes by their OID, which is not the id of a descriptor.
     index_oids: OrdMap<DescriptorId, (DescriptorId, IndexId)>,
     comments: OrdMap<DescriptorId, DescriptorId>,
@@ -124,6 +126,9 @@ impl Snapshot {
             }
             Descriptor::Collation(d) => {
                 self.collations.insert((d.schema, d.name.clone()), id);
+            }
+            Descriptor::Auxiliary(d) => {
+                self.auxiliaries.insert((d.database, d.kind(), d.name.clone(), id));
             }
             Descriptor::Comment(on, _) => {
                 self.comments.insert(*on, id);
@@ -214,6 +219,9 @@ impl Snapshot {
                 if self.collations.get(&name) == Some(&id) {
                     self.collations.remove(&name);
                 }
+            }
+            Descriptor::Auxiliary(d) => {
+                self.auxiliaries.remove(&(d.database, d.kind(), d.name.clone(), id));
             }
             Descriptor::Comment(on, _) => {
                 self.comments.remove(on);

@@ -149,7 +149,7 @@ impl<'a> Subset<'a> {
             // Their users need not name them.
             let is_implicit = matches!(
                 snapshot.descriptors.get(&id),
-                Some(Descriptor::Collation(_) | Descriptor::Extension(_))
+                Some(Descriptor::Collation(_) | Descriptor::Extension(_) | Descriptor::Auxiliary(_))
             );
             if is_implicit || id.0 < FIRST_USER_ID {
                 return snapshot.everything(database);
@@ -202,6 +202,15 @@ impl<'a> Subset<'a> {
             .collect();
         all.sort_by(|a, b| (a.schema, &a.name).cmp(&(b.schema, &b.name)));
         all.into_iter()
+    }
+
+    /// Its auxiliary objects.
+    pub fn auxiliaries(&self) -> Vec<Arc<AuxiliaryDescriptor>> {
+        let Some(own) = self.descriptors() else { return self.snapshot.all_auxiliaries(self.database) };
+        own.filter_map(|it| {
+            if let Descriptor::Auxiliary(found) = it { self.snapshot.auxiliary(found.id) } else { None }
+        })
+        .collect()
     }
 
     /// Its routines, by id, with their types as the catalog has them now.

@@ -28,6 +28,13 @@ impl Snapshot {
         match (used, user) {
             (Descriptor::Database(_), _) => false,
             (Descriptor::Role(role), _) => user.names_role(role),
+            (_, Descriptor::Auxiliary(object)) => object.dependencies().contains(&id),
+            (Descriptor::Auxiliary(it), Descriptor::Table(view)) if it.kind().is_implicit() => {
+                view.query().is_some()
+            }
+            (Descriptor::Auxiliary(it), Descriptor::Access(_, access)) if it.kind().is_implicit() => {
+                !access.policies.is_empty()
+            }
             (_, Descriptor::Table(table)) if table.id != id => {
                 let in_trigger = |trigger: &TriggerDescriptor| {
                     trigger.function == id
@@ -97,6 +104,7 @@ impl Descriptor {
             Descriptor::Type(d) => Some(d.database),
             Descriptor::Extension(d) => Some(d.database),
             Descriptor::Publication(d) => Some(d.database),
+            Descriptor::Auxiliary(d) => Some(d.database),
             Descriptor::DefaultPrivileges(d) => Some(d.database),
             Descriptor::Settings(d) => d.database,
             Descriptor::Database(_)
@@ -117,6 +125,7 @@ impl Descriptor {
             Descriptor::Collation(d) => Some(d.schema),
             Descriptor::Type(d) => Some(d.schema),
             Descriptor::Extension(d) => Some(d.schema),
+            Descriptor::Auxiliary(d) => d.schema,
             Descriptor::DefaultPrivileges(d) => d.schema,
             _ => None,
         }

@@ -283,6 +283,7 @@ impl Ddl<'_> {
                 Ok(())
             }
             (None, Some(expr)) => {
+                self.announce_rewrite(old, super::auxiliaries::RewriteReason::NewColumn).await?;
                 self.put_table(new.clone())?;
                 self.refresh();
                 let mut columns = Self::same_columns(old);

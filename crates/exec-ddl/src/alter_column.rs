@@ -163,6 +163,7 @@ impl Ddl<'_> {
             column.map_or(u32::MAX, |at| at as u32)
         };
         columns[at] = Some(using.remap_columns(&present));
+        self.announce_rewrite(old, super::auxiliaries::RewriteReason::NewType).await?;
         self.rewrite(old, new, columns).await.map(|_| ())
     }
 

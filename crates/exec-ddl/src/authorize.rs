@@ -123,6 +123,7 @@ impl Rules<'_> {
             S::CreateIndex(create) => self.change_index(&create.table),
             S::RenameIndex { table, .. } => self.change_index(table),
             S::Policy(policy) => rights.require_owner(policy.table),
+            S::Auxiliary(change) => self.auxiliary(change),
             S::Publication(change) => self.publication(change),
             S::Trigger(change) => match &change.action {
                 TriggerAction::Create { definition, .. } => {
@@ -327,6 +328,41 @@ impl Rules<'_> {
             .hint(format!("The owner of a FOR {kind} publication must be a superuser.")))
     }
 
+    fn auxiliary(&self, change: &sql::statement::AuxiliaryChange) -> Result<()> {
+        let object = &change.object;
+        match (&change.name_change, &object.definition) {
+            (_, catalog::Auxiliary::EventTrigger(_)) if change.is_creation() => {
+                return Err(denied(format!("permission denied to create event trigger \"{}\"", object.name))
+                    .hint("Must be superuser to create an event trigger."));
+            }
+            (Some(name_change), _) => return self.change_name(object.id, name_change),
+            _ if !change.is_creation() => return self.rights.require_owner(object.id),
+            (_, catalog::Auxiliary::Cast(cast)) => self.own_cast(cast)?,
+            _ => object.schema.into_iter().try_for_each(|schema| self.create_in(schema))?,
+        }
+        self.use_types(object.types().iter().filter_map(|ty| ty.declared()))?;
+        let routine = object.function().filter(|oid| *oid >= catalog::FIRST_USER_ID);
+        routine.map_or(Ok(()), |oid| self.rights.require(DescriptorId(oid), Privileges::EXECUTE))
+    }
+
+    /// A cast belongs to the owners of its two types.
+    fn own_cast(&self, cast: &catalog::CastDefinition) -> Result<()> {
+        let [source, target] = cast.types;
+        let mut types = cast.types.iter().filter_map(|ty| user_type_id(ty.declared()?));
+        match types.any(|id| self.rights.require_owner(id).is_ok()) {
+            true => Ok(()),
+            false => Err(denied(format!("must be owner of type {source} or type {target}"))),
+        }
+    }
+
+    /// Checks the owners of a cast. Returns the id of any other auxiliary object, whose owner the caller checks.
+    fn unless_own_cast(&self, id: DescriptorId) -> Result<Option<DescriptorId>> {
+        match self.catalog.auxiliary(id).as_ref().map(|object| &object.definition) {
+            Some(catalog::Auxiliary::Cast(cast)) => self.own_cast(cast).map(|()| None),
+            _ => Ok(Some(id)),
+        }
+    }
+
     /// RENAME TO, SET SCHEMA, OWNER TO: the object could have been created like that.
     fn change_name(&self, id: DescriptorId, change: &NameChange) -> Result<()> {
         let rights = self.rights;
@@ -368,6 +404,7 @@ impl Rules<'_> {
             DropObject::Routine(routine) => Some(routine.id),
             DropObject::Sequence(sequence) => Some(sequence.id),
             DropObject::Type(ty) => Some(ty.id),
+            DropObject::Auxiliary(id) => self.unless_own_cast(*id)?,
             DropObject::Collation(collation) => Some(collation.id),
             DropObject::Schema(name) => self.schema(name),
             DropObject::Database { name, .. } => self.catalog.database(name).map(|database| database.id),
@@ -398,6 +435,7 @@ impl Rules<'_> {
             CommentObject::LargeObject(_) => None,
             CommentObject::Routine(routine) => Some(routine.id),
             CommentObject::Sequence(sequence) => Some(sequence.id),
+            CommentObject::Auxiliary(id) => self.unless_own_cast(*id)?,
             CommentObject::Collation(id) => Some(*id),
             CommentObject::Type(ty)
             | CommentObject::Attribute(ty, _)

@@ -31,6 +31,7 @@ impl Ddl<'_> {
             CommentObject::Routine(routine) => routine.id,
             CommentObject::Sequence(sequence) => sequence.id,
             CommentObject::Type(ty) => ty.id,
+            CommentObject::Auxiliary(id) => *id,
             CommentObject::Collation(id) => super::collations::refuse_predefined(*id).map(|()| *id)?,
             CommentObject::DomainConstraint(_, oid) => *oid,
             CommentObject::Attribute(ty, field) => {

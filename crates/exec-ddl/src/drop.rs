@@ -59,6 +59,9 @@ impl Ddl<'_> {
                 DropObject::Sequence(sequence) => {
                     named.insert(sequence.id);
                 }
+                DropObject::Auxiliary(id) => {
+                    named.insert(*id);
+                }
                 DropObject::Type(ty) => {
                     named.insert(ty.id);
                 }
@@ -92,6 +95,12 @@ impl Ddl<'_> {
                     if self.catalog().get(ty.id).is_some() {
                         self.drop_type(ty, drop.cascade, &mut named, &mut along).await?;
                     }
+                }
+                DropObject::Auxiliary(id) => {
+                    if drop.cascade {
+                        self.drop_generated_callers(*id, &mut along).await?;
+                    }
+                    self.drop_relation(*id, drop.cascade, &mut named, &mut along)?;
                 }
                 DropObject::Collation(collation) => {
                     self.drop_collation(collation.id, drop.cascade, &mut named, &mut along).await?
@@ -143,6 +152,9 @@ impl Ddl<'_> {
                 format!("sequence {}", name(sequence.schema, &sequence.name))
             }
             Some(Descriptor::Routine(routine)) => self.describe_routine(routine),
+            Some(Descriptor::Auxiliary(object)) => {
+                system_views::describe_auxiliary(&self.state.session.catalog, object)
+            }
             Some(Descriptor::Schema(schema)) => format!("schema {}", schema.name),
             Some(Descriptor::Type(ty)) => format!("type {}", self.catalog().shown_name(ty.schema, &ty.name)),
             Some(Descriptor::Extension(extension)) => format!("extension {}", extension.name),
@@ -248,7 +260,7 @@ impl Ddl<'_> {
                     self.policies_over(id, None).into_iter().filter(|(table, _)| !named.contains(table));
                 out.extend(policies.map(|(table, name)| Dependent::Policy(table, name)));
             }
-            Some(Descriptor::Routine(_)) => {
+            Some(Descriptor::Routine(_) | Descriptor::Auxiliary(_)) => {
                 let callers = self.callers_of(id).into_iter().filter(|(table, _)| !named.contains(table));
                 out.extend(callers.map(|(table, caller)| Dependent::Caller(table, caller)));
                 out.extend(
@@ -260,8 +272,8 @@ impl Ddl<'_> {
             }
             _ => {}
         }
-        let routines = self.routines_over(id).into_iter().filter(|routine| !named.contains(routine));
-        out.extend(routines.map(Dependent::Relation));
+        let others = self.routines_over(id).into_iter().chain(self.catalog().auxiliaries_over(id));
+        out.extend(others.filter(|other| !named.contains(other)).map(Dependent::Relation));
         out
     }
 
@@ -441,6 +453,12 @@ impl Ddl<'_> {
             self.descendants(id).iter().filter(|table| table.is_partition()).map(|table| table.id).collect();
         if !partitions.is_empty() {
             named.extend(partitions.iter().chain([&id]));
+        }
+        // The views over a configuration are found only while its dictionaries exist.
+        for user in self.catalog().auxiliaries_over(id) {
+            if named.contains(&user) {
+                self.drop_relation(user, cascade, named, along)?;
+            }
         }
         let dependents = self.dependents(id, named);
         if !dependents.is_empty() {
@@ -664,7 +682,9 @@ impl Ddl<'_> {
         let routines = inside.routines().map(|routine| routine.id);
         let collations: Vec<DescriptorId> = inside.collations().map(|collation| collation.id).collect();
         let content = tables.chain(sequences).chain(routines).chain(types.iter().map(|t| t.id));
-        let content: Vec<DescriptorId> = content.chain(collations.iter().copied()).collect();
+        let auxiliaries = inside.auxiliaries().into_iter().map(|object| object.id);
+        let content: Vec<DescriptorId> =
+            content.chain(auxiliaries).chain(collations.iter().copied()).collect();
         let extensions: Vec<Arc<ExtensionDescriptor>> =
             self.catalog().extensions(schema.database).filter(|e| e.schema == schema.id).cloned().collect();
         std::mem::drop(search);
@@ -777,6 +797,7 @@ impl Ddl<'_> {
                 Descriptor::Table(t) if t.database == database.id => Some((id, Some(t.spans()))),
                 Descriptor::Sequence(s) if s.database == database.id => Some((id, None)),
                 Descriptor::Type(t) if t.database == database.id => Some((id, None)),
+                Descriptor::Auxiliary(a) if a.database == database.id => Some((id, None)),
                 Descriptor::Collation(c) if c.database == database.id => Some((id, None)),
                 Descriptor::Routine(r) if r.database == database.id => Some((id, None)),
                 Descriptor::Extension(e) if e.database == database.id => Some((id, None)),

@@ -18,6 +18,7 @@ use super::Ddl;
 enum Dependent {
     /// A domain over a type of the extension.
     Domain,
+    /// A routine or an auxiliary object.
     Routine,
     Trigger(String),
     /// A part that CASCADE cannot remove from its object.
@@ -220,7 +221,7 @@ impl Ddl<'_> {
             if let Some(domain) = self.catalog().type_by_id(id).cloned() {
                 along.push(what);
                 self.drop_type(&domain, true, &mut BTreeSet::new(), along).await?;
-            } else if self.catalog().routine_by_id(id).is_some() {
+            } else if self.catalog().routine_by_id(id).is_some() || self.catalog().auxiliary(id).is_some() {
                 along.push(what);
                 self.drop_generated_callers(id, along).await?;
                 self.drop_relation(id, true, &mut BTreeSet::new(), along)?;
@@ -287,6 +288,11 @@ impl Ddl<'_> {
             let mut types = routine.params.iter().map(|param| param.ty).chain([routine.returns]);
             if types.any(|ty| extension.has(ty.oid())) || routine.depends_on.contains(&used.id) {
                 found.push((self.describe(routine.id), routine.id, Dependent::Routine));
+            }
+        }
+        for object in self.catalog().all_auxiliaries(used.database) {
+            if object.extensions().contains(&extension.name) {
+                found.push((self.describe(object.id), object.id, Dependent::Routine));
             }
         }
         let in_condition = |table: &TableDescriptor, trigger: &TriggerDescriptor| {

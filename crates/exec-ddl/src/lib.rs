@@ -11,6 +11,7 @@ mod alter_descendants;
 mod alter_identity;
 mod analyze;
 mod authorize;
+mod auxiliaries;
 mod collations;
 mod column_names;
 mod comment;
@@ -21,6 +22,7 @@ mod create;
 mod database;
 mod domains;
 mod drop;
+mod event_report;
 mod extensions;
 mod grants;
 mod impact;
@@ -79,6 +81,7 @@ use proto::BoxFuture;
 use sql::Statement;
 
 pub use commutation::{Commutes, commutes, has_changed_routine, is_repeatable};
+pub use event_report::EventReport;
 pub use locks::named_locks;
 pub use online::{OnlineIf, also_scanned, moves_sequence, online_if};
 
@@ -168,6 +171,9 @@ impl Ddl<'_> {
                 Statement::AlterLargeObject { oid, owner } => self.alter_large_object(*oid, owner).await?,
                 Statement::Grant(grant) => self.grant(grant).await?,
                 Statement::Extension(change) => self.change_extension(change).await?,
+                Statement::Auxiliary(change) => {
+                    exec_operators::dml::erased(self.change_auxiliary(change)).await?
+                }
                 Statement::Policy(change) => self.policy(change).await?,
                 Statement::Publication(change) => {
                     exec_operators::dml::erased(self.publication(change)).await?

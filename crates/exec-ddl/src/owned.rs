@@ -39,6 +39,10 @@ impl Ddl<'_> {
             Descriptor::Collation(c) => {
                 Descriptor::Collation(Arc::new(CollationDescriptor { owner, ..(**c).clone() }))
             }
+            Descriptor::Auxiliary(a) if a.owner.is_empty() => return None,
+            Descriptor::Auxiliary(a) => {
+                Descriptor::Auxiliary(Arc::new(catalog::AuxiliaryDescriptor { owner, ..(**a).clone() }))
+            }
             Descriptor::Extension(e) => {
                 Descriptor::Extension(Arc::new(ExtensionDescriptor { owner, ..(**e).clone() }))
             }
@@ -108,6 +112,7 @@ impl Ddl<'_> {
         owned.sort_by_key(|id| self.catalog().object(*id).is_some_and(|object| object.schema.is_some()));
         for id in owned {
             self.authorize_owner(id, new_owner)?;
+            self.check_trigger_owner(id, new_owner)?;
             if let Some(descriptor) = self.with_owner(id, new_owner) {
                 self.put(id, descriptor)?;
             }
@@ -133,6 +138,7 @@ impl Ddl<'_> {
                 Descriptor::Sequence(sequence) => DropObject::Sequence(sequence),
                 Descriptor::Type(ty) => DropObject::Type(ty),
                 Descriptor::Collation(collation) => DropObject::Collation(collation),
+                Descriptor::Auxiliary(object) => DropObject::Auxiliary(object.id),
                 Descriptor::Schema(schema) => DropObject::Schema(schema.name.clone()),
                 Descriptor::Publication(publication) => {
                     self.remove(publication.id)?;

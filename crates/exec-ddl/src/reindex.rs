@@ -111,7 +111,7 @@ impl Ddl<'_> {
     }
 
     /// Rebuilds one index, without those of partitions.
-    async fn rebuild(&mut self, oid: DescriptorId, statement: &Reindex) -> Result<()> {
+    pub(super) async fn rebuild(&mut self, oid: DescriptorId, statement: &Reindex) -> Result<()> {
         let (old, index) = self.index_with_table(oid)?;
         self.require_no_pending_events(&old, "REINDEX")?;
         let is_primary = catalog::layout::is_primary_index(&old, index.id);

@@ -21,10 +21,6 @@ pub(super) enum Caller {
     Trigger(String),
 }
 
-fn callers_in(table: &TableDescriptor, routine: DescriptorId) -> Vec<Caller> {
-    parts_calling(table, &(sql::stored_routine_name(routine) + "("), Some(routine))
-}
-
 /// The parts of a table with this text in a stored expression.
 pub(super) fn parts_with(table: &TableDescriptor, name: &str) -> Vec<Caller> {
     parts_calling(table, name, None)
@@ -72,15 +68,19 @@ pub(super) fn domain_parts_with(among: &Subset<'_>, name: &str) -> Vec<(Descript
 }
 
 impl Ddl<'_> {
-    /// The parts of tables that call a routine.
+    /// The parts of tables that call a routine, or name a configuration or dictionary of text search.
     pub(super) fn callers_of(&self, routine: DescriptorId) -> Vec<(DescriptorId, Caller)> {
         let _search = self.catalog().search(routine);
+        let name = match self.catalog().auxiliary(routine) {
+            Some(_) => format!("'{}'::reg", routine.0),
+            None => sql::stored_routine_name(routine) + "(",
+        };
         let of_table = |table: &TableDescriptor| -> Vec<_> {
-            callers_in(table, routine).into_iter().map(|caller| (table.id, caller)).collect()
+            parts_calling(table, &name, Some(routine)).into_iter().map(|caller| (table.id, caller)).collect()
         };
         let users = self.users_of(routine);
         let mut found: Vec<_> = users.tables().flat_map(|table| of_table(table)).collect();
-        found.extend(domain_parts_with(&users, &(sql::stored_routine_name(routine) + "(")));
+        found.extend(domain_parts_with(&users, &name));
         found
     }
 

@@ -176,6 +176,7 @@ impl Ddl<'_> {
                 .views_over(ty.id)
                 .into_iter()
                 .chain(self.routines_over(ty.id))
+                .chain(catalog.auxiliaries_over(ty.id))
                 .filter(|view| !named.contains(view));
             found.extend(views.map(|view| (Dependent::View(view), self.describe(view), ty.shown.clone())));
             for (table, name) in self.policies_over(ty.id, None) {

@@ -29,6 +29,13 @@ pub trait RoutineRunner: Sync {
         data: &'a TriggerData,
     ) -> BoxFuture<'a, Result<Datum>>;
 
+    /// Fires the event triggers for an event inside of a statement.
+    fn fire_event<'a>(
+        &self,
+        cx: &'a mut Cx<'_>,
+        event: exec_state::state::firing_event::FiringEvent,
+    ) -> BoxFuture<'a, Result<()>>;
+
     /// Checks the body of a routine that is being created.
     fn validate(&self, routine: &RoutineDescriptor, session: &StatementSession) -> Result<()>;
 }

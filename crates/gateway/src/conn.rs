@@ -55,10 +55,16 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
     }
     let replication = gateway.replication.clone().filter(|_| startup.is_replication);
     let session = Session::open(gateway.node.clone(), startup, entry.pid, entry.secret).await;
-    let session = match session {
+    let mut session = match session {
         Ok(session) => session,
         Err(error) => return refuse(&mut sink, &with_hint(&error)).await,
     };
+    // Clients accept the notices of event triggers only after this message.
+    sink.out.message(PgWireBackendMessage::Authentication(Authentication::Ok));
+    if let Err(error) = session.announce_login(&mut sink).await {
+        session.close().await;
+        return refuse(&mut sink, &error).await;
+    }
     greet(&mut sink, &session, &entry);
     let framer = Framer::new(gateway.config.statement_bytes_max);
     let (cancel, shared, wire) = (session.cancel_handle(), session.shared().clone(), sink.wire.clone());
@@ -123,7 +129,6 @@ async fn refuse<W: AsyncWrite + Unpin + Send>(sink: &mut ClientSink<W>, error: &
 
 /// Sends the messages that follow a successful startup.
 fn greet<W: AsyncWrite + Unpin + Send>(sink: &mut ClientSink<W>, session: &Session, entry: &Entry) {
-    sink.out.message(PgWireBackendMessage::Authentication(Authentication::Ok));
     for (name, value) in session.parameters() {
         sink.parameter(name, &value);
     }

@@ -21,6 +21,7 @@ mod copy;
 mod cursor;
 mod ddl;
 mod dml;
+pub mod event_tags;
 mod explain;
 mod expr;
 mod fingerprint;
@@ -223,6 +224,19 @@ fn parse_bytes(text: &str) -> Result<Vec<Parsed>> {
     }
 }
 
+/// For each operator in these statements that has another precedence than `OPERATOR(…)`: its position, and the bytes
+/// that it covers with its operands.
+pub fn operator_spans(text: &str) -> Result<Vec<(ast::Pos, std::ops::Range<usize>)>> {
+    let mut parser = Parser::new(text)?;
+    parser.operator_spans = Some(Vec::new());
+    while parser.peek().tok != Tok::End {
+        if !parser.eat_punct(b';') {
+            parser.statement()?;
+        }
+    }
+    Ok(parser.operator_spans.unwrap_or_default())
+}
+
 /// Parses an expression that stands alone: a default, a CHECK condition.
 pub fn parse_expr(text: &str) -> Result<ast::Expr> {
     let mut parser = Parser::new(text)?;
@@ -273,6 +287,8 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
         S::Delete(_) => StatementKind::Delete,
         S::Merge(_) => StatementKind::Merge,
         S::Explain(_) => StatementKind::Explain,
+        S::Auxiliary(statement) => StatementKind::Ddl(statement.tag()),
+        S::LoginTriggers => StatementKind::Utility("LOGIN"),
         S::Routine(routine) => routine.kind(),
         S::CreateTable(_) => StatementKind::Ddl("CREATE TABLE"),
         S::CreateTableAs(_) | S::CreateMaterializedView(_) => StatementKind::Ddl("SELECT"),

@@ -22,6 +22,8 @@ pub struct Parser<'a> {
     pub max_param: u32,
     /// Syntax of the statement that version 0.3.0 cannot read. It must not be stored below cluster version 7.
     pub recent_syntax: Option<&'static str>,
+    /// Collects the result of [`crate::operator_spans`], if that is asked for.
+    pub(crate) operator_spans: Option<Vec<(Pos, std::ops::Range<usize>)>>,
     /// `$0` is a name: that of the result variable of PL/pgSQL.
     pub has_result_variable: bool,
     /// The first AS OF SYSTEM TIME behind a FROM of the statement.
@@ -42,6 +44,7 @@ impl<'a> Parser<'a> {
             height: 0,
             max_param: 0,
             recent_syntax: None,
+            operator_spans: None,
             has_result_variable: false,
             system_time: None,
             closing: Default::default(),

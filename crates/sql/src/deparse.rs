@@ -41,6 +41,10 @@ pub trait ShownNames {
     fn collation(&self, _id: catalog::DescriptorId) -> Option<String> {
         None
     }
+    /// A configuration or dictionary of text search in `'16400'::regconfig`.
+    fn search_object(&self, _ty: datum::Type, _name: &str) -> Option<String> {
+        None
+    }
     /// A user's type, by the parts of its name.
     fn user_type(&self, name: &[ast::Name]) -> Option<String>;
     /// The schema of an extension, if the search path lacks it.

@@ -61,6 +61,11 @@ impl ShownNames for Reader<'_> {
         self.catalog.collation_name(id)
     }
 
+    fn search_object(&self, ty: datum::Type, name: &str) -> Option<String> {
+        let oid = datum::search::names::object_oid(ty, name)?.ok()?;
+        super::functions::named_object(self.catalog, ty, &datum::Datum::Oid(oid)).as_str().map(str::to_owned)
+    }
+
     fn extension_schema(&self, extension: &datum::extensions::Extension) -> Option<String> {
         super::extensions::schema_to_show(self.catalog, extension)
     }
@@ -117,6 +122,9 @@ impl<'a> Reader<'a> {
             return Some(name);
         }
 
+        if let Some(object) = self.catalog.auxiliary(id) {
+            return Some(super::auxiliaries::name(self.catalog, &object));
+        }
         if let Some(member) = super::extensions::member_name(self.catalog, id.0) {
             return Some(member);
         }

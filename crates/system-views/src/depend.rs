@@ -28,7 +28,7 @@ pub(crate) const ATTRDEF: u32 = 2604;
 pub(crate) const CONSTRAINT: u32 = 2606;
 pub(crate) const NAMESPACE: u32 = 2615;
 pub(crate) const REWRITE: u32 = 2618;
-const POLICY: u32 = 3256;
+pub(crate) const POLICY: u32 = 3256;
 
 /// The referenced object can be dropped only with CASCADE.
 pub(crate) const NORMAL: &str = "n";
@@ -188,6 +188,9 @@ impl Edges<'_> {
         while let Some(part) = pending.pop() {
             match part {
                 Expr::Const(Datum::Oid(id), Type::RegClass) => needed.insert((CLASS, *id)),
+                Expr::Const(Datum::Oid(id), ty) if let Some(kind) = AuxiliaryKind::named_by(*ty) => {
+                    needed.insert((kind as u32, *id))
+                }
                 Expr::Const(_, ty) => needed.insert((TYPE, ty.oid())),
                 Expr::Cast { to, .. } => needed.insert((TYPE, to.ty.oid())),
                 call if let Some(own) = sql_eval::collation::calls::as_collated(call) => {
@@ -239,12 +242,35 @@ impl Edges<'_> {
             self.collation(Object(CLASS, index.oid, 0), key.collation.oid());
         }
         let bound = sql::bind_index(table, index, &self.catalog).ok();
-        let mut called = BTreeSet::new();
+        let mut needed = BTreeSet::new();
         for expr in bound.iter().flat_map(|bound| bound.keys.iter().chain(&bound.predicate)) {
-            expr.walk(&mut |part| called.extend(sql_eval::routine::called(part)));
+            expr.walk(&mut |part| match part {
+                Expr::Const(Datum::Oid(id @ FIRST_USER_ID..), ty) => {
+                    needed.extend(AuxiliaryKind::named_by(*ty).map(|kind| (kind as u32, *id)))
+                }
+                _ => needed.extend(sql_eval::routine::called(part).map(|id| (PROC, id))),
+            });
         }
-        for id in called {
-            self.push(from, Object(PROC, DescriptorId(id), 0), NORMAL);
+        for (class, id) in needed {
+            self.push(from, Object(class, DescriptorId(id), 0), NORMAL);
+        }
+    }
+
+    fn auxiliary(&mut self, object: &AuxiliaryDescriptor) {
+        let from = Object(object.kind() as u32, object.id, 0);
+        object.schema.into_iter().for_each(|schema| self.push(from, Object(NAMESPACE, schema, 0), NORMAL));
+        let mut types: Vec<_> = object.types().iter().filter_map(|ty| ty.declared()).collect();
+        types.dedup();
+        types.into_iter().for_each(|ty| self.user_type(from, ty));
+        let class = match object.kind() {
+            AuxiliaryKind::Configuration => AuxiliaryKind::Dictionary as u32,
+            AuxiliaryKind::Dictionary => catalog::system_tables::pg_catalog::PG_TS_TEMPLATE.oid,
+            _ => PROC,
+        };
+        for id in object.used_oids() {
+            if id >= FIRST_USER_ID || datum::extensions::of_member(id).is_some() {
+                self.push(from, Object(class, DescriptorId(id), 0), NORMAL);
+            }
         }
     }
 
@@ -299,6 +325,8 @@ impl Edges<'_> {
         {
             if self.ctx.catalog.snapshot.routine_by_id(object).is_some() {
                 self.push(from, Object(PROC, object, 0), NORMAL);
+            } else if let Some(found) = self.catalog.auxiliary(object) {
+                self.push(from, Object(found.kind() as u32, object, 0), NORMAL);
             } else if self.ctx.catalog.snapshot.collation_by_id(object).is_some() {
                 self.collation(from, object.0);
             } else if self.ctx.catalog.snapshot.type_by_id(object).is_some() {
@@ -340,6 +368,7 @@ impl Edges<'_> {
             let class = match self.catalog.snapshot.get(id) {
                 Some(Descriptor::Routine(_)) => PROC,
                 Some(Descriptor::Collation(_)) => COLLATION_CLASS,
+                Some(Descriptor::Auxiliary(object)) => object.kind() as u32,
                 Some(Descriptor::Table(_) | Descriptor::Sequence(_)) => CLASS,
                 _ => TYPE,
             };
@@ -420,6 +449,9 @@ pub(crate) fn edges(ctx: &VirtualContext<'_>) -> Vec<Edge> {
     }
     for own in ctx.objects.collations() {
         edges.push(Object(COLLATION_CLASS, own.id, 0), Object(NAMESPACE, own.schema, 0), NORMAL);
+    }
+    for object in ctx.objects.auxiliaries() {
+        edges.auxiliary(&object);
     }
     for routine in ctx.objects.routines() {
         edges.routine(&routine);

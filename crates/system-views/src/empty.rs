@@ -49,7 +49,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_BACKEND_MEMORY_CONTEXTS, none),
     virtual_table(&PG_CONFIG, none),
     virtual_table(&PG_CONVERSION, none),
-    virtual_table(&PG_EVENT_TRIGGER, none),
     virtual_table(&PG_FILE_SETTINGS, none),
     virtual_table(&PG_FOREIGN_DATA_WRAPPER, none),
     virtual_table(&PG_FOREIGN_SERVER, none),

@@ -81,7 +81,10 @@ pub(super) fn member_name(catalog: &SessionCatalog, oid: u32) -> Option<String> 
         );
     }
     let function = || super::procs::function_name(oid).map(quote_identifier);
-    let name = Type::from_oid(oid).map(|ty| ty.to_string()).or_else(function)?;
+    let name = Type::from_oid(oid)
+        .map(|ty| ty.to_string())
+        .or_else(function)
+        .or_else(|| datum::search::names::object_name(Type::RegDictionary, oid))?;
     Some(schema.map_or(name.clone(), |schema| format!("{schema}.{name}")))
 }
 
@@ -134,7 +137,10 @@ pub(super) fn members(extension: &Extension) -> impl Iterator<Item = (u32, u32)>
     let operators = sql_eval::function::all_operators().iter().map(|operator| (2617, operator.oid));
     let types = extension.types().flat_map(|ty| [Some(ty), ty.array_of()]);
     let types = types.flatten().map(|ty| (1247, ty.oid()));
-    let dictionary = [(3600, datum::search::names::DICTIONARY_OID)];
+    let dictionary = [
+        (3600, datum::search::names::DICTIONARY_OID),
+        (3764, sql_eval::search::dictionary::UNACCENT_TEMPLATE),
+    ];
     functions.chain(operators).chain(types).chain(dictionary).filter(|(_, oid)| extension.has(*oid))
 }
 

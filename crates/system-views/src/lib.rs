@@ -9,6 +9,8 @@
 
 mod acl;
 mod activity;
+mod addresses;
+mod auxiliaries;
 mod cluster;
 mod collations;
 mod copies;
@@ -64,6 +66,8 @@ use datum::{Batch, Result};
 
 pub use acl::shown as shown_acl;
 pub use activity::WALSENDER_WAIT;
+pub use addresses::{Address, addresses};
+pub use auxiliaries::describe as describe_auxiliary;
 pub use cluster::TABLESPACES;
 pub use copies::{CopyCounts, CopyKind, CopyStatus};
 pub use counters::{Counter, CounterReport, Counts};
@@ -161,6 +165,7 @@ pub fn by_id(id: DescriptorId) -> Option<&'static VirtualTable> {
 /// The lists of virtual tables, one per file.
 pub static TABLES: &[&[VirtualTable]] = &[
     activity::TABLES,
+    auxiliaries::TABLES,
     cluster::TABLES,
     collations::TABLES,
     cursors::TABLES,

@@ -239,18 +239,21 @@ pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
         .iter()
         .map(|f| Proc { variadic: f.is_hypothetical(), ..plain(f.oid, f.name, f.args, f.ret, 'a') });
     let windows = WINDOW_FUNCTIONS.iter().map(|f| plain(f.oid, f.name, f.args, f.ret, 'w'));
-    let io = IO_FUNCTIONS.iter().filter(|(name, _)| functions(name).is_empty()).map(|(name, oid)| Proc {
-        oid: *oid,
-        name,
-        args: vec![INTERNAL],
-        variadic: false,
-        result: INTERNAL,
-        columns: &[],
-        kind: 'f',
-        set: false,
-        strict: true,
-        volatility: Volatility::Immutable,
-    });
+    let io =
+        IO_FUNCTIONS.iter().chain(catalog::ESTIMATORS).filter(|(name, _)| functions(name).is_empty()).map(
+            |(name, oid)| Proc {
+                oid: *oid,
+                name,
+                args: vec![INTERNAL],
+                variadic: false,
+                result: INTERNAL,
+                columns: &[],
+                kind: 'f',
+                set: false,
+                strict: true,
+                volatility: Volatility::Immutable,
+            },
+        );
     let mut all: Vec<Proc> =
         scalar.chain(sets).chain(aggregates).chain(windows).chain(io).filter(|proc| proc.oid != 0).collect();
     all.sort_by_key(|proc| proc.oid);
@@ -413,10 +416,11 @@ fn operator(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("oprcode", Datum::Oid(o.function.oid)),
         ]);
     }
+    super::auxiliaries::pg_operator(ctx, &mut rows);
     Ok(rows.done())
 }
 
-fn cast(_: &VirtualContext<'_>) -> Result<Batch> {
+fn cast(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_CAST);
     let core = CASTS.iter().map(|(from, to, context, _, same)| (from, to, context, same));
     let builtin = datum::builtin::all_casts().map(|cast| (&cast.from, &cast.to, &cast.context, &false));
@@ -439,16 +443,18 @@ fn cast(_: &VirtualContext<'_>) -> Result<Batch> {
             ("castsource", Datum::Oid(from.oid())),
             ("casttarget", Datum::Oid(to.oid())),
             ("castfunc", Datum::Oid(if *same { 0 } else { function })),
-            (
-                "castcontext",
-                text(match context {
-                    CastContext::Explicit => "e",
-                    CastContext::Assignment => "a",
-                    CastContext::Implicit => "i",
-                }),
-            ),
+            ("castcontext", context_letter(*context)),
             ("castmethod", text(method)),
         ]);
     }
+    super::auxiliaries::pg_cast(ctx, &mut rows);
     Ok(rows.done())
+}
+
+pub(super) fn context_letter(context: CastContext) -> Datum {
+    text(match context {
+        CastContext::Explicit => "e",
+        CastContext::Assignment => "a",
+        CastContext::Implicit => "i",
+    })
 }

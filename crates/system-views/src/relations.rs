@@ -586,7 +586,7 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
             push(table.id, CLASS_OID, *column, comment);
         }
     }
-    for config in sql_eval::search::config::CONFIGS.iter().filter(|config| is_wanted(config.oid)) {
+    for config in sql_eval::search::language::LANGUAGES.iter().filter(|config| is_wanted(config.oid)) {
         push(catalog::DescriptorId(config.oid), 3602, 0, &super::text_search::description(config));
     }
     for found in super::extensions::installed(ctx.catalog) {
@@ -628,6 +628,7 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
         .chain(types)
         .chain(publications)
         .chain(collations)
+        .chain(ctx.objects.auxiliaries().iter().map(|own| (own.id, own.id, own.kind() as u32)))
         .chain(routines)
         .chain(constraints)
         .chain(triggers)

@@ -58,7 +58,7 @@ pub(super) fn type_oid(catalog: &SessionCatalog, ty: RoutineType) -> u32 {
     ty.declared().map_or(ty.oid(), |ty| catalog.snapshot.type_oid(ty))
 }
 
-fn type_name(catalog: &SessionCatalog, ty: RoutineType) -> String {
+pub(super) fn type_name(catalog: &SessionCatalog, ty: RoutineType) -> String {
     super::functions::type_name(catalog, type_oid(catalog, ty)).unwrap_or_else(|| ty.to_string())
 }
 

@@ -26,6 +26,7 @@ fn shared_depend(ctx: &VirtualContext<'_>) -> Result<Batch> {
             Descriptor::Routine(_) => PROC,
             Descriptor::Extension(_) => EXTENSION_CLASS,
             Descriptor::Publication(_) => super::publications::PUBLICATION_CLASS,
+            Descriptor::Auxiliary(object) => object.kind() as u32,
             _ => continue,
         };
         let Some(object) = snapshot.object(id) else { continue };

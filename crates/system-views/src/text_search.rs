@@ -1,10 +1,12 @@
-//! The catalogs of text search: the built-in parser, dictionaries and configurations.
+//! The catalogs of text search: the parser, templates, dictionaries and configurations.
 
-use catalog::system;
 use catalog::system_tables::pg_catalog::*;
+use catalog::{Auxiliary, AuxiliaryKind, CatalogView, system};
 use datum::{Batch, Datum, Result};
 use sql_eval::search::PARSER_OID;
-use sql_eval::search::config::{CONFIGS, Config};
+use sql_eval::search::config::Config;
+use sql_eval::search::dictionary::{SIMPLE_TEMPLATE, SNOWBALL_TEMPLATE, TEMPLATES, UNACCENT_TEMPLATE};
+use sql_eval::search::language::{LANGUAGES, Language};
 
 use super::rows::{Rows, oid, optional, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
@@ -18,20 +20,17 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_TS_TEMPLATE, templates),
 ];
 
-const SIMPLE_TEMPLATE: u32 = 3727;
-const SNOWBALL_TEMPLATE: u32 = 13_150;
-
 /// The comment on a configuration.
-pub(super) fn description(config: &Config) -> String {
+pub(super) fn description(config: &Language) -> String {
     match config.name {
         "simple" => "simple configuration".to_owned(),
         language => format!("configuration for {language} language"),
     }
 }
 
-fn configs(_: &VirtualContext<'_>) -> Result<Batch> {
+fn configs(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_TS_CONFIG);
-    for config in &CONFIGS {
+    for config in &LANGUAGES {
         rows.push([
             ("oid", Datum::Oid(config.oid)),
             ("cfgname", text(config.name)),
@@ -40,19 +39,38 @@ fn configs(_: &VirtualContext<'_>) -> Result<Batch> {
             ("cfgparser", Datum::Oid(PARSER_OID)),
         ]);
     }
+    for object in ctx.catalog.auxiliaries(AuxiliaryKind::Configuration, None) {
+        rows.push([
+            ("oid", oid(object.id)),
+            ("cfgname", text(&object.name)),
+            ("cfgnamespace", object.schema.map_or(Datum::Null, oid)),
+            ("cfgowner", ctx.role(&object.owner)),
+            ("cfgparser", Datum::Oid(PARSER_OID)),
+        ]);
+    }
     Ok(rows.done())
 }
 
-fn mappings(_: &VirtualContext<'_>) -> Result<Batch> {
+fn mappings(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_TS_CONFIG_MAP);
-    for config in &CONFIGS {
-        for (kind, dictionary) in config.mapping() {
+    let mut push = |config: u32, mapping: &[(u8, u32)]| {
+        for ((kind, dictionary), number) in
+            mapping.chunk_by(|a, b| a.0 == b.0).flat_map(|own| own.iter().zip(1..))
+        {
             rows.push([
-                ("mapcfg", Datum::Oid(config.oid)),
-                ("maptokentype", Datum::Int4(kind)),
-                ("mapseqno", Datum::Int4(1)),
-                ("mapdict", Datum::Oid(dictionary)),
+                ("mapcfg", Datum::Oid(config)),
+                ("maptokentype", Datum::Int4(i32::from(*kind))),
+                ("mapseqno", Datum::Int4(number)),
+                ("mapdict", Datum::Oid(*dictionary)),
             ]);
+        }
+    };
+    for language in &LANGUAGES {
+        push(language.oid, &Config::built_in(language.oid).map(Config::mapped_oids).unwrap_or_default());
+    }
+    for object in ctx.catalog.auxiliaries(AuxiliaryKind::Configuration, None) {
+        if let Auxiliary::Configuration(mapping) = &object.definition {
+            push(object.id.0, mapping);
         }
     }
     Ok(rows.done())
@@ -60,7 +78,7 @@ fn mappings(_: &VirtualContext<'_>) -> Result<Batch> {
 
 fn dictionaries(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_TS_DICT);
-    for config in &CONFIGS {
+    for config in &LANGUAGES {
         let (name, stems) = (config.name, config.name != "simple");
         let stop_words =
             if config.has_stop_words() { format!(", stopwords = '{name}'") } else { String::new() };
@@ -79,6 +97,23 @@ fn dictionaries(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("dictname", text("unaccent")),
             ("dictnamespace", oid(schema)),
             ("dictowner", oid(system::ROOT)),
+            ("dicttemplate", Datum::Oid(UNACCENT_TEMPLATE)),
+            ("dictinitoption", text("rules = 'unaccent'")),
+        ]);
+    }
+    for object in ctx.catalog.auxiliaries(AuxiliaryKind::Dictionary, None) {
+        let Auxiliary::Dictionary(template, options) = &object.definition else { continue };
+        let options: Vec<String> = options
+            .iter()
+            .map(|(name, value)| format!("{name} = {}", sql::deparse::quote_string(value)))
+            .collect();
+        rows.push([
+            ("oid", oid(object.id)),
+            ("dictname", text(&object.name)),
+            ("dictnamespace", object.schema.map_or(Datum::Null, oid)),
+            ("dictowner", ctx.role(&object.owner)),
+            ("dicttemplate", Datum::Oid(*template)),
+            ("dictinitoption", optional((!options.is_empty()).then(|| options.join(", ")))),
         ]);
     }
     Ok(rows.done())
@@ -94,14 +129,11 @@ fn parsers(_: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-fn templates(_: &VirtualContext<'_>) -> Result<Batch> {
+fn templates(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_TS_TEMPLATE);
-    for (id, name) in [(SIMPLE_TEMPLATE, "simple"), (SNOWBALL_TEMPLATE, "snowball")] {
-        rows.push([
-            ("oid", Datum::Oid(id)),
-            ("tmplname", text(name)),
-            ("tmplnamespace", oid(system::PG_CATALOG)),
-        ]);
+    for (id, name) in TEMPLATES {
+        let Some(schema) = super::extensions::schema_of(ctx.catalog, id) else { continue };
+        rows.push([("oid", Datum::Oid(id)), ("tmplname", text(name)), ("tmplnamespace", oid(schema))]);
     }
     Ok(rows.done())
 }

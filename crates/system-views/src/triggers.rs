@@ -62,12 +62,7 @@ fn trigger(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut all: Vec<_> = all(ctx.objects).collect();
     all.sort_by_key(|(_, trigger)| trigger.oid);
     for (table, trigger) in all {
-        let mode = match trigger.mode {
-            TriggerMode::Origin => "O",
-            TriggerMode::Disabled => "D",
-            TriggerMode::Replica => "R",
-            TriggerMode::Always => "A",
-        };
+        let mode = mode_letter(trigger.mode);
         let constraint = trigger.constraint;
         let args: Vec<u8> = trigger.args.iter().flat_map(|arg| arg.bytes().chain([0])).collect();
         let columns = trigger.columns.iter().map(|id| Datum::Int2(*id as i16)).collect();
@@ -215,4 +210,14 @@ pub fn definition(reader: &Reader<'_>, id: DescriptorId, pretty: bool) -> Option
         trigger.when.as_ref().map(|when| format!("WHEN ({}) ", deparse::reprint(when, reader.style(pretty)))),
     );
     Some(out + &action(catalog, trigger))
+}
+
+/// The letter that says whether a trigger or an event trigger is enabled.
+pub(super) fn mode_letter(mode: TriggerMode) -> &'static str {
+    match mode {
+        TriggerMode::Origin => "O",
+        TriggerMode::Disabled => "D",
+        TriggerMode::Replica => "R",
+        TriggerMode::Always => "A",
+    }
 }

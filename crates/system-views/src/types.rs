@@ -35,6 +35,7 @@ pub const PSEUDO_TYPES: &[(u32, &str, i16, &str)] = &[
     (2776, "anynonarray", 4, "i"),
     (3500, "anyenum", 4, "i"),
     (3831, "anyrange", -1, "d"),
+    (3838, "event_trigger", 4, "i"),
     (4537, "anymultirange", -1, "d"),
     (5077, "anycompatible", 4, "i"),
     (5078, "anycompatiblearray", -1, "d"),

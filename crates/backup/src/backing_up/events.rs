@@ -34,6 +34,7 @@ pub fn name_of(id: DescriptorId, catalog: &Snapshot) -> Option<(&'static str, Ve
         Descriptor::Role(role) => ("role", &role.name),
         Descriptor::Extension(extension) => ("extension", &extension.name),
         Descriptor::Publication(publication) => ("publication", &publication.name),
+        Descriptor::Auxiliary(object) if !object.name.is_empty() => (object.kind().noun(), &object.name),
         _ => return None,
     };
     let database =

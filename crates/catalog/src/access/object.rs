@@ -202,6 +202,9 @@ impl Snapshot {
                 Descriptor::Extension(e) => {
                     (ObjectKind::Type, "extension", &e.name, &e.owner, None, e.database)
                 }
+                Descriptor::Auxiliary(a) => {
+                    (ObjectKind::Type, a.kind().noun(), &a.name, &a.owner, a.schema, a.database)
+                }
                 Descriptor::Publication(p) => {
                     (ObjectKind::Type, "publication", &p.name, &p.owner, None, p.database)
                 }

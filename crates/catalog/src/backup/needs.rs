@@ -32,6 +32,7 @@ impl Descriptor {
             Descriptor::Settings(d) => vec![d.id],
             Descriptor::DefaultPrivileges(d) => vec![d.id],
             Descriptor::Collation(d) => vec![d.id],
+            Descriptor::Auxiliary(d) => vec![d.id],
             Descriptor::Reservation(d) => vec![d.id],
             Descriptor::Publication(d) => {
                 let parts = d.tables.values().map(|member| member.oid).chain(d.schemas.values().copied());
@@ -70,6 +71,8 @@ impl Descriptor {
             Descriptor::Type(d) => d.owner.as_str(),
             Descriptor::Extension(d) => d.owner.as_str(),
             Descriptor::Publication(d) => d.owner.as_str(),
+            Descriptor::Auxiliary(d) if d.owner.is_empty() => return None,
+            Descriptor::Auxiliary(d) => d.owner.as_str(),
             Descriptor::Role(_)
             | Descriptor::Settings(_)
             | Descriptor::DefaultPrivileges(_)
@@ -127,6 +130,7 @@ impl Snapshot {
             Descriptor::Table(table) => needs.table(table),
             Descriptor::Routine(routine) => needs.routine(routine),
             Descriptor::Type(ty) => needs.user_type(ty),
+            Descriptor::Auxiliary(object) => needs.auxiliary(object),
             _ => {}
         }
         let mut found = needs.found;
@@ -207,6 +211,9 @@ impl Needs<'_> {
         table.checks.iter().for_each(|check| self.text(&check.expr, Tie::Definition));
         for trigger in &table.triggers.list {
             self.add(trigger.function, Tie::Existence);
+            self.auxiliaries(AuxiliaryKind::Configuration, &|name| {
+                trigger.args.iter().any(|arg| arg.contains(name))
+            });
             trigger.when.iter().for_each(|text| self.text(text, Tie::Existence));
         }
         for policy in catalog.access(table.id).into_iter().flat_map(|access| &access.policies) {
@@ -234,6 +241,22 @@ impl Needs<'_> {
         self.text(&routine.body, Tie::Word);
     }
 
+    fn auxiliary(&mut self, object: &AuxiliaryDescriptor) {
+        let tie =
+            if object.kind() == AuxiliaryKind::Configuration { Tie::Definition } else { Tie::Existence };
+        object.dependencies().into_iter().for_each(|id| self.add(id, tie));
+        object.extensions().into_iter().for_each(|name| self.extension(Some(name), Tie::Existence));
+    }
+
+    /// Adds the auxiliary objects of a kind for which `is_meant` holds. The types in a backup must not be looked up.
+    fn auxiliaries(&mut self, kind: AuxiliaryKind, is_meant: &dyn Fn(&str) -> bool) {
+        let (catalog, database) = (self.catalog, self.database);
+        let from = catalog.auxiliaries.range((database, kind, String::new(), DescriptorId(0))..);
+        for key in from.take_while(|key| (key.0, key.1) == (database, kind)).filter(|key| is_meant(&key.2)) {
+            self.add(key.3, Tie::Word);
+        }
+    }
+
     fn user_type(&mut self, ty: &TypeDescriptor) {
         ty.kind.parts().into_iter().for_each(|part| self.column_type(part, Tie::Definition));
         ty.range().into_iter().for_each(|range| self.add(range.partner, Tie::Definition));
@@ -247,6 +270,11 @@ impl Needs<'_> {
     /// each type its schema unless that is `public`.
     fn text(&mut self, text: &str, tie: Tie) {
         let catalog = self.catalog;
+        if tie == Tie::Word {
+            self.auxiliaries(AuxiliaryKind::Operator, &|symbol| text.contains(symbol));
+            self.auxiliaries(AuxiliaryKind::Configuration, &|name| text.contains(name));
+            self.auxiliaries(AuxiliaryKind::Dictionary, &|name| text.contains(name));
+        }
         for mention in mentions(text) {
             match mention.named {
                 Named::Id(id) => self.add(id, tie),

@@ -1,6 +1,7 @@
 //! [`Descriptor`]: an object of the catalog. Descriptors are immutable values behind `Arc`; a change makes a new
 //! version.
 
+mod auxiliary;
 mod collation;
 mod distribution;
 mod extension;
@@ -23,6 +24,7 @@ mod xmin;
 
 use std::sync::Arc;
 
+pub use auxiliary::*;
 pub use collation::*;
 pub use distribution::*;
 pub use extension::*;
@@ -88,6 +90,8 @@ pub enum Descriptor {
     Reservation(Arc<Reservation>),
     /// A publication.
     Publication(Arc<PublicationDescriptor>),
+    /// An operator, a cast, an event trigger, or an object of text search.
+    Auxiliary(Arc<AuxiliaryDescriptor>),
 }
 
 /// A role.

@@ -134,6 +134,8 @@ pub enum RoutineType {
     Exact(ColumnType),
     /// The result of a trigger function.
     Trigger,
+    /// The result of the function of an event trigger.
+    EventTrigger,
     /// It depends on the arguments of a call.
     Polymorphic(Polymorphic),
 }
@@ -292,8 +294,9 @@ impl Mode {
 
 impl RoutineType {
     /// The types that only routines have, with their names.
-    pub const PSEUDO: [(RoutineType, &str); 10] = [
+    pub const PSEUDO: [(RoutineType, &str); 11] = [
         (RoutineType::Trigger, "trigger"),
+        (RoutineType::EventTrigger, "event_trigger"),
         (RoutineType::Polymorphic(Polymorphic::Element), "anyelement"),
         (RoutineType::Polymorphic(Polymorphic::Array), "anyarray"),
         (RoutineType::Polymorphic(Polymorphic::NonArray), "anynonarray"),
@@ -310,8 +313,14 @@ impl RoutineType {
         match self {
             RoutineType::Exact(ty) => ty.domain().unwrap_or(ty.ty.oid()),
             RoutineType::Trigger => 2279,
+            RoutineType::EventTrigger => 3838,
             RoutineType::Polymorphic(which) => which as u32,
         }
+    }
+
+    /// Whether only a trigger or an event trigger can call a function with this result.
+    pub fn is_trigger(self) -> bool {
+        matches!(self, RoutineType::Trigger | RoutineType::EventTrigger)
     }
 
     /// A type that is not a domain.

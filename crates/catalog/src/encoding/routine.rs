@@ -62,7 +62,7 @@ impl Writer {
     }
 
     /// The OID of a pseudo-type, or zero and a type.
-    fn routine_type(&mut self, ty: RoutineType) {
+    pub fn routine_type(&mut self, ty: RoutineType) {
         match ty {
             RoutineType::Exact(ty) => {
                 self.uint(0);
@@ -135,7 +135,7 @@ impl Reader<'_> {
         Ok(Parameter { name, mode, ty: self.routine_type()?, default: self.option(|r| r.text())? })
     }
 
-    fn routine_type(&mut self) -> Result<RoutineType> {
+    pub fn routine_type(&mut self) -> Result<RoutineType> {
         match self.small()? {
             0 => Ok(RoutineType::Exact(self.column_type()?)),
             oid => {

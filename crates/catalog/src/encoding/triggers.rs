@@ -16,7 +16,7 @@ pub(super) const KEY_RULES: u8 = 2;
 const TIMINGS: [TriggerTiming; 3] = [TriggerTiming::Before, TriggerTiming::After, TriggerTiming::InsteadOf];
 const EVENTS: [TriggerEvent; 4] =
     [TriggerEvent::Insert, TriggerEvent::Delete, TriggerEvent::Update, TriggerEvent::Truncate];
-const MODES: [TriggerMode; 4] =
+pub(super) const MODES: [TriggerMode; 4] =
     [TriggerMode::Origin, TriggerMode::Disabled, TriggerMode::Replica, TriggerMode::Always];
 
 impl Writer {
@@ -61,7 +61,7 @@ impl Writer {
         self.one_of(&MODES, &trigger.mode);
     }
 
-    fn one_of<T: PartialEq>(&mut self, all: &[T], value: &T) {
+    pub fn one_of<T: PartialEq>(&mut self, all: &[T], value: &T) {
         self.uint(all.iter().take_while(|other| *other != value).count() as u64);
     }
 }
@@ -110,7 +110,7 @@ impl Reader<'_> {
         })
     }
 
-    fn one_of<T: Copy>(&mut self, all: &[T]) -> Result<T> {
+    pub fn one_of<T: Copy>(&mut self, all: &[T]) -> Result<T> {
         let at = self.small()?;
         all.get(at as usize).copied().ok_or_else(|| corrupt(format!("trigger has unknown property {at}")))
     }

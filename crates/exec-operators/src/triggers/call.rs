@@ -31,7 +31,8 @@ pub(super) async fn call(
     cx: &mut Cx<'_>,
 ) -> Result<Datum> {
     if matches!(trigger.function.0, super::tsvector::BY_NAME | super::tsvector::BY_COLUMN) {
-        return Ok(record(table, &super::tsvector::updated(table, trigger, new)?, cx));
+        let row = super::tsvector::updated(table, trigger, new, &*cx.state.session)?;
+        return Ok(record(table, &row, cx));
     }
     if trigger.function.0 < FIRST_USER_ID {
         return suppress_redundant_updates(table, trigger, (old, new), cx);

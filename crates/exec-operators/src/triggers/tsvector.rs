@@ -4,7 +4,7 @@ use catalog::{TableDescriptor, TriggerDescriptor, TriggerTiming};
 use datum::builtin::Builtin;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
-use sql_eval::search::config::Config;
+use sql_eval::search::definitions;
 
 /// The OID of the trigger whose second argument is a configuration.
 pub(super) const BY_NAME: u32 = 3752;
@@ -16,6 +16,7 @@ pub(super) fn updated(
     table: &TableDescriptor,
     trigger: &TriggerDescriptor,
     new: Option<&[Datum]>,
+    session: &dyn sql_eval::expr::Session,
 ) -> Result<Vec<Datum>> {
     let misused = |how: &str| Error::internal(format!("tsvector_update_trigger: {how}"));
     let row = new.filter(|_| trigger.timing == TriggerTiming::Before);
@@ -44,9 +45,9 @@ pub(super) fn updated(
             let message = format!("configuration column \"{config}\" must not be null");
             return Err(Error::new(sqlstate::NULL_VALUE_NOT_ALLOWED, message));
         };
-        Config::with_oid(oid)?
+        oid
     } else if config.contains('.') {
-        Config::named(config)?
+        datum::get::oid(&sql_eval::functions::object_named(config, Type::RegConfig, session)?)?
     } else {
         let message = format!("text search configuration name \"{config}\" must be schema-qualified");
         return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
@@ -57,7 +58,8 @@ pub(super) fn updated(
             row[column(source, "", "a character", &[Type::Text, Type::Varchar, Type::Bpchar])?].as_str(),
         );
     }
-    let vector = sql_eval::search::to_tsvector(config, &texts.join(" "))?;
+    let config = definitions::config(config, None, session)?;
+    let vector = sql_eval::search::to_tsvector(&config, &texts.join(" "))?;
     row[target] = vector;
     Ok(row)
 }

@@ -7,7 +7,7 @@ mod objects;
 use std::ops::BitOr;
 
 use datum::{Datum, Type};
-pub use objects::Objects;
+pub use objects::{Objects, targets};
 
 use crate::node::Node;
 

@@ -85,7 +85,7 @@ impl Objects {
 }
 
 /// The objects that DDL is about: those that have ids, and those that have only names.
-fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
+pub fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
     use Statement as S;
     let one = |id| (vec![id], Vec::new());
     let plain = |name: &str| (Vec::new(), vec![quote(name)]);
@@ -110,6 +110,8 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         S::AlterType { ty, .. } => one(ty.id),
         S::AlterCollation { collation, .. } => one(collation.id),
         S::Extension(change) => (Vec::new(), change.names().iter().map(|name| quote(name)).collect()),
+        S::Auxiliary(change) if change.is_creation() => plain(&change.object.name),
+        S::Auxiliary(change) => one(change.object.id),
         S::Policy(policy) => one(policy.table),
         S::Publication(change) => {
             let tables = change.tables.iter().map(|(table, _)| table.id);
@@ -149,7 +151,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
             CommentObject::LargeObject(oid) => (Vec::new(), vec![oid.to_string()]),
             CommentObject::Routine(routine) => one(routine.id),
             CommentObject::Sequence(sequence) => one(sequence.id),
-            CommentObject::Collation(id) => one(*id),
+            CommentObject::Collation(id) | CommentObject::Auxiliary(id) => one(*id),
             CommentObject::Type(ty)
             | CommentObject::Attribute(ty, _)
             | CommentObject::DomainConstraint(ty, _) => one(ty.id),
@@ -167,6 +169,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
                     DropObject::Routine(routine) => ids.push(routine.id),
                     DropObject::Sequence(sequence) => ids.push(sequence.id),
                     DropObject::Type(ty) => ids.push(ty.id),
+                    DropObject::Auxiliary(id) => ids.push(*id),
                     DropObject::Collation(collation) => ids.push(collation.id),
                     DropObject::Schema(name) | DropObject::Database { name, .. } | DropObject::Role(name) => {
                         names.push(quote(name))

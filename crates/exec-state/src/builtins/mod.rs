@@ -7,6 +7,7 @@
 mod compatibility;
 mod counters;
 mod current_session;
+mod event_triggers;
 mod exactly_once;
 mod large_objects;
 mod messages;
@@ -33,6 +34,7 @@ static FUNCTIONS: &[&[SessionFunction]] = &[
     compatibility::FUNCTIONS,
     counters::FUNCTIONS,
     current_session::FUNCTIONS,
+    event_triggers::FUNCTIONS,
     exactly_once::FUNCTIONS,
     large_objects::FUNCTIONS,
     messages::FUNCTIONS,

@@ -87,7 +87,9 @@ impl Graph<'_> {
         let mut others: Vec<DescriptorId> =
             self.needs.keys().copied().filter(|id| !restore.selection.objects.contains(id)).collect();
         // A routine is found by the types of its inputs.
-        others.sort_by_key(|id| backup.routine_by_id(*id).is_some());
+        others.sort_by_key(|id| {
+            matches!(backup.get(*id), Some(Descriptor::Routine(_) | Descriptor::Auxiliary(_)))
+        });
         for id in others {
             let Some(old) = backup.get(id) else { continue };
             match self.namesake(old) {
@@ -129,6 +131,9 @@ impl Graph<'_> {
                 Some(found?.id)
             }
             (Descriptor::Collation(old), Some(schema)) => live.collation(schema, &old.name).map(|it| it.id),
+            (Descriptor::Auxiliary(old), Some(_)) => {
+                live.auxiliary_like(&self.ids.auxiliary(old)).map(|it| it.id)
+            }
             (Descriptor::Sequence(old), Some(schema)) => match live.relation(schema, &old.name) {
                 Some(Relation::Sequence(id)) => Some(id),
                 Some(_) => return taken(),
@@ -177,6 +182,9 @@ impl Graph<'_> {
         match (old, own) {
             (Descriptor::Collation(old), Descriptor::Collation(own)) => {
                 unless(old.definition == own.definition, "It has another locale or other options.")
+            }
+            (Descriptor::Auxiliary(old), Descriptor::Auxiliary(own)) => {
+                unless(ids.auxiliary(old).definition == own.definition, "It has another definition.")
             }
             (Descriptor::Routine(old), Descriptor::Routine(own)) => {
                 unless(computes_the_same(old, own, ids), "It has another body or other options.")

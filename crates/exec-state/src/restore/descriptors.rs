@@ -57,6 +57,10 @@ impl Mapper<'_> {
                 Descriptor::Collation(Arc::new(new))
             }
             Descriptor::Publication(it) => Descriptor::Publication(Arc::new(self.publication(it))),
+            Descriptor::Auxiliary(it) => {
+                let owner = descriptor.owner().map(|name| self.owner(name.to_owned())).unwrap_or_default();
+                Descriptor::Auxiliary(Arc::new(AuxiliaryDescriptor { owner, ..ids.auxiliary(it) }))
+            }
             Descriptor::Comment(on, text) => Descriptor::Comment(ids.object(*on), text.clone()),
             Descriptor::Zone(of, config) => Descriptor::Zone(ids.object(*of), config.clone()),
             Descriptor::Access(of, it) => Descriptor::Access(ids.object(*of), Arc::new(self.access(*of, it))),

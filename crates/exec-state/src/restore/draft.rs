@@ -297,7 +297,15 @@ fn stored_oids(catalog: &Snapshot, id: DescriptorId) -> Option<Error> {
     }
     let table =
         catalog.table_by_id(id).filter(|table| table.kind == RelationKind::Table && !table.is_partition())?;
-    let column = table.columns.iter().find(|column| has_oids(column.ty.ty, &mut BTreeMap::new()))?;
+    // What text search has built in keeps its OIDs.
+    let may_be_users = |ty: Type| {
+        AuxiliaryKind::named_by(ty.innermost())
+            .is_some_and(|kind| !catalog.auxiliaries(table.database, kind, None).is_empty())
+    };
+    let column = table
+        .columns
+        .iter()
+        .find(|column| has_oids(column.ty.ty, &mut BTreeMap::new()) || may_be_users(column.ty.ty))?;
     let message =
         format!("column \"{}\" of {} holds the OIDs of objects", column.name, describe(catalog, id));
     Some(

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use catalog::backup::{Named, is_system_object, mentions};
-use catalog::{DescriptorId, FIRST_USER_ID, RoutineType, constraint_of};
+use catalog::{
+    Auxiliary, AuxiliaryDescriptor, CastDefinition, CastMethod, DescriptorId, FIRST_USER_ID, RoutineType,
+    constraint_of,
+};
 use datum::builtin::range::user::{RangeDefinition, TypeIdentity};
 use datum::collation::Collation;
 use datum::composite::{CompositeDefinition, ROW_ARRAY_BITS};
@@ -70,10 +73,35 @@ impl IdMap {
         Collation::with_rules(self.oid(collation.oid()), collation.rules())
     }
 
+    /// An auxiliary object, still with its old owner.
+    pub fn auxiliary(&self, old: &AuxiliaryDescriptor) -> AuxiliaryDescriptor {
+        let mut new = old.clone();
+        (new.id, new.database) = (self.object(old.id), self.object(old.database));
+        new.schema = old.schema.map(|schema| self.object(schema));
+        new.types_mut().iter_mut().for_each(|ty| *ty = self.routine_type(*ty));
+        match &mut new.definition {
+            Auxiliary::Operator(operator) => {
+                operator.function = self.oid(operator.function);
+                for (schema, _) in operator.hints.commutator.iter_mut().chain(&mut operator.hints.negator) {
+                    *schema = self.object(*schema);
+                }
+            }
+            Auxiliary::Cast(CastDefinition { method: CastMethod::Function(oid), .. }) => {
+                *oid = self.oid(*oid)
+            }
+            Auxiliary::Configuration(mapping) => {
+                mapping.iter_mut().for_each(|(_, oid)| *oid = self.oid(*oid))
+            }
+            Auxiliary::EventTrigger(trigger) => trigger.function = self.id(trigger.function),
+            Auxiliary::Cast(_) | Auxiliary::Dictionary(..) => {}
+        }
+        new
+    }
+
     pub fn routine_type(&self, ty: RoutineType) -> RoutineType {
         match ty {
             RoutineType::Exact(ty) => RoutineType::Exact(self.column_type(ty)),
-            RoutineType::Trigger | RoutineType::Polymorphic(_) => ty,
+            RoutineType::Trigger | RoutineType::EventTrigger | RoutineType::Polymorphic(_) => ty,
         }
     }
 

@@ -137,6 +137,7 @@ fn users_object(restore: &Restore<'_>, database: Option<DescriptorId>) -> Option
         | Descriptor::Extension(_)
         | Descriptor::Publication(_)
         | Descriptor::Collation(_)
+        | Descriptor::Auxiliary(_)
         | Descriptor::DefaultPrivileges(_) => true,
         Descriptor::Comment(..)
         | Descriptor::Settings(_)

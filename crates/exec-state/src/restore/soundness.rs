@@ -45,6 +45,7 @@ pub(super) fn check(catalog: &Snapshot, new: &[(DescriptorId, Descriptor)]) -> R
             && descriptor.schema().is_none_or(|id| catalog.schema_by_id(id).is_some());
         let is_sound = match descriptor {
             Descriptor::Table(table) => is_table(catalog, table),
+            Descriptor::Auxiliary(it) => it.dependencies().into_iter().all(|id| catalog.get(id).is_some()),
             Descriptor::Sequence(it) => it.increment != 0 && it.cache > 0 && it.min < it.max,
             Descriptor::Type(ty) => {
                 ty.kind.parts().into_iter().all(|part| is_type(catalog, part))
@@ -57,7 +58,13 @@ pub(super) fn check(catalog: &Snapshot, new: &[(DescriptorId, Descriptor)]) -> R
         }
         // Tables of several databases can meet in one. Overloads share a name, and so can an enum and a relation.
         let is_shared = |name: &ObjectName| {
-            matches!(name, ObjectName::Routine(..) | ObjectName::Defaults(..) | ObjectName::Settings(..))
+            matches!(
+                name,
+                ObjectName::Routine(..)
+                    | ObjectName::Auxiliary(..)
+                    | ObjectName::Defaults(..)
+                    | ObjectName::Settings(..)
+            )
         };
         for name in descriptor.names().into_iter().filter(|name| !is_shared(name)) {
             if names.insert((matches!(descriptor, Descriptor::Type(_)), name), *id).is_some() {

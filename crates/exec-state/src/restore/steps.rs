@@ -247,6 +247,7 @@ async fn lock_names(tx: &mut Tx, draft: &Draft) -> Result<()> {
         | ObjectName::Publication(parent, _)
         | ObjectName::Relation(parent, _)
         | ObjectName::Routine(parent, _)
+        | ObjectName::Auxiliary(parent, ..)
         | ObjectName::Collation(parent, _) => tx.catalog.get(*parent).is_some(),
         _ => true,
     };

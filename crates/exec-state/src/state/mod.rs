@@ -14,6 +14,7 @@ mod catalog_queries;
 mod current_of;
 pub mod deferred;
 mod dependence;
+pub mod firing_event;
 mod fixed_role;
 pub mod identity;
 mod invocation;

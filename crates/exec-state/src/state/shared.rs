@@ -160,6 +160,8 @@ pub struct RoutineState {
     pub call_stack: super::call_stack::CallStack,
     /// The number of triggers that are running.
     pub trigger_depth: std::sync::atomic::AtomicI32,
+    /// The event of the innermost event trigger that is running.
+    pub event: parking_lot::Mutex<Option<Arc<super::firing_event::FiringEvent>>>,
 }
 
 /// The nested scopes in which a session acts as another role, or is restricted.

@@ -59,6 +59,15 @@ pub(crate) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result
         let values = trigger_values(trigger, variables[first].ty, &session);
         variables.iter_mut().skip(first).zip(values).for_each(|(variable, value)| variable.datum = value);
     }
+    if let (Some(first), None) = (code.program.trigger, call.trigger) {
+        let firing = session.shared.routines.event.lock().clone();
+        let values = firing.iter().flat_map(|firing| [firing.event.name(), firing.tag]);
+        variables
+            .iter_mut()
+            .skip(first)
+            .zip(values)
+            .for_each(|(variable, value)| variable.datum = Datum::text(value));
+    }
     let mut interpreter = Interpreter {
         memory: frame.memory().reservation(),
         stack: CallStack::enter(&session.shared, &code.signature),
@@ -89,6 +98,7 @@ pub(crate) fn validate(routine: &RoutineDescriptor, session: &StatementSession) 
         RoutineType::Polymorphic(which) => {
             which.given(catalog::Polymorphic::Range, Type::Builtin(Builtin::Int4Range)).unwrap_or(Type::Int4)
         }
+        RoutineType::EventTrigger => Type::Void,
         _ => ty.exact().map_or(Type::Record, |ty| session.catalog.snapshot.present_type(ty)),
     };
     let types: Vec<Type> = routine.params.iter().map(|param| example(param.ty)).collect();
@@ -206,6 +216,7 @@ fn parse(
         is_set: routine.set,
         is_procedure: routine.kind == RoutineKind::Procedure,
         trigger_row,
+        is_event_trigger: routine.returns == RoutineType::EventTrigger,
     };
     sql::plpgsql::parse(&routine.body, &header, &session.catalog, &session.bind_context(&[]))
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use catalog::access::Privileges;
-use catalog::{DescriptorId, Language, RoutineDescriptor, RoutineType};
+use catalog::{DescriptorId, Language, RoutineDescriptor};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use exec_operators::{Cx, Deep};
@@ -145,7 +145,7 @@ fn skips(call: &Invocation<'_>) -> bool {
     call.routine.strict && params.any(|(param, value)| param.mode.is_input() && value.is_null())
 }
 
-fn find(session: &StatementSession, id: DescriptorId) -> Result<Arc<RoutineDescriptor>> {
+pub(crate) fn find(session: &StatementSession, id: DescriptorId) -> Result<Arc<RoutineDescriptor>> {
     session.catalog.snapshot.routine_by_id(id).cloned().ok_or_else(|| {
         Error::new(sqlstate::UNDEFINED_FUNCTION, format!("function with OID {} does not exist", id.0))
     })
@@ -168,7 +168,7 @@ pub(crate) fn invocation(
     };
     let routine = find(session, DescriptorId(*id))?;
     session.rights.require(routine.id, Privileges::EXECUTE)?;
-    if routine.returns == RoutineType::Trigger {
+    if routine.returns.is_trigger() {
         let message = "trigger functions can only be called as triggers";
         return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
     }

@@ -16,6 +16,7 @@ mod sql_body;
 use catalog::{DescriptorId, Language, RoutineDescriptor};
 use datum::{Datum, Result};
 use exec_operators::{Cx, Deep, RoutineRunner};
+use exec_state::state::firing_event::FiringEvent;
 use exec_state::state::{StatementSession, TriggerData};
 use proto::BoxFuture;
 
@@ -34,6 +35,10 @@ impl RoutineRunner for Languages {
         data: &'a TriggerData,
     ) -> BoxFuture<'a, Result<Datum>> {
         Box::pin(call::call_trigger(cx, routine, data))
+    }
+
+    fn fire_event<'a>(&self, cx: &'a mut Cx<'_>, event: FiringEvent) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move { crate::session::NestedSession::enter(cx)?.session().fire(event).await })
     }
 
     fn validate(&self, routine: &RoutineDescriptor, session: &StatementSession) -> Result<()> {

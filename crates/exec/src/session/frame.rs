@@ -196,6 +196,12 @@ impl<'a> Frame<'a> {
             self.session.next_snapshot().await?;
         }
         self.follow_catalog().await?;
+        // DDL is prepared anew each time that it runs.
+        if self.volatile
+            && let Some(tag) = parsed.event_tag()
+        {
+            self.session.announce_start(tag).await?;
+        }
         let bound = loop {
             let versions = self.session.versions();
             let bound = self.session.bind_with(parsed, params, versions, variables).await?;

@@ -24,6 +24,7 @@ mod cursor;
 mod custom_plan;
 mod ddl_locks;
 mod escalation;
+mod event_triggers;
 mod exported_snapshot;
 mod frame;
 mod fresh_snapshot;

@@ -340,6 +340,11 @@ impl Session {
                 }
             }
         }
+        if matches!(kind, StatementKind::Ddl(_) | StatementKind::Utility(_))
+            && let Some(tag) = portal.prepared.parsed.as_ref().and_then(sql::Parsed::event_tag)
+        {
+            self.announce_start(tag).await?;
+        }
         let told = !run.describe && portal.prepared.reads_as_of();
         let described = told.then(|| portal.prepared.last_bound()).flatten();
         let bound = loop {
@@ -380,11 +385,15 @@ impl Session {
             erased(self.lock_before_scan(&bound)).await?;
         }
         let Some(query) = bound.query.clone() else {
+            let watched = self.watch_command(&portal.prepared);
             let completion = self.utility(portal, kind, &bound, run, output).await;
             let completion = completion.map_err(|error| match &portal.prepared.parsed {
                 Some(parsed) => parsed.locate(error),
                 None => error,
             })?;
+            if let (Some(command), Some(statement)) = (&watched, &bound.statement) {
+                self.announce_end(command, statement).await?;
+            }
             return Ok((!matches!(portal.progress, Progress::Open(_))).then_some(completion));
         };
         if let Some(tx) = &mut self.tx {

@@ -253,6 +253,7 @@ impl Session {
                     done(tag)
                 }
                 Statement::Do(block) => self.run_block(block).await.and_then(|()| done(tag)),
+                Statement::LoginTriggers => self.fire_login().await.and_then(|()| done(tag)),
                 Statement::Nothing(tag) => done(*tag),
                 Statement::LockTable { .. } => {
                     Box::pin(self.lock_table(&portal.prepared, bound, in_block)).await?;

@@ -34,6 +34,7 @@ pub(crate) static PARTS: &[&Part] = &[
     &crate::functions::postgres18::PART,
     &crate::sql_json::PART,
     &crate::functions::type_io::PART,
+    &crate::functions::event_triggers::PART,
     &crate::functions::large_objects::PART,
     &crate::extensions::vector::registry::PART,
     &crate::search::registry::PART,

@@ -20,6 +20,7 @@ pub(crate) mod datetime;
 pub(crate) mod declare;
 pub mod encoding;
 pub mod enums;
+pub mod event_triggers;
 pub(crate) mod internal;
 pub(crate) mod json;
 pub(crate) mod json_build;
@@ -100,11 +101,20 @@ pub fn read_value(
     settings: &FormatSettings,
     session: &dyn Session,
 ) -> Result<Datum> {
-    let find = |name: &str, ty: Type| match datum::search::names::object_oid(ty, name) {
-        Some(oid) => oid.map(Datum::Oid),
-        None => session.call(object_in(ty), &[Datum::text(name)]),
-    };
-    objects::from_text(text, ty, settings, &find)
+    objects::from_text(text, ty, settings, &|name, ty| object_named(name, ty, session))
+}
+
+/// The value of `regclass` or one of its relatives for a name. What text search has built in needs no session.
+///
+/// # Errors
+/// If the object does not exist.
+pub fn object_named(name: &str, ty: Type, session: &dyn Session) -> Result<Datum> {
+    let in_catalog = || session.call(object_in(ty), &[Datum::text(name)]);
+    match datum::search::names::object_oid(ty, name) {
+        Some(Ok(oid)) => Ok(Datum::Oid(oid)),
+        Some(Err(missing)) => in_catalog().map_err(|_| missing),
+        None => in_catalog(),
+    }
 }
 
 /// The text of a value as its type's output function gives it. Object names need the session.
@@ -183,9 +193,10 @@ pub(crate) fn cast_value(
         return Ok(value);
     }
     if from.is_textual()
-        && let Some(oid) = value.as_str().and_then(|name| datum::search::names::object_oid(to.ty, name))
+        && matches!(to.ty, Type::RegConfig | Type::RegDictionary)
+        && let Some(name) = value.as_str()
     {
-        return oid.map(Datum::Oid);
+        return object_named(name, to.ty, ctx.session);
     }
     if to.ty.is_object() && from.is_textual() {
         if let Datum::Text(s) = &value

@@ -10,8 +10,19 @@ use crate::expr::EvalContext;
 pub fn names() -> impl Iterator<Item = &'static str> {
     let objects = datum::types::all_types().map(|facts| facts.ty).filter(|ty| ty.is_object());
     let casts = objects.flat_map(|ty| [super::object_in(ty), super::object_out(ty)]);
-    let others = ["setseed", crate::domains::SESSION_FUNCTION, crate::extensions::SECRET_BYTES];
-    NAMES.iter().chain(super::sets::SESSION_NAMES).copied().chain(casts).chain(others)
+    let others = [
+        "setseed",
+        crate::domains::SESSION_FUNCTION,
+        crate::extensions::SECRET_BYTES,
+        crate::search::definitions::SESSION_FUNCTION,
+    ];
+    NAMES
+        .iter()
+        .chain(super::sets::SESSION_NAMES)
+        .copied()
+        .chain(casts)
+        .chain(others)
+        .chain(super::event_triggers::SESSION_NAMES)
 }
 
 macro_rules! session {

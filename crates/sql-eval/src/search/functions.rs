@@ -1,5 +1,7 @@
 //! The SQL functions of text search. One function here serves all overloads of a name.
 
+use std::borrow::Cow;
+
 use datum::answer::Answer;
 use datum::error::{Error, Result, invalid, sqlstate};
 use datum::get;
@@ -10,7 +12,9 @@ use datum::search::vector::{Builder, TsVector, weight, weight_letter};
 use datum::types::Type;
 use datum::value::Datum;
 
-use super::config::{CONFIGS, Config};
+use super::config::Config;
+use super::definitions;
+use super::dictionary::{Dictionary, Verdict};
 use super::headline::{Options, headline};
 use super::json::{self, Part};
 use super::matching::matches;
@@ -18,7 +22,7 @@ use super::rank::{self, Weights};
 use super::to_query;
 use super::tokenizer::{KINDS, tokens};
 use crate::expr::EvalContext;
-use crate::functions::{arity, gather, scalars};
+use crate::functions::{arity, gather, object_named, scalars};
 
 /// The OID of the only parser.
 pub const PARSER_OID: u32 = 3722;
@@ -26,11 +30,11 @@ pub const PARSER_OID: u32 = 3722;
 type Rows = Result<Vec<Vec<Datum>>>;
 
 scalars! {
-    current_config[ctx]() => default_config(ctx).map(|config| Datum::Oid(config.oid));
+    current_config[ctx]() => default_oid(ctx);
     match_vector(v: any, q: any) => Ok(matches(&vector(v)?, &query(q)?));
     match_query(q: any, v: any) => Ok(matches(&vector(v)?, &query(q)?));
     match_text[ctx](text: txt, q: any) => Ok(matches(&default_config(ctx)?.vector_of(text)?, &query(q)?));
-    match_texts[ctx](text: txt, q: txt) => texts_match(default_config(ctx)?, text, q);
+    match_texts[ctx](text: txt, q: txt) => texts_match(default_config(ctx)?.as_ref(), text, q);
     length(v: any) => Ok(vector(v)?.lexemes.len() as i32);
     concat(a: any, b: any) => vector(a)?.concat(&vector(b)?);
     strip(v: any) => vector(v).map(stripped);
@@ -50,17 +54,21 @@ scalars! {
     is_contained(a: any, b: any) => Ok(has_words_of(&query(b)?, &query(a)?));
     numnode(q: any) => Ok(query(q)?.nodes.len() as i32);
     querytree(q: any) => indexable_text(&query(q)?);
-    lexize(dictionary: oid, word: txt) => lexemes_of(dictionary, word);
 }
 
-fn default_config(ctx: &EvalContext<'_>) -> Result<&'static Config> {
-    Config::named(ctx.session.setting("default_text_search_config").as_deref().unwrap_or("english"))
+fn default_oid(ctx: &EvalContext<'_>) -> Result<Datum> {
+    let name = ctx.session.setting("default_text_search_config");
+    object_named(name.as_deref().unwrap_or("english"), Type::RegConfig, ctx.session)
+}
+
+fn default_config(ctx: &EvalContext<'_>) -> Result<Cow<'static, Config>> {
+    definitions::config(get::oid(&default_oid(ctx)?)?, None, ctx.session)
 }
 
 /// The configuration, which is an optional first argument, and the other arguments.
-fn configured<'a>(args: &'a [Datum], ctx: &EvalContext<'_>) -> Result<(&'static Config, &'a [Datum])> {
-    match args {
-        [Datum::Oid(oid), rest @ ..] => Ok((Config::with_oid(*oid)?, rest)),
+fn configured<'a>(args: &'a [Datum], ctx: &EvalContext<'_>) -> Result<(Cow<'static, Config>, &'a [Datum])> {
+    match definitions::split(args) {
+        ([Datum::Oid(oid), rest @ ..], hidden) => Ok((definitions::config(*oid, hidden, ctx.session)?, rest)),
         _ => Ok((default_config(ctx)?, args)),
     }
 }
@@ -68,9 +76,9 @@ fn configured<'a>(args: &'a [Datum], ctx: &EvalContext<'_>) -> Result<(&'static 
 pub(crate) fn to_tsvector(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
     match configured(args, ctx)? {
         (config, [Datum::Text(text)]) => config.vector_of(text).answer(),
-        (config, [document]) => json::vector(config, document, &[Part::String]).answer(),
+        (config, [document]) => json::vector(&config, document, &[Part::String]).answer(),
         (config, [document, filter]) => {
-            json::vector(config, document, &json::wanted(get::jsonb(filter)?)?).answer()
+            json::vector(&config, document, &json::wanted(get::jsonb(filter)?)?).answer()
         }
         _ => Err(arity("to_tsvector")),
     }
@@ -82,7 +90,7 @@ fn to_query(
     parse: fn(&str, &Config) -> Result<TsQuery>,
 ) -> Result<Datum> {
     let (config, [text]) = configured(args, ctx)? else { return Err(arity("to_tsquery")) };
-    parse(get::txt(text)?, config).answer()
+    parse(get::txt(text)?, &config).answer()
 }
 
 pub(crate) fn to_tsquery(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
@@ -107,8 +115,8 @@ pub(crate) fn ts_headline(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum
     };
     let (q, options) = (query(q)?, Options::parse(options.first().map_or(Ok(""), get::txt)?)?);
     match document {
-        Datum::Text(text) => headline(config, text, &q, &options).answer(),
-        _ => json::map_strings(document, |text| headline(config, text, &q, &options)),
+        Datum::Text(text) => headline(&config, text, &q, &options).answer(),
+        _ => json::map_strings(document, |text| headline(&config, text, &q, &options)),
     }
 }
 
@@ -226,20 +234,19 @@ fn indexable_text(q: &TsQuery) -> Result<String> {
     Ok(if kept.nodes.is_empty() && !q.nodes.is_empty() { "T".to_owned() } else { kept.to_string() })
 }
 
-fn lexeme_array(lexeme: Option<String>) -> Datum {
-    Datum::array(Type::Text, lexeme.into_iter().map(Datum::text).collect())
+pub(crate) fn lexize(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
+    let ([Datum::Oid(oid), word], hidden) = definitions::split(args) else { return Err(arity("ts_lexize")) };
+    lexemes_of(&definitions::dictionary(*oid, hidden, ctx.session)?, get::txt(word)?).answer()
 }
 
-fn lexemes_of(dictionary: u32, word: &str) -> Result<Datum> {
-    if dictionary == datum::search::names::DICTIONARY_OID {
-        let plain = crate::extensions::unaccent::without_accents(word);
-        return Ok(if plain == word { Datum::Null } else { lexeme_array(Some(plain)) });
-    }
-    let config = CONFIGS.iter().find(|config| config.dictionary_oid == dictionary).ok_or_else(|| {
-        let message = format!("text search dictionary with OID {dictionary} does not exist");
-        Error::new(sqlstate::UNDEFINED_OBJECT, message)
-    })?;
-    Ok(lexeme_array(config.lexeme(word)))
+/// The array of a word's lexemes, if the dictionary knows the word.
+fn lexemes_of(dictionary: &Dictionary, word: &str) -> Option<Datum> {
+    let lexemes = match dictionary.judge(word) {
+        Verdict::Lexeme(text) | Verdict::Replaced(text) => vec![Datum::text(text)],
+        Verdict::StopWord => Vec::new(),
+        Verdict::Unknown => return None,
+    };
+    Some(Datum::array(Type::Text, lexemes))
 }
 
 pub(crate) fn unnest(args: &[Datum], _: &EvalContext<'_>) -> Rows {
@@ -287,11 +294,14 @@ pub(crate) fn ts_debug(args: &[Datum], ctx: &EvalContext<'_>) -> Rows {
     let (config, [text]) = configured(args, ctx)? else { return Err(arity("ts_debug")) };
     let rows = gather(config.analyze(get::txt(text)?).map(|word| {
         let (_, alias, about) = KINDS[word.kind as usize - 1];
-        let dictionary = config.dictionary(word.kind).map(|found| Datum::Oid(found.dictionary_oid));
-        let lexemes = if dictionary.is_some() { lexeme_array(word.lexeme) } else { Datum::Null };
-        let all = Datum::array(Type::RegDictionary, dictionary.iter().cloned().collect());
+        let answer = |it: &Dictionary| Some((Datum::Oid(it.oid), lexemes_of(it, word.token)?));
+        let (dictionary, lexemes) = config.dictionaries(word.kind).find_map(answer).unwrap_or_default();
+        let all = Datum::array(
+            Type::RegDictionary,
+            config.dictionaries(word.kind).map(|it| Datum::Oid(it.oid)).collect(),
+        );
         let [alias, about, token] = [alias, about, word.token].map(Datum::text);
-        [alias, about, token, all, dictionary.unwrap_or(Datum::Null), lexemes]
+        [alias, about, token, all, dictionary, lexemes]
     }))?;
     Ok(rows.into_iter().map(Vec::from).collect())
 }

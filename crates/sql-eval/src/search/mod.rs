@@ -8,9 +8,12 @@
 //! [`datum::search`] has the stored form of both types, and `functions` the SQL functions.
 
 pub mod config;
+pub mod definitions;
+pub mod dictionary;
 pub(crate) mod functions;
 mod headline;
 mod json;
+pub mod language;
 pub(crate) mod matching;
 mod rank;
 pub(crate) mod registry;

@@ -1,6 +1,7 @@
 //! The syntax tree: PostgreSQL's grammar as written, nothing resolved. Every node that an error may point at carries
 //! its byte offset in the source text.
 
+mod auxiliary;
 mod ddl;
 mod dml;
 mod expr;
@@ -13,6 +14,7 @@ mod routine;
 mod trigger;
 mod types;
 
+pub use auxiliary::*;
 pub use ddl::*;
 pub use dml::*;
 pub use expr::*;
@@ -95,6 +97,9 @@ pub enum Statement {
     Delete(Box<Delete>),
     Merge(Box<Merge>),
     Explain(Explain),
+    Auxiliary(Box<AuxiliaryStatement>),
+    /// Fires the event triggers of a login. It has no syntax.
+    LoginTriggers,
     CreateTable(Box<CreateTable>),
     CreateTableAs(Box<CreateTableAs>),
     AlterTable {

@@ -10,6 +10,9 @@ impl Parser<'_> {
     pub(crate) fn comment(&mut self) -> Result<Statement> {
         self.expect(K::COMMENT)?;
         self.expect(K::ON)?;
+        if let Some(kind) = self.auxiliary_kind() {
+            return self.comment_on_auxiliary(kind);
+        }
         let t = self.next();
         let on = match t.kw {
             K::TABLE => CommentOn::Object(ObjectKind::Table, self.qname()?),

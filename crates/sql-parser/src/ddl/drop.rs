@@ -9,6 +9,9 @@ use crate::parser::Parser;
 impl Parser<'_> {
     pub(crate) fn drop_statement(&mut self) -> Result<Statement> {
         self.expect(K::DROP)?;
+        if let Some(kind) = self.auxiliary_kind() {
+            return self.drop_auxiliaries(kind);
+        }
         let t = self.peek();
         let kind = match t.kw {
             K::TABLE => ObjectKind::Table,
@@ -48,15 +51,13 @@ impl Parser<'_> {
             }
             K::OWNED => return self.owned(false),
             K::RULE
-            | K::CAST
             | K::OPERATOR
             | K::STATISTICS
             | K::TABLESPACE
             | K::FOREIGN
             | K::SERVER
             | K::LANGUAGE
-            | K::TEXT
-            | K::EVENT => {
+            | K::TEXT => {
                 return self.refuse("this kind of DROP");
             }
             _ => {

@@ -3,6 +3,7 @@
 
 mod aggregate;
 mod alter_table;
+mod auxiliary;
 mod collation;
 mod column;
 mod comment;
@@ -40,6 +41,9 @@ use crate::clause::{AlterDatabase, NameChange};
 impl Parser<'_> {
     pub(crate) fn create(&mut self) -> Result<Statement> {
         self.expect(K::CREATE)?;
+        if let Some(kind) = self.auxiliary_kind() {
+            return self.create_auxiliary(kind);
+        }
         let or_replace = self.eat_all(&[K::OR, K::REPLACE]);
         if matches!(self.kw(), K::GLOBAL | K::LOCAL) && matches!(self.kw_at(1), K::TEMP | K::TEMPORARY) {
             self.next();
@@ -95,9 +99,8 @@ impl Parser<'_> {
                 self.next();
                 self.create_extension()
             }
-            K::CAST => self.refuse("CREATE CAST"),
             K::COLLATION => self.create_collation(),
-            K::OPERATOR => self.refuse("CREATE OPERATOR"),
+            K::OPERATOR => self.refuse("CREATE OPERATOR CLASS or FAMILY"),
             K::PUBLICATION => {
                 self.next();
                 self.create_publication()
@@ -111,8 +114,7 @@ impl Parser<'_> {
             K::FOREIGN => self.refuse("CREATE FOREIGN TABLE"),
             K::SERVER => self.refuse("CREATE SERVER"),
             K::LANGUAGE | K::TRUSTED | K::PROCEDURAL => self.refuse("CREATE LANGUAGE"),
-            K::EVENT => self.refuse("CREATE EVENT TRIGGER"),
-            K::TEXT => self.refuse("CREATE TEXT SEARCH"),
+            K::TEXT => self.refuse("CREATE TEXT SEARCH PARSER or TEMPLATE"),
             K::CONVERSION | K::DEFAULT => self.refuse("CREATE CONVERSION"),
             K::ACCESS => self.refuse("CREATE ACCESS METHOD"),
             K::TRANSFORM => self.refuse("CREATE TRANSFORM"),
@@ -122,6 +124,9 @@ impl Parser<'_> {
 
     pub(crate) fn alter(&mut self) -> Result<Statement> {
         self.expect(K::ALTER)?;
+        if let Some(kind) = self.auxiliary_kind() {
+            return self.alter_auxiliary(kind);
+        }
         let t = self.next();
         match t.kw {
             K::TABLE | K::INDEX | K::VIEW | K::MATERIALIZED => {
@@ -238,7 +243,6 @@ impl Parser<'_> {
             | K::STATISTICS
             | K::TABLESPACE
             | K::TEXT
-            | K::EVENT
             | K::FOREIGN => self.refuse("this kind of ALTER"),
             _ => Err(self.error_at(t)),
         }

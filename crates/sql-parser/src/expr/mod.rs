@@ -92,6 +92,7 @@ impl Parser<'_> {
     }
 
     fn climb(&mut self, min: u8) -> Result<Expr> {
+        let start = self.pos();
         let mut left = self.prefix()?;
         // The precedence of the last non-associative operator at this level. No operator of the same precedence may
         // follow.
@@ -179,6 +180,9 @@ impl Parser<'_> {
                         let right = self.expr_above(prec + 1)?;
                         left = expr(ExprKind::Binary(op, Box::new(left), Box::new(right)), t.pos);
                     }
+                    if prec != OTHER {
+                        self.note_operator_span(t.pos, start);
+                    }
                     if prec == COMPARE {
                         barred = COMPARE;
                     }
@@ -212,6 +216,13 @@ impl Parser<'_> {
                 _ => 0,
             },
             _ => 0,
+        }
+    }
+
+    fn note_operator_span(&mut self, operator: Pos, start: Pos) {
+        let end = self.last_end();
+        if let Some(spans) = &mut self.operator_spans {
+            spans.push((operator, start as usize..end as usize));
         }
     }
 
@@ -370,6 +381,7 @@ impl Parser<'_> {
                     // A sign before digits is part of the number, so that the smallest integers can be written.
                     let number = self.peek();
                     let inner = self.expr_above(UNARY)?;
+                    self.note_operator_span(t.pos, t.pos);
                     if op.symbol == "-" && matches!(number.tok, Tok::Integer | Tok::Decimal) {
                         match &inner.kind {
                             ExprKind::Integer(text) => {

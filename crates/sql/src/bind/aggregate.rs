@@ -7,7 +7,7 @@ use sql_eval::{Expr, function};
 
 use super::Binder;
 use super::call::{CAST_HINT, full_name, signature};
-use super::coerce::{Candidate, Choice, choose, resolve_polymorphic, result_type};
+use super::coerce::{Candidate, Choice, resolve_polymorphic, result_type};
 use super::errors::{no_equality, no_function};
 use super::repeated_subqueries::Repetitions;
 use super::scope::{Clause, Level, PendingSubquery};
@@ -165,7 +165,7 @@ impl Binder<'_> {
             )
             .at(pos as usize));
         }
-        let function = match choose(&candidates, &types, false) {
+        let function = match self.choose(&candidates, &types, false) {
             Choice::One(index) => &all[index],
             Choice::Several => {
                 return Err(Error::new(

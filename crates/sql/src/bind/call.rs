@@ -7,7 +7,7 @@ use sql_eval::Expr;
 use sql_eval::function::{self, Function};
 
 use super::Binder;
-use super::coerce::{Candidate, Choice, Coercion, choose, resolve_polymorphic, result_type};
+use super::coerce::{Candidate, Choice, Coercion, resolve_polymorphic, result_type};
 use super::errors::no_function;
 use super::set_functions::set_functions;
 use crate::logical::{same_expr, volatile};
@@ -22,17 +22,6 @@ impl Binder<'_> {
         op: &OpName,
         types: &[Type],
     ) -> Result<(&'static Function, Vec<Type>)> {
-        let show = || {
-            let symbol = match &op.schema {
-                Some(schema) => format!("{schema}.{}", op.symbol),
-                None => op.symbol.to_string(),
-            };
-            match types {
-                [right] => format!("{symbol} {right}"),
-                [left, right] => format!("{left} {symbol} {right}"),
-                _ => symbol,
-            }
-        };
         let all = function::operators(&op.symbol);
         let candidates: Vec<Candidate<'_>> = all
             .iter()
@@ -42,7 +31,7 @@ impl Binder<'_> {
             })
             .map(|(index, o)| Candidate { args: o.function.args, variadic: false, index })
             .collect();
-        match choose(&candidates, types, true) {
+        match self.choose(&candidates, types, true) {
             Choice::One(index) => {
                 let function = all[index].function;
                 self.use_operator(&all[index], op);
@@ -51,22 +40,17 @@ impl Binder<'_> {
                     .ok_or_else(|| Error::internal("the chosen operator does not accept the operands"))?;
                 Ok((function, resolved))
             }
-            Choice::Several => Err(Error::new(
-                sqlstate::AMBIGUOUS_FUNCTION,
-                format!("operator is not unique: {}", show()),
-            )
-            .hint("Could not choose a best candidate operator. You might need to add explicit type casts.")
-            .at(op.pos as usize)),
+            Choice::Several => Err(ambiguous_operator(op, types)),
             Choice::None => Err(Error::new(
                 sqlstate::UNDEFINED_FUNCTION,
-                format!("operator does not exist: {}", show()),
+                format!("operator does not exist: {}", operator_signature(op, types)),
             )
             .hint("No operator matches the given name and argument types. You might need to add explicit type casts.")
             .at(op.pos as usize)),
         }
     }
 
-    pub(crate) fn operator_call(&mut self, op: &OpName, args: Vec<(Expr, Pos)>) -> Result<Expr> {
+    pub(super) fn built_in_operator(&mut self, op: &OpName, args: Vec<(Expr, Pos)>) -> Result<Expr> {
         let types: Vec<Type> = args.iter().map(|(e, _)| e.ty()).collect();
         let (function, wanted) = self.choose_operator(op, &types)?;
         let mut out = Vec::with_capacity(args.len());
@@ -123,7 +107,7 @@ impl Binder<'_> {
             .filter(|(_, f)| self.sees_function(f.oid))
             .map(|(index, f)| Candidate { args: f.args, variadic: f.variadic, index })
             .collect();
-        match choose(&candidates, &types, false) {
+        match self.choose(&candidates, &types, false) {
             Choice::One(index) => {
                 let function = &all[index];
                 self.use_member(function.oid, Some((pos, pos)));
@@ -134,6 +118,7 @@ impl Binder<'_> {
                 for ((expr, at), ty) in args.into_iter().zip(&wanted) {
                     out.push(self.coerce(expr, at, *ty)?);
                 }
+                self.add_search_definitions(function, &mut out)?;
                 let ty = result_type(function.ret, function.args, &wanted);
                 Ok(Some(self.with_semantics(Expr::Call { function, args: out, ty })))
             }
@@ -328,7 +313,7 @@ impl Binder<'_> {
             .filter(|(_, f)| self.has_function(f.oid))
             .map(|(index, f)| Candidate { args: f.args, variadic: f.variadic, index })
             .collect();
-        match choose(&candidates, types, false) {
+        match self.choose(&candidates, types, false) {
             Choice::One(index) => {
                 self.note_built_in(all[index].oid, name);
                 Ok(resolve_polymorphic(all[index].args, types).map(|wanted| (&all[index], wanted)))
@@ -393,6 +378,28 @@ impl Binder<'_> {
         }
         self.level().sets.push((id, function.name, out, ty));
         Ok(self.column(id))
+    }
+}
+
+pub(super) fn ambiguous_operator(op: &OpName, types: &[Type]) -> Error {
+    Error::new(
+        sqlstate::AMBIGUOUS_FUNCTION,
+        format!("operator is not unique: {}", operator_signature(op, types)),
+    )
+    .hint(format!("Could not choose a best candidate operator. {CAST_HINT}"))
+    .at(op.pos as usize)
+}
+
+/// `integer + text`
+fn operator_signature(op: &OpName, types: &[Type]) -> String {
+    let symbol = match &op.schema {
+        Some(schema) => format!("{schema}.{}", op.symbol),
+        None => op.symbol.to_string(),
+    };
+    match types {
+        [right] => format!("{symbol} {right}"),
+        [left, right] => format!("{left} {symbol} {right}"),
+        _ => symbol,
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) enum Coercion {
 }
 
 impl Coercion {
-    fn context(self) -> CastContext {
+    pub(super) fn context(self) -> CastContext {
         match self {
             Coercion::Implicit => CastContext::Implicit,
             Coercion::Assignment => CastContext::Assignment,
@@ -95,6 +95,19 @@ fn preferred(param: ArgType) -> bool {
 /// Chooses among overloads for these argument types, as PostgreSQL's documentation says (10.2, 10.3). For operators,
 /// an unknown operand is first taken to have the type of the other operand.
 pub(crate) fn choose(candidates: &[Candidate<'_>], types: &[Type], operator: bool) -> Choice {
+    choose_with(candidates, types, operator, &|_, _| false)
+}
+
+/// The same, where `has_cast` tells of further implicit casts.
+pub(super) fn choose_with(
+    candidates: &[Candidate<'_>],
+    types: &[Type],
+    operator: bool,
+    has_cast: &dyn Fn(Type, Type) -> bool,
+) -> Choice {
+    let accepts = |param: ArgType, arg: Type| {
+        accepts(param, arg) || matches!(param, ArgType::Exact(ty) if has_cast(arg, ty))
+    };
     let fitting: Vec<Candidate<'_>> = candidates.iter().copied().filter(|c| c.takes(types.len())).collect();
     let exact = |types: &[Type]| {
         fitting
@@ -246,7 +259,11 @@ pub(crate) fn choose(candidates: &[Candidate<'_>], types: &[Type], operator: boo
     // ambiguous that it accepted, such as `unnest($1)`.
     let before = left.len();
     left.retain(|c| !c.args.iter().any(|arg| matches!(arg, ArgType::Exact(Type::Builtin(_)))));
-    if left.is_empty() || left.len() == before { Choice::Several } else { choose(&left, types, operator) }
+    if left.is_empty() || left.len() == before {
+        Choice::Several
+    } else {
+        choose_with(&left, types, operator, has_cast)
+    }
 }
 
 /// Types of the parameters once polymorphic ones are resolved; `None` if they do not agree.
@@ -454,7 +471,9 @@ impl Binder<'_> {
                 if how == Coercion::Implicit {
                     self.note_cast(pos, to.ty, true);
                 }
-                return self.literal(&text, to, explicit).map(Some).map_err(|e| e.at(pos as usize));
+                let literal = self.literal(&text, to, explicit).map_err(|e| e.at(pos as usize))?;
+                self.use_search_object(&literal, pos);
+                return Ok(Some(literal));
             }
             Expr::Param(i, Type::Unknown) => {
                 // Another use of the parameter may have given it a type already.
@@ -472,6 +491,9 @@ impl Binder<'_> {
         if from == to.ty {
             return Ok(Some(self.with_typmod(expr, to, explicit, how)));
         }
+        if let Some(cast) = self.user_cast(from, to.ty, how) {
+            return self.apply_user_cast(&cast, expr, to, how).map(Some);
+        }
         if !can_coerce(from, to.ty, how) {
             // Array constants with unknown elements have been resolved before.
             return Ok(None);
@@ -482,7 +504,7 @@ impl Binder<'_> {
         Ok(Some(Expr::Cast { expr: Box::new(expr), to, explicit }))
     }
 
-    fn with_typmod(&self, expr: Expr, to: ColumnType, explicit: bool, how: Coercion) -> Expr {
+    pub(super) fn with_typmod(&self, expr: Expr, to: ColumnType, explicit: bool, how: Coercion) -> Expr {
         if to.typmod < 0 || how == Coercion::Implicit || self.typmod(&expr) == to.typmod {
             return expr;
         }
@@ -498,9 +520,10 @@ impl Binder<'_> {
                 if let Ok(oid) = text.parse::<u32>() {
                     return Ok(Expr::Const(Datum::Oid(oid), to.ty));
                 }
-                // These are built in. As constants they can be used in indexes.
-                if let Some(oid) = datum::search::names::object_oid(to.ty, text) {
-                    return Ok(Expr::Const(Datum::Oid(oid?), to.ty));
+                // As constants these can be used in indexes.
+                if matches!(object, Type::RegConfig | Type::RegDictionary) {
+                    let oid = catalog::text_search::find(self.catalog, &self.search_path(), object, text)?;
+                    return Ok(Expr::Const(Datum::Oid(oid), object));
                 }
                 // A default holds OIDs: they stay the same when objects are renamed.
                 let is_default = self.levels.last().is_some_and(|level| level.clause == Clause::Default);

@@ -15,7 +15,7 @@ use sql_eval::Expr;
 use sql_eval::function::{self, ArgType, Function, Operator};
 
 use super::Binder;
-use super::coerce::{Candidate, Choice, choose, resolve_polymorphic, result_type};
+use super::coerce::{Candidate, Choice, resolve_polymorphic, result_type};
 use crate::parse::ast::{FunctionCall, Name, OpName, Pos};
 
 impl Binder<'_> {
@@ -152,7 +152,7 @@ impl Binder<'_> {
         let candidate =
             |(index, f): (usize, &&'static Function)| Candidate { args: f.args, variadic: f.variadic, index };
         let candidates: Vec<Candidate<'_>> = all.iter().enumerate().map(candidate).collect();
-        let Choice::One(index) = choose(&candidates, &types, false) else { return Ok(None) };
+        let Choice::One(index) = self.choose(&candidates, &types, false) else { return Ok(None) };
         let function = all[index];
         let Some(wanted) = resolve_polymorphic(function.args, &types) else { return Ok(None) };
         self.use_named_member(function.oid, &call.name)?;

@@ -10,7 +10,7 @@ use sql_eval::{Expr, function, routine};
 
 use super::Binder;
 use super::call::{CAST_HINT, full_name};
-use super::coerce::{Candidate, Choice, Coercion, choose};
+use super::coerce::{Candidate, Choice, Coercion};
 use super::errors::no_function;
 use super::from::without_position;
 use super::routine_overloads::{Overload, PolymorphicTypes, overloads};
@@ -122,6 +122,24 @@ impl Binder<'_> {
         self.cols[id as usize].fields = result_fields(&args);
         self.level().sets.push((id, routine::NAME, args, ty));
         Ok(Some(self.as_domain(self.column(id), domain)))
+    }
+
+    /// A call of a function that returns one value, with an argument for each of its inputs.
+    pub(super) fn call_by_position(
+        &mut self,
+        callee: Arc<RoutineDescriptor>,
+        args: Arguments,
+    ) -> Result<Expr> {
+        self.depend_on_routine(callee.id);
+        let inputs = callee.params.iter().enumerate().filter(|(_, param)| param.mode.is_input());
+        let (places, declared) = inputs.map(|(place, param)| (place, param.ty)).unzip();
+        let volatility = callee.volatility;
+        let applied = self.apply(
+            Overload { routine: callee, places, declared, collects: false, is_ambiguous: false },
+            args,
+        )?;
+        let domain = applied.domain;
+        Ok(self.as_domain(routine::call(volatility, applied.arguments()), domain))
     }
 
     /// A call in FROM, and the names of its columns. `None` if no user has created a routine of this name.
@@ -239,7 +257,7 @@ impl Binder<'_> {
             return Ok(Some(built_in));
         }
         let (noun, shown) = (kind.noun(), written_signature(call, &types));
-        let overload = match choose(&own, &types, false) {
+        let overload = match self.choose(&own, &types, false) {
             Choice::One(index) if !overloads[index].is_ambiguous => overloads.swap_remove(index),
             Choice::None if kind == RoutineKind::Function => return Err(no_function(&shown).at(pos as usize)),
             Choice::None if matches!(call.name.as_slice(), [name] if is_built_in(name)) => {
@@ -281,7 +299,7 @@ impl Binder<'_> {
             return Ok(None);
         }
         let types: Vec<Type> = args.iter().map(|(arg, _)| arg.ty()).collect();
-        let has_own = !matches!(choose(own, &types, false), Choice::None);
+        let has_own = !matches!(self.choose(own, &types, false), Choice::None);
         let competes =
             |oid: u32| self.sees_function(oid) && !(has_own && sql_eval::recent::yields_to_routines(oid));
         let scalars =
@@ -308,7 +326,7 @@ impl Binder<'_> {
             all.extend(built_in.iter().all(|other| other.args != candidate.args).then_some(*candidate));
         }
         all.extend(built_in);
-        if matches!(choose(&all, &types, false), Choice::One(index) if index != usize::MAX) {
+        if matches!(self.choose(&all, &types, false), Choice::One(index) if index != usize::MAX) {
             return Ok(None);
         }
         if let Some(value) = self.scalar_call(name, args.clone(), call.variadic, pos)? {

@@ -149,7 +149,7 @@ impl PolymorphicTypes {
                 if which.is_array() { element.array_of() } else { Some(element) }
             }
             // The call fails when it runs.
-            RoutineType::Trigger => Some(Type::Void),
+            RoutineType::Trigger | RoutineType::EventTrigger => Some(Type::Void),
             _ => declared.exact(),
         }
     }

@@ -197,6 +197,8 @@ impl Binder<'_> {
             }
             Ast::AlterCollation { name, change } => self.alter_collation(name, change.as_ref()),
             Ast::Subscription(change) => Ok(Statement::Subscription(change.clone())),
+            Ast::Auxiliary(statement) => self.auxiliary_statement(statement),
+            Ast::LoginTriggers => Ok(Statement::LoginTriggers),
             Ast::Extension(change) => Ok(Statement::Extension(change.clone())),
             Ast::Policy(policy) => self.policy(policy),
             Ast::Publication(publication) => self.publication(publication),

@@ -265,7 +265,10 @@ impl Binder<'_> {
             return Err(Error::internal("not a generated column"));
         };
         let bound = self.stored(expr, table)?;
-        let bound = self.coerce_assignment(bound, ast::NO_POS, column.ty, &column.name)?;
+        let before = std::mem::replace(&mut self.stored_text, true);
+        let bound = self.coerce_assignment(bound, ast::NO_POS, column.ty, &column.name);
+        self.stored_text = before;
+        let bound = bound?;
         let value =
             |at: u32| Some(self.as_column(row.get(at as usize)?.clone(), table.columns.get(at as usize)?.ty));
         Ok(bound.replace_columns(&value))
@@ -344,6 +347,7 @@ impl Binder<'_> {
         let shown = match shown {
             // With its type, a row can follow changes of the type's fields.
             _ if ty.ty.innermost().is_row() => expr.clone(),
+            _ if self.user_cast(from, ty.ty, super::coerce::Coercion::Assignment).is_some() => expr.clone(),
             Expr::Const(..) if from == Type::Unknown => match &expr {
                 Expr::Cast { expr, .. } => (**expr).clone(),
                 other => other.clone(),

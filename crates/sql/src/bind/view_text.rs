@@ -22,6 +22,7 @@ use crate::logical::ColId;
 use crate::parse::ast::{ExprKind, NO_POS, Name, Pos, SetExpr};
 use crate::parse::lexer::{Tok, Token, tokens};
 
+mod auxiliaries;
 mod joins;
 
 /// What is renamed.
@@ -84,8 +85,14 @@ pub(crate) struct Mentions {
     literal_tables: Vec<(DescriptorId, Pos)>,
     /// The primary keys that GROUP BY relies on, and the constraints that ON CONFLICT names.
     pub(super) constraints: BTreeSet<DescriptorId>,
-    /// Extensions whose members it uses.
-    extensions: Vec<DescriptorId>,
+    /// The extensions, operators and casts that it uses.
+    unnamed: Vec<DescriptorId>,
+    /// Users' operators, each as `OPERATOR(schema.symbol)`.
+    operators: BTreeMap<Pos, String>,
+    /// Literals that name a user's text search configuration or dictionary.
+    search_objects: Vec<(DescriptorId, Pos)>,
+    /// For each column of the result: the column of a table or view that it shows unchanged.
+    origins: Vec<Option<(DescriptorId, ColumnId)>>,
     /// Columns that are named without their table, with the name of the table there and their own.
     bare: BTreeMap<Pos, (SmolStr, SmolStr)>,
     /// Names in GROUP BY that mean an item of the select list, with its number.
@@ -108,8 +115,11 @@ impl Mentions {
         part: Range<usize>,
         name: &dyn Fn(DescriptorId) -> Option<String>,
     ) -> Result<String> {
-        let mut edits = self.star_edits(text)?;
-        edits.extend(self.object_edits(&tokens(text)?, name));
+        let tokens = tokens(text)?;
+        let mut edits = self.operator_edits(text, &tokens)?;
+        edits.extend(self.star_edits(text)?);
+        edits.extend(self.object_edits(&tokens, name));
+        edits.extend(self.literal_edits(&self.search_objects, &tokens, name));
         edits.extend(
             self.recent_calls.iter().map(|pos| (*pos as usize..*pos as usize, "pg_catalog.".to_owned())),
         );
@@ -130,13 +140,18 @@ impl Mentions {
     }
 
     /// `'shop.orders'` for the literal `'orders'`: a dump is restored without a search path.
-    fn regclass_edits(&self, tokens: &[Token], name: &dyn Fn(DescriptorId) -> Option<String>) -> Vec<Edit> {
+    fn literal_edits(
+        &self,
+        literals: &[(DescriptorId, Pos)],
+        tokens: &[Token],
+        name: &dyn Fn(DescriptorId) -> Option<String>,
+    ) -> Vec<Edit> {
         let edit = |(id, pos): &(DescriptorId, Pos)| {
             let token = tokens.iter().find(|token| token.pos == *pos && token.tok == Tok::String)?;
-            let cast = if self.casts.contains_key(pos) { "::regclass" } else { "" };
-            Some((*pos as usize..token.end as usize, quote_string(&name(*id)?) + cast))
+            let cast = self.casts.get(pos).map_or_else(String::new, |(ty, _)| format!("::{ty}"));
+            Some((*pos as usize..token.end as usize, quote_string(&name(*id)?) + &cast))
         };
-        self.sequences.iter().chain(&self.literal_tables).filter_map(edit).collect()
+        literals.iter().filter_map(edit).collect()
     }
 
     fn star_edits(&self, text: &str) -> Result<Vec<Edit>> {
@@ -185,11 +200,14 @@ impl Mentions {
                     let alias = if *bare { format!(" AS {}", source(text, &token)) } else { String::new() };
                     out.push((*first as usize..token.end as usize, format!("{name}{alias}")));
                 }
-                for (_, pos) in self.sequences.iter().filter(|(sequence, _)| *sequence == id) {
+                for (_, pos) in
+                    self.sequences.iter().chain(&self.search_objects).filter(|(own, _)| *own == id)
+                {
                     out.push((*pos as usize..at(*pos)?.end as usize, quote_string(name)));
                 }
             }
             Renaming::Schema { old, name } => {
+                out.extend(self.schema_edits(text, &tokens, old, name));
                 for (_, first, ..) in self.objects.iter().filter(|(_, first, last, _)| first != last) {
                     let token = at(*first)?;
                     let found = source(text, &token);
@@ -263,7 +281,10 @@ impl<'t> ViewText<'t> {
         let mut binder = Binder::new(catalog, context, Arc::from(text));
         binder.mentions = Some(Box::default());
         binder.views.compatibility = Some(catalog::Compatibility::of_query(text));
-        binder.query(&query).map_err(without_position)?;
+        let result = binder.query(&query).map_err(without_position)?.cols();
+        if let Some(mentions) = &mut binder.mentions {
+            mentions.origins = result.iter().map(|id| binder.cols[*id as usize].origin).collect();
+        }
         // Strings whose type nothing determines are text.
         if let SetExpr::Select(select) = &query.body {
             for item in select.items.iter().filter(|item| matches!(item.expr.kind, ExprKind::String(_))) {
@@ -293,8 +314,8 @@ impl<'t> ViewText<'t> {
             .iter()
             .map(|object| object.0)
             .chain(literals)
-            .chain(self.mentions.sequences.iter().map(|(id, _)| *id))
-            .chain(self.mentions.extensions.clone())
+            .chain(self.mentions.sequences.iter().chain(&self.mentions.search_objects).map(|(id, _)| *id))
+            .chain(self.mentions.unnamed.clone())
             .collect()
     }
 
@@ -306,6 +327,11 @@ impl<'t> ViewText<'t> {
     /// The OIDs of the constraints without which the text is invalid: `SELECT name … GROUP BY id` needs the primary key.
     pub fn constraints(&self) -> &BTreeSet<DescriptorId> {
         &self.mentions.constraints
+    }
+
+    /// For each column of the result: the column of a table or view that it shows unchanged.
+    pub fn origins(&self) -> &[Option<(DescriptorId, ColumnId)>] {
+        &self.mentions.origins
     }
 
     /// Columns of tables and views.
@@ -349,7 +375,11 @@ impl<'t> ViewText<'t> {
     pub fn explained(&self, name: &dyn Fn(DescriptorId) -> Option<String>) -> Result<String> {
         let tokens = tokens(self.text)?;
         let mut edits = self.mentions.object_edits(&tokens, name);
-        edits.extend(self.mentions.regclass_edits(&tokens, name));
+        for literals in
+            [&self.mentions.sequences, &self.mentions.literal_tables, &self.mentions.search_objects]
+        {
+            edits.extend(self.mentions.literal_edits(literals, &tokens, name));
+        }
         let all = 0..self.text.len();
         let named = splice(self.text, all.clone(), edits.clone());
         edits.extend(self.column_edits(&tokens, name));
@@ -487,7 +517,7 @@ impl Binder<'_> {
     /// A member of an extension, and the first and last part of its name.
     pub(super) fn note_member(&mut self, extension: DescriptorId, oid: u32, name: Option<(Pos, Pos)>) {
         if let Some(mentions) = self.noted() {
-            mentions.extensions.push(extension);
+            mentions.unnamed.push(extension);
             mentions.objects.extend(name.map(|(first, last)| (DescriptorId(oid), first, last, false)));
         }
     }

@@ -5,6 +5,7 @@ use sql_eval::Expr;
 use sql_eval::collation::calls;
 use sql_eval::deparse::constant;
 use sql_eval::operand::OperandCase;
+use sql_eval::search::definitions;
 
 use super::{quote_identifier, quote_string};
 use crate::stack::with_stack;
@@ -192,38 +193,40 @@ impl Show<'_> {
                 self.show(array, true);
                 self.push(")");
             }
-            Expr::Call { function, args, .. } => match (function.operator, function.name, args.as_slice()) {
-                (Some(symbol), _, [left, right])
-                    if calls::as_key(left).or(calls::as_key(right)).is_some() =>
-                {
-                    self.infix(left, &format!(" {symbol} "), right)
+            Expr::Call { function, args, .. } => {
+                match (function.operator, function.name, definitions::written(function, args)) {
+                    (Some(symbol), _, [left, right])
+                        if calls::as_key(left).or(calls::as_key(right)).is_some() =>
+                    {
+                        self.infix(left, &format!(" {symbol} "), right)
+                    }
+                    (Some(symbol), _, [left, right]) => {
+                        self.infix(left, &format!(" {} ", operator(symbol, function.oid)), right)
+                    }
+                    (Some(symbol), _, [right]) => {
+                        self.push(&format!("({} ", operator(symbol, function.oid)));
+                        self.show(right, true);
+                        self.push(")");
+                    }
+                    (_, name, args) if let Some(extension) = datum::extensions::of_member(function.oid) => {
+                        self.call(&format!("{}.{}", extension.qualifier(), quote_identifier(name)), args);
+                    }
+                    (_, name, args) if sql_eval::recent::yields_to_routines(function.oid) => {
+                        self.call(&format!("pg_catalog.{}", quote_identifier(name)), args);
+                    }
+                    (_, "timezone", [zone, time]) => self.infix(time, " AT TIME ZONE ", zone),
+                    (_, "extract", [Expr::Const(Datum::Text(field), _), from]) => {
+                        self.push(&format!("EXTRACT({} FROM ", quote_identifier(field)));
+                        self.show(from, true);
+                        self.push(")");
+                    }
+                    // SQL's words without parentheses. Most have no OID.
+                    (_, name, []) if function.oid == 0 || matches!(name, "current_user" | "session_user") => {
+                        self.push(&name.to_uppercase());
+                    }
+                    (_, name, args) => self.call(&quote_identifier(name), args),
                 }
-                (Some(symbol), _, [left, right]) => {
-                    self.infix(left, &format!(" {} ", operator(symbol, function.oid)), right)
-                }
-                (Some(symbol), _, [right]) => {
-                    self.push(&format!("({} ", operator(symbol, function.oid)));
-                    self.show(right, true);
-                    self.push(")");
-                }
-                (_, name, args) if let Some(extension) = datum::extensions::of_member(function.oid) => {
-                    self.call(&format!("{}.{}", extension.qualifier(), quote_identifier(name)), args);
-                }
-                (_, name, args) if sql_eval::recent::yields_to_routines(function.oid) => {
-                    self.call(&format!("pg_catalog.{}", quote_identifier(name)), args);
-                }
-                (_, "timezone", [zone, time]) => self.infix(time, " AT TIME ZONE ", zone),
-                (_, "extract", [Expr::Const(Datum::Text(field), _), from]) => {
-                    self.push(&format!("EXTRACT({} FROM ", quote_identifier(field)));
-                    self.show(from, true);
-                    self.push(")");
-                }
-                // SQL's words without parentheses. Most have no OID.
-                (_, name, []) if function.oid == 0 || matches!(name, "current_user" | "session_user") => {
-                    self.push(&name.to_uppercase());
-                }
-                (_, name, args) => self.call(&quote_identifier(name), args),
-            },
+            }
             Expr::And(parts) => self.junction(parts, " AND "),
             Expr::Or(parts) => self.junction(parts, " OR "),
             Expr::Not(inner) => match &**inner {

@@ -504,11 +504,16 @@ impl<'a> Printer<'a> {
     }
 
     fn cast(&mut self, inner: &Expr, ty: &TypeName) {
-        let is_regclass = ty.name.last().is_some_and(|name| &**name == "regclass") && !ty.array;
         match &inner.kind {
             ExprKind::String(text) => {
-                let named =
-                    if is_regclass { self.style.names.and_then(|names| names.relation(text)) } else { None };
+                let named = self.style.names.filter(|_| !ty.array).and_then(|names| {
+                    match ty.name.last()?.text.as_str() {
+                        "regclass" => names.relation(text),
+                        "regconfig" => names.search_object(datum::Type::RegConfig, text),
+                        "regdictionary" => names.search_object(datum::Type::RegDictionary, text),
+                        _ => None,
+                    }
+                });
                 self.push(&quote_string(named.as_deref().unwrap_or(text)));
             }
             ExprKind::Null => self.push("NULL"),

@@ -132,6 +132,10 @@ impl<'a> Compiler<'a> {
                 self.add_variable(name, ty.into())?;
             }
         }
+        if header.is_event_trigger {
+            self.trigger = Some(self.add_variable("tg_event", Type::Text.into())?);
+            self.add_variable("tg_tag", Type::Text.into())?;
+        }
         self.found = self.add_variable("found", Type::Bool.into())?;
         Ok(())
     }

@@ -46,6 +46,8 @@ pub struct Header<'a> {
     pub is_procedure: bool,
     /// For a trigger function: the type of NEW and OLD.
     pub trigger_row: Option<Type>,
+    /// It is the function of an event trigger, with the variables TG_EVENT and TG_TAG.
+    pub is_event_trigger: bool,
 }
 
 /// A parameter of a routine.

@@ -23,6 +23,7 @@ pub struct Program {
     /// The parameters that make up the result.
     pub outputs: Vec<VariableId>,
     /// For a trigger function: NEW. The other variables of [`TRIGGER_VARIABLES`] follow it.
+    /// For the function of an event trigger: TG_EVENT, which TG_TAG follows.
     pub trigger: Option<VariableId>,
     /// The outermost block.
     pub body: Statement,

@@ -5,6 +5,7 @@
 //! decides what needs the catalog's present state: ids, generated names, whether a name is still free.
 
 mod alter;
+mod auxiliary;
 mod copy;
 mod inheritance;
 mod job;
@@ -17,6 +18,7 @@ mod table;
 mod trigger;
 
 pub use alter::*;
+pub use auxiliary::*;
 pub use copy::*;
 pub use inheritance::*;
 pub use job::*;
@@ -319,6 +321,10 @@ pub enum Statement {
     Extension(ExtensionChange),
     /// CREATE COLLATION.
     CreateCollation(Box<CreateCollation>),
+    /// CREATE or ALTER of an auxiliary object.
+    Auxiliary(Box<AuxiliaryChange>),
+    /// Fires the event triggers of a login.
+    LoginTriggers,
     /// ALTER COLLATION.
     AlterCollation {
         /// Which.

@@ -86,6 +86,8 @@ pub struct Drop {
 pub enum DropObject {
     /// A collation.
     Collation(Arc<catalog::CollationDescriptor>),
+    /// An auxiliary object.
+    Auxiliary(DescriptorId),
     /// A function or procedure.
     Routine(Arc<catalog::RoutineDescriptor>),
     /// A table.
@@ -116,6 +118,8 @@ pub enum DropObject {
 pub enum CommentObject {
     /// A collation.
     Collation(DescriptorId),
+    /// An auxiliary object.
+    Auxiliary(DescriptorId),
     /// A large object.
     LargeObject(u32),
     /// An attribute of a composite type, by its id.

@@ -50,9 +50,18 @@ fn obj_description(call: &CatalogCall<'_>) -> Result<Datum> {
     {
         return Ok(optional(not_null.constraint.comment));
     }
+    if let Some(object) = call.catalog.auxiliary(call.id()) {
+        let own = system::table_by_id(DescriptorId(object.kind() as u32));
+        let is_meant = call
+            .args
+            .get(1)
+            .and_then(Datum::as_str)
+            .is_none_or(|class| own.is_some_and(|own| own.name == class));
+        return Ok(optional(call.snapshot().comment(object.id).filter(|_| is_meant).map(|(_, text)| text)));
+    }
     Ok(match call.args.get(1).and_then(Datum::as_str) {
         Some("pg_ts_config") => optional(
-            sql_eval::search::config::Config::with_oid(call.id().0).ok().map(crate::text_search::description),
+            sql_eval::search::language::Language::with_oid(call.id().0).map(crate::text_search::description),
         ),
         class => optional(description(call.snapshot(), call.id(), class)),
     })
@@ -104,6 +113,9 @@ fn description<'a>(snapshot: &'a Snapshot, id: DescriptorId, class: Option<&str>
 
 fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, column: i64) -> Option<String> {
     let snapshot = &catalog.snapshot;
+    if let Some(object) = catalog.auxiliary(id).filter(|object| object.kind() as u32 == class) {
+        return Some(crate::auxiliaries::describe(catalog, &object));
+    }
     match class {
         CLASS_CLASS => {
             if let Some(table) = snapshot.table_by_id(id) {
@@ -127,6 +139,10 @@ fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, colum
         }
         2617 => Some(format!("operator {}", object_name(catalog, Type::RegOperator, id))),
         3600 => Some(format!("text search dictionary {}", object_name(catalog, Type::RegDictionary, id))),
+        3764 => sql_eval::search::dictionary::TEMPLATES
+            .iter()
+            .find(|(own, _)| *own == id.0)
+            .map(|(_, name)| format!("text search template {name}")),
         crate::extensions::EXTENSION_CLASS => crate::extensions::installed(catalog)
             .find(|e| e.id == id)
             .map(|e| format!("extension {}", e.extension.name)),

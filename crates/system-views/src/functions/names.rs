@@ -66,6 +66,7 @@ pub(super) static FUNCTIONS: &[CatalogFunction] = &[
     function("pg_ts_dict_is_visible", visibility),
     function("pg_ts_parser_is_visible", visibility),
     function("pg_ts_template_is_visible", visibility),
+    function(sql_eval::search::definitions::SESSION_FUNCTION, text_search_definition),
 ];
 
 fn formatted_type(call: &CatalogCall<'_>) -> Result<Datum> {
@@ -160,8 +161,15 @@ fn database_version(call: &CatalogCall<'_>, id: DescriptorId) -> Datum {
 
 fn text_search_object(call: &CatalogCall<'_>, ty: Type) -> Result<Datum> {
     let [text] = call.args()?;
-    let found = text.as_str().and_then(|text| datum::search::names::object_oid(ty, text));
+    let found =
+        text.as_str().map(|text| catalog::text_search::find(call.catalog, &call.catalog.path, ty, text));
     Ok(found.transpose()?.map_or(Datum::Null, Datum::Oid))
+}
+
+/// See [`sql_eval::search::definitions`].
+fn text_search_definition(call: &CatalogCall<'_>) -> Result<Datum> {
+    let bytes = catalog::text_search::encode(call.catalog, call.catalog.auxiliary(call.id()).as_slice())?;
+    Ok(Datum::Bytea(bytes.into()))
 }
 
 fn regnamespacein(call: &CatalogCall<'_>) -> Result<Datum> {
@@ -179,7 +187,8 @@ fn regnamespacein(call: &CatalogCall<'_>) -> Result<Datum> {
 
 fn regoperin(call: &CatalogCall<'_>) -> Result<Datum> {
     let [text] = call.args()?;
-    let found = operator(text.as_str().unwrap_or_default());
+    let written = text.as_str().unwrap_or_default();
+    let found = operator(written).or_else(|| crate::auxiliaries::operator_named(call.catalog, written));
     found.map(Datum::Oid).ok_or_else(|| missing(sqlstate::UNDEFINED_FUNCTION, "operator", text))
 }
 
@@ -303,8 +312,10 @@ fn is_visible(catalog: &SessionCatalog, object: &str, id: DescriptorId) -> Datum
                 Datum::Null
             }
         }
-        // All of these are in pg_catalog, which is always searched.
-        _ => Datum::Bool(true),
+        // What is built in lies in pg_catalog, which is always searched.
+        _ => {
+            Datum::Bool(catalog.auxiliary(id).is_none_or(|own| crate::auxiliaries::is_visible(catalog, &own)))
+        }
     }
 }
 
@@ -465,6 +476,19 @@ pub(super) fn object_name(catalog: &SessionCatalog, ty: Type, id: DescriptorId) 
         Type::RegProc => proc_by_oid(id.0).map(|p| quote_identifier(p.name)),
         Type::RegProcedure => proc_by_oid(id.0)
             .map(|p| format!("{}({})", quote_identifier(p.name), argument_list(p).replace(", ", ","))),
+        Type::RegOper | Type::RegOperator | Type::RegConfig | Type::RegDictionary
+            if id.0 >= FIRST_USER_ID =>
+        {
+            let show = if ty == Type::RegOperator {
+                crate::auxiliaries::signature
+            } else {
+                crate::auxiliaries::name
+            };
+            catalog.auxiliary(id).map(|object| show(catalog, &object))
+        }
+        Type::RegDictionary if id.0 == datum::search::names::DICTIONARY_OID => {
+            crate::extensions::member_name(catalog, id.0)
+        }
         Type::RegOper | Type::RegOperator => {
             let found = sql_eval::function::all_operators().iter().find(|o| o.oid == id.0);
             found.map(|o| {

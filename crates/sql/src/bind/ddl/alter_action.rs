@@ -223,7 +223,11 @@ impl Binder<'_> {
             }
             None => {
                 let old = Expr::Column(i as u32, known[i].1.ty);
-                self.assignment_cast(old, known[i].1, to).ok_or_else(|| {
+                let cast = match self.user_cast(old.ty(), to.ty, Coercion::Assignment) {
+                    Some(_) => self.try_coerce(old, name.pos, to, Coercion::Assignment)?,
+                    None => self.assignment_cast(old, known[i].1, to),
+                };
+                cast.ok_or_else(|| {
                     Error::new(
                         sqlstate::DATATYPE_MISMATCH,
                         format!("column \"{}\" cannot be cast automatically to type {}", name.text, to.ty),

@@ -200,7 +200,11 @@ impl Binder<'_> {
             )
             .hint("You will need to rewrite or cast the expression.")
         })?;
-        let shown = if ty.ty.is_row() { self.bound_text(expr.clone(), known) } else { shown };
+        let shown = if ty.ty.is_row() || self.user_cast(from, ty.ty, Coercion::Assignment).is_some() {
+            self.bound_text(expr.clone(), known)
+        } else {
+            shown
+        };
         Ok(BoundText { text: shown.text, expr: self.evaluated(expr, known.iter().map(|column| column.1))? })
     }
 

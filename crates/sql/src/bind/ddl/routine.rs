@@ -109,8 +109,11 @@ impl Binder<'_> {
             }
             (Some((bytes, statements)), _) => self.standard_body(&mut routine, bytes.clone(), statements)?,
         }
-        if routine.language == Language::Sql && routine.returns == RoutineType::Trigger {
-            return Err(invalid_definition("SQL functions cannot return type trigger"));
+        if routine.language == Language::Sql && routine.returns.is_trigger() {
+            return Err(invalid_definition(format!("SQL functions cannot return type {}", routine.returns)));
+        }
+        if routine.returns == RoutineType::EventTrigger && !routine.params.is_empty() {
+            return Err(invalid_definition("event trigger functions cannot have declared arguments"));
         }
         routine.depends_on.extend(self.depends.iter().map(|(id, _)| *id));
         routine.depends_on.retain(|id| id.0 >= catalog::FIRST_USER_ID);
@@ -137,7 +140,7 @@ impl Binder<'_> {
         if param.ty.name.setof {
             return refuse(&format!("{}s cannot accept set arguments", routine.kind.noun()));
         }
-        if ty == RoutineType::Trigger || ty.exact() == Some(Type::Void) {
+        if ty.is_trigger() || ty.exact() == Some(Type::Void) {
             return refuse(&format!("{}s cannot have arguments of type {ty}", routine.kind.noun()));
         }
         if earlier.iter().any(|other| other.mode == Mode::Variadic) {
@@ -186,7 +189,7 @@ impl Binder<'_> {
             let coerced = coerced
                 .ok_or_else(|| Error::new(sqlstate::DATATYPE_MISMATCH, message()).at(default.pos as usize))?;
             // The text omits a cast that the user did not write. A literal is shown with its type.
-            if from == Type::Unknown {
+            if from == Type::Unknown || self.user_cast(from, ty, Coercion::Assignment).is_some() {
                 value = coerced;
             }
         }
@@ -261,6 +264,9 @@ impl Binder<'_> {
             && (parts.len() == 1 || parts[0].text == "pg_catalog")
         {
             if let Some((pseudo, _)) = RoutineType::PSEUDO.iter().find(|(_, known)| name.text == *known) {
+                if *pseudo == RoutineType::EventTrigger {
+                    self.note_recent("type event_trigger");
+                }
                 return Ok(*pseudo);
             }
             match name.text.as_str() {
@@ -271,8 +277,7 @@ impl Binder<'_> {
                 | "anycompatiblemultirange"
                 | "any"
                 | "cstring"
-                | "internal"
-                | "event_trigger" => {
+                | "internal" => {
                     return Err(Error::unsupported(format!("type {} in a routine", name.text)));
                 }
                 _ => {}

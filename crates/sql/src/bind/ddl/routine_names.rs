@@ -98,7 +98,7 @@ impl Binder<'_> {
         }
     }
 
-    fn input_types(&mut self, params: &[RoutineParameter]) -> Result<Vec<RoutineType>> {
+    pub(super) fn input_types(&mut self, params: &[RoutineParameter]) -> Result<Vec<RoutineType>> {
         let inputs = params.iter().filter(|param| param.mode.is_none_or(Mode::is_input));
         inputs.map(|param| self.declared_type(&param.ty, &mut Vec::new())).collect()
     }

@@ -93,6 +93,9 @@ impl Binder<'_> {
                 }
             },
         };
+        if let Some(found) = self.user_operator_over_array((&l, left.pos), op, all, (&r, array.pos))? {
+            return Ok(found);
+        }
         let (function, types) = self.choose_operator(op, &[l.ty(), element])?;
         if sql_eval::function::return_type(function.ret, function.args, &types) != Some(Type::Bool) {
             return Err(Error::new(
@@ -138,7 +141,7 @@ impl Binder<'_> {
                 let (symbol, key) =
                     if is_word { ("->", key) } else { ("#>", Expr::Array(vec![text(key)], &Type::Text)) };
                 let op = OpName { symbol: symbol.into(), schema: None, pos };
-                value = self.operator_call(&op, vec![(value, pos), (key, pos)])?;
+                value = self.built_in_operator(&op, vec![(value, pos), (key, pos)])?;
             }
             return Ok(value);
         }
@@ -148,7 +151,7 @@ impl Binder<'_> {
             let key = self.expr(index)?;
             let key = self.coerce_to(key, index.pos, Type::Text, "a subscript of hstore")?;
             let op = OpName { symbol: "->".into(), schema: None, pos: ast::NO_POS };
-            return self.operator_call(&op, vec![(value, pos), (key, index.pos)]);
+            return self.built_in_operator(&op, vec![(value, pos), (key, index.pos)]);
         }
         if let (Type::Name, [ast::Subscript::Index(index)]) = (ty, subscripts) {
             return self.byte_of_name(value, index, pos);
@@ -233,7 +236,7 @@ impl Binder<'_> {
         let (index, at) = (self.expr(index)?, index.pos);
         let one = || (Expr::Const(Datum::Int4(1), Type::Int4), pos);
         let plus = OpName { symbol: "+".into(), schema: None, pos };
-        let from = self.operator_call(&plus, vec![(index, at), one()])?;
+        let from = self.built_in_operator(&plus, vec![(index, at), one()])?;
         let byte = self.function_by_name("substr", vec![(name, pos), (from, at), one()], pos)?;
         Ok(Expr::Cast { expr: Box::new(byte), to: ColumnType::plain(Type::Char), explicit: true })
     }

@@ -34,6 +34,10 @@ impl Binder<'_> {
         }
         let l = self.expr(left)?;
         let r = self.expr(right)?;
+        if l.ty().composite().or(r.ty().composite()).is_some() && self.user_operator(op, [&l, &r])?.is_some()
+        {
+            return self.written_operator(op, vec![(l, left.pos), (r, right.pos)]);
+        }
         let (l, r) = self.comparable_rows((l, left.pos), (r, right.pos))?;
         if let (Expr::Row(a, _), Expr::Row(b, _)) = (&l, &r)
             && matches!(op.symbol.as_str(), "=" | "<>" | "<" | "<=" | ">" | ">=")
@@ -43,7 +47,7 @@ impl Binder<'_> {
             let b: Vec<(Expr, Pos)> = b.iter().map(|e| (e.clone(), right.pos)).collect();
             return self.compare_bound_rows(op, a, b);
         }
-        self.operator_call(op, vec![(l, left.pos), (r, right.pos)])
+        self.written_operator(op, vec![(l, left.pos), (r, right.pos)])
     }
 
     /// Two whole rows compare as values, in which NULL fields are equal. Only row constructors compare field by field.
@@ -184,6 +188,10 @@ impl Binder<'_> {
         pos: Pos,
     ) -> Result<Expr> {
         let op = OpName { symbol: "=".into(), schema: None, pos };
+        if self.user_operator(&op, [&l, &r])?.is_some() {
+            let differs = self.distinct_by_user_operator(&op, [(l, lp), (r, rp)])?;
+            return Ok(if negated { Expr::Not(Box::new(differs)) } else { differs });
+        }
         // The = operator says which types are compared.
         match self.operator_call(&op, vec![(l, lp), (r, rp)])? {
             Expr::Call { mut args, .. } if args.len() == 2 => {
@@ -227,7 +235,9 @@ impl Binder<'_> {
                 let mixed = known.contains(&Type::Bpchar)
                     && known.iter().any(|ty| *ty != Type::Bpchar)
                     && items.iter().any(|(item, _)| item.has_columns());
-                let ty = crate::bind::coerce::common(&types).filter(|_| !mixed);
+                let first = items.first().map_or(&l, |(item, _)| item);
+                let is_users = matches!(self.user_operator(&op, [&l, first]), Ok(Some(_)));
+                let ty = crate::bind::coerce::common(&types).filter(|_| !mixed && !is_users);
                 // The members may be arrays, as in `x IN (a)` where both are arrays.
                 if let Some(ty) = ty
                     && (known.is_empty()

@@ -49,7 +49,7 @@ impl Binder<'_> {
         let test = self.operator_call(&op, vec![(compared.clone(), a.pos), (right, b.pos)])?;
         // The result has the type that the operator takes on the left: `NULLIF(1, 2.5)` is numeric.
         let taken = match &test {
-            Expr::Call { args, .. } => args[0].clone(),
+            Expr::Call { function, args, .. } => sql_eval::routine::shown(function.name, args).1[0].clone(),
             _ => compared.clone(),
         };
         // Up to version 0.2.0 it had the type of the first argument.

@@ -177,7 +177,7 @@ impl Binder<'_> {
 
     fn unary(&mut self, op: &OpName, inner: &ast::Expr) -> Result<Expr> {
         let arg = self.expr(inner)?;
-        self.operator_call(op, vec![(arg, inner.pos)])
+        self.written_operator(op, vec![(arg, inner.pos)])
     }
 
     fn negation(&mut self, inner: &ast::Expr) -> Result<Expr> {

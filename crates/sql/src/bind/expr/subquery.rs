@@ -62,7 +62,7 @@ impl Binder<'_> {
         let rights: Vec<(Expr, Pos)> = cols.iter().map(|id| (self.column(*id), NO_POS)).collect();
         let test = if lefts.len() == 1 {
             let pairs: Vec<(Expr, Pos)> = lefts.into_iter().chain(rights).collect();
-            self.operator_call(op, pairs)?
+            self.written_operator(op, pairs)?
         } else {
             self.compare_bound_rows(op, lefts, rights)?
         };

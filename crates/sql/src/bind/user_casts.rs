@@ -1,0 +1,82 @@
+//! The casts that users have created. Each becomes a call of its function, or two casts through text.
+//!
+//! Checks, defaults and indexes store that result, and are bound without users' casts. So a new cast cannot change them.
+
+use std::sync::Arc;
+
+use catalog::{Auxiliary, AuxiliaryDescriptor, AuxiliaryKind, DescriptorId};
+use datum::builtin::Builtin;
+use datum::{ColumnType, Datum, Result, Type};
+use sql_eval::{Expr, function};
+
+use super::Binder;
+use super::coerce::{Candidate, Choice, Coercion, choose, choose_with};
+use crate::parse::ast::NO_POS;
+
+impl Binder<'_> {
+    /// The user's cast between two types, if it applies here.
+    pub(crate) fn user_cast(&self, from: Type, to: Type, how: Coercion) -> Option<Arc<AuxiliaryDescriptor>> {
+        if self.stored_text || from == to {
+            return None;
+        }
+        self.catalog.auxiliaries(AuxiliaryKind::Cast, None).into_iter().find(|object| {
+            match &object.definition {
+                Auxiliary::Cast(cast) => {
+                    cast.context >= how.context() && cast.types.map(|ty| ty.oid()) == [from.oid(), to.oid()]
+                }
+                _ => false,
+            }
+        })
+    }
+
+    /// Chooses an overload. The implicit casts of users count only if none fits without them, so that a new cast does
+    /// not make the query of a view ambiguous.
+    pub(crate) fn choose(&self, candidates: &[Candidate<'_>], types: &[Type], operator: bool) -> Choice {
+        match choose(candidates, types, operator) {
+            Choice::None => choose_with(candidates, types, operator, &|from, to| {
+                self.user_cast(from, to, Coercion::Implicit).is_some()
+            }),
+            found => found,
+        }
+    }
+
+    /// Applies a result of [`Binder::user_cast`].
+    pub(super) fn apply_user_cast(
+        &mut self,
+        cast: &AuxiliaryDescriptor,
+        value: Expr,
+        to: ColumnType,
+        how: Coercion,
+    ) -> Result<Expr> {
+        self.depend_on_type(cast.id);
+        self.note_unnamed(cast.id);
+        let explicit = how == Coercion::Explicit;
+        let converted = match cast.function() {
+            Some(oid) => {
+                let of_user =
+                    self.catalog.routine_by_id(DescriptorId(oid)).map(|routine| routine.inputs().count());
+                let count = of_user.or_else(|| Some(function::function_by_oid(oid)?.args.len())).unwrap_or(1);
+                let args =
+                    [value, Expr::Const(Datum::Int4(to.typmod.max(-1)), Type::Int4), Expr::bool(explicit)];
+                self.call_by_oid(oid, args.into_iter().take(count).map(|arg| (arg, NO_POS)).collect())?
+            }
+            None => built_in_cast(output_text(value), Type::Text),
+        };
+        Ok(self.with_typmod(built_in_cast(converted, to.ty), to, explicit, how))
+    }
+}
+
+fn built_in_cast(value: Expr, to: Type) -> Expr {
+    if value.ty() == to { value } else { Expr::Cast { expr: Box::new(value), to: to.into(), explicit: true } }
+}
+
+/// Calls the output function of the few types whose cast to text gives another result.
+fn output_text(value: Expr) -> Expr {
+    let ty = value.ty();
+    match (ty, function::functions(ty.facts().functions[1])) {
+        (Type::Bool | Type::Bpchar | Type::Builtin(Builtin::Inet), [output]) => {
+            Expr::call(output, vec![value])
+        }
+        _ => value,
+    }
+}
