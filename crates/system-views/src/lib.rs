@@ -42,6 +42,7 @@ mod relations;
 mod routine_text;
 mod routines;
 mod rows;
+mod rule_action;
 mod scan_keys;
 mod shared_depend;
 mod slots;

@@ -660,6 +660,8 @@ fn rewrite(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("ev_type", text("1")),
             ("ev_enabled", text("O")),
             ("is_instead", Datum::Bool(true)),
+            ("ev_qual", text("<>")),
+            ("ev_action", text(super::rule_action::of_view(&ctx.reader(), table))),
         ]);
     }
     Ok(rows.done())
