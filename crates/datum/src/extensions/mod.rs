@@ -75,6 +75,7 @@ pub static EXTENSIONS: &[Extension] = &[
     PLPGSQL,
     Extension { is_trusted: false, ..trusted(9, "pg_stat_statements", "1.10", "track planning and execution statistics of all SQL statements executed") },
     VECTOR,
+    Extension { since: Version::RELEASE_0_4, ..trusted(12, "fuzzystrmatch", "1.2", "determine similarities and distance between strings") },
 ];
 
 /// What a [`Extension::qualifier`] begins with. No schema can have such a name.

@@ -38,6 +38,7 @@ pub(crate) static PARTS: &[&Part] = &[
     &crate::functions::large_objects::PART,
     &crate::extensions::vector::registry::PART,
     &crate::search::registry::PART,
+    &crate::extensions::fuzzy::PART,
     &crate::extensions::registry::PART,
 ];
 

@@ -2,7 +2,9 @@
 
 pub(crate) mod citext;
 mod crypto;
+pub(crate) mod fuzzy;
 pub(crate) mod hstore;
+mod metaphone;
 mod password;
 mod pgp;
 pub(crate) mod registry;
