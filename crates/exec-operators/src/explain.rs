@@ -24,10 +24,11 @@ pub fn for_log(query: &Query, is_secret: bool) -> String {
             summary: false,
             buffers: false,
             format: ExplainFormat::Text,
+            extras: Default::default(),
             statement: Statement::Nothing(""),
             kind: StatementKind::Select,
         };
-        render(&explain, query, None, None).unwrap_or_default()
+        render(&explain, query, None, None, None).unwrap_or_default()
     };
     let plan = (!is_secret).then(|| lines(true).join("\n"));
     plan.filter(|plan| !sql::is_sensitive(plan)).unwrap_or_else(|| {
@@ -45,6 +46,7 @@ pub fn render(
     query: &Query,
     measured: Option<(&HashMap<usize, Profile>, Duration, ReadCounts)>,
     counters: Option<Way>,
+    serialized: Option<(Duration, u64)>,
 ) -> Result<Vec<String>> {
     let lookup = |plan: &Plan| {
         let profile = measured.as_ref()?.0.get(&crate::node_id(plan))?;
@@ -61,5 +63,5 @@ pub fn render(
         })
     };
     let whole = measured.map(|(_, took, reads)| (took, reads));
-    sql::explain::render_with(query, explain, &lookup, whole, counters.map(Way::shown))
+    sql::explain::render_with(query, explain, &lookup, whole, counters.map(Way::shown), serialized)
 }

@@ -46,11 +46,20 @@ impl Parser<'_> {
             | Statement::Delete(_)
             | Statement::Merge(_)
             | Statement::CreateTableAs(_)
+            | Statement::CreateMaterializedView(_)
             | Statement::Declare { .. }
             | Statement::Execute { .. }
             | Statement::Unsupported(_) => {}
             _ => return Err(self.error_at(t)),
         }
         Ok(Statement::Explain(Explain { options, statement: Box::new(statement) }))
+    }
+}
+
+impl Explain {
+    /// Whether it has the option GENERIC_PLAN, with which parameters need no values.
+    pub(crate) fn is_generic(&self) -> bool {
+        let option = self.options.iter().rfind(|(name, ..)| name == "generic_plan");
+        option.is_some_and(|(_, value, _)| matches!(value.as_deref(), None | Some("true" | "on" | "1")))
     }
 }

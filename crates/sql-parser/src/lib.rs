@@ -169,6 +169,9 @@ impl Parsed {
     /// # Errors
     /// 42P02 for the first one.
     pub fn refuse_params(&self) -> Result<()> {
+        if matches!(&*self.statement, ast::Statement::Explain(explain) if explain.is_generic()) {
+            return Ok(());
+        }
         self.first_param().map_or(Ok(()), |error| Err(to_characters(error, &self.source)))
     }
 

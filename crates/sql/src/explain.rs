@@ -1,12 +1,14 @@
-//! EXPLAIN: plans in PostgreSQL's text format and as JSON, with what EXPLAIN ANALYZE has measured.
+//! EXPLAIN: plans in PostgreSQL's formats, with what EXPLAIN ANALYZE has measured.
 //!
 //! ```text
-//!   plan::Query ── shape.rs ──► ExplainNode (names, conditions, children) ── text or JSON ──► lines
+//!   plan::Query ── shape.rs ──► ExplainNode (names, conditions, children) ── text or document.rs ──► lines
 //! ```
 //! Nodes that only compute columns are not shown, as in PostgreSQL; conditions of a Filter stand at the node below
 //! it; subqueries stand below the node whose rows they extend, as SubPlan or (if they run once) InitPlan.
 
+mod document;
 mod shape;
+mod summary;
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -14,7 +16,8 @@ use std::time::Duration;
 use datum::Result;
 
 use crate::plan::{Plan, Query};
-use crate::statement::{Explain, ExplainFormat, StatementKind};
+use crate::statement::{Explain, ExplainFormat};
+use document::{Fields, Item};
 use shape::{Child, ExplainNode, OTHERWISE, Value};
 
 /// Measurements of a node.
@@ -76,7 +79,7 @@ impl ReadCounts {
     }
 }
 
-/// The lines of an EXPLAIN (one, with line breaks, for JSON). `actual` gives what ANALYZE measured of a node of the
+/// The lines of an EXPLAIN (one, with line breaks, for JSON, YAML and XML). `actual` gives what ANALYZE measured of a node of the
 /// plan, `whole` how long it ran and what it read; both say nothing without ANALYZE.
 ///
 /// # Errors
@@ -87,10 +90,11 @@ pub fn render(
     actual: &dyn Fn(&Plan) -> Option<Actual>,
     whole: Option<(Duration, ReadCounts)>,
 ) -> Result<Vec<String>> {
-    render_with(query, explain, actual, whole, None)
+    render_with(query, explain, actual, whole, None, None)
 }
 
 /// [`render`] with one more property of the top node, which only the executor knows: its name and value.
+/// `serialized` has the time and the bytes that SERIALIZE has measured.
 ///
 /// # Errors
 /// None at present.
@@ -100,46 +104,28 @@ pub fn render_with(
     actual: &dyn Fn(&Plan) -> Option<Actual>,
     whole: Option<(Duration, ReadCounts)>,
     property: Option<(&'static str, String)>,
+    serialized: Option<(Duration, u64)>,
 ) -> Result<Vec<String>> {
     let mut root = shape::query(query, explain.verbose);
     root.properties.extend(property.map(|(name, text)| (name, Value::Text(text))));
     let out = Output { explain, actual, analyzed: whole.is_some() };
-    match explain.format {
+    let summary = summary::entries(explain, whole, serialized);
+    let write = match explain.format {
         ExplainFormat::Text => {
             let mut lines = Vec::new();
             out.text(&root, 0, true, &mut lines);
-            if let Some((took, reads)) = whole.filter(|_| explain.summary) {
-                lines.extend(reads.named().map(|(name, count)| format!("Total {name}: {count}")));
-                lines.push(format!("Execution Time: {:.3} ms", millis(took)));
-            }
-            Ok(lines)
+            lines.extend(
+                summary.into_iter().filter_map(|entry| Some(format!("{}: {}", entry.name, entry.text?))),
+            );
+            return Ok(lines);
         }
-        ExplainFormat::Json => {
-            let mut json = String::from("[\n  {\n    \"Plan\": ");
-            out.json(&root, 2, None, &mut json);
-            if let Some((took, reads)) = whole.filter(|_| explain.summary) {
-                for (name, count) in reads.named() {
-                    let _ = write!(json, ",\n    \"Total {name}\": {count}");
-                }
-                let _ = write!(
-                    json,
-                    ",\n    \"Triggers\": [\n    ],\n    \"Execution Time\": {:.3}",
-                    millis(took)
-                );
-            }
-            json.push_str("\n  }\n]");
-            Ok(vec![json])
-        }
-    }
-}
-
-/// EXPLAIN of a statement without a plan.
-pub fn utility(kind: &StatementKind, format: ExplainFormat) -> Vec<String> {
-    let _ = kind;
-    match format {
-        ExplainFormat::Text => vec!["Utility statements have no plan structure".to_owned()],
-        ExplainFormat::Json => vec!["[\n  \"Utility Statement\"\n]".to_owned()],
-    }
+        ExplainFormat::Json => document::json,
+        ExplainFormat::Yaml => document::yaml,
+        ExplainFormat::Xml => document::xml,
+    };
+    let mut fields = vec![("Plan".to_owned(), Item::Group(out.fields(&root, None)))];
+    fields.extend(summary.into_iter().map(|entry| (entry.name, entry.item)));
+    Ok(vec![write(&fields)])
 }
 
 fn millis(time: Duration) -> f64 {
@@ -251,12 +237,15 @@ impl Output<'_> {
                 Some(m) if self.explain.timing => {
                     let _ = write!(
                         line,
-                        " (actual time={:.3}..{:.3} rows={:.0} loops={})",
-                        m.startup, m.total, m.rows, m.loops
+                        " (actual time={:.3}..{:.3} rows={} loops={})",
+                        m.startup,
+                        m.total,
+                        self.shown_rows(m.rows),
+                        m.loops
                     );
                 }
                 Some(m) => {
-                    let _ = write!(line, " (actual rows={:.0} loops={})", m.rows, m.loops);
+                    let _ = write!(line, " (actual rows={} loops={})", self.shown_rows(m.rows), m.loops);
                 }
                 None => line.push_str(" (never executed)"),
             }
@@ -282,91 +271,50 @@ impl Output<'_> {
         }
     }
 
-    fn json(
-        &self,
-        node: &ExplainNode<'_>,
-        depth: usize,
-        place: Option<(&str, Option<&str>)>,
-        out: &mut String,
-    ) {
-        let pad = "  ".repeat(depth + 1);
-        let mut fields: Vec<(String, String)> = vec![("Node Type".to_owned(), quote(node.kind))];
-        if let Some((relationship, subplan)) = place {
-            fields.push(("Parent Relationship".to_owned(), quote(relationship)));
-            if let Some(subplan) = subplan {
-                fields.push(("Subplan Name".to_owned(), quote(subplan)));
-            }
-        }
-        for (name, value) in &node.facts {
-            fields.push(((*name).to_owned(), quote(value)));
-        }
-        fields.push(("Parallel Aware".to_owned(), "false".to_owned()));
-        fields.push(("Async Capable".to_owned(), "false".to_owned()));
+    /// The measured rows of one loop. PostgreSQL 18 shows their fraction.
+    fn shown_rows(&self, rows: f64) -> String {
+        if self.explain.extras.is_18 { format!("{rows:.2}") } else { format!("{rows:.0}") }
+    }
+
+    /// A node for the structured formats. `place` is where it stands below its parent.
+    fn fields(&self, node: &ExplainNode<'_>, place: Option<&Child<'_>>) -> Fields {
+        let mut texts = vec![("Node Type", node.kind)];
+        texts.extend(place.map(|child| ("Parent Relationship", child.relationship)));
+        texts.extend(place.and_then(|child| Some(("Subplan Name", child.subplan.as_deref()?))));
+        texts.extend(node.facts.iter().map(|(name, value)| (*name, value.as_str())));
+        let mut fields: Fields =
+            texts.into_iter().map(|(name, text)| (name.to_owned(), Item::Text(text.to_owned()))).collect();
+        let mut plain = |name: &str, value: String| fields.push((name.to_owned(), Item::Plain(value)));
+        plain("Parallel Aware", false.to_string());
+        plain("Async Capable", false.to_string());
         let plan = node.plan();
         if self.explain.costs {
-            fields.push(("Startup Cost".to_owned(), format!("{:.2}", node.startup_cost)));
-            fields.push(("Total Cost".to_owned(), format!("{:.2}", plan.cost.max(node.startup_cost))));
-            fields.push(("Plan Rows".to_owned(), format!("{:.0}", plan.rows.max(0.0))));
-            fields.push(("Plan Width".to_owned(), node.width.to_string()));
+            plain("Startup Cost", format!("{:.2}", node.startup_cost));
+            plain("Total Cost", format!("{:.2}", plan.cost.max(node.startup_cost)));
+            plain("Plan Rows", format!("{:.0}", plan.rows.max(0.0)));
+            plain("Plan Width", node.width.to_string());
         }
         if self.analyzed {
-            let m = self.measured(node);
-            let m = m.unwrap_or(PerLoop { startup: 0.0, total: 0.0, rows: 0.0, loops: 0 });
+            let m = self.measured(node).unwrap_or(PerLoop { startup: 0.0, total: 0.0, rows: 0.0, loops: 0 });
             if self.explain.timing {
-                fields.push(("Actual Startup Time".to_owned(), format!("{:.3}", m.startup)));
-                fields.push(("Actual Total Time".to_owned(), format!("{:.3}", m.total)));
+                plain("Actual Startup Time", format!("{:.3}", m.startup));
+                plain("Actual Total Time", format!("{:.3}", m.total));
             }
-            fields.push(("Actual Rows".to_owned(), format!("{:.0}", m.rows)));
-            fields.push(("Actual Loops".to_owned(), m.loops.to_string()));
+            plain("Actual Rows", self.shown_rows(m.rows));
+            plain("Actual Loops", m.loops.to_string());
         }
         for (name, value) in self.properties(node) {
-            let value = match value {
-                Value::Text(text) => quote(&text),
-                Value::Number(n) => format!("{n}"),
-                Value::List(items) => {
-                    let items: Vec<String> = items.iter().map(|item| quote(item)).collect();
-                    format!("[{}]", items.join(", "))
-                }
+            let item = match value {
+                Value::Text(text) => Item::Text(text),
+                Value::Number(n) => Item::Plain(n.to_string()),
+                Value::List(items) => Item::Texts(items),
             };
-            fields.push((name, value));
-        }
-        out.push_str("{\n");
-        for (i, (name, value)) in fields.iter().enumerate() {
-            if i > 0 {
-                out.push_str(",\n");
-            }
-            let _ = write!(out, "{pad}{}: {value}", quote(name));
+            fields.push((name, item));
         }
         if !node.children.is_empty() {
-            let _ = write!(out, ",\n{pad}\"Plans\": [\n");
-            for (i, child) in self.children(node).into_iter().enumerate() {
-                out.push_str(if i > 0 { ",\n" } else { "" });
-                let _ = write!(out, "{pad}  ");
-                self.json(&child.node, depth + 2, Some((child.relationship, child.subplan.as_deref())), out);
-            }
-            let _ = write!(out, "\n{pad}]");
+            let children = self.children(node).into_iter().map(|child| self.fields(&child.node, Some(child)));
+            fields.push(("Plans".to_owned(), Item::Groups("Plan", crate::with_stack(|| children.collect()))));
         }
-        let _ = write!(out, "\n{}}}", "  ".repeat(depth));
+        fields
     }
-}
-
-/// A JSON string.
-fn quote(text: &str) -> String {
-    let mut out = String::with_capacity(text.len() + 2);
-    out.push('"');
-    for c in text.chars() {
-        match c {
-            '"' => out.push_str("\\\""),
-            '\\' => out.push_str("\\\\"),
-            '\n' => out.push_str("\\n"),
-            '\r' => out.push_str("\\r"),
-            '\t' => out.push_str("\\t"),
-            c if c < ' ' => {
-                let _ = write!(out, "\\u{:04x}", c as u32);
-            }
-            c => out.push(c),
-        }
-    }
-    out.push('"');
-    out
 }

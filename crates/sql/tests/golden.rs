@@ -60,6 +60,7 @@ fn show_query(query: &Query) -> String {
         summary: false,
         buffers: false,
         format: ExplainFormat::Text,
+        extras: Default::default(),
         statement: Statement::Nothing(""),
         kind: sql::StatementKind::Select,
     };

@@ -25,6 +25,7 @@ mod custom_plan;
 mod ddl_locks;
 mod escalation;
 mod event_triggers;
+mod explain;
 mod exported_snapshot;
 mod frame;
 mod fresh_snapshot;

@@ -15,7 +15,6 @@ use datum::{Datum, Error, Result, Type};
 use exec_state::api::Field;
 use exec_state::error::is_retryable;
 use sql::plan::Plan;
-use sql::statement::ExplainFormat;
 use sql::{Statement, StatementKind};
 
 use super::portal::{Bound, BoundVersions, Portal, Prepared};
@@ -158,6 +157,7 @@ impl Session {
         let hints: Vec<Option<Type>> =
             hints.iter().map(|hint| hint.map(|ty| snapshot.present_type(ty))).collect();
         let context = session.bind_context(&hints);
+        let began = (parsed.kind() == StatementKind::Explain).then(|| self.node.env.clock().monotonic());
         let (statement, uses) = {
             let tables =
                 self.nesting.tables.iter().map(|table| (table.name.as_str(), table.columns.as_slice()));
@@ -208,6 +208,9 @@ impl Session {
         }
         if uses.names_xmin {
             self.node.require_version(Version::RELEASE_0_3, "the system column xmin")?;
+        }
+        if let (Statement::Explain(explain), Some(began)) = (&mut statement, began) {
+            self.complete_explain(explain, self.node.env.clock().monotonic().saturating_sub(began));
         }
         self.node.counters.plans.inc();
         let denied = privileges::check(&statement, &uses, &rights);
@@ -266,11 +269,7 @@ impl Session {
                     Statement::DeclareCursor { query, .. } => query.params.clone(),
                     _ => Vec::new(),
                 };
-                let mut fields = text("QUERY PLAN");
-                if explain.format == ExplainFormat::Json {
-                    fields[0].ty = Type::Json.into();
-                }
-                (Some(fields), params)
+                (Some(vec![Field::computed("QUERY PLAN", explain.format.ty().into())]), params)
             }
             Statement::Show(None) => {
                 let names = ["name", "setting", "description"];

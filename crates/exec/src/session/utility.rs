@@ -5,14 +5,10 @@ use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
-use exec_operators::dml::commutative::Way;
-use exec_operators::{Cx, Running};
 use exec_state::api::{Completion, Severity};
 use exec_state::state::{deferred, read_only};
 use proto::BoxFuture;
-use sql::explain::ReadCounts;
-use sql::plan::Query;
-use sql::statement::{CopyWhat, Discard, Explain, ExplainFormat};
+use sql::statement::{CopyWhat, Discard, ExplainFormat};
 use sql::{Statement, StatementKind};
 
 use super::jobs::JobRows;
@@ -226,7 +222,8 @@ impl Session {
                     for line in lines {
                         rows.push([match explain.format {
                             ExplainFormat::Json => Datum::Json(line.into()),
-                            ExplainFormat::Text => Datum::text(line),
+                            ExplainFormat::Xml => datum::builtin::Builtin::Xml.value(line),
+                            ExplainFormat::Text | ExplainFormat::Yaml => Datum::text(line),
                         }]);
                     }
                     give(portal, bound, rows, "EXPLAIN")
@@ -482,86 +479,5 @@ impl Session {
             tx.follow_catalog().await?;
         }
         self.ddl_context(&Statement::Nothing("DISCARD TEMP"), Arc::from([])).await?.discard_temporary()
-    }
-
-    /// Runs EXPLAIN, and returns its lines.
-    async fn explain(&mut self, explain: &Explain, portal: &mut Portal) -> Result<Vec<String>> {
-        let mut params = portal.params.clone();
-        let query: Arc<Query> = match &explain.statement {
-            Statement::Query(query) => Arc::new((**query).clone()),
-            Statement::CreateTableAs(create) => Arc::new(create.query.clone()),
-            Statement::DeclareCursor { query, .. } => Arc::new((**query).clone()),
-            Statement::Execute { name, args } => {
-                let (target, values) = self.execute_target(name, args, &params).await?;
-                if explain.analyze && (target.reads_as_of() || target.has_past_source()) {
-                    return Err(Error::unsupported("EXPLAIN ANALYZE of EXECUTE with AS OF SYSTEM TIME"));
-                }
-                if args.table_from(target.parsed.as_ref())?.is_some() && explain.analyze {
-                    return Err(Error::unsupported("EXPLAIN ANALYZE of CREATE TABLE AS EXECUTE"));
-                }
-                params = values;
-                let bound = Box::pin(self.bind_prepared(&target)).await?;
-                self.trail.explained = Some(bound.clone());
-                bound.check_privileges()?;
-                self.lock_weakly_to_run(&bound).await?;
-                bound.query.clone().ok_or_else(|| Error::unsupported("EXPLAIN of this statement"))?
-            }
-            _ => return Err(Error::unsupported("EXPLAIN of this statement")),
-        };
-        let mut state = self.statement_state(params.clone())?;
-        let query = match &explain.statement {
-            Statement::CreateTableAs(_) => query,
-            _ => self.plan_for(query, &Default::default(), &state)?,
-        };
-        let way = match &mut self.tx {
-            Some(tx) => Way::of(&query, &Cx::new(tx, &mut state, &self.node))?,
-            None => None,
-        };
-        if !explain.analyze {
-            return exec_operators::explain::render(explain, &query, None, way);
-        }
-        let reads = self.read_counts();
-        if matches!(explain.statement, Statement::CreateTableAs(_)) {
-            let clock = self.node.env.clock().clone();
-            let mut ddl = self.ddl_context(&explain.statement, params).await?;
-            ddl.state.profile = Some(Default::default());
-            let before = clock.monotonic();
-            ddl.run_explained(&explain.statement, query.clone()).await?;
-            let (profile, took) =
-                (ddl.state.profile.take().unwrap_or_default(), clock.monotonic().saturating_sub(before));
-            drop(ddl);
-            let reads = self.read_counts().since(reads);
-            return exec_operators::explain::render(explain, &query, Some((&profile, took, reads)), None);
-        }
-        state.profile = Some(Default::default());
-        if let Some(tx) = &mut self.tx {
-            tx.add_plan_reads(&query);
-        }
-        let clock = self.node.env.clock().clone();
-        let before = clock.monotonic();
-        let mut running = Running::new(query.clone());
-        let Some(tx) = &mut self.tx else { return Err(Error::internal("EXPLAIN without a transaction")) };
-        let mut cx = Cx::new(tx, &mut state, &self.node);
-        let deferred = cx.txn.deferred_updates;
-        while running.next(&mut cx).await?.is_some() {}
-        let took = clock.monotonic().saturating_sub(before);
-        let way = way.map(|way| way.taken(cx.txn.deferred_updates > deferred));
-        let profile = state.profile.take().unwrap_or_default();
-        exec_operators::explain::render(
-            explain,
-            &query,
-            Some((&profile, took, self.read_counts().since(reads))),
-            way,
-        )
-    }
-
-    /// The rows that the transaction has read so far, and the round trips of the session.
-    fn read_counts(&self) -> ReadCounts {
-        let rows = self.tx.as_ref().map_or(0, |tx| tx.txn.rows_read());
-        ReadCounts {
-            rows,
-            round_trips: self.shared.round_trips.count(),
-            far_round_trips: self.shared.round_trips.far_count(),
-        }
     }
 }

@@ -468,6 +468,45 @@ pub enum ExplainFormat {
     Text,
     /// JSON.
     Json,
+    /// YAML.
+    Yaml,
+    /// XML.
+    Xml,
+}
+
+impl ExplainFormat {
+    /// The type of the result's column.
+    pub fn ty(self) -> Type {
+        match self {
+            ExplainFormat::Text | ExplainFormat::Yaml => Type::Text,
+            ExplainFormat::Json => Type::Json,
+            ExplainFormat::Xml => Type::Builtin(datum::builtin::Builtin::Xml),
+        }
+    }
+}
+
+/// The format into which EXPLAIN (SERIALIZE) converts the rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Serialization {
+    /// Text.
+    Text,
+    /// Binary.
+    Binary,
+}
+
+/// The rarer options of EXPLAIN, and what it shows of its binding.
+#[derive(Clone, Debug, Default)]
+pub struct ExplainExtras {
+    /// GENERIC_PLAN: the plan ignores the values of parameters.
+    pub is_generic: bool,
+    /// SERIALIZE
+    pub serialize: Option<Serialization>,
+    /// SETTINGS: those that affect plans and are not at their defaults. The session fills the list.
+    pub settings: Option<Vec<(String, String)>>,
+    /// How long binding and planning have taken. The session sets it.
+    pub planning: std::time::Duration,
+    /// The output has the form of PostgreSQL 18.
+    pub is_18: bool,
 }
 
 /// EXPLAIN. Rendered by [`crate::explain`].
@@ -487,6 +526,8 @@ pub struct Explain {
     pub buffers: bool,
     /// FORMAT
     pub format: ExplainFormat,
+    /// All other options.
+    pub extras: ExplainExtras,
     /// What is explained: a Query, CreateTableAs or DeclareCursor. (EXECUTE comes as `Execute`: exec looks it up.)
     pub statement: Statement,
     /// Kind of the explained statement.
