@@ -177,7 +177,7 @@ def test_psql_describes_everything(real, start):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("schema", ["version18/hotel.sql", "shop.sql", "clinic.sql"])
+@pytest.mark.parametrize("schema", ["version18/hotel.sql", "version18/parcels.sql", "shop.sql", "clinic.sql"])
 def test_a_dump_returns_from_holdfast_unchanged(real, start, tmp_path, schema):
     node, source, returned = start(flags=FLAGS), new_database(real), new_database(real)
     psql(source, "-f", HERE / schema, "-c", "ANALYZE")
