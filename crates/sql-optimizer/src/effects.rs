@@ -102,7 +102,9 @@ pub(crate) fn set_call_acts(name: &str, args: &[Expr]) -> bool {
 fn leaves_no_trace(name: &str) -> bool {
     matches!(
         name,
-        "case_operand"
+        "array_sample"
+            | "array_shuffle"
+            | "case_operand"
             | "case_value"
             | "clock_timestamp"
             | "currval"
@@ -120,8 +122,11 @@ fn leaves_no_trace(name: &str) -> bool {
             | "pg_table_size"
             | "pg_total_relation_size"
             | "random"
+            | "random_normal"
             | "row_security_check"
             | "timeofday"
+            | "uuidv4"
+            | "uuidv7"
     ) || name.starts_with("uuid_generate_")
         || name.starts_with("pg_stat_get_")
 }

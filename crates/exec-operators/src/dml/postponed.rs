@@ -19,7 +19,7 @@ use super::foreign_keys;
 use crate::{Cx, row_bytes};
 
 /// The functions that return a UUID with 122 random bits.
-pub(super) const RANDOM_UUIDS: [&str; 2] = ["gen_random_uuid", "uuid_generate_v4"];
+pub(super) const RANDOM_UUIDS: [&str; 4] = ["gen_random_uuid", "uuid_generate_v4", "uuidv4", "uuidv7"];
 
 base::threshold! {
     /// The constraint check of a wider row is not postponed. A postponed check keeps its rows for its error message,

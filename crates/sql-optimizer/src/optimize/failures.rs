@@ -36,8 +36,10 @@ pub(super) fn tree_can_fail(rel: &Rel) -> bool {
 pub(super) fn aggregate_can_fail(call: &AggregateCall) -> bool {
     let ty = call.args.first().map_or(Type::Unknown, Expr::ty);
     let refuses_values = match call.function.name {
-        // A key is NULL.
-        "json_object_agg" | "jsonb_object_agg" => true,
+        // A key is NULL, or is repeated.
+        name if name.contains("_object_agg") => true,
+        // Opposite infinities have no sum.
+        "sum" | "avg" if ty == Type::Interval => true,
         // The arrays or the bit strings have different lengths.
         "array_agg" => ty.element().is_some(),
         "bit_and" | "bit_or" | "bit_xor" => !ty.is_numeric(),
