@@ -280,6 +280,10 @@ fn interval(name: &str, value: &str) -> Result<String> {
             Err(invalid(format!("value {value} out of bounds for option \"{name}\""))
                 .detail("It must not be negative."))
         }
+        Ok(Datum::Interval(it)) if it.is_infinite() => {
+            Err(invalid(format!("value {value} out of bounds for option \"{name}\""))
+                .detail("It must be finite."))
+        }
         Ok(parsed) => Ok(datum::text::to_string(&parsed, Type::Interval, settings)),
         Err(_) => Err(invalid(format!("invalid value for interval option \"{name}\": {value}"))),
     }

@@ -29,6 +29,15 @@ pub fn all_immutable<'e>(
 }
 
 pub fn assignments(set: &[(usize, Expr)], cx: &Cx<'_>) -> Result<Option<Vec<(u32, Expr)>>> {
+    // During an upgrade the gateway must see these values, because older nodes cannot read all of them.
+    let may_be_recent = |ty: Type| {
+        ty.is_row() || matches!(ty, Type::Interval | Type::Builtin(datum::builtin::Builtin::JsonPath))
+    };
+    if !cx.node.version.is_active(base::version::Version::RELEASE_0_4)
+        && set.iter().any(|(_, value)| may_be_recent(value.ty().innermost()))
+    {
+        return Ok(None);
+    }
     let values = all_immutable(set.iter().map(|(_, expr)| expr), cx)?;
     Ok(values.map(|values| set.iter().map(|(ordinal, _)| *ordinal as u32).zip(values).collect()))
 }
