@@ -137,6 +137,10 @@ impl Interpreter<'_, '_> {
         self.place = Place::Declaration(variable.line);
         let value = match (&variable.default, &variable.cursor) {
             (Some(default), _) => self.eval(default).await?,
+            // Since PostgreSQL 16, OPEN chooses a name that is free.
+            (None, Some(_)) if self.frame.session().catalog.compatibility.is_18() => {
+                Value::null(Type::RefCursor)
+            }
             (None, Some(_)) => Value { datum: Datum::text(&variable.name), ty: Type::RefCursor },
             (None, None) => Value::null(variable.ty.ty),
         };
