@@ -90,6 +90,7 @@ def test_the_nearest_setting_decides(start):
 
     old, new = (15, "serializable"), (18, "read committed")
     assert seen() == new
+    assert "template1" in psql(node.url(), "-c", "\\l", "-c", "\\dO")
     assert seen(options="-c isolation_levels=serializable") == (18, "serializable")
     assert seen(replication="database") == old
     node.sql("ALTER ROLE ALL SET compatibility = 'holdfast'")

@@ -8,8 +8,9 @@ use datum::{Datum, Result, Type};
 use sql_eval::Expr;
 
 use super::Binder;
+use super::scope::Referent;
 use crate::logical::{ColId, Rel};
-use crate::parse::ast::Pos;
+use crate::parse::ast::{Name, Pos};
 
 impl Binder<'_> {
     /// The version of the text that is being bound.
@@ -35,6 +36,19 @@ impl Binder<'_> {
             self.cols[*id as usize].origin = Some((table.id, column.id));
         }
         (Rel::Virtual { table: computed.clone(), cols }, shown)
+    }
+
+    /// The column that psql 15 and 16 mean in `\l` and `\dO`, where they use a name that version 18 has changed.
+    pub(super) fn renamed_system_column(&mut self, table: &[Name], column: &Name) -> Option<Expr> {
+        let text = match column.text.as_str() {
+            "daticulocale" => "datlocale",
+            "colliculocale" => "colllocale",
+            _ => return None,
+        };
+        let mut name = table.to_vec();
+        name.push(Name { text: text.into(), pos: column.pos });
+        let Ok(Referent::Column(id)) = self.resolve(&name, column.pos) else { return None };
+        Some(self.column(id))
     }
 
     /// The addresses of a connection are texts by default, like `pg_stat_activity.client_addr`.

@@ -105,6 +105,9 @@ impl Binder<'_> {
             (Err(missing), [table @ .., last])
                 if !table.is_empty() && missing.code() == sqlstate::UNDEFINED_COLUMN =>
             {
+                if let Some(column) = self.renamed_system_column(table, last) {
+                    return Ok(column);
+                }
                 let row = ast::Expr { kind: ExprKind::Star(table.to_vec()), pos };
                 let call = self.computed_field(row, last)?.ok_or(missing)?;
                 self.ctx.session.note_new_feature("notation table.function");
