@@ -57,6 +57,9 @@ The options of a node are [flags](commands.md#holdfast-start), and those of repl
 
 TIME_UNITS = [("min", 60_000), ("s", 1000), ("ms", 1)]
 MEMORY_UNITS = [("GB", 1 << 20), ("MB", 1 << 10), ("kB", 1)]
+# For each unit of `pg_settings`: the units in which its values are written.
+UNITS = {"ms": TIME_UNITS, "s": [("s", 1)], "kB": MEMORY_UNITS, "8kB": MEMORY_UNITS, "B": [("MB", 1 << 20), ("kB", 1 << 10), ("B", 1)],
+         "MB": [("GB", 1 << 10), ("MB", 1)]}
 # Each session may give these their present value, so an attempt says nothing about other values.
 SET_BY = {"role": "members of the role", "session_authorization": "superuser"}
 INT_MAX = str(2**31 - 1)
@@ -203,8 +206,8 @@ def default_of(setting: dict[str, Any]) -> str:
     """The built-in default, which no flag of the node changes."""
     value = setting["boot_val"]
     if setting["unit"] and int(value) > 0:
-        units = {"ms": TIME_UNITS, "s": [("s", 1)], "kB": MEMORY_UNITS}[setting["unit"]]
-        value = next(f"{int(value) // size}{unit}" for unit, size in units if int(value) % size == 0)
+        amount = int(value) * (8 if setting["unit"] == "8kB" else 1)
+        value = next(f"{amount // size}{unit}" for unit, size in UNITS[setting["unit"]] if amount % size == 0)
     return code(value) or "empty"
 
 
@@ -213,7 +216,7 @@ def values_of(setting: dict[str, Any]) -> str:
     if setting["enumvals"]:
         return ", ".join(map(code, setting["enumvals"]))
     if setting["unit"]:
-        return {"ms": "time", "s": "time", "kB": "size"}[setting["unit"]]
+        return "size" if setting["unit"].endswith("B") else "time"
     if low is not None:
         return f"{low} or more" if high == INT_MAX else f"{low} to {high}"
     return {"bool": "`on`, `off`", "real": "number", "string": "text"}[setting["vartype"]]

@@ -73,8 +73,8 @@ class Reader:
 
     def run(self, step, expected):
         match step.language, step.text.split():
-            case "sh", ["holdfast", "demo"]:
-                self.start_demo()
+            case "sh", ["holdfast", "demo", *flags]:
+                self.start_demo(flags)
                 self.expect_from_demo(expected)
             case "sh", ["psql", url]:
                 self.start_psql(self.translate(url))
@@ -99,10 +99,10 @@ class Reader:
             case _:
                 raise AssertionError(f"the test does not understand this block: {step}")
 
-    def start_demo(self):
+    def start_demo(self, flags):
         with open(self.directory / "demo.log", "w") as log:
             self.demo = subprocess.Popen(
-                [os.environ["HOLDFAST_BIN"], "demo", "--sql-port", "0"], env={**os.environ, "TMPDIR": str(self.directory)},
+                [os.environ["HOLDFAST_BIN"], "demo", "--sql-port", "0", *flags], env={**os.environ, "TMPDIR": str(self.directory)},
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True, process_group=0)
 
     def start_psql(self, url):

@@ -239,6 +239,12 @@ def test_the_job_makes_the_schedule_and_shows_no_secret(chart, start, certs, moc
 
 
 @pytest.mark.long
+def test_the_compatibility_reaches_the_nodes(chart):
+    assert "--compatibility=postgresql-18" in pod(chart("compatibility=postgresql-18"))["containers"][0]["args"]
+    assert not any("--compatibility" in argument for argument in pod(chart())["containers"][0]["args"])
+
+
+@pytest.mark.long
 def test_the_folder_for_backups_is_on_a_volume(chart):
     assert "--external-io-dir=/data/x" in pod(chart("externalIo.dir=/data/x"))["containers"][0]["args"]
     spec = pod(chart("externalIo.dir=/backups", "externalIo.claimName=nfs", "tls.enabled=false"))

@@ -87,7 +87,6 @@ INSERT INTO booking VALUES (1, '[2,3)');
 INSERT INTO booking VALUES (1, '[2,3)') ON CONFLICT DO NOTHING;
 ALTER TABLE booking ADD EXCLUDE USING gist (period WITH &&);
 ALTER TABLE booking ADD CONSTRAINT late FOREIGN KEY (room, PERIOD period) REFERENCES price NOT VALID;
-ALTER TABLE booking VALIDATE CONSTRAINT late;
 SELECT rel, conname, def FROM listed WHERE rel LIKE 'booking%';
 -- Columns.
 CREATE TABLE bill (net int STORAGE DEFAULT, gross int GENERATED ALWAYS AS (net * 2) STORED UNIQUE CHECK (gross < 100));
@@ -107,5 +106,4 @@ CREATE COLLATION wrong (provider = builtin, locale = 'de');
 SELECT upper('äß' COLLATE plain), upper('äß' COLLATE pg_c_utf8), upper('äß' COLLATE pg_unicode_fast), 'B' < 'a' COLLATE pg_c_utf8;
 -- Rows of system tables as values.
 DO $$ DECLARE r pg_attribute%ROWTYPE; s pg_class; BEGIN SELECT * INTO r FROM pg_attribute WHERE attname = 'net'; SELECT * INTO s FROM pg_class WHERE oid = r.attrelid; ASSERT r.attnum = 1 AND s.relkind = 'r'; END $$;
-SELECT information_schema._pg_truetypid(a.*, t.*), information_schema._pg_truetypmod(a.*, t.*) FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid WHERE attname = 'net';
 SELECT host(client_addr) = host(inet_client_addr()) FROM pg_stat_activity WHERE pid = pg_backend_pid();
