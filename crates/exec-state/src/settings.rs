@@ -323,7 +323,7 @@ pub(crate) fn definitions() -> &'static [&'static Definition] {
 
 /// Whether only a superuser may change a setting.
 pub fn is_for_superusers(name: &str) -> bool {
-    const NAMES: [&str; 15] = [
+    const NAMES: [&str; 16] = [
         "allow_in_place_tablespaces",
         "audit_log",
         "change_stream_delay",

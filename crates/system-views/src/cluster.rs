@@ -51,6 +51,7 @@ fn database(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("datistemplate", Datum::Bool(template)),
             ("datallowconn", Datum::Bool(d.id != system::TEMPLATE0)),
             ("datconnlimit", Datum::Int4(-1)),
+            ("dathasloginevt", Datum::Bool(ctx.catalog.snapshot.has_login_triggers(d.id))),
             ("datfrozenxid", Datum::Oid(1)),
             ("datminmxid", Datum::Oid(1)),
             ("dattablespace", Datum::Oid(DEFAULT_TABLESPACE)),

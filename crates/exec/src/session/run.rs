@@ -662,8 +662,10 @@ impl Session {
         let session = self.statement_session();
         let work_mem = self.shared.change_settings(|settings| settings.fast().work_mem);
         let calls = Calls::new(&Languages, self.nesting.depth);
-        let state = StatementState::new(params, session, self.memory.clone(), calls, work_mem);
-        Ok(StatementState { work: self.transition_rows(), past_source: self.past_source.clone(), ..state })
+        let mut state = StatementState::new(params, session, self.memory.clone(), calls, work_mem);
+        state.work = self.transition_rows();
+        state.past_source = self.past_source.clone();
+        Ok(state)
     }
 
     /// Returns 25006 for statements that a read-only transaction does not allow.
