@@ -10,6 +10,7 @@ use datum::regions::{RegionSet, home_of, in_region};
 use datum::{Result, RowLayout};
 use exec_state::bounds;
 use exec_state::counters::ScanTarget;
+use exec_state::node::Node;
 use exec_state::planted::{self, Bug};
 use sql::plan::Scan;
 use sql_eval::Expr;
@@ -17,7 +18,6 @@ use sql_eval::Expr;
 use crate::Cx;
 
 /// The regions in which a key is looked up.
-#[derive(Clone)]
 pub(crate) struct HomeSearch {
     first: u16,
     others: Vec<u16>,
@@ -28,7 +28,7 @@ pub(crate) struct Misses {
     /// Sorted, as locks must be.
     pub keys: Vec<Key>,
     /// For each of them, the position of its key in the first region.
-    positions: Vec<usize>,
+    pub positions: Vec<usize>,
 }
 
 impl HomeSearch {
@@ -53,19 +53,31 @@ impl HomeSearch {
         in_region(key, self.first)
     }
 
-    /// What to read after these answers of the first region.
-    pub fn misses(&self, keys: &[Key], values: &[Option<Bytes>]) -> Misses {
-        let mut all: Vec<(Key, usize)> = Vec::new();
-        for (at, key) in keys.iter().enumerate().filter(|(at, _)| values[*at].is_none()) {
-            all.extend(self.others.iter().map(|region| (in_region(key, *region), at)));
+    /// The regions to ask after these answers of the first one, in groups that are asked at once. Those that cannot be
+    /// reached come last, so that they do not keep a row in another one from being found.
+    pub async fn rounds(&self, keys: &[Key], values: &[Option<Bytes>], node: &Node) -> Vec<Vec<u16>> {
+        let Some(missed) = values.iter().position(Option::is_none) else { return Vec::new() };
+        let mut rounds = vec![Vec::new(), Vec::new()];
+        for region in &self.others {
+            let is_lost = node.coordinator.sender().is_cut_off(&in_region(&keys[missed], *region)).await;
+            rounds[usize::from(is_lost)].push(*region);
         }
-        all.sort_unstable();
-        let (keys, positions) = all.into_iter().unzip();
-        Misses { keys, positions }
+        rounds
     }
 }
 
 impl Misses {
+    /// `None` if nothing has to be read in these regions.
+    pub fn new(regions: &[u16], keys: &[Key], values: &[Option<Bytes>]) -> Option<Misses> {
+        let mut all: Vec<(Key, usize)> = Vec::new();
+        for (at, key) in keys.iter().enumerate().filter(|(at, _)| values[*at].is_none()) {
+            all.extend(regions.iter().map(|region| (in_region(key, *region), at)));
+        }
+        all.sort_unstable();
+        let (keys, positions): (Vec<Key>, Vec<usize>) = all.into_iter().unzip();
+        (!keys.is_empty()).then_some(Misses { keys, positions })
+    }
+
     /// Adds their values to those of the first region. A value has its region, so it is decoded with any of the keys.
     pub fn fill(&self, found: Vec<Option<Bytes>>, values: &mut [Option<Bytes>]) {
         for (at, value) in self.positions.iter().zip(found).filter(|(_, value)| value.is_some()) {
@@ -90,9 +102,12 @@ pub(crate) async fn row_keys(
         return Ok((keys, Some(search)));
     }
     let mut entries = read_entries(plan, &keys, cx).await?;
-    let misses = search.misses(&keys, &entries);
-    let found = read_entries(plan, &misses.keys, cx).await?;
-    misses.fill(found, &mut entries);
+    let rounds = search.rounds(&keys, &entries, cx.node).await;
+    for regions in rounds {
+        let Some(misses) = Misses::new(&regions, &keys, &entries) else { continue };
+        let found = read_entries(plan, &misses.keys, cx).await?;
+        misses.fill(found, &mut entries);
+    }
     let decoder = index.decoder(None);
     let mut rows = Vec::with_capacity(keys.len());
     for (key, value) in keys.iter().zip(entries) {

@@ -30,7 +30,7 @@ use txn::{PartSize, ScanOptions, ScanStream};
 use super::ahead::{Window, gathers, want_spans};
 use super::filter::filter_batch;
 use super::get_rows::get_rows;
-use super::homes::{self, Access, HomeSearch};
+use super::homes::{self, Access, HomeSearch, Misses};
 use super::one_by_one::PendingRows;
 use super::shards::{self, ShardMerge};
 use super::way_out::Watch;
@@ -651,9 +651,12 @@ impl Fetcher {
     /// once: [`Fetcher::part`] then allows fewer keys.
     pub async fn fetch(&mut self, keys: &[Key], cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         let Some(mut values) = self.read(keys, keys.len(), cx).await? else { return Ok(None) };
-        if let Some(misses) = self.search.as_ref().map(|search| search.misses(keys, &values))
-            && !misses.keys.is_empty()
-        {
+        let rounds = match &self.search {
+            Some(search) => search.rounds(keys, &values, cx.node).await,
+            None => Vec::new(),
+        };
+        for regions in rounds {
+            let Some(misses) = Misses::new(&regions, keys, &values) else { continue };
             let Some(found) = crate::dml::erased(self.read(&misses.keys, keys.len(), cx)).await? else {
                 return Ok(None);
             };

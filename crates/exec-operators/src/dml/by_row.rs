@@ -146,7 +146,7 @@ impl<'p> Running<'p> {
         let mut target = Target::new(table, checks, plans, cx)?;
         target.assign(assigned.into_iter());
         if let PlanKind::Insert { row, .. } = &write.kind
-            && cx.txn.may_batch_far_reads()
+            && (cx.txn.may_batch_far_reads() || table.region_column().is_some())
             && !target.may_replace_inserted(cx)
             && let Some(writer) = &mut target.writer
         {

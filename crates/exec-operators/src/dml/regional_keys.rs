@@ -45,6 +45,16 @@ impl NewKeys {
     }
 }
 
+/// How rows get their new keys.
+#[derive(Clone, Copy)]
+pub(super) enum Origin<'a> {
+    Insert,
+    /// `moved` are the keys that their rows already have in another region.
+    Update {
+        moved: &'a BTreeSet<KeySource>,
+    },
+}
+
 /// A key, with its row.
 struct RowKey<'a> {
     key: &'a Key,
@@ -52,12 +62,12 @@ struct RowKey<'a> {
     row: &'a [Datum],
 }
 
-/// The keys of other regions that must be checked together with these. `moved` are those that their rows already have
-/// in another region. Returns 23505 if two keys of the batch are twins.
+/// The keys of other regions that must be checked together with these. Returns 23505 if two keys of the batch are twins.
 pub(super) async fn twins_to_check(
     writer: &RowWriter,
     new: &NewKeys,
-    (rows, moved): (&[&[Datum]], &BTreeSet<KeySource>),
+    rows: &[&[Datum]],
+    origin: Origin<'_>,
     cx: &mut Cx<'_>,
 ) -> Result<NewKeys> {
     let mut by_index: BTreeMap<Option<usize>, Vec<RowKey<'_>>> = BTreeMap::new();
@@ -67,7 +77,7 @@ pub(super) async fn twins_to_check(
         if seen.insert(in_region(key, 0), key).is_some_and(|other| other != key) {
             return Err(cx.waiting(|cx| writer.unique_violation(row, source.index, cx)).await?);
         }
-        if !moved.contains(source) {
+        if !matches!(origin, Origin::Update { moved } if moved.contains(source)) {
             by_index.entry(source.index).or_default().push(RowKey { key, source: *source, row });
         }
     }
@@ -77,11 +87,13 @@ pub(super) async fn twins_to_check(
         && cx.state.affected == 0
         && cx.txn.tx().is_last_statement
         && !cx.state.calls.is_nested();
+    // ON CONFLICT DO UPDATE has the writer of its INSERT, but not its values.
+    let random: &[usize] = if matches!(origin, Origin::Insert) { &writer.random } else { &[] };
     let mut further = NewKeys::default();
     for (index, keys) in by_index {
         let Some(index) = UniqueIndex::new(&writer.layout, index, cx)? else { continue };
         let are_new =
-            if writer.is_filling() { vec![false; keys.len()] } else { index.mark(writer, &keys, cx).await? };
+            if writer.is_filling() { vec![false; keys.len()] } else { index.mark(random, &keys, cx).await? };
         for (RowKey { key, source, .. }, is_new) in keys.into_iter().zip(are_new) {
             let mut others = twins(key, index.regions);
             others.retain(|twin| !is_new || cx.txn.has_writes_in(&Span::point(twin.clone())));
@@ -186,10 +198,10 @@ impl<'l> UniqueIndex<'l> {
     }
 
     /// For each key, whether no other region can have it. Writes the markers that the other keys need.
-    async fn mark(&self, writer: &RowWriter, keys: &[RowKey<'_>], cx: &mut Cx<'_>) -> Result<Vec<bool>> {
+    async fn mark(&self, random: &[usize], keys: &[RowKey<'_>], cx: &mut Cx<'_>) -> Result<Vec<bool>> {
         if let Some(ordinal) = self.random_column() {
             // The client of a retry may have seen the values.
-            let are_new = writer.random.contains(&ordinal) && cx.txn.inner().is_first_attempt();
+            let are_new = random.contains(&ordinal) && cx.txn.inner().is_first_attempt();
             self.mark_random(ordinal, are_new, keys, cx)?;
             return Ok(vec![are_new; keys.len()]);
         }

@@ -14,7 +14,7 @@ use proto::LockOptions;
 
 use super::foreign_keys::{find_keys, foreign_key, target_of};
 use crate::Cx;
-use crate::homes::{Access, twins};
+use crate::homes::{Access, HomeSearch, Misses, twins};
 
 /// The regions in which the target of a key may lie, unless the key says it.
 fn open_regions(target: &TableDescriptor, key: &ForeignKeyDescriptor) -> Option<RegionSet> {
@@ -59,8 +59,9 @@ async fn find_anywhere(
     lock: Option<LockOptions>,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<bool>> {
-    let mut found = cx.txn.are_present(keys, lock).await?;
-    // The first region is asked again: under READ COMMITTED a row may have moved there meanwhile.
+    let likely = likely_keys(target, keys, regions, cx).await?;
+    let mut found = cx.txn.are_present(&likely, lock).await?;
+    // A row may have come or moved since the snapshot.
     let mut everywhere = Vec::new();
     for (key, _) in keys.iter().zip(&found).filter(|(_, is_found)| !**is_found) {
         everywhere.extend(regions.iter().map(|region| in_region(key, region)));
@@ -75,6 +76,29 @@ async fn find_anywhere(
         *is_found = answers.contains(&true);
     }
     Ok(found)
+}
+
+/// Each key in the region that has it in the snapshot. Locks are taken one range after the other, so this look takes none.
+async fn likely_keys(
+    target: &TableDescriptor,
+    keys: &[Key],
+    regions: RegionSet,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<Key>> {
+    let mut likely = keys.to_vec();
+    let mut values = cx.txn.peek(keys).await?;
+    let search = HomeSearch::new(regions.iter(), cx);
+    let rounds = search.rounds(keys, &values, cx.node).await;
+    for round in rounds {
+        let Some(misses) = Misses::new(&round, keys, &values) else { continue };
+        cx.require_home(target, &misses.keys, Access::Read)?;
+        let found = cx.txn.peek(&misses.keys).await?;
+        for at in (0..found.len()).filter(|at| found[*at].is_some()) {
+            likely[misses.positions[at]] = misses.keys[at].clone();
+        }
+        misses.fill(found, &mut values);
+    }
+    Ok(likely)
 }
 
 /// Where another row can have a key that the transaction has removed. Only the transaction itself can have written one.

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use sql_eval::{EvalContext, Expr};
 
 use super::claims::{self, KeySource};
-use super::regional_keys::{self, NewKeys, are_twins};
+use super::regional_keys::{self, NewKeys, Origin, are_twins};
 use super::routing::PartitionConstraint;
 use super::tree_writer::TreeWriter;
 use super::{unique, violation};
@@ -292,8 +292,8 @@ impl RowWriter {
                 keys: uniques.iter().map(|unique| key(unique).clone()).collect(),
                 sources: uniques.iter().map(|&(index, row, _)| KeySource { row, index }).collect(),
             };
-            checked = super::erased(regional_keys::twins_to_check(self, &new, (rows, &BTreeSet::new()), cx))
-                .await?;
+            checked =
+                super::erased(regional_keys::twins_to_check(self, &new, rows, Origin::Insert, cx)).await?;
         }
         uniques.retain(|unique| unique.0.is_some() || self.may_be_taken(key(unique)));
         if !self.random.is_empty() {
@@ -491,7 +491,9 @@ impl RowWriter {
             sources: checks.iter().map(|&(_, row, index)| KeySource { row, index }).collect(),
         };
         if self.is_regional() {
-            let twins = super::erased(regional_keys::twins_to_check(self, &new, (rows, moved), cx)).await?;
+            let twins =
+                super::erased(regional_keys::twins_to_check(self, &new, rows, Origin::Update { moved }, cx))
+                    .await?;
             new.keys.extend(twins.keys);
             new.sources.extend(twins.sources);
         }

@@ -3,7 +3,7 @@
 //! The limits of numeric and double precision, and of the size of a value, do not count. Otherwise no sum could be
 //! computed in advance.
 
-use catalog::layout::primary_key_ordinals;
+use catalog::layout::declared_key_ordinals;
 use datum::{Datum, Type};
 use sql_eval::Expr;
 use sql_eval::aggregate::AggregateCall;
@@ -119,5 +119,5 @@ fn fixes_primary_key(scan: &Rel, conds: &[Expr]) -> bool {
                 && !expr_cols(value).iter().any(|id| cols.contains(id))
         })
     };
-    !table.is_tree() && primary_key_ordinals(table).into_iter().all(is_fixed)
+    !table.is_tree() && declared_key_ordinals(table).into_iter().all(is_fixed)
 }
