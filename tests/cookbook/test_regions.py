@@ -1,6 +1,5 @@
 """docs/cookbook/regions.md on three nodes, each in a region of its own."""
 
-import contextlib
 import re
 import threading
 
@@ -9,47 +8,32 @@ import pytest
 from recipe import LEVELS, Recipe, choose_level, together
 
 from docs.manual import DOCS
-from harness import eventually, psql
+from harness import eventually
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("level", LEVELS)
-def test_reads_are_near_and_contain_the_writes_of_their_user(cluster, monkeypatch, level):
-    regions = re.findall(r"`--locality (\S+)`", (DOCS / "cookbook/regions.md").read_text())
-    nodes = cluster(3, localities=regions)
+def test_a_customer_has_one_account_and_buys_at_home(cluster, monkeypatch, level):
+    regions = re.findall(r"`--locality region=(\w+)`", (DOCS / "cookbook/regions.md").read_text())
+    nodes = cluster(3, regions=regions)
     url = nodes[2].url()
-    eventually(lambda: all(region in psql(url, "-c", "SHOW RANGES") for region in regions))
-    ids = [node.id for node in nodes]
+    eventually(lambda: len(nodes[2].sql("SHOW REGIONS")) == 3)
     choose_level(url, level)
     monkeypatch.setenv("DATABASE_URL", url)
     page, client = Recipe("regions", url), threading.local()
-    eventually(lambda: [row[4] for row in page.rows("SHOW RANGES FROM TABLE profiles")] == [ids[0]])
 
-    @contextlib.contextmanager
-    def connect():
-        with psycopg.connect(nodes[client.region].url()) as db:
-            yield db
-            db.commit()
-            client.answered = db.execute("SELECT nodes FROM holdfast_last_read()").fetchall()
+    def traveller(region):
+        client.url = nodes[region].url()
+        customer = page.sign_up("bob@example.org")
+        for cart in "abc":
+            page.buy(customer, cart, "basic")
+            page.relocate(customer, regions[region])
+        return customer
 
-    def traveller(member):
-        for turn in range(6):
-            client.region = (member + turn) % 3
-            token = page.rename(member, f"name {turn}")
-            for client.region in range(3):
-                assert page.name_of(member, token) == f"name {turn}"
-        return token
-
-    def is_near(token):
-        return page.name_of(0, token) == "name 5" and client.answered == [([ids[client.region]],)]
-
-    page.connect = connect
+    page.connect = lambda: psycopg.connect(client.url)
     with page.breaking_connections():
-        tokens = together(traveller, range(4))
-    for client.region in range(3):
-        eventually(lambda: is_near(tokens[0]))
-    for client.region in range(3):
-        eventually(lambda: page.rows("SELECT follower_read_timestamp() > to_timestamp(%s::numeric / 1e9)", tokens[0]) == [(True,)])
-        eventually(lambda: is_near(""))
-    with pytest.raises(psycopg.errors.InvalidParameterValue):
-        page.name_of(0, "not a token")
+        [customer] = set(together(traveller, range(3)))
+    [(home, orders)] = page.rows("SELECT crdb_region, count(*) FROM orders WHERE customer = %s GROUP BY 1", customer)
+    assert orders == 3
+    client.url = nodes[regions.index(home)].url(options="-c enforce_home_region=on")
+    assert page.buy(customer, "d", "basic") == 40

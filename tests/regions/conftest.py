@@ -1,0 +1,23 @@
+from collections.abc import Iterator
+
+import pytest
+
+import harness
+from regions.shop import IN_ALL_REGIONS, REGIONS, Client, Shop
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory) -> Iterator[Shop]:
+    files = tmp_path_factory.mktemp("external")
+    with harness.cluster(3, regions=REGIONS, flags=["--external-io-dir", str(files)]) as nodes:
+        harness.eventually(lambda: len(nodes[0].sql("SHOW REGIONS")) == 3)
+        nodes[0].sql(f"CREATE DATABASE shop {IN_ALL_REGIONS}")
+        yield Shop(nodes, files)
+
+
+@pytest.fixture
+def clients(shop) -> Iterator[list[Client]]:
+    """A session in each region, in an empty database."""
+    with shop.clients() as clients:
+        clients[0]("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+        yield clients
