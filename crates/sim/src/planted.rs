@@ -53,6 +53,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("no-marker", "--faults clock-jump --workloads regions --regions 1", || {
         exec(exec::planted::Bug::NoMarker)
     }),
+    ("random-key-unguarded", "--faults clock-jump --workloads regions --regions 1", || {
+        exec(exec::planted::Bug::RandomKeyUnguarded)
+    }),
     ("setval-stays-fresh", "--faults clock-jump --workloads regions --regions 1", || {
         exec(exec::planted::Bug::SetvalStaysFresh)
     }),

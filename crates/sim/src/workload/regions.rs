@@ -6,7 +6,7 @@
 mod far_waits;
 mod localities;
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 
 use base::env::Rng;
@@ -43,7 +43,7 @@ const BY_ROW: [(&str, &str); 6] = [
     ),
 ];
 /// All that is checked, at one snapshot. The client checks it, because the optimiser relies on the constraints.
-const CONTENTS: &str = "SELECT 'e-mail', email FROM region_members \
+const CONTENTS: &str = "SELECT 'e-mail', email FROM region_members WHERE email IS NOT NULL \
     UNION ALL SELECT 'member', id::text FROM region_members UNION ALL SELECT 'event', id::text FROM region_events \
     UNION ALL SELECT 'nomad', id::text FROM region_nomads UNION ALL SELECT 'pair', (id / 2)::text FROM region_rivals \
     UNION ALL SELECT 'plan', id::text FROM region_plans UNION ALL SELECT 'team', id::text FROM region_teams \
@@ -55,6 +55,8 @@ const CONTENTS: &str = "SELECT 'e-mail', email FROM region_members \
 pub struct Regions {
     /// The last id that the sequence has given to a client.
     last_event: Cell<u64>,
+    /// A random id that a client has seen before its commit.
+    early_member: RefCell<Option<String>>,
     far_waits: FarWaits,
 }
 
@@ -145,6 +147,19 @@ async fn drop_region(session: &Session) -> Result<Rows, Failure> {
 }
 
 impl Regions {
+    /// Passes on a random id before its commit, or inserts such an id again (MR12).
+    async fn share_member(&self, session: &Session) -> Result<Rows, Failure> {
+        if let Some(id) = self.early_member.take() {
+            return ask(session, &format!("INSERT INTO region_members (id) VALUES ('{id}')"), &EXPLAINED)
+                .await;
+        }
+        session.ask("BEGIN").await?;
+        let rows = ask(session, "INSERT INTO region_members DEFAULT VALUES RETURNING id", &EXPLAINED).await?;
+        self.early_member.replace(rows.first().map(|row| row[0].clone()));
+        tokio::time::sleep(std::time::Duration::from_millis(session.rng.below(1500))).await;
+        ask(session, "COMMIT", &EXPLAINED).await
+    }
+
     /// Inserts ids from the sequence, and the same ids by hand (MR11).
     async fn add_event(&self, session: &Session) -> Result<Rows, Failure> {
         let (rng, last) = (&session.rng, self.last_event.get());
@@ -222,6 +237,7 @@ impl Workload for Regions {
                 (1..15, _) => {
                     return check_contents(&ask(session, CONTENTS, &[]).await?).map_err(Failure::Wrong);
                 }
+                (15..70, 0) => self.share_member(session).await,
                 (_, 0) => sign_up(session).await,
                 (_, 1) => compete(session).await,
                 (_, 2) => move_or_find(session).await,
