@@ -22,7 +22,7 @@ APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
     "mlflow": (PyPI(["mlflow==3.18.2", PSYCOPG2]), pipelines.mlflow),
     "prefect": (PyPI(["prefect==3.9.8"]), pipelines.prefect),
     "directus": (Npm(["directus@12.4.0"], node=22, native="isolated-vm"), servers.directus),
-    "n8n": (Npm(["n8n@2.41.3"], node=24, options=("--legacy-peer-deps",)), servers.n8n),
+    "n8n": (Npm(["n8n@2.41.1"], node=24, options=("--legacy-peer-deps",)), servers.n8n),
     "redmine": (Debian(["redmine", "redmine-pgsql", "ruby-webrick"]), servers.redmine),
     # Superset imports rich and cachetools without listing them, and does not start with the newest flask-caching.
     "superset": (PyPI(["apache-superset==6.1.0", PSYCOPG2, "rich==15.0.0", "cachetools==8.0.5", "flask-caching==2.3.1"]), servers.superset),
