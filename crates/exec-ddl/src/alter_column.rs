@@ -230,6 +230,7 @@ impl Ddl<'_> {
         };
         *expr = text.to_owned();
         self.check_generated_columns(&new)?;
+        self.announce_rewrite(old, super::auxiliaries::RewriteReason::NewColumn).await?;
         self.rewrite(old, new, Self::same_columns(old)).await.map(drop)
     }
 

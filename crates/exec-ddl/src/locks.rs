@@ -135,6 +135,11 @@ impl LockList<'_> {
                     constraints.iter().for_each(|it| self.referenced(it))
                 }
                 AlterAction::AddConstraint(constraint) => self.referenced(constraint),
+                AlterAction::AlterConstraint { name, enforced: Some(_), .. } => {
+                    for key in alter.table.foreign_keys.iter().filter(|key| key.name == *name) {
+                        self.tree(key.target, ShareRowExclusive);
+                    }
+                }
                 AlterAction::Inheritance(change) => match change {
                     Attach(partition, _) if self.session.rights.require_owner(*partition).is_err() => {}
                     Attach(partition, _) => self.tree(*partition, AccessExclusive),

@@ -105,7 +105,11 @@ fn referenced_columns(
         )
         .ok()?;
     }
-    (target.materialized.is_none() && can_be_referenced(restore.live, target, &columns)).then_some(columns)
+    let has_key = match key.period {
+        true => target.temporal_key(&columns).is_some(),
+        false => can_be_referenced(restore.live, target, &columns),
+    };
+    (target.materialized.is_none() && has_key).then_some(columns)
 }
 
 /// `exec::restored_keys` finds the key by the fields of this warning.
