@@ -10,8 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Span;
+use catalog::zone::Zone;
 use catalog::{
-    DatabaseRegions, Descriptor, DescriptorId, RegionPlace, Reservation, ReservedZone, Snapshot, keys,
+    DatabaseRegions, Descriptor, DescriptorId, RegionPlace, Reservation, ReservedZone, ShardGroup, Snapshot,
+    keys,
 };
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -105,7 +107,7 @@ impl Node {
         })
     }
 
-    /// Waits until the ranges of the places of these databases are where the committed catalog wants them.
+    /// Waits until the ranges of these databases are where the committed catalog wants them.
     pub(crate) fn settle_databases(&self, databases: Vec<DescriptorId>) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let catalog = self.newest_catalog().await?;
@@ -113,10 +115,33 @@ impl Node {
             for database in databases {
                 let places = catalog.regions_of(database).map(DatabaseRegions::places).unwrap_or_default();
                 spans.extend(places.iter().map(|place| place.span(database)));
+                if !places.is_empty() {
+                    spans.extend(outside_of_places(&catalog, database));
+                }
             }
             if spans.is_empty() { Ok(()) } else { self.settle_ranges(spans).await }
         })
     }
+}
+
+/// The keys of the tables of a database that have no locality: the older ones, and those with a distribution column.
+/// Neighbours share a span, because each span costs a call to all nodes.
+fn outside_of_places(catalog: &Snapshot, database: DescriptorId) -> Vec<Span> {
+    let mut all: BTreeMap<Span, bool> = BTreeMap::new();
+    for table in
+        catalog.databases().flat_map(|it| catalog.tables(it.id)).filter(|table| table.locality.is_none())
+    {
+        let has_home =
+            table.database == database && catalog.zone(table.id, &Zone::default(), 0).home.is_some();
+        for spans in table.indexes.iter().map(|index| table.index_spans(index.id)) {
+            all.insert(spans.group.map_or_else(|| spans.hull(), ShardGroup::span), has_home);
+        }
+    }
+    let all: Vec<(Span, bool)> = all.into_iter().collect();
+    let are_joined =
+        |a: &(Span, bool), b: &(Span, bool)| a.1 == b.1 && ShardGroup::of_key(&b.0.start).is_none();
+    let runs = all.chunk_by(are_joined).filter(|run| run[0].1);
+    runs.map(|run| Span::new(run[0].0.start.clone(), run[run.len() - 1].0.end.clone())).collect()
 }
 
 /// MR14: the reservation that keeps the rows of a restricted database at home, from its DROP until they are cleared.
