@@ -12,6 +12,7 @@ pytestmark = pytest.mark.long
 TESTDATA = ROOT / "crates" / "exec" / "testdata"
 SESSIONS = """
     aggregates_created array_dimensions composite_types constraint_changes current_of dependencies domains effects excluded_rows
+    casts_created event_triggers fuzzy_matching operators_created text_search_created type_functions
     extensions first_error key_dependencies null_rows polymorphic_domains
     functions_catalog functions_guards functions_sql functions_writing inheritance inverted_indexes json_to_rows jsonpath materialized_views
     partition_triggers partitions plan_safety plpgsql_control plpgsql_errors plpgsql_queries range_types range_types_created

@@ -198,7 +198,11 @@ fn of_type(ty: &TypeDescriptor, own: &Address) -> Vec<Address> {
         all.push(relation);
     }
     let checks = ty.domain().into_iter().flat_map(|domain| &domain.checks);
-    all.extend(checks.map(|check| own.part(CONSTRAINT, check.oid, "domain constraint", &check.name)));
+    all.extend(checks.map(|check| Address {
+        names: vec![own.identity.clone()],
+        args: vec![check.name.clone()],
+        ..own.part(CONSTRAINT, check.oid, "domain constraint", &check.name)
+    }));
     all
 }
 

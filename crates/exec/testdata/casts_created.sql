@@ -1,0 +1,45 @@
+-- Users' casts. Applications on JDBC send the labels of enums as varchar.
+CREATE TYPE size AS ENUM ('small', 'large');
+CREATE TABLE box (id int PRIMARY KEY, size size, open bool, tag uuid, doc jsonb);
+INSERT INTO box VALUES (1, 'small'::varchar);
+CREATE CAST (varchar AS size) WITH INOUT AS IMPLICIT;
+CREATE CAST (varchar AS uuid) WITH INOUT AS IMPLICIT;
+CREATE CAST (varchar AS jsonb) WITH INOUT AS ASSIGNMENT;
+PREPARE put (int, varchar, varchar, varchar) AS INSERT INTO box (id, size, tag, doc) VALUES ($1, $2, $3, $4);
+EXECUTE put (1, 'small', '00000000-0000-0000-0000-000000000001', '{"a":1}');
+EXECUTE put (2, 'huge', NULL, NULL);
+UPDATE box SET size = 'large'::varchar WHERE tag = '00000000-0000-0000-0000-000000000001'::varchar RETURNING *;
+SELECT jsonb_typeof('1'::varchar);
+CREATE FUNCTION litres(size) RETURNS int IMMUTABLE RETURN CASE $1 WHEN 'small' THEN 1 ELSE 10 END;
+SELECT litres('small'::varchar);
+-- With a function.
+SELECT size::int FROM box;
+CREATE CAST (size AS int) WITH FUNCTION litres(size);
+SELECT size::int, CAST(NULL::size AS int) FROM box;
+UPDATE box SET id = size;
+CREATE FUNCTION truth(numeric, int, bool) RETURNS bool IMMUTABLE RETURN $1 <> 0 AND NOT $3;
+CREATE CAST (numeric AS bool) WITH FUNCTION truth AS ASSIGNMENT;
+UPDATE box SET open = 1.0 RETURNING open, 1.0::bool;
+CREATE CAST (text AS json) WITHOUT FUNCTION AS IMPLICIT;
+SELECT json_typeof('[]'::text);
+CREATE INDEX by_litres ON box ((size::int));
+CREATE VIEW volumes AS SELECT size::int FROM box WHERE size::int = 10;
+ALTER FUNCTION litres RENAME TO volume;
+TABLE volumes;
+COMMENT ON CAST (size AS int) IS 'in litres';
+SELECT castsource::regtype, casttarget::regtype, castfunc::regproc, castcontext, castmethod, obj_description(oid, 'pg_cast') FROM pg_cast WHERE oid > 16383 ORDER BY oid;
+DROP FUNCTION truth;
+DROP FUNCTION truth CASCADE;
+SELECT 1.0::bool;
+DROP VIEW volumes;
+DROP CAST (size AS int);
+INSERT INTO box VALUES (2, 'small');
+-- Mistakes.
+CREATE CAST (varchar AS size) WITH INOUT;
+CREATE CAST (int AS bigint) WITH INOUT;
+CREATE CAST (size AS size) WITH INOUT;
+CREATE CAST (size AS date) WITH FUNCTION volume;
+CREATE CAST (date AS int) WITH FUNCTION volume;
+CREATE CAST (int AS uuid) WITHOUT FUNCTION;
+DROP CAST (size AS int);
+DROP CAST IF EXISTS (size AS int);

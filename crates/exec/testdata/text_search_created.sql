@@ -1,0 +1,58 @@
+-- Users' configurations and dictionaries.
+CREATE EXTENSION unaccent;
+CREATE TEXT SEARCH CONFIGURATION plain (copy = english);
+ALTER TEXT SEARCH CONFIGURATION plain ALTER MAPPING FOR hword, hword_part, word WITH unaccent, english_stem;
+SELECT to_tsvector('plain', 'The Cafés serve crème-brûlée at 12'), to_tsvector('english', 'Cafés');
+SELECT to_tsquery('plain', 'cafés & !the'), plainto_tsquery('public.plain', 'naïve cats'), phraseto_tsquery('plain', 'rôle of cats'), websearch_to_tsquery('plain', 'café -thé');
+SELECT ts_headline('plain', 'Two Cafés here', to_tsquery('plain', 'cafe')), to_tsvector('plain', '{"a": "Cafés"}'::jsonb);
+CREATE TEXT SEARCH DICTIONARY every_stem (template = snowball, language = english);
+CREATE TEXT SEARCH DICTIONARY sieve (template = pg_catalog.simple, stopwords = english, accept = false);
+SELECT ts_lexize('every_stem', 'The'), ts_lexize('sieve', 'The'), ts_lexize('sieve', 'Cats'), ts_lexize('unaccent', 'é'), ts_lexize('english_stem', 'cats');
+CREATE TEXT SEARCH CONFIGURATION bare (parser = default);
+SELECT to_tsvector('bare', 'the 2 cats');
+ALTER TEXT SEARCH CONFIGURATION bare ADD MAPPING FOR asciiword WITH sieve, simple;
+ALTER TEXT SEARCH CONFIGURATION bare ADD MAPPING FOR uint WITH simple;
+SELECT to_tsvector('bare', 'the 2 cats');
+ALTER TEXT SEARCH CONFIGURATION bare ALTER MAPPING REPLACE simple WITH every_stem;
+ALTER TEXT SEARCH CONFIGURATION bare DROP MAPPING IF EXISTS FOR uint, email;
+ALTER TEXT SEARCH DICTIONARY sieve (stopwords);
+SELECT to_tsvector('bare', 'the 2 cats');
+SELECT maptokentype, mapseqno, mapdict::regdictionary FROM pg_ts_config_map WHERE mapcfg = 'bare'::regconfig ORDER BY 1, 2;
+SELECT dictname, tmplname, dictinitoption FROM pg_ts_dict JOIN pg_ts_template t ON t.oid = dicttemplate WHERE dictnamespace = 'public'::regnamespace ORDER BY 1;
+-- In tables.
+CREATE TABLE note (id int PRIMARY KEY, body text, config regconfig DEFAULT 'english', words tsvector GENERATED ALWAYS AS (to_tsvector('plain', body)) STORED, kept tsvector);
+CREATE INDEX searched ON note USING gin (to_tsvector('plain', body));
+CREATE TRIGGER keep BEFORE INSERT ON note FOR EACH ROW EXECUTE FUNCTION tsvector_update_trigger(kept, 'public.plain', body);
+INSERT INTO note VALUES (1, 'the cafés', 'plain'), (2, 'the cats', 'bare'), (3, 'the cafés', DEFAULT);
+SELECT *, to_tsvector(config, body) FROM note ORDER BY id;
+CREATE VIEW found AS SELECT id FROM note WHERE to_tsvector('plain', body) @@ to_tsquery('plain', 'cafe') ORDER BY id;
+SET default_text_search_config = plain;
+SHOW default_text_search_config;
+SELECT get_current_ts_config(), to_tsvector('Cafés'), 'Cafés'::text @@ to_tsquery('cafe');
+RESET default_text_search_config;
+DROP TRIGGER keep ON note;
+CREATE SCHEMA aside;
+ALTER TEXT SEARCH CONFIGURATION plain RENAME TO flat;
+ALTER TEXT SEARCH CONFIGURATION flat SET SCHEMA aside;
+INSERT INTO note VALUES (4, 'Café');
+TABLE found;
+SELECT pg_get_indexdef('searched'::regclass);
+COMMENT ON TEXT SEARCH CONFIGURATION aside.flat IS 'no accents';
+SELECT cfgname, pg_ts_config_is_visible(oid), obj_description(oid, 'pg_ts_config') FROM pg_ts_config WHERE oid > 16383 ORDER BY 1;
+-- Dependencies.
+DROP VIEW found;
+ALTER TABLE note DROP words;
+DROP TEXT SEARCH CONFIGURATION aside.flat;
+DROP TEXT SEARCH CONFIGURATION aside.flat CASCADE;
+DROP TEXT SEARCH DICTIONARY sieve;
+-- Mistakes.
+CREATE TEXT SEARCH CONFIGURATION x (copy = missing);
+CREATE TEXT SEARCH CONFIGURATION x (copy = english, parser = default);
+CREATE TEXT SEARCH DICTIONARY x (template = snowball);
+CREATE TEXT SEARCH DICTIONARY x (template = simple, colour = red);
+CREATE TEXT SEARCH DICTIONARY x (language = english);
+ALTER TEXT SEARCH CONFIGURATION bare ADD MAPPING FOR noise WITH simple;
+ALTER TEXT SEARCH CONFIGURATION bare ADD MAPPING FOR email WITH missing;
+ALTER TEXT SEARCH CONFIGURATION bare DROP MAPPING FOR email;
+DROP TEXT SEARCH DICTIONARY sieve CASCADE;
+DROP TEXT SEARCH CONFIGURATION IF EXISTS bare;
