@@ -15,9 +15,11 @@ from docs.manual import DOCS
 PAGES = [
     "operate/cluster-settings.md",
     "sql/collations.md",
+    "sql/event-triggers.md",
     "sql/joins.md",
     "sql/large-objects.md",
     "sql/locks.md",
+    "sql/operators-and-casts.md",
     "sql/query-plans.md",
     "sql/tables.md",
     "sql/text-search.md",
