@@ -40,6 +40,7 @@ STATEMENTS = """
     SELECT id, count(*) FROM stay GROUP BY id ORDER BY id
     SELECT a.id, b.id FROM post p JOIN member a USING (id) LEFT JOIN member b ON b.email = p.email ORDER BY 1, 2
     SELECT id, xmin IS NULL FROM member WHERE ctid = (SELECT ctid FROM member WHERE id = 4)
+    DELETE FROM member WHERE ctid IN (SELECT ctid FROM member WHERE id = 29) RETURNING id
     SELECT code FROM stay WHERE days @> 15
     SELECT code FROM stay WHERE (id, home) IN ((1, 'eu'), (0, 'asia')) ORDER BY id, home
     INSERT INTO member VALUES (1, 'eu') RETURNING id

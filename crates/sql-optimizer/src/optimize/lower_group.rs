@@ -164,7 +164,8 @@ impl Lowering<'_, '_> {
         {
             return Ok(None);
         }
-        let shards = table.sharding.map_or(1.0, |sharding| f64::from(sharding.shard_count));
+        let shards =
+            table.indexes.first().map_or(1.0, |rows| f64::from(crate::plan::shards_searched(table, rows, 0)));
         let (mut ends, one) = (Vec::new(), one());
         for (_, call) in &parts.aggs {
             let (name @ ("min" | "max"), [value], None) = (call.function.name, &call.args[..], &call.filter)

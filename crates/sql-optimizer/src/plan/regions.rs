@@ -4,14 +4,16 @@ use catalog::{IndexDescriptor, IndexKeyKind, TableDescriptor};
 
 use super::{KeyBounds, Scan};
 
-/// For the choice of a plan, a search in another region counts as so many in this one.
+/// For the choice of a plan, a scan of another region counts as so many searches. So small tables are joined by key too.
 const FAR_SEARCHES: u16 = 256;
 
 /// The cost of a search that knows the first `known` keys of an index, in searches of one region.
 pub(super) fn searches(table: &TableDescriptor, index: &IndexDescriptor, known: usize) -> u16 {
     let Some(regions) = table.row_regions() else { return 1 };
     let is_near = names_region(table, index, known) || (index.unique && known >= index.keys.len());
-    if is_near { 1 } else { 1 + regions.count().saturating_sub(1) * FAR_SEARCHES }
+    // The searches of a join go out together, so each of them is cheap.
+    let each = if known == 0 { FAR_SEARCHES } else { 1 };
+    if is_near { 1 } else { 1 + regions.count().saturating_sub(1) * each }
 }
 
 fn names_region(table: &TableDescriptor, index: &IndexDescriptor, known: usize) -> bool {
