@@ -127,6 +127,8 @@ impl Binder<'_> {
         for ((arg, pos), param) in args.into_iter().zip(function.args) {
             coerced.push(if let ArgType::Exact(ty) = param { self.coerce(arg, pos, *ty)? } else { arg });
         }
+        self.add_search_definitions(function, &mut coerced)?;
+
         Ok(self.with_semantics(Expr::call(function, coerced)))
     }
 
