@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use base::version::Version;
+use catalog::zone::Zone;
 use proto::RangeDescriptor;
 use replica::{Members, Store};
 use rpc::Network;
@@ -33,13 +34,19 @@ pub async fn permit(
     let term = term.ok_or_else(|| format!("{} has changed", range.id))?;
     let topology = network.topology();
     let had = Members::of(range).all();
-    let leaving: Vec<NodeId> =
-        next.all().into_iter().filter(|node| !had.contains(node) && !topology.is_near(*node)).collect();
+    // A range that is still on its way home gets no further replica elsewhere either.
+    let was_restricted =
+        overview.zones().is_some_and(|zones| zones.zones_in(&range.span).all(Zone::is_restricted));
+    let leaving: Vec<NodeId> = next
+        .all()
+        .into_iter()
+        .filter(|node| !had.contains(node) && (was_restricted || !topology.is_near(*node)))
+        .collect();
     // So the repair of a range that spans regions, like that of the catalog, does not depend on the catalog.
     let may_be_restricted = topology.region().is_some()
         && network.version().is_active(Version::RELEASE_0_4)
         && !had.iter().any(|node| topology.is_far(*node));
-    if leaving.is_empty() || !may_be_restricted {
+    if leaving.is_empty() || !(was_restricted || may_be_restricted) {
         return Ok(term);
     }
     let reading =
