@@ -21,9 +21,10 @@ impl Snapshot {
             return true;
         }
         let public = ["public".to_owned()];
-        // An expression names a row type only in a cast, and everything but types by its OID.
+        // An expression names a row type only in a cast or RETURNING, and everything but types by its OID.
         let in_expression = |text: &String| {
-            has_word(text, &id.0.to_string()) || text.contains("::") && self.may_name(text, &public, id)
+            let has_types = text.contains("::") || text.contains("RETURNING ");
+            has_word(text, &id.0.to_string()) || has_types && self.may_name(text, &public, id)
         };
         match (used, user) {
             (Descriptor::Database(_), _) => false,

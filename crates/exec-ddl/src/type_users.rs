@@ -17,6 +17,7 @@ use sql::Statement;
 use sql_eval::Expr;
 use sql_eval::domains::{as_check_call, check_call};
 use sql_eval::expr::InList;
+use sql_eval::sql_json::{self, Header};
 
 use super::Ddl;
 
@@ -297,7 +298,7 @@ pub(super) fn texts(table: &mut TableDescriptor) -> Vec<&mut String> {
 /// Whether a stored expression of a table may name a type. It reads no more than the text.
 pub(super) fn texts_name(table: &TableDescriptor, name: &str) -> bool {
     let quoted = sql_eval::deparse::quote_name(name);
-    let forms = [format!("::{quoted}"), format!(".{quoted}")];
+    let forms = [format!("::{quoted}"), format!(".{quoted}"), format!("RETURNING {quoted}")];
     let names = |text: &String| forms.iter().any(|form| text.contains(form));
     let in_column = |c: &ColumnDescriptor| {
         c.default.as_ref().is_some_and(names)
@@ -354,6 +355,15 @@ impl Renewal<'_> {
         if let Some(call) = as_check_call(&new) {
             let to = ColumnType { ty, ..call.to };
             return Ok(check_call(call.value.clone(), to, call.explicit, &self.now.type_name(to)));
+        }
+        if let Some((header, operands)) = sql_json::parts(&new) {
+            let returning = ColumnType { ty, ..header.returning };
+            let is_domain = returning.named_domain().is_some();
+            let type_name = if is_domain { self.now.type_name(returning) } else { returning.to_string() };
+            return Ok(sql_json::call(
+                &Header { returning, type_name: &type_name, ..header },
+                operands.to_vec(),
+            ));
         }
         Ok(match (new, old) {
             (Expr::Const(value, _), _) if values_name_type(ty) => Expr::Const(renewed_value(&value, ty)?, ty),

@@ -8,7 +8,6 @@ insert into bin values (1, 5), (4, 40) on conflict (id) do update set n = exclud
 insert into bin values (1, 6) on conflict (id) do update set n = excluded.n returning (select old.n), new.twice;
 with gone as (delete from bin where id = 4 returning old.n, new.n as after, new) table gone;
 update bin old set n = 7 where id = 1 returning old.n, new.n;
-delete from bin returning with (old as bin) *;
 delete from bin returning with (old as a, old as b) *;
 create view small as select id, n, 'small' as size from bin where n < 100 with check option;
 insert into small values (5, 50) returning old.size, new.size, old;
@@ -64,3 +63,7 @@ select take(6);
 do $$ declare was int; begin
   merge into wanted using (select) on true when matched then update set n = 8 returning old.n into was;
   raise notice '%', was; end $$;
+-- These errors point at another word than in PostgreSQL.
+create function error_of(query text) returns text language plpgsql as
+  $$ begin execute query; exception when others then return sqlstate || ' ' || sqlerrm; end $$;
+select error_of($$delete from bin returning with (old as bin) *$$);

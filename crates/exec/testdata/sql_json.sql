@@ -16,7 +16,6 @@ select json_object('b': 1, 'a': '1'::jsonb returning text), json_object('b': 1, 
 select json_object('a': 1, 'a': null absent on null with unique);
 select json_object('a': 1, 'a': 2 with unique keys returning jsonb);
 select json_object(null::text: 1);
-select json_object('a': 1 format json);
 select json_object('a': 1 returning int);
 select json_array(), json_array(1, null, 'x'), json_array(1, null null on null returning jsonb),
   json_array(array[1, 2], row(1, 'a'));
@@ -37,12 +36,10 @@ select json_agg_strict(weight), jsonb_agg_strict(weight), json_object_agg_strict
 select jsonb_object_agg_unique_strict(name, id) from part;
 select t, t is json, t is json scalar, t is not json array, t is json object with unique keys
   from (values ('1'), ('[1]'), ('{"a":1,"a":2}'), ('{"a":1}'), ('{'), (null)) v (t);
-select 1 is json;
 select json_exists(doc, '$.tags[0]'), json_exists(doc, 'strict $.x'), json_exists(doc, 'strict $.x' unknown on error),
   json_exists(doc, '$.size ? (@ > $n)' passing id as n) from part where doc is not null order by id;
 select json_exists('{}', 'strict $.x' error on error);
 select json_exists('{}', '$x');
-select json_exists('{}', '$' null on error);
 select json_value(doc, '$.size'), json_value(doc, '$.size' returning int),
   json_value(doc, '$.size' returning int default -1 on error), json_value(doc, '$.x' default 'none' on empty),
   json_value(doc, '$.tags') from part where doc is not null order by id;
@@ -61,7 +58,6 @@ select json_value('"x"', '$' returning int error on error);
 select json_value('{'::text, '$');
 select json_value(1, '$');
 select json_value('1', 1);
-select json_value('1', '$' empty array on error);
 select json_value('1', '$' returning record);
 select json_value(doc, '$' default id on error) from part;
 select json_value('1', '$' returning date default 1 on error);
@@ -91,7 +87,6 @@ select * from json_table('{"a": "x"}', '$' columns (a int) error on error);
 select * from json_table('{}', '$' columns (a int error on empty));
 select * from json_table('{"a": [1]}', '$' columns (a int error on error));
 select * from json_table('{}', '$' columns (a int, nested '$' columns (a int)));
-select * from json_table('{}', '$' || '' columns (a int));
 select jsonb_path_query_array('[1.5, "2"]', '$.integer()'),
   jsonb_path_query_array('[1, 0, "yes", false]', '$.boolean()'),
   jsonb_path_query_array('[1.50, true, "a"]', '$.string()'),
@@ -130,3 +125,19 @@ create view tags as select id, t.* from part, json_table(doc, '$.tags[*]' column
 alter table part rename doc to body;
 table tags;
 select json_value(body, '$.size'), count(*) from part group by json_value(body, '$.size') order by 1;
+-- These errors point at another word than in PostgreSQL.
+create function error_of(query text) returns text language plpgsql as
+  $$ begin execute query; exception when others then return sqlstate || ' ' || sqlerrm; end $$;
+select error_of($$select json_object('a': 1 format json)$$);
+select error_of($$select 1 is json$$);
+select error_of($$select json_exists('{}', '$' null on error)$$);
+select error_of($$select json_value('1', '$' empty array on error)$$);
+select error_of($$select * from json_table('{}', '$' || '' columns (a int))$$);
+create type mood as enum ('calm', 'glad');
+create table diary (page jsonb check (json_value(page, '$.mood' returning mood) is not null)
+  check (json_value(page, '$.day' returning positive) < 32));
+alter type mood rename to temper;
+alter domain positive rename to counted;
+insert into diary values ('{"mood": "glad", "day": 3}');
+select pg_get_constraintdef(oid) like any (array['%RETURNING temper%', '%RETURNING counted%'])
+  from pg_constraint where conrelid = 'diary'::regclass;

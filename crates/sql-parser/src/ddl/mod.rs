@@ -306,7 +306,7 @@ impl Parser<'_> {
         match t.tok {
             Tok::Integer | Tok::Decimal => {
                 self.next();
-                out.push_str(self.text(t));
+                out.push_str(&self.number_text(t));
                 Ok(out)
             }
             _ if out.is_empty() => Ok(self.col_label()?.text.to_string()),

@@ -585,6 +585,11 @@ impl Binder<'_> {
             IndexKeyKind::Expression(..) => None,
         });
         let absent = match key {
+            // A row that is written through a partitioned table has its row id only in the partition.
+            Some(key) if key.hidden && table.as_ref().is_some_and(|table| table.is_partitioned()) => {
+                let partition = item.cols.iter().find(|col| col.hidden && col.name == "tableoid");
+                partition.into_iter().chain([key]).map(|col| col.id).collect()
+            }
             Some(key) => vec![key.id],
             None => cols.iter().map(|c| c.id).collect(),
         };

@@ -75,8 +75,7 @@ impl Binder<'_> {
                     .hint("Try returning a string type or bytea."))
             }
             Form::Object | Form::Array | Form::ObjectAgg | Form::ArrayAgg if !holds_json(ty) => {
-                Err(Error::new(sqlstate::CANNOT_COERCE, format!("cannot cast type json to {ty}"))
-                    .at(name.pos as usize))
+                Err(Error::new(sqlstate::CANNOT_COERCE, format!("cannot cast type json to {ty}")))
             }
             _ => Ok(Some(returning)),
         }
