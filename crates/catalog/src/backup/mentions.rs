@@ -114,11 +114,6 @@ fn string(text: &str, place: Range<usize>) -> Option<Mention> {
     Some(Mention { place, named: if is_relation { Named::Relation(parts) } else { Named::Word(parts) } })
 }
 
-/// Whether a type of SQL/JSON follows this text. RETURNING is also a clause of the statements in a function.
-fn is_json_result(before: &str) -> bool {
-    before.ends_with("RETURNING ") && before.contains("JSON_")
-}
-
 fn name(text: &str, place: Range<usize>) -> Mention {
     let (before, after) = (&text[..place.start], &text[place.end..]);
     let (written, is_call) = (&text[place.clone()], after.trim_start().starts_with('('));
@@ -129,7 +124,7 @@ fn name(text: &str, place: Range<usize>) -> Mention {
         return Mention { place: place.start + 2..place.end - 1, named };
     }
     let parts = name_parts(written);
-    let named = match before.ends_with("::") || is_json_result(before) {
+    let named = match before.ends_with("::") || before.ends_with("RETURNING ") {
         true => Named::Type(parts),
         false if is_call => Named::Call(parts),
         false => Named::Word(parts),
