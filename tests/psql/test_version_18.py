@@ -114,6 +114,19 @@ def test_plans_follow_the_session_and_views_their_creator(database):
             assert found == (own, own, "integer", "smallint"), change
 
 
+def test_functions_of_monitors_return_the_rows_of_their_session(database):
+    with psycopg.connect(database, autocommit=True) as session:
+        session.execute("""CREATE TABLE kept (c pg_class);
+            CREATE FUNCTION classes() RETURNS SETOF pg_class LANGUAGE sql AS 'SELECT * FROM pg_class WHERE relname = ''kept'''""")
+        session.execute(f"""{SWITCH}; CREATE FUNCTION kind(c pg_class) RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN c.relkind; END'""")
+        for change in ("RESET ALL", SWITCH):
+            session.execute(change)
+            assert session.execute("SELECT relkind, kind(c) FROM classes() c").fetchall() == [("r", "r")]
+        for statement in ("INSERT INTO kept SELECT classes()", "CREATE TABLE copied AS SELECT classes()"):
+            with pytest.raises(psycopg.errors.FeatureNotSupported):
+                session.execute(statement)
+
+
 def test_migrations_for_version_15_keep_their_not_null(database):
     """They give a CHECK the name that version 18 generates for NOT NULL, and may use a name twice."""
     psql(database, "-c", """CREATE TABLE t (a int, b int CONSTRAINT nn NOT NULL, c int CONSTRAINT nn NOT NULL);

@@ -35,6 +35,7 @@ pub mod streams;
 mod subset;
 pub mod system;
 mod system_ids;
+pub mod system_rows;
 pub mod system_tables;
 mod table_layout;
 mod table_spans;

@@ -189,12 +189,13 @@ impl CatalogView for SessionCatalog {
         let mut found = self.snapshot.routines_named(schema, name);
         // All databases share the system schemas.
         found.retain(|routine| routine.database == self.database);
-        found
+        found.into_iter().map(|routine| self.routine_in_version(routine)).collect()
     }
 
     fn routine_by_id(&self, id: DescriptorId) -> Option<Arc<RoutineDescriptor>> {
         let own = self.snapshot.present_routine(id).filter(|routine| routine.database == self.database);
-        own.or_else(|| crate::builtin_routines::by_id(id).cloned())
+        own.map(|routine| self.routine_in_version(routine))
+            .or_else(|| crate::builtin_routines::by_id(id).cloned())
     }
 
     fn has_routines(&self) -> bool {

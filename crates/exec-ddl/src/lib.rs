@@ -294,6 +294,11 @@ impl Ddl<'_> {
     pub(crate) fn put_table(&mut self, mut table: TableDescriptor) -> Result<Arc<TableDescriptor>> {
         self.settle_collations(&mut table)?;
         self.settle_not_nulls(&mut table)?;
+        for ty in table.columns.iter().map(|column| column.ty.ty) {
+            if catalog::user_type_id(ty.into()).is_some_and(|id| id.0 < catalog::FIRST_USER_ID) {
+                catalog::system_rows::require_same_version(ty, self.catalog().present_type(ty))?;
+            }
+        }
         self.check_constraint_version(&table)?;
         inheritance::settle(&mut table)?;
         ttl::check_table(&table)?;

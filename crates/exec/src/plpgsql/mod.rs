@@ -99,7 +99,7 @@ pub(crate) fn validate(routine: &RoutineDescriptor, session: &StatementSession) 
             which.given(catalog::Polymorphic::Range, Type::Builtin(Builtin::Int4Range)).unwrap_or(Type::Int4)
         }
         RoutineType::EventTrigger => Type::Void,
-        _ => ty.exact().map_or(Type::Record, |ty| session.catalog.snapshot.present_type(ty)),
+        _ => ty.exact().map_or(Type::Record, |ty| session.catalog.present_type(ty)),
     };
     let types: Vec<Type> = routine.params.iter().map(|param| example(param.ty)).collect();
     let trigger_row = (routine.returns == RoutineType::Trigger).then_some(Type::Record);

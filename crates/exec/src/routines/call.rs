@@ -176,11 +176,10 @@ pub(crate) fn invocation(
     let passed: Vec<Option<(&Datum, &Type)>> =
         routine.params.iter().map(|param| if routine.takes(param) { given.next() } else { None }).collect();
     let known: Vec<Option<Type>> = passed.iter().map(|arg| arg.map(|(_, ty)| *ty)).collect();
-    let snapshot = &session.catalog.snapshot;
     let types: Vec<Type> = routine
         .params
         .iter()
-        .map(|param| snapshot.present_type(routine.resolve(param.ty, &known).unwrap_or(Type::Text)))
+        .map(|param| session.catalog.present_type(routine.resolve(param.ty, &known).unwrap_or(Type::Text)))
         .collect();
     let args = routine.params.iter().zip(&passed).map(|(param, arg)| match arg {
         Some((value, _)) if param.mode.is_input() => (*value).clone(),

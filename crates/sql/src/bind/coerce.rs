@@ -489,6 +489,7 @@ impl Binder<'_> {
             _ => {}
         }
         if from == to.ty {
+            catalog::system_rows::require_same_version(from, to.ty)?;
             return Ok(Some(self.with_typmod(expr, to, explicit, how)));
         }
         if let Some(cast) = self.user_cast(from, to.ty, how) {

@@ -46,9 +46,9 @@ impl Binder<'_> {
     fn type_or_table(&mut self, name: &[Name]) -> Result<Option<(DescriptorId, ColumnType)>> {
         let find = |schema: DescriptorId, name: &str| match self.catalog.user_type(schema, name) {
             Some(found) => Some((found.id, found.column_type(self.catalog.type_of(&found)))),
-            None => {
-                self.catalog.table(schema, name).map(|table| (table.id, self.catalog.row_type(&table).into()))
-            }
+            None => self
+                .table_in_version(schema, name)
+                .map(|table| (table.id, self.catalog.row_type(&table).into())),
         };
         let in_public = match (name, self.stored_text) {
             ([name], true) => self.catalog.schema("public").and_then(|public| find(public.id, name)),
