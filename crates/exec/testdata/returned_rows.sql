@@ -23,14 +23,16 @@ with done as (
   when not matched by source then delete
   returning merge_action(), w, bin, old, new, (select lower(merge_action()))
 ) select * from done order by bin;
-merge into bin using (select 1 as k) on id = k when matched then update set n = 2 returning *;
-merge into bin using (select where false) on true when not matched by source and id = 6 then delete returning id;
+with done as (merge into bin using (select 1 as k) on id = k when matched then update set n = 2 returning *)
+  table done;
+with done as (merge into bin using (select where false) on true when not matched by source and id = 6 then delete returning id)
+  table done;
 merge into bin using wanted w on false when not matched by source then insert default values;
 select merge_action();
-merge into small s using wanted w on s.id = w.id
+with done as (merge into small s using wanted w on s.id = w.id
   when not matched then insert values (w.id, w.n)
   when not matched by source then delete
-  returning s.*, old.size;
+  returning s.*, old.size) table done;
 copy (merge into small s using (values (6)) v (id) on s.id = v.id when matched then delete returning s.size) to stdout;
 select * from bin order by id;
 create view sums as select id, sum(n)::int as n from bin group by id;

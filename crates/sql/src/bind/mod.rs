@@ -480,9 +480,6 @@ pub(crate) fn statement(
     binder.routine.variables = variables;
     binder.xmin = xmin::XminState::of(parsed.text());
     binder.param_domains.clone_from(&parsed.param_domains);
-    if let Some(what) = parsed.recent_syntax {
-        binder.note_recent(what);
-    }
     let bound =
         binder.bind_statement(&parsed.statement, parsed).map_err(|e| to_characters(e, &parsed.source))?;
     Ok((bound, binder.finish_uses()))
