@@ -186,9 +186,16 @@ impl Regions {
         let rows = write(session, &insert("DEFAULT")).await?;
         let id: u64 = number(&rows)?;
         self.last_event.set(id);
-        if rng.below(6) == 0 {
-            write(session, &insert(&(id + 1).to_string())).await?;
-            return write(session, &insert("DEFAULT")).await;
+        if rng.below(2) == 0 {
+            // Other clients of the node draw some of these values first.
+            let (first, last) = (id + 4, id + 8);
+            let ahead = format!("INSERT INTO region_events (id) SELECT generate_series({first}, {last})");
+            write(session, &ahead).await?;
+            let region = any_region(rng);
+            let drawn = format!(
+                "INSERT INTO region_events (crdb_region) SELECT '{region}' FROM generate_series(1, 8)"
+            );
+            return write(session, &drawn).await;
         }
         Ok(rows)
     }
