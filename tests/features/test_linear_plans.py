@@ -20,7 +20,10 @@ INSERT INTO d (id, day, local) VALUES (-1, 'infinity', 'infinity'), (-2, '999999
 INSERT INTO s SELECT n, n % 800, nullif(n % 400, 7), n % 2, nullif(n / 6, 9), n % 97, 't' || n % 300 * 2, date '2020-01-01' + n % 500,
     date '2020-01-01' + n % 500, n / 10.0 FROM generate_series(1, {SAMPLES}) n;
 INSERT INTO s (id, day, tz) VALUES (-1, 'infinity', 'infinity'), (-2, '999999-01-01', NULL);
-ANALYZE d, s
+CREATE TABLE sites AS SELECT n FROM generate_series(0, 5) n;
+CREATE TABLE timed AS SELECT id, id % 5 AS site, at FROM s;
+CREATE INDEX ON timed (site, at);
+ANALYZE d, s, sites, timed
 """
 QUERIES = [
     # Equations between different types
@@ -31,9 +34,9 @@ QUERIES = [
     "SELECT id, local IN (SELECT day FROM s WHERE v > 90), code IN (SELECT tag::varchar FROM s), (id, code) IN (SELECT owner, tag FROM s WHERE id > 0) FROM d",
     # LATERAL and other correlated subqueries without an index
     "SELECT d.id, x.* FROM d, LATERAL (SELECT v + d.id FROM s WHERE owner = d.id) x",
-    "SELECT d.id, x.* FROM d LEFT JOIN LATERAL (SELECT v, 1, d.id, 9 / d.id FROM s WHERE owner = d.id AND v > 60) x ON true",
+    "SELECT d.id, x.* FROM d LEFT JOIN LATERAL (SELECT v, 1, d.id, 9 / (d.id - 7) FROM s WHERE owner = d.id AND v > 60) x ON true",
     "SELECT d.id, x.v FROM d LEFT JOIN LATERAL (SELECT * FROM s WHERE v <> d.id) x ON x.owner = d.id",
-    "SELECT d.id, x.* FROM d, LATERAL (SELECT v FROM s WHERE owner = d.id AND 1000 / (owner - 300) < 0) x",
+    "SELECT d.id, x.* FROM d, LATERAL (SELECT v FROM s WHERE owner = d.id AND 1000 / (owner - 500) < 0) x",
     "SELECT d.id, x.* FROM d, LATERAL (SELECT count(*), max(v) FROM s WHERE owner = d.id) x",
     "SELECT id, EXISTS (SELECT FROM s WHERE owner = d.id AND v > 90) FROM d",
     "SELECT id, ARRAY(SELECT id FROM s WHERE tz = d.day ORDER BY id) FROM d",
@@ -97,3 +100,19 @@ def test_the_work_is_linear(sessions, sql):
 def test_a_row_is_compared_with_one_row_of_its_group(sessions, sql):
     [(_, left, right)] = joins(checked_plan(sessions, sql)["Plan"])
     assert min(left, right) <= 3
+
+
+@pytest.mark.parametrize("sql", [
+    "SELECT s.id FROM sites JOIN timed s ON site = n AND at = (SELECT max(at) FROM timed WHERE site = n)",
+    "SELECT s.id FROM sites, timed s WHERE site = n AND at = (SELECT min(at) FROM timed WHERE site = n)",
+    "SELECT s.id FROM sites LEFT JOIN timed s ON site = n AND at = (SELECT max(at) FROM timed WHERE site = n)",
+    "SELECT n, (SELECT max(at) FROM timed WHERE site = n) FROM sites",
+])
+def test_an_index_has_the_extremes_of_a_few_groups(sessions, sql):
+    plan = checked_plan(sessions, sql)
+    assert plan["Total Rows Read"] < 100, plan
+
+
+def test_a_condition_does_not_fail_for_rows_that_no_outer_row_selects(sessions):
+    sql = "SELECT count(*) FROM d, LATERAL (SELECT v FROM s WHERE owner = d.id AND 1000 / (owner - 300) < 0) x"
+    assert sessions[0].execute(sql).fetchone() == (720,)

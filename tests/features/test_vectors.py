@@ -68,3 +68,16 @@ def test_a_dump_restores(database):
     psql(database, stdin="DROP TABLE items CASCADE; DROP EXTENSION vector; DROP SCHEMA tools;\n" + first)
     assert dump() == first
     assert psql(database, "-c", "SELECT * FROM near, center") == "1|1|[4,3.375]\n"
+
+
+def test_the_extension_does_not_take_over_the_name_of_a_type(database):
+    with psycopg.connect(database, autocommit=True) as session:
+        for sql in ("DROP EXTENSION IF EXISTS vector", "CREATE SCHEMA apart", "CREATE DOMAIN vector AS float8[]"):
+            session.execute(sql)
+        with pytest.raises(psycopg.errors.DuplicateObject):
+            session.execute("CREATE EXTENSION vector SCHEMA apart")
+        for sql in ("DROP DOMAIN vector", "CREATE EXTENSION vector SCHEMA apart", "CREATE TABLE vector (v apart.vector DEFAULT '[1]')"):
+            session.execute(sql)
+        assert session.execute("SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef").fetchall() == [("'[1]'::apart.vector",)]
+        with pytest.raises(psycopg.errors.DuplicateObject):
+            session.execute("CREATE DOMAIN halfvec AS int")

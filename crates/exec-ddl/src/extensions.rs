@@ -142,8 +142,12 @@ impl Ddl<'_> {
     /// The type of an extension shares its namespace with other types and with relations.
     fn check_type_is_free(&self, extension: &str, schema: DescriptorId) -> Result<()> {
         for name in available(extension)?.types().map(|ty| ty.facts().name) {
-            if self.catalog().user_type(schema, name).is_some()
-                || self.catalog().table(schema, name).is_some()
+            let catalog = self.catalog();
+            let mut schemas = catalog
+                .schemas(self.database())
+                .filter(|other| other.id == schema || reserves_type_names(extension));
+            if schemas.any(|other| catalog.user_type(other.id, name).is_some())
+                || catalog.table(schema, name).is_some()
             {
                 return Err(Error::new(
                     sqlstate::DUPLICATE_OBJECT,
@@ -362,4 +366,10 @@ impl Ddl<'_> {
         }
         Ok(found)
     }
+}
+
+/// Whether no type of any schema may be named like one of this extension. Stored expressions name both without a schema.
+/// Releases have allowed it for the earlier extensions.
+pub(super) fn reserves_type_names(extension: &str) -> bool {
+    extension == datum::extensions::VECTOR.name
 }

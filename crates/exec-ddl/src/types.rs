@@ -38,7 +38,8 @@ impl Ddl<'_> {
         let extension = datum::extensions::of_type_named(name)
             .and_then(|owner| self.catalog().extension(self.database(), owner.name));
         if relation
-            || extension.is_some_and(|e| e.schema == schema)
+            || extension
+                .is_some_and(|e| e.schema == schema || super::extensions::reserves_type_names(&e.name))
             || self.catalog().user_type(schema, name).is_some()
         {
             return Err(Error::new(sqlstate::DUPLICATE_OBJECT, format!("type \"{name}\" already exists")));

@@ -31,7 +31,7 @@ SELECT avg(a) FROM pairs;
 CREATE TABLE items (id int PRIMARY KEY, v vector(2), h halfvec(2) GENERATED ALWAYS AS (v::halfvec(2)) STORED, many vector(2)[]);
 INSERT INTO items (id, v) SELECT n, ARRAY[n % 5, -n] FROM generate_series(1, 20) n;
 INSERT INTO items (id, many) VALUES (21, '{"[1,2]",NULL}');
-INSERT INTO items (id, v) VALUES (22, '[1,2,3]');
+INSERT INTO items (id, v) VALUES (22, '[1,2,3]'::text::vector);
 SELECT id / 7, avg(v), sum(v), public.avg(h), sum(h) FROM items GROUP BY 1 ORDER BY 1;
 SELECT id, to_json(v) FROM items ORDER BY v <-> '[2,-9]', id LIMIT 3;
 SELECT id FROM items ORDER BY v <-> (SELECT v FROM items WHERE id = 8), id LIMIT 3 OFFSET 1;

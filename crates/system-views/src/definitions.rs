@@ -73,6 +73,13 @@ impl ShownNames for Reader<'_> {
     fn user_type(&self, name: &[Name]) -> Option<String> {
         // Stored expressions name types of the schema `public` without their schema.
         let (schema, name) = match name {
+            // The type of an extension comes first, as it does for the binder.
+            [name]
+                if datum::extensions::of_type_named(name)
+                    .is_some_and(|owner| self.catalog.extension(owner.name).is_some()) =>
+            {
+                return None;
+            }
             [name] => ("public", name),
             [schema, name] => (schema.text.as_str(), name),
             _ => return None,

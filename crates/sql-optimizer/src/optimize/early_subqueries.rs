@@ -65,6 +65,14 @@ pub(super) fn below_join(
     Some(joined)
 }
 
+/// Whether a subquery is a `min` or `max` of one table. With an index, a few runs cost less than a join with all groups.
+pub(super) fn is_extreme(inner: &Rel) -> bool {
+    let aggregate: &Rel = if let Rel::Project { input, .. } = inner { input } else { inner };
+    let Rel::Aggregate { input, aggs, .. } = aggregate else { return false };
+    aggs.iter().all(|(_, call)| matches!(call.function.name, "min" | "max"))
+        && !input.any(&|node| matches!(node, Rel::Join { .. }))
+}
+
 /// The input that has all these columns and is never filled with NULLs, and its position.
 fn input_with<'r>(rel: &'r Rel, read: &[ColId]) -> Option<(usize, &'r Rel)> {
     let keeps =

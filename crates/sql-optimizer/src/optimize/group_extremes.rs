@@ -44,19 +44,28 @@ pub(super) fn reduced(planner: &Planner<'_>, rel: &Rel) -> Option<Rel> {
     }
     let own = Columns::of(right);
     let mut keys: Vec<SortKey> = Vec::new();
-    let mut order: Vec<SortKey> = Vec::new();
+    let mut tests: Vec<&Expr> = Vec::new();
     for cond in parts(on).into_iter().filter(|cond| own.touches(cond)) {
         match compared(cond, &own) {
             Some((key, Comparison::Eq, _)) => {
                 keys.push(SortKey { expr: key.clone(), desc: false, nulls_first: false })
             }
-            _ if order.is_empty() => order = best_first(cond, &own)?,
-            _ => return None,
+            _ => tests.push(cond),
         }
     }
-    if order.is_empty() {
-        return None;
-    }
+    let order = match tests[..] {
+        [test] => best_first(test, &own)?,
+        // `(a, b) > (x, y)` comes with `a >= x`. The first row of the longer order is also a first one of the shorter.
+        [bound, test] => {
+            let (start, order) = (best_first(bound, &own)?, best_first(test, &own)?);
+            let ([only], [first, ..]) = (&start[..], &order[..]) else { return None };
+            if only.desc != first.desc || !same_expr(&only.expr, &first.expr) {
+                return None;
+            }
+            order
+        }
+        _ => return None,
+    };
     let rows = planner.rows(right);
     if planner.rows(left) * planner.ties(rows, &keys) <= PAIRS_MAX.max(SORTS_MAX * sort_cost(rows)) {
         return None;

@@ -268,6 +268,13 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
             let inner = Box::new(push(planner, inner, into));
             filtered(Rel::Apply { input, inner, kind: ApplyUse::Lateral { outer, on } }, up)
         }
+        ApplyUse::Scalar(out)
+            if early_subqueries::is_extreme(&inner)
+                && let Some(joined) =
+                    early_subqueries::below_join(planner, &input, &inner, out, [&up, &down]) =>
+        {
+            push(planner, joined, [down, up].concat())
+        }
         ApplyUse::Scalar(out) => match subquery::grouped_join(planner, input, inner, (out, None), &down) {
             Ok(joined) => {
                 up.extend(down);

@@ -282,7 +282,7 @@ fn grouped(
     let is_padded = keys.iter().any(|(_, key)| super::padding::has_any_length(planner, key));
     // One equation may be the guard of another one.
     let has_guard = keys.len() > 1 && keys.iter().any(|(_, key)| may_fail(key));
-    if keys.is_empty() || is_padded || has_guard || !worth_it(planner, input, conds, &source, &keys) {
+    if keys.is_empty() || is_padded || has_guard || !worth_it(planner, input, conds, &source, &keys, aggs) {
         return None;
     }
     // The join also computes the groups that no outer row asks for. An index leads to only the others.
@@ -360,18 +360,44 @@ fn worth_it(
     conds: &[Expr],
     source: &Rel,
     keys: &[(&Expr, Expr)],
+    aggs: &[(ColId, AggregateCall)],
 ) -> bool {
     let own = key_columns(keys);
     // Without an index each run reads everything, which is too much to risk on the estimate of a filter.
     let Some(keyed) = planner.keyed_cost(source, &own) else { return planner.rows(input) > 2.0 };
     let read: Vec<ColId> = keys.iter().flat_map(|(cond, _)| expr_cols(cond)).collect();
     let outer = planner.estimate_where(input, parts(conds), &read);
-    let each = planner.costs.run + keyed;
+    let ends: Option<f64> = aggs.iter().map(|(_, call)| index_end_cost(planner, source, &own, call)).sum();
+    let each =
+        planner.costs.run + ends.filter(|_| own.len() == keys.len()).map_or(keyed, |ends| ends.min(keyed));
     // The join can run the subquery too, and may do so before another join repeats the keys.
     let distinct = outer.groups(read.iter().filter_map(|id| outer.column(*id)));
     let runs_less = has_join(input) && distinct * 4.0 < outer.rows && each < RUN_MAX && !planner.has_barriers;
     let whole = planner.costs.scan(stored_rows(planner, source), planner.rows(source));
     runs_less || whole + outer.rows < outer.rows * each
+}
+
+/// The cost of a `min` or `max` for given values of `keys`, if an index has its result at one end of their entries.
+fn index_end_cost(planner: &Planner<'_>, source: &Rel, keys: &[ColId], call: &AggregateCall) -> Option<f64> {
+    let Rel::Scan { table, cols, .. } = source else { return None };
+    let ("min" | "max", [value], None) = (call.function.name, &call.args[..], &call.filter) else {
+        return None;
+    };
+    let Expr::Column(value, _) = narrow(value) else { return None };
+    let column = |key: &catalog::IndexKey| match key.what {
+        catalog::IndexKeyKind::Column(id) => cols.get(table.column_ordinal(id)?).copied(),
+        catalog::IndexKeyKind::Expression(..) => None,
+    };
+    let index = table.indexes.iter().find(|index| {
+        let prefix: Vec<ColId> = index.keys.iter().take(keys.len()).map_while(column).collect();
+        index.state == catalog::IndexState::Public
+            && index.is_ordered()
+            && index.predicate.is_none()
+            && index.buckets.is_none()
+            && keys.iter().all(|key| prefix.contains(key))
+            && index.keys.get(keys.len()).and_then(column) == Some(*value)
+    })?;
+    Some(planner.costs.run * f64::from(crate::plan::shards_searched(table, index, keys.len())))
 }
 
 /// `cond` with the tree `what` replaced.
