@@ -256,7 +256,7 @@ impl Ddl<'_> {
         let names: Vec<String> = keys.chain(index.include.iter().map(column)).collect();
         let (second, label) = match (index.primary, index.constraint) {
             (true, _) => (None, "pkey"),
-            _ if index.is_exclusion() && !index.rules.without_overlaps => (joined(&names), "excl"),
+            _ if index.is_exclusion() => (joined(&names), "excl"),
             (_, constraint) => (joined(&names), if constraint { "key" } else { "idx" }),
         };
         index.name = self.relation_name(table.schema, None, &table.name, second.as_deref(), label, &[])?;
