@@ -23,7 +23,7 @@ ROLES = """CREATE ROLE manager; CREATE ROLE porter NOINHERIT;
     GRANT porter TO manager WITH ADMIN OPTION, INHERIT FALSE, SET FALSE; GRANT pg_maintain TO porter WITH INHERIT TRUE"""
 # Each kind of object in psql's help.
 COMMANDS = """d da dA dAc dAf dAo dAp db dc dconfig dC dd ddp dD dE des det deu dew df dfa dfn dfp dft dfw dF dFd dFp dFt dg di dl
-    dL dm dn do dO dp dP dPi dPtn drds drg dRp dRs ds dt dT du dv dx dX dy l z""".split()
+    dL dm dn do dO dp dP dPi dPtn drds drg dRp dRs ds dt dT du dv dx dX dy l""".split()
 
 
 @pytest.fixture(scope="module")
@@ -184,7 +184,7 @@ def test_psql_describes_everything(real, start):
     for url in (node.url(), theirs):
         load_hotel(url)
     commands = [f"-c\\{name}{form}" for name in COMMANDS for form in ("", "+ hotel*")]
-    run("psql", "-X", node.url(), *commands, "-c\\d+ hotel.*", "-c\\dRp+", "-c\\dx+", "-c\\dF+ english", "-c\\sv hotel.pets", "-c\\conninfo")
+    run("psql", "-X", node.url(), *commands, "-c\\d+ hotel.*", "-c\\dRp+", "-c\\dx+", "-c\\dF+ english", "-c\\sv hotel.pets", "-c\\z")
     for command in ["d+ hotel.(guest|price|stay|stay_1|staff|cook)", "dp hotel.*", "ddp", "drg", "dO hotel.*", "dD hotel.*", "dRp+"]:
         assert run("psql", "-X", node.url(), f"-c\\{command}") == run("psql", "-X", theirs, f"-c\\{command}")
     assert "3.2" in run("psql", "-X", node.url(min_protocol_version="3.2"), "-c\\conninfo")

@@ -292,9 +292,11 @@ fn opfamily(ctx: &VirtualContext<'_>) -> Result<Batch> {
 }
 
 /// The five comparison operators of each type, as B-tree strategies.
-fn amop(_: &VirtualContext<'_>) -> Result<Batch> {
+fn amop(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_AMOP);
-    for class in operator_classes() {
+    for class in
+        operator_classes().filter(|it| super::extensions::schema_of(ctx.catalog, it.family).is_some())
+    {
         for (strategy, symbol) in (1..).zip(["<", "<=", "=", ">=", ">"]) {
             let Some(operator) = sql_eval::function::operator(symbol, Some(class.ty), class.ty) else {
                 continue;
