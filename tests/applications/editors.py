@@ -40,10 +40,10 @@ def write_strapi_project(run: Run, port: int) -> None:
         "database": {"connection": {"client": "postgres", "connection": run.connection()}},
         "admin": {"serveAdminPanel": False, "auth": {"secret": secret}, "apiToken": {"salt": secret},
                   "transfer": {"token": {"salt": secret}}, "secrets": {"encryptionKey": secret}},
-        "plugins": {"users-permissions": {"config": {"jwtSecret": secret}}},
     }
     for name, config in configs.items():
         run.write(f"config/{name}.json", json.dumps(config))
+    run.env["JWT_SECRET"] = secret
     many = {"type": "relation", "relation": "manyToMany"}
     relations = {"post": {"tags": {**many, "target": "api::tag.tag", "inversedBy": "posts"}},
                  "tag": {"posts": {**many, "target": "api::post.post", "mappedBy": "tags"}}}

@@ -47,6 +47,7 @@ def test_a_ctid_names_its_row(database, kind):
             [(binary,)] = c.execute("SELECT ctid FROM t WHERE n = %s", [n], binary=True)
             assert f"({int.from_bytes(binary[:4])},{int.from_bytes(binary[4:])})" == ctid
             assert c.pgconn.exec_params(b"SELECT n FROM t WHERE ctid = $1", [binary], param_formats=[1]).get_value(0, 0) == b"%d" % n
+        assert c.execute("SELECT n FROM t WHERE ctid = quote_literal(%s)::tid", [rows[0][0]]).fetchall() == [(1,)]
         assert c.execute("DELETE FROM t WHERE ctid = ANY (%s::tid[])", [list(dict(rows[:20]))]).rowcount == 20
 
 

@@ -122,11 +122,11 @@ fn no_binary_format() -> Error {
 
 fn input(text: &str, settings: &FormatSettings) -> Result<Vec<u8>> {
     let invalid = || invalid_syntax("tid", text);
+    if let Some(numbers) = settings.tid_numbers.as_ref().filter(|_| text.contains(',')) {
+        return numbers.resolve(Position::parse(text).ok_or_else(invalid)?);
+    }
     let digits = text.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).ok_or_else(invalid)?;
     if digits.contains(',') {
-        if let Some(numbers) = &settings.tid_numbers {
-            return numbers.resolve(Position::parse(digits).ok_or_else(invalid)?);
-        }
         return Err(Error::unsupported("a tid with a page and an item number")
             .detail("The ctid of a row is made from its primary key.")
             .hint("Set compatibility to 'postgresql-18'."));

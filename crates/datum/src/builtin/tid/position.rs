@@ -42,9 +42,11 @@ impl Position {
             .then(|| i64::from(self.page) * ROWS_PER_PAGE + i64::from(self.item).min(ROWS_PER_PAGE))
     }
 
-    /// Reads `page,item`. As in PostgreSQL, a negative page counts from 2^32.
+    /// Reads `(page,item)`. As in PostgreSQL, a negative page counts from 2^32, and text around the parentheses is
+    /// ignored. DuckDB sends quotes there.
     pub fn parse(text: &str) -> Option<Position> {
-        let (page, item) = text.split_once(',')?;
+        let (inside, _) = text.split_once('(')?.1.split_once(')')?;
+        let (page, item) = inside.split_once(',')?;
         let page = page.trim_start_matches(is_space);
         let page = page.parse::<u32>().ok().or_else(|| page.parse::<i32>().ok().map(i32::cast_unsigned))?;
         Some(Position { page, item: item.trim_start_matches(is_space).parse().ok()? })
