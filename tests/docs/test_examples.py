@@ -30,7 +30,7 @@ STEP = re.compile(r"(?P<block>```sql\n(?:-- session (?P<session>\w)\n)?(?P<sql>[
 
 def result_of(session, statements):
     try:
-        for statement in statements.split(";\n"):
+        for statement in re.split(r";\n(?! |END )", statements):
             cursor = session.execute(statement)
     except psycopg.Error as error:
         return f"ERROR:  {error.diag.message_primary}\n"

@@ -35,6 +35,7 @@ SCHEMA = """
     ALTER EVENT TRIGGER keep ENABLE ALWAYS;
     COMMENT ON CAST (size AS int) IS 'note 1';
     COMMENT ON OPERATOR =~= (int, int) IS 'note 2';
+    COMMENT ON OPERATOR kit.<~ (NONE, text) IS 'backwards';
     COMMENT ON TEXT SEARCH DICTIONARY kit.stems IS 'note 3';
     COMMENT ON TEXT SEARCH CONFIGURATION kit.plain IS 'note 4';
     COMMENT ON EVENT TRIGGER keep IS 'note 5';
@@ -57,7 +58,7 @@ def check_objects_work(url: str) -> None:
     assert psql(url, "-c", "TABLE found") == "f|5|212T|'cafe':2\nt|5|001C|'cafe':1\n"
     assert "box_id_check" in psql(url, "-c", "INSERT INTO box VALUES (20)", check=False)
     assert "it stays" in psql(url, "-c", "DROP VIEW found", check=False)
-    assert "index searched depends" in psql(url, "-c", "DROP TEXT SEARCH DICTIONARY kit.stems", check=False)
+    assert "index searched depends" in psql(url, "-c", "DROP TEXT SEARCH CONFIGURATION kit.plain", check=False)
     assert listings(url).count("note ") == 5
 
 
@@ -80,7 +81,7 @@ def test_a_dump_of_version_18_restores(fresh_node: Node) -> None:
 
 
 def test_copies_of_a_database_have_their_own_objects(start: Callable[..., Node], tmp_path: pathlib.Path) -> None:
-    node = start(flags=["--external-io-dir", str(tmp_path)])
+    node = start(flags=["--external-io-dir", str(tmp_path / "backups")])
     node.sql("CREATE DATABASE first")
     psql(node.url("first"), stdin=SCHEMA)
     psql(node.url(), stdin="""

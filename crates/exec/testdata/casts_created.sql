@@ -1,7 +1,7 @@
 -- Users' casts. Applications on JDBC send the labels of enums as varchar.
 CREATE TYPE size AS ENUM ('small', 'large');
 CREATE TABLE box (id int PRIMARY KEY, size size, open bool, tag uuid, doc jsonb);
-INSERT INTO box VALUES (1, 'small'::varchar);
+INSERT INTO box VALUES (1, current_user);
 CREATE CAST (varchar AS size) WITH INOUT AS IMPLICIT;
 CREATE CAST (varchar AS uuid) WITH INOUT AS IMPLICIT;
 CREATE CAST (varchar AS jsonb) WITH INOUT AS ASSIGNMENT;
@@ -42,4 +42,4 @@ CREATE CAST (size AS date) WITH FUNCTION volume;
 CREATE CAST (date AS int) WITH FUNCTION volume;
 CREATE CAST (int AS uuid) WITHOUT FUNCTION;
 DROP CAST (size AS int);
-DROP CAST IF EXISTS (size AS int);
+DROP CAST IF EXISTS (size AS date);

@@ -1,6 +1,6 @@
 SELECT soundex('Harbour');
 CREATE EXTENSION fuzzystrmatch;
-SELECT w, soundex(w), difference(w, 'Night'), metaphone(w, 8), dmetaphone(w), dmetaphone_alt(w) FROM unnest(ARRAY['', '42', 'Knight', 'Wright', 'Schneider', 'Xavier', 'Thumb', 'laughter', 'Czerny', 'judge', 'Philippa', 'nation', 'Ashcroft', 'van der Berg', 'O''Neill', 'science', 'Whale', NULL]) w;
+SELECT w, soundex(w), difference(w, 'Night'), metaphone(w, 8), dmetaphone(w), dmetaphone_alt(w) FROM unnest(ARRAY['', '42', 'Knight', 'Wright', 'Schneider', 'Xavier', 'Thumb', 'laughter', 'Czerny', 'judge', 'Philippa', 'nation', 'Ashcroft', 'van der Berg', 'O''Neill', 'science', 'Whale', 'latch', 'cyan', NULL]) w;
 SELECT a, b, levenshtein(a, b), levenshtein(a, b, 2, 3, 4), levenshtein_less_equal(a, b, 2) <= 2 FROM (VALUES ('anchor', 'rancour'), ('', 'sea'), ('sea', ''), ('über', 'uber'), ('mast', 'mast'), ('a', NULL)) v (a, b);
 SELECT levenshtein(repeat('a', 256), 'b');
 SELECT metaphone('a', 0);

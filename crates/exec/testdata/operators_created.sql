@@ -33,7 +33,16 @@ TABLE v;
 RESET search_path;
 INSERT INTO t VALUES (1, 4);
 SELECT a FROM t WHERE <~ s = 'xy';
-SELECT pg_get_viewdef('v');
+CREATE TABLE u (LIKE t INCLUDING ALL);
+INSERT INTO u VALUES (1, 4);
+-- An operator for a domain, also on the variables of routines.
+CREATE DOMAIN word AS text;
+CREATE FUNCTION alike(word, word) RETURNS bool IMMUTABLE RETURN lower($1) = lower($2);
+CREATE OPERATOR = (function = alike, leftarg = word, rightarg = word);
+CREATE FUNCTION quoted(w word) RETURNS bool LANGUAGE sql AS $$ SELECT w = 'A' $$;
+CREATE FUNCTION standard(w word) RETURNS bool RETURN w = 'A';
+CREATE FUNCTION procedural(w word) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN RETURN w = 'A'; END $$;
+SELECT 'a'::word = 'A', 'a' = 'A', quoted('a'), standard('a'), procedural('a');
 -- Dependencies.
 DROP FUNCTION same;
 DROP OPERATOR odd.+ (int, int);

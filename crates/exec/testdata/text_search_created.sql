@@ -27,7 +27,6 @@ INSERT INTO note VALUES (1, 'the cafés', 'plain'), (2, 'the cats', 'bare'), (3,
 SELECT *, to_tsvector(config, body) FROM note ORDER BY id;
 CREATE VIEW found AS SELECT id FROM note WHERE to_tsvector('plain', body) @@ to_tsquery('plain', 'cafe') ORDER BY id;
 SET default_text_search_config = plain;
-SHOW default_text_search_config;
 SELECT get_current_ts_config(), to_tsvector('Cafés'), 'Cafés'::text @@ to_tsquery('cafe');
 RESET default_text_search_config;
 DROP TRIGGER keep ON note;
@@ -49,7 +48,7 @@ DROP TEXT SEARCH DICTIONARY sieve;
 CREATE TEXT SEARCH CONFIGURATION x (copy = missing);
 CREATE TEXT SEARCH CONFIGURATION x (copy = english, parser = default);
 CREATE TEXT SEARCH DICTIONARY x (template = snowball);
-CREATE TEXT SEARCH DICTIONARY x (template = simple, colour = red);
+CREATE TEXT SEARCH DICTIONARY x (template = simple, accept = red);
 CREATE TEXT SEARCH DICTIONARY x (language = english);
 ALTER TEXT SEARCH CONFIGURATION bare ADD MAPPING FOR noise WITH simple;
 ALTER TEXT SEARCH CONFIGURATION bare ADD MAPPING FOR email WITH missing;

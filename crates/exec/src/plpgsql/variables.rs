@@ -131,6 +131,14 @@ impl Variables for Lookup<'_> {
     fn conflict(&self) -> VariableConflict {
         self.program.conflict
     }
+
+    fn declared(&self, param: u32) -> Option<ColumnType> {
+        let (id, field) = *self.inputs.lock().params.get(param as usize)?;
+        match field {
+            Some(at) => Some(self.variables[id].ty.composite()?.fields().get(at)?.ty),
+            None => Some(self.program.variables[id].ty),
+        }
+    }
 }
 
 /// The values of EXECUTE … USING, which a statement reads as `$1`, `$2` and so on.

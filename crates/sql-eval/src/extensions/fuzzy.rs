@@ -125,6 +125,9 @@ fn daitch_mokotoff_codes(word: &str) -> Option<Datum> {
     if letters.is_empty() {
         return None;
     }
+    // The library does not take Y for a vowel.
+    let letters = format!("{}{}", &letters[..1], letters[1..].replace(['y', 'Y'], "i"));
+
     let mut seen = std::collections::BTreeSet::new();
     let codes = ENCODER.inner_soundex(&letters, true).into_iter().filter(|code| seen.insert(code.clone()));
     Some(Datum::array(Type::Text, codes.map(Datum::text).collect()))

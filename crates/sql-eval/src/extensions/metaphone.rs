@@ -47,7 +47,7 @@ fn next_sound(word: &[u8], at: usize) -> (&'static str, usize) {
         own if own == letter(-1) && own != 'C' => silent,
         'B' if !is(-1, "M") => ("B", 1),
         'C' if follows("IA") => ("X", 2),
-        'C' if is(1, SOFTENERS) => (if is(-1, "S") { "" } else { "S" }, 2),
+        'C' if is(1, SOFTENERS) => (if is(-1, "S") { "" } else { "S" }, 1),
         'C' if follows("H") => (if is(2, "R") || is(-1, "S") { "K" } else { "X" }, 2),
         'D' if follows("G") && is(2, SOFTENERS) => ("J", 2),
         'G' if follows("H") && (is(-3, "BDH") || is(-4, "H")) => silent,
@@ -61,7 +61,7 @@ fn next_sound(word: &[u8], at: usize) -> (&'static str, usize) {
         'S' if follows("H") => ("X", 2),
         'S' if follows("CHW") => ("X", 3),
         'T' if follows("H") => ("0", 2),
-        'T' if follows("CH") => silent,
+
         'W' if is(1, VOWELS) => ("W", 1),
         'Y' if is(1, VOWELS) => ("Y", 1),
         'C' | 'G' | 'K' | 'Q' => ("K", 1),

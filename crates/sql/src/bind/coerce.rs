@@ -471,7 +471,11 @@ impl Binder<'_> {
                 if how == Coercion::Implicit {
                     self.note_cast(pos, to.ty, true);
                 }
-                let literal = self.literal(&text, to, explicit).map_err(|e| e.at(pos as usize))?;
+                // As in PostgreSQL, a value that only exceeds its modifier has no position.
+                let is_valid = || to.typmod >= 0 && self.literal(&text, to.ty.into(), explicit).is_ok();
+                let literal = self
+                    .literal(&text, to, explicit)
+                    .map_err(|e| if is_valid() { e } else { e.at(pos as usize) })?;
                 self.use_search_object(&literal, pos);
                 return Ok(Some(literal));
             }

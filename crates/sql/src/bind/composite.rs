@@ -170,7 +170,11 @@ impl Binder<'_> {
 
     /// The OID of an expression's type, if that is a domain or an array of one.
     pub(super) fn domain_oid(&self, value: &Expr) -> Option<u32> {
-        let ty = self.column_type(value);
+        let declared = match (value, self.routine.variables) {
+            (Expr::Param(at, _), Some(variables)) => variables.declared(*at),
+            _ => None,
+        };
+        let ty = declared.unwrap_or_else(|| self.column_type(value));
         let domain = self.catalog.type_by_id(catalog::DescriptorId(ty.named_domain()?))?;
         Some(if ty.domain().is_some() { domain.id.0 } else { domain.array_id.0 })
     }

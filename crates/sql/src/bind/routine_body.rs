@@ -79,6 +79,7 @@ pub fn columns_in_body(
 pub struct RoutineParameters<'a> {
     routine: &'a str,
     inputs: Vec<(&'a str, Type)>,
+    params: &'a [catalog::Parameter],
     collation: Option<Collation>,
 }
 
@@ -88,6 +89,7 @@ impl<'a> RoutineParameters<'a> {
         let inputs = routine.params.iter().zip(types).filter(|(param, _)| param.mode.is_input());
         RoutineParameters {
             routine: &routine.name,
+            params: &routine.params,
             inputs: inputs.map(|(param, ty)| (&*param.name, *ty)).collect(),
             collation: None,
         }
@@ -138,6 +140,10 @@ impl Variables for RoutineParameters<'_> {
             [name, field] => self.field(name, field),
             _ => None,
         })
+    }
+
+    fn declared(&self, param: u32) -> Option<ColumnType> {
+        self.params.iter().filter(|it| it.mode.is_input()).nth(param as usize)?.ty.declared()
     }
 
     fn conflict(&self) -> VariableConflict {

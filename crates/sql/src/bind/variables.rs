@@ -35,6 +35,11 @@ pub trait Variables {
 
     /// The rule for names that also match a column.
     fn conflict(&self) -> VariableConflict;
+
+    /// The declared type of a parameter that [`Variables::lookup`] has returned. It can be a domain.
+    fn declared(&self, _param: u32) -> Option<ColumnType> {
+        None
+    }
 }
 
 impl<'a> Binder<'a> {

@@ -41,8 +41,7 @@ impl Binder<'_> {
             CastMethod::InOut => CastMethod::InOut,
             CastMethod::Binary if holds_text(source) && holds_text(target) => CastMethod::Binary,
             CastMethod::Binary => {
-                return Err(invalid("source and target data types are not physically compatible")
-                    .hint("Use WITH INOUT or WITH FUNCTION."));
+                return Err(invalid("source and target data types are not physically compatible"));
             }
         };
         Ok(Auxiliary::Cast(CastDefinition { types, method, context }))

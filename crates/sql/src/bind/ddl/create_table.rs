@@ -114,7 +114,10 @@ impl Binder<'_> {
                     if let Some(source) = likes.next() {
                         self.note_use(source.id, catalog::access::Privileges::NONE).whole =
                             catalog::access::Privileges::SELECT;
-                        self.like(&source, like, &known, &mut out, &mut primary)?;
+                        let before = std::mem::replace(&mut self.stored_text, true);
+                        let copied = self.like(&source, like, &known, &mut out, &mut primary);
+                        self.stored_text = before;
+                        copied?;
                     }
                 }
             }

@@ -17,7 +17,7 @@ impl Binder<'_> {
     /// The domain that CREATE DOMAIN defines.
     pub(super) fn domain(&mut self, def: &ast::ColumnDef) -> Result<DomainDescriptor> {
         let base = self.type_of(&def.ty)?;
-        if base.ty.innermost() == Type::Record || def.ty.setof {
+        if [Type::Record, datum::builtin::cstring::TYPE].contains(&base.ty.innermost()) || def.ty.setof {
             let message = format!("\"{}\" is not a valid base type for a domain", base.ty);
             return Err(Error::new(sqlstate::DATATYPE_MISMATCH, message));
         }

@@ -27,7 +27,7 @@ impl Binder<'_> {
         if operands.is_empty() {
             return Err(invalid_definition("operator argument types must be specified"));
         }
-        let (function, _) = self.function_taking(function, &operands)?;
+        let (function, result) = self.function_taking(function, &operands)?;
         let mut hints = OperatorHints::default();
         for option in options.iter().filter(|option| !is_function(option)) {
             self.set_operator_hint(&mut hints, option)?;
@@ -35,6 +35,19 @@ impl Binder<'_> {
         if operands.len() == 1 && hints.commutator.is_some() {
             return Err(invalid_definition("only binary operators can have commutators"));
         }
+        let of_conditions = [
+            (hints.negator.is_some(), "have negators"),
+            (hints.restrict != 0, "have restriction selectivity"),
+            (hints.join != 0, "have join selectivity"),
+            (hints.merges, "merge join"),
+            (hints.hashes, "hash"),
+        ];
+        if let Some((_, what)) = of_conditions.iter().find(|(is_set, _)| *is_set)
+            && result.exact() != Some(datum::Type::Bool)
+        {
+            return Err(invalid_definition(format!("only boolean operators can {what}")));
+        }
+
         Ok(Auxiliary::Operator(OperatorDefinition { operands, function, hints }))
     }
 

@@ -65,6 +65,11 @@ impl Binder<'_> {
             if columns.iter().any(|c| c.0 == column) {
                 return Err(duplicate_column(&column));
             }
+            if meta.ty.ty.innermost() == datum::builtin::cstring::TYPE {
+                let message = format!("column \"{column}\" has pseudo-type cstring");
+                return Err(Error::new(sqlstate::INVALID_TABLE_DEFINITION, message));
+            }
+
             columns.push((column, meta.ty));
         }
         // The text of the query, from WITH or SELECT on.
