@@ -19,5 +19,5 @@ def shop(tmp_path_factory) -> Iterator[Shop]:
 def clients(shop) -> Iterator[list[Client]]:
     """A session in each region, in an empty database."""
     with shop.clients() as clients:
-        clients[0]("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+        clients[0]("DROP SCHEMA IF EXISTS public, plain CASCADE; CREATE SCHEMA public")
         yield clients

@@ -51,7 +51,7 @@ STATEMENTS = """
     INSERT INTO member VALUES (40, NULL)
     INSERT INTO member (id, home, seat) VALUES (40, 'eu', 1)
     INSERT INTO member SELECT g, 'us' FROM generate_series(30, 200) g
-    INSERT INTO member VALUES (1, 'eu'), (40, 'eu'), (40, 'us'), (41, 'us') ON CONFLICT DO NOTHING RETURNING id, home
+    INSERT INTO member VALUES (1, 'eu'), (40, 'eu'), (40, 'us'), (41, 'us') ON CONFLICT (id) DO NOTHING RETURNING id, home
     INSERT INTO member VALUES (1, 'eu'), (2, 'eu'), (3, 'eu') ON CONFLICT (id) DO UPDATE SET age = 50 RETURNING *
     INSERT INTO member VALUES (50, 'eu', 'm4') ON CONFLICT (email) DO UPDATE SET home = excluded.home RETURNING *
     INSERT INTO member VALUES (50, 'eu'), (50, 'us') ON CONFLICT (id) DO UPDATE SET age = 1
@@ -79,7 +79,7 @@ STATEMENTS = """
 @pytest.mark.parametrize("level", LEVELS)
 def test_statements_have_the_results_of_an_ordinary_table(shop, clients, level):
     with shop.clients() as [plain, *_]:
-        plain("DROP SCHEMA IF EXISTS plain CASCADE; CREATE SCHEMA plain; SET search_path = plain, public")
+        plain("CREATE SCHEMA plain; SET search_path = plain, public")
         plain(SCHEMA.format(""))
         clients[0](SCHEMA.format(f"{BY_ROW} AS home"))
         for client in clients:
@@ -89,7 +89,6 @@ def test_statements_have_the_results_of_an_ordinary_table(shop, clients, level):
             expected = plain.outcome(statement)
             assert not isinstance(expected, str) or expected[:2] in ("21", "23"), statement
             assert client.outcome(statement) == expected, statement
-        plain("DROP SCHEMA plain CASCADE")
 
 
 def test_the_hidden_column_has_the_region_of_the_gateway(clients):
@@ -187,7 +186,7 @@ def test_enforce_home_region_refuses_what_needs_another_region(clients):
         "SELECT count(*) FROM t WHERE email = 'a'",
         "SELECT count(*) FROM t WHERE crdb_region = gateway_region()::crdb_internal_region",
         "SELECT * FROM t WHERE crdb_region = 'us' AND id = 2",
-        "SELECT * FROM near JOIN t USING (id)",
+        "SELECT * FROM near JOIN t ON t.id = abs(near.id) WHERE near.id = 1",
         "UPDATE t SET email = email WHERE id = 1",
         "INSERT INTO t DEFAULT VALUES",
         "INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET email = 'a'",
