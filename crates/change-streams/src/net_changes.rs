@@ -140,7 +140,10 @@ impl NetChanges {
                 }
                 self.message.get_or_insert_default().extend_from_slice(bytes);
             }
-            Note::Relocated { from, to } if self.orders_unique_keys => {
+            // A row that only changes its region keeps the key of its messages.
+            Note::Relocated { from, to }
+                if self.orders_unique_keys || datum::regions::are_twins(from, to) =>
+            {
                 self.relocations.note(Key::from(from), Key::from(to))
             }
             Note::Relocated { .. } | Note::Part { .. } | Note::Origin(_) => {}

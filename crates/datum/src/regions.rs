@@ -58,6 +58,12 @@ pub fn in_region(key: &Key, region: u16) -> Key {
     Key::from(bytes)
 }
 
+/// Whether two keys of a table that is regional by row differ at most in their regions.
+pub fn are_twins(a: &[u8], b: &[u8]) -> bool {
+    let rest = Shards::KEY_BYTES.end;
+    home_of(a).and(home_of(b)).is_some() && a[rest..] == b[rest..]
+}
+
 /// Whether a key belongs to a global table.
 #[inline]
 pub fn is_global(key: &[u8]) -> bool {

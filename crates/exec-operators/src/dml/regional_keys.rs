@@ -105,11 +105,6 @@ pub(super) async fn twins_to_check(
     Ok(further)
 }
 
-/// Whether two keys differ at most in their regions.
-pub(super) fn are_twins(a: &Key, b: &Key) -> bool {
-    in_region(a, 0) == in_region(b, 0)
-}
-
 /// The twins of the keys that ON CONFLICT checks. Each comes with the position of its index in `layout.secondary`.
 pub(super) fn arbiter_twins(
     layout: &TableLayout,

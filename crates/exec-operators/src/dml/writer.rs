@@ -9,6 +9,7 @@ use base::map::HashSet;
 use base::version::Version;
 use bytes::Bytes;
 use catalog::{IndexLayout, IndexState, KeyedChange, TableDescriptor, TableLayout};
+use datum::regions::are_twins;
 use datum::{Datum, Result};
 use exec_state::counters::RowChange;
 use exec_state::state::RowWrite;
@@ -16,7 +17,7 @@ use parking_lot::Mutex;
 use sql_eval::{EvalContext, Expr};
 
 use super::claims::{self, KeySource};
-use super::regional_keys::{self, NewKeys, Origin, are_twins};
+use super::regional_keys::{self, NewKeys, Origin};
 use super::routing::PartitionConstraint;
 use super::tree_writer::TreeWriter;
 use super::{unique, violation};
@@ -414,7 +415,10 @@ impl RowWriter {
                 if old_key != new_key {
                     cx.txn.note_moved(&old_key)?;
                     cx.txn.note_relocated(&old_key, &new_key)?;
-                    moved.extend(are_twins(&old_key, &new_key).then_some(KeySource { row: i, index: None }));
+                    moved.extend(
+                        are_twins(old_key.as_bytes(), new_key.as_bytes())
+                            .then_some(KeySource { row: i, index: None }),
+                    );
                     deletes.push(old_key);
                     checks.push((new_key.clone(), i, None));
                 }
@@ -441,7 +445,8 @@ impl RowWriter {
                             continue;
                         }
                     } else if !same_key && after.unique {
-                        let is_moved = before.is_some_and(|before| are_twins(&before.key, &after.key));
+                        let is_moved = before
+                            .is_some_and(|before| are_twins(before.key.as_bytes(), after.key.as_bytes()));
                         moved.extend(is_moved.then_some(KeySource { row: i, index: Some(at) }));
                         checks.push((after.key.clone(), i, Some(at)));
                     }
