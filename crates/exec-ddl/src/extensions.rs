@@ -46,7 +46,9 @@ fn available(name: &str) -> Result<&'static Extension> {
 }
 
 fn check_version(extension: &Extension, version: Option<&str>) -> Result<()> {
-    match version.filter(|version| *version != extension.version) {
+    // That is the version which `compatibility = 'postgresql-18'` shows.
+    let is_of_18 = extension.name == "pg_stat_statements" && version == Some("1.12");
+    match version.filter(|version| *version != extension.version && !is_of_18) {
         None => Ok(()),
         Some(version) => {
             Err(Error::unsupported(format!("version \"{version}\" of extension \"{}\"", extension.name))

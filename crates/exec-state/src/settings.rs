@@ -91,6 +91,7 @@ impl Definition {
             ("transaction_isolation", ..) => Kind::Enum(LEVELS),
             ("wal_level", ..) => Kind::Enum(&["minimal", "replica", "logical"]),
             ("archive_mode", ..) => Kind::Enum(&["always", "on", "off"]),
+            ("io_method", ..) => Kind::Enum(&["sync", "worker"]),
             ("huge_pages", ..) => Kind::Enum(&["off", "on", "try"]),
             ("default_toast_compression", ..) => Kind::Enum(&["pglz", "lz4"]),
             ("array_nulls" | "standard_conforming_strings", ..) => Kind::Bool,

@@ -6,6 +6,7 @@ use datum::extensions::{self, EXTENSIONS, Extension, PLPGSQL};
 use datum::{Batch, Datum, Result, Type};
 use sql::deparse::quote_identifier;
 
+use super::postgresql_18::extension_version;
 use super::rows::{Rows, oid, optional, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
 
@@ -153,7 +154,7 @@ fn extension(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("extowner", found.owner.map_or(oid(system::ROOT), |owner| ctx.role(owner))),
             ("extnamespace", oid(found.schema)),
             ("extrelocatable", Datum::Bool(found.extension.name != PLPGSQL.name)),
-            ("extversion", text(found.extension.version)),
+            ("extversion", text(extension_version(ctx.catalog, found.extension))),
         ]);
     }
     Ok(rows.done())
@@ -168,8 +169,11 @@ fn available(ctx: &VirtualContext<'_>) -> Result<Batch> {
     for extension in EXTENSIONS {
         rows.push([
             ("name", text(extension.name)),
-            ("default_version", text(extension.version)),
-            ("installed_version", optional(is_installed(ctx, extension).then_some(extension.version))),
+            ("default_version", text(extension_version(ctx.catalog, extension))),
+            (
+                "installed_version",
+                optional(is_installed(ctx, extension).then_some(extension_version(ctx.catalog, extension))),
+            ),
             ("comment", text(extension.comment)),
         ]);
     }
@@ -182,7 +186,7 @@ fn versions(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let is_fixed = extension.name == PLPGSQL.name;
         rows.push([
             ("name", text(extension.name)),
-            ("version", text(extension.version)),
+            ("version", text(extension_version(ctx.catalog, extension))),
             ("installed", Datum::Bool(is_installed(ctx, extension))),
             ("superuser", Datum::Bool(true)),
             ("trusted", Datum::Bool(extension.is_trusted)),

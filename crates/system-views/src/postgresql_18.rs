@@ -37,6 +37,15 @@ pub fn retyped(old: &Datum, ty: ColumnType) -> Datum {
     }
 }
 
+/// Monitors choose the columns of pg_stat_statements by the version of its extension.
+pub fn extension_version(catalog: &SessionCatalog, extension: &datum::extensions::Extension) -> &'static str {
+    if extension.name == "pg_stat_statements" && catalog.compatibility.is_18() {
+        "1.12"
+    } else {
+        extension.version
+    }
+}
+
 /// An access control list as a session sees it. PostgreSQL 15 has no privilege MAINTAIN.
 pub fn acl(catalog: &SessionCatalog, stored: &Acl) -> Acl {
     let mut shown = stored.clone();
