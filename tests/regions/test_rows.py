@@ -103,6 +103,7 @@ def test_the_hidden_column_has_the_region_of_the_gateway(clients):
     assert eu.outcome("UPDATE t SET crdb_region = 'mars'") == "22P02"
     us(f"CREATE TABLE copied {BY_ROW} AS SELECT 1 AS id")
     assert eu("SELECT *, crdb_region FROM copied") == [(1, "us")]
+    assert eu("SHOW RANGES FROM TABLE t")[1][1] == "/rows in us"
     for condition, regions in [("id = 1", "nearest first"), ("crdb_region = 'us'", "1 of 3"), ("id > 1", "3 of 3")]:
         assert f"Regions: {regions}" in str(eu(f"EXPLAIN SELECT * FROM t WHERE {condition}"))
 

@@ -162,7 +162,7 @@ def test_streams_send_a_move_as_one_update(shop, clients):
         lines = (line for path in sorted((shop.files / "feed").rglob("*.ndjson")) for line in path.read_text().splitlines())
         return [row for row, _ in itertools.groupby(json.loads(line)["after"] for line in lines)]
 
-    eventually(lambda: {"id": 1, "n": 3} in messages(), 20, interval=0.2)
+    eventually(lambda: {"id": 1, "n": 3} in messages(), interval=0.2)
     eu(f"CANCEL JOB {job}")
     assert messages() == [{"id": 1, "n": n} for n in range(4)]
 
@@ -172,9 +172,9 @@ def test_a_subscription_finds_rows_in_all_regions(shop, clients):
     source.sql("CREATE TABLE t (id int PRIMARY KEY, home text); INSERT INTO t VALUES (1, 'us'), (2, 'asia'); CREATE PUBLICATION p FOR TABLE t")
     eu(f"CREATE TABLE t (id int PRIMARY KEY, home crdb_internal_region) {BY_ROW} AS home")
     eu(f"CREATE SUBSCRIPTION s CONNECTION '{source.url()}' PUBLICATION p")
-    eventually(lambda: eu("SELECT count(*) FROM t") == [(2,)], 20, interval=0.2)
+    eventually(lambda: eu("SELECT count(*) FROM t") == [(2,)], interval=0.2)
     source.sql("INSERT INTO t VALUES (3, 'us'); UPDATE t SET home = 'eu' WHERE id <> 2; DELETE FROM t WHERE id = 2")
-    eventually(lambda: eu("SELECT * FROM t ORDER BY id") == [(1, "eu"), (3, "eu")], 20, interval=0.2)
+    eventually(lambda: eu("SELECT * FROM t ORDER BY id") == [(1, "eu"), (3, "eu")], interval=0.2)
     eu("DROP SUBSCRIPTION s")
 
 
@@ -183,7 +183,7 @@ def test_rows_expire_in_all_regions(clients):
     fill(eu)
     eu("ALTER TABLE t SET (ttl_expire_after = '1 day', ttl_job_cron = '@every 1s', ttl_select_batch_size = 4)")
     eu("UPDATE t SET crdb_internal_expiration = now() WHERE id > 3")
-    eventually(lambda: eu(ROWS) == [(1, 1, "us"), (2, 2, "asia"), (3, 3, "eu")], 20, interval=0.2)
+    eventually(lambda: eu(ROWS) == [(1, 1, "us"), (2, 2, "asia"), (3, 3, "eu")], interval=0.2)
 
 
 def test_restricted_rows_have_no_other_replica_and_no_sampled_values(shop):

@@ -3,7 +3,9 @@
 use base::Key;
 use base::encoding::take_u8;
 use catalog::access::Rights;
-use catalog::{ColumnId, IndexDescriptor, KeyOwner, Place, SessionCatalog, Snapshot, TableDescriptor};
+use catalog::{
+    ColumnId, IndexDescriptor, KeyOwner, Place, RegionPlace, SessionCatalog, Snapshot, TableDescriptor,
+};
 use datum::{Datum, FormatSettings, Type};
 use sql::deparse::{self, Style};
 
@@ -96,7 +98,7 @@ pub fn may_see_index(table: &TableDescriptor, index: &IndexDescriptor, rights: &
 }
 
 /// A key for people: `/table/index/value/…` if it belongs to a table of this database, else its bytes in hex.
-/// A key in a shard begins with `/shard 3 of 64`.
+/// A key in a shard begins with `/shard 3 of 64`, and one in the place of a region with `/rows in eu`.
 pub fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> String {
     if *key == Key::MIN {
         return "<min>".to_owned();
@@ -113,6 +115,7 @@ pub fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> S
             true => format!("{of_group}shard {number} of {}", group.shard_count),
             false => format!("{of_group}end of {} shards", group.shard_count),
         };
+        let name = place_name(key, &catalog.snapshot).unwrap_or(name);
         if rest.is_empty() {
             return format!("/{name}");
         }
@@ -129,6 +132,18 @@ pub fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> S
     let bucket = bucket.map(|bucket| format!("bucket {bucket}"));
     let names = [shard, Some(table.name.clone()), index.map(|index| index.name.clone()), bucket];
     names.into_iter().flatten().chain(values).map(|part| format!("/{part}")).collect()
+}
+
+fn place_name(key: &Key, catalog: &Snapshot) -> Option<String> {
+    let (database, place) = RegionPlace::of_key(key.as_bytes())?;
+    let regions = catalog.regions_of(database)?;
+    let home = Some(regions.name_of(regions.home_of(place))).filter(|name| !name.is_empty())?;
+    Some(match place {
+        RegionPlace::Rows(_) => format!("rows in {home}"),
+        RegionPlace::Tables(_) => format!("tables in {home}"),
+        RegionPlace::Primary => "tables in the primary region".to_owned(),
+        RegionPlace::Global => "global tables".to_owned(),
+    })
 }
 
 /// Whether a table has a unique index over exactly these columns, so that a foreign key can reference them.
