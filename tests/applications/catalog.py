@@ -30,7 +30,7 @@ APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
     "unleash": (Npm(["unleash-server@8.2.0"], node=22), servers.unleash),
     "wagtail": (PyPI(["wagtail==8.1.1", "psycopg[binary]==3.3.9"]), servers.wagtail),
     "langchain": (PyPI(["langchain-postgres==0.0.19", "psycopg[binary]==3.3.9"]), embeddings.langchain),
-    "langgraph": (PyPI(["langgraph==1.2.22", "langgraph-checkpoint-postgres==3.2.0", "psycopg[binary]==3.3.9"]), embeddings.langgraph),
+    "langgraph": (PyPI(["langgraph==1.2.22", "numpy", "langgraph-checkpoint-postgres==3.2.0", "psycopg[binary]==3.3.9"]), embeddings.langgraph),
     "gitea": (CondaForge(["gitea=1.25.5"]), services.gitea),
     "jupyterhub": (PyPI(["jupyterhub==6.1.1", PSYCOPG2]), services.jupyterhub),
     "powerdns": (Debian(["pdns-server", "pdns-backend-pgsql"]), services.powerdns),
