@@ -38,8 +38,8 @@ impl Workload for RegionGoals {
         all.push(format!("CREATE TABLE IF NOT EXISTS {table} (k int PRIMARY KEY, n int, name text) LOCALITY REGIONAL BY ROW"));
         for (k, region) in REGIONS.into_iter().enumerate() {
             let name = if self.is_restricted { regions::resident(region) } else { String::new() };
-            all.push(format!("{alter} ADD REGION IF NOT EXISTS {region}"));
-            all.push(format!("INSERT INTO {table} (k, n, name, crdb_region) VALUES ({k}, 0, '{name}', '{region}') ON CONFLICT DO NOTHING"));
+            // In one transaction, because its commit waits for the ranges and would hide a write that comes too early.
+            all.push(format!("{alter} ADD REGION IF NOT EXISTS {region}; INSERT INTO {table} (k, n, name, crdb_region) VALUES ({k}, 0, '{name}', '{region}') ON CONFLICT DO NOTHING"));
         }
         all.extend((!self.is_restricted).then(|| format!("{alter} SURVIVE REGION FAILURE")));
         all.push(format!("CREATE TABLE IF NOT EXISTS {table}_split (k int PRIMARY KEY)"));
