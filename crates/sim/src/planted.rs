@@ -455,14 +455,13 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("delta-read-unlocked", "--faults hand-over --workloads commutative", || {
         txn(txn::planted::Bug::DeltaReadUnlocked)
     }),
-    ("snapshot-without-round", "--faults clock-jump --workloads levels --max-offset 2500", || {
-        txn(txn::planted::Bug::SnapshotWithoutRound)
-    }),
     ("last-updater-wins", "--workloads levels", || txn(txn::planted::Bug::LastUpdaterWins)),
     ("ended-ids-forgotten", "--workloads outbox", || exec(exec::planted::Bug::EndedIdsForgotten)),
-    ("commit-off-the-roll", "--faults isolation --fault-length 6000 --nodes 3 --workloads outbox", || {
-        exec(exec::planted::Bug::CommitOffTheRoll)
-    }),
+    (
+        "commit-off-the-roll",
+        "--faults isolation --fault-length 8000 --fault-gap 3000 --nodes 3 --latency 2 --workloads outbox",
+        || exec(exec::planted::Bug::CommitOffTheRoll),
+    ),
     ("skip-recheck", "--workloads levels", || exec(exec::planted::Bug::SkipRecheck)),
     (
         "ignore-lost-lock",

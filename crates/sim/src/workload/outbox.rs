@@ -37,9 +37,11 @@ impl Outbox {
         let work = async || {
             any_level(session).await?;
             session.ask(&insert).await?;
-            // Some stay open while their node is struck off the roll, and returns.
-            let pause_max = if session.rng.below(8) == 0 { 10_000 } else { 100 };
-            sleep(Duration::from_millis(session.rng.below(pause_max))).await;
+            sleep(Duration::from_millis(session.rng.below(400))).await;
+            // It stays open while its node is struck off the roll, and commits when the node is back.
+            for _ in (0..10).take_while(|_| session.is_cut_off()) {
+                sleep(Duration::from_secs(1)).await;
+            }
             Ok(())
         };
         session.transact(work).await.1

@@ -225,3 +225,25 @@ async fn g2a_a_real_token_takes_a_round_and_an_invented_one_moves_no_clock() {
     assert!(now(&cluster.slow) > invented);
     assert!(cluster.fast.clock().physical() >= invented.wall, "the fastest clock has reached it");
 }
+
+/// What a kept snapshot at the slow node has of a commit that the fast one has just acknowledged.
+async fn read_at_kept_snapshot() -> Result<Option<Bytes>, Error> {
+    let cluster = Cluster::new().await;
+    write(&cluster.fast, "x").await;
+    let mut reader = begin(&cluster.slow);
+    reader.set_read_committed(true);
+    reader.keep_snapshot(false).await?;
+    get(&mut reader, "x").await
+}
+
+#[tokio::test(start_paused = true)]
+async fn si1_a_kept_snapshot_has_the_commits_of_a_faster_node() {
+    assert_eq!(read_at_kept_snapshot().await, Ok(Some("v".into())));
+}
+
+#[cfg(debug_assertions)]
+#[tokio::test(start_paused = true)]
+async fn si1_a_snapshot_without_a_round_is_found() {
+    let _bug = txn::planted::plant(txn::planted::Bug::SnapshotWithoutRound);
+    assert_eq!(read_at_kept_snapshot().await, Ok(None));
+}
