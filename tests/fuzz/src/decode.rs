@@ -274,6 +274,9 @@ fn copied_rows(bytes: &[u8]) {
         force_not_null: Vec::new(),
         force_null: Vec::new(),
         encoding: None,
+        default: (flags & 32 != 0).then(|| "D".into()),
+        reads_past_end_marker: csv && flags & 64 != 0,
+        skipping: None,
     };
     let names: Vec<String> = ('a'..='e').take(usize::from(columns % 6)).map(String::from).collect();
     let whole = exec::testing::copy_rows(options.clone(), &names, std::iter::once(data));
