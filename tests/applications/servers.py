@@ -52,7 +52,6 @@ def n8n(run: Run) -> None:
     # The server migrates its database when it starts.
     with run.server("n8n", "start"):
         api = run.client(port, "/healthz/readiness")
-        run.wait("its API was ready", lambda: api.is_up("/rest/settings") and isinstance(api("GET", "/rest/settings"), dict))
         api("POST", "/rest/owner/setup", {"email": "ann@example.com", "firstName": "Ann", "lastName": "Lee", "password": PASSWORD})
         flow = api("POST", "/rest/workflows", {"name": "orders", "nodes": [hook, end], "connections": edges, "settings": {}})["data"]
         path = f"/rest/workflows/{flow['id']}"
