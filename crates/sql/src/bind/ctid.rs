@@ -1,7 +1,7 @@
 //! The system column ctid. Statements use it to tell rows with equal values apart, and to update or delete the rows
 //! that a subquery has chosen. Here it is computed from the primary key: see [`datum::builtin::tid`].
 
-use catalog::{IndexKeyKind, RelationKind};
+use catalog::{RelationKind, layout};
 use datum::{Error, Result, Type};
 use sql_eval::builtin::tid::{FROM_INTEGER, FROM_KEY};
 use sql_eval::{Expr, function};
@@ -19,11 +19,10 @@ impl Binder<'_> {
         if table.kind != RelationKind::Table || item.cols.len() > table.columns.len() {
             return None;
         }
-        let column = |key: &catalog::IndexKey| match key.what {
-            IndexKeyKind::Column(id) => Some(item.cols.get(table.column_ordinal(id)?)?.id),
-            IndexKeyKind::Expression(..) => None,
-        };
-        table.indexes.first()?.keys.iter().map(column).collect()
+        layout::primary_key_ordinals(&table)
+            .into_iter()
+            .map(|at| item.cols.get(at).map(|col| col.id))
+            .collect()
     }
 
     /// The ctid of the row with this key. It shows the key, so it needs the privilege to read those columns.
