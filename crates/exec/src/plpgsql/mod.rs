@@ -172,6 +172,8 @@ struct CompiledRoutine {
     signature: Arc<str>,
     /// The catalog in which the types of the variables were found. A change of the catalog moves it to another address.
     catalog: Weak<Snapshot>,
+    /// It chooses the fields of the rows of system tables.
+    compatibility: catalog::Compatibility,
 }
 
 fn compiled(
@@ -182,7 +184,10 @@ fn compiled(
     let kept = frame.cached(call, || Ok(Mutex::new(None::<Arc<CompiledRoutine>>)))?;
     let mut kept = kept.lock();
     let snapshot = &session.catalog.snapshot;
-    if let Some(code) = kept.as_ref().filter(|code| code.catalog.as_ptr() == Arc::as_ptr(snapshot)) {
+    let compatibility = session.catalog.compatibility;
+    if let Some(code) = kept.as_ref().filter(|code| code.catalog.as_ptr() == Arc::as_ptr(snapshot))
+        && code.compatibility == compatibility
+    {
         return Ok(code.clone());
     }
     let trigger_row = call.trigger.map(|trigger| session.catalog.row_type(&trigger.table));
@@ -192,6 +197,7 @@ fn compiled(
         program,
         signature: signature(&call.routine, session).into(),
         catalog: Arc::downgrade(snapshot),
+        compatibility,
     };
     Ok(kept.insert(Arc::new(code)).clone())
 }
