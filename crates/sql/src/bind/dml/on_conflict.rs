@@ -5,9 +5,9 @@ use catalog::{Generated, IndexId, IndexKeyKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
 use smol_str::SmolStr;
-use sql_eval::Expr;
 use sql_eval::collation::calls::{self, Collated};
 use sql_eval::function::{self, Comparison};
+use sql_eval::{EvalContext, Expr};
 
 use crate::bind::by_row::RowPlans;
 use crate::bind::call::null_of;
@@ -196,10 +196,11 @@ impl Binder<'_> {
                 for key in keys {
                     wanted.push(self.over_row(name, &columns, key, Clause::IndexExpr)?);
                 }
-                let filter = match filter {
-                    Some(e) => Some(self.over_row(name, &columns, e, Clause::IndexPredicate)?),
-                    None => None,
-                };
+                let mut have = Vec::new();
+                if let Some(filter) = filter {
+                    let filter = self.over_row(name, &columns, filter, Clause::IndexPredicate)?;
+                    have = self.arbiter_conditions(&filter, table);
+                }
                 // The target names an index by its definition, whichever meaning the index has.
                 let same =
                     |a: &Expr, b: &Expr| same_expr(&plain(&a.without_legacy()), &plain(&b.without_legacy()));
@@ -214,13 +215,12 @@ impl Binder<'_> {
                     }
                     if let Some(predicate) = &index.predicate {
                         let bound = self.stored(predicate, table)?;
-                        let mut have = Vec::new();
-                        if let Some(f) = &filter {
-                            split_and(f, &mut have);
-                        }
                         let mut need = Vec::new();
                         split_and(&bound, &mut need);
-                        if !need.iter().all(|n| have.iter().any(|h| same(h, n) || implies(h, n))) {
+                        if !need.iter().all(|n| {
+                            have.iter()
+                                .any(|h| same(h, n) || implies(h, n) || implies(&folded(h), &folded(n)))
+                        }) {
                             continue;
                         }
                     }
@@ -254,4 +254,24 @@ impl Binder<'_> {
             }
         }
     }
+
+    /// The parts of the WHERE of a target, as they are written and as an index would have them. IN is stored as `= ANY`.
+    fn arbiter_conditions(&mut self, filter: &Expr, table: &TableDescriptor) -> Vec<Expr> {
+        let columns: Vec<(SmolStr, ColumnType)> =
+            table.columns.iter().map(|c| (SmolStr::new(&c.name), c.ty)).collect();
+        let mut parts = Vec::new();
+        split_and(filter, &mut parts);
+        for part in parts.clone() {
+            if !part.any(&|it| matches!(it, Expr::Param(..))) {
+                let text = self.bound_text(part, &columns).text;
+                parts.extend(self.stored(&text, table).ok());
+            }
+        }
+        parts
+    }
+}
+
+/// The form in which [`implies`] sees the constants of a condition.
+fn folded(condition: &Expr) -> Expr {
+    plain(&condition.fold(&EvalContext::none()))
 }
