@@ -3,10 +3,11 @@
 import itertools
 from concurrent.futures import Future, ThreadPoolExecutor
 
+import psycopg
 import pytest
 
 from harness import eventually
-from regions.shop import BY_ROW, LEVELS, Client
+from regions.shop import BY_ROW, LEVELS, REGIONS, Client
 
 SCHEMA = """
     CREATE TABLE member (id int PRIMARY KEY, home crdb_internal_region NOT NULL, email text UNIQUE, age int, tags int[],
@@ -76,7 +77,7 @@ STATEMENTS = """
 """
 
 
-@pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.parametrize("level", [LEVELS[0], *(pytest.param(level, marks=pytest.mark.long) for level in LEVELS[1:])])
 def test_statements_have_the_results_of_an_ordinary_table(shop, clients, level):
     with shop.clients() as [plain, *_]:
         plain("CREATE SCHEMA plain; SET search_path = plain, public")
@@ -101,6 +102,7 @@ def test_the_hidden_column_has_the_region_of_the_gateway(clients):
     eu("ALTER TABLE t ADD note text; UPDATE t SET note = gateway_region()")
     assert eu("SELECT *, crdb_region FROM t ORDER BY id") == [(1, "eu", "us"), (2, "eu", "asia"), (3, "eu", "eu")]
     assert eu.outcome("UPDATE t SET crdb_region = 'mars'") == "22P02"
+    assert eu.outcome("ALTER TABLE t ALTER crdb_region DROP DEFAULT") == "42P16"
     us(f"CREATE TABLE copied {BY_ROW} AS SELECT 1 AS id")
     assert eu("SELECT *, crdb_region FROM copied") == [(1, "us")]
     assert eu("SHOW RANGES FROM TABLE t")[1][1] == "/rows in us"
@@ -265,3 +267,20 @@ def test_an_open_writer_does_not_commit_with_an_old_list_of_regions(shop, client
     asia("INSERT INTO t VALUES (2)")
     assert us.outcome("COMMIT") in ("23505", "40001")
     assert eu("SELECT id, crdb_region FROM t ORDER BY id") == [(1, "eu"), (2, "asia")]
+
+
+@pytest.mark.long
+def test_rows_are_found_by_their_keys_while_a_third_region_is_lost(cluster):
+    eu, us, asia = cluster(3, regions=REGIONS)
+    eventually(lambda: len(eu.sql("SHOW REGIONS")) == 3)
+    for change in ("PRIMARY REGION eu", "ADD REGION asia", "ADD REGION us", "PLACEMENT RESTRICTED"):
+        eu.sql(f"ALTER DATABASE holdfast {change}")
+    eu.sql(f"CREATE TABLE t (id int PRIMARY KEY, email text UNIQUE) {BY_ROW}; CREATE TABLE child (id int REFERENCES t) {BY_ROW}")
+    us.sql("INSERT INTO t VALUES (1, 'a')")
+    assert eu.sql("SELECT count(*) FROM t") == [(1,)]
+    asia.kill()
+    with pytest.raises(psycopg.OperationalError, match='region "asia"'):
+        eu.sql("SELECT * FROM t WHERE id = 2")
+    for node in (eu, us):
+        assert node.sql("SELECT id FROM t WHERE email = 'a'") == [(1,)]
+        node.sql("UPDATE t SET email = 'a' WHERE id = 1; INSERT INTO child VALUES (1)")

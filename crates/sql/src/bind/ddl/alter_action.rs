@@ -459,6 +459,16 @@ fn alter_constraint(
 /// The position of a column in `known`. Hidden columns are not found.
 fn find_column(table: &TableDescriptor, known: &Columns, name: &Name) -> Result<usize> {
     position(table, known, name).ok_or_else(|| {
+        if table
+            .region_ordinal()
+            .is_some_and(|at| table.columns[at].hidden && table.columns[at].name == name.text.as_str())
+        {
+            return Error::new(
+                sqlstate::INVALID_TABLE_DEFINITION,
+                format!("cannot alter the hidden column \"{}\"", name.text),
+            )
+            .hint("REGIONAL BY ROW AS takes the region from a column of your own.");
+        }
         if name.text != catalog::EXPIRATION_COLUMN || table.expiration_column().is_none() {
             return no_column(name, Some(&table.name));
         }
