@@ -661,11 +661,15 @@ fn push_unicode(
 /// # Errors
 /// 42601 for bad escapes.
 pub fn unicode(text: &str, escape: char, pos: usize) -> Result<String> {
-    let bad = |message: &str| Error::new(sqlstate::SYNTAX_ERROR, message).at(pos);
+    let bad_at = |offset: usize, message: &str| {
+        Error::new(sqlstate::SYNTAX_ERROR, message).at(pos + "U&'".len() + offset)
+    };
     let mut out: Vec<u8> = Vec::with_capacity(text.len());
     let mut pending = None;
     let mut rest = text;
     while let Some(c) = rest.chars().next() {
+        let offset = text.len() - rest.len();
+        let bad = |message: &str| bad_at(offset, message);
         rest = &rest[c.len_utf8()..];
         if c != escape {
             if pending.is_some() {
@@ -690,7 +694,7 @@ pub fn unicode(text: &str, escape: char, pos: usize) -> Result<String> {
         push_unicode(&mut out, value, &mut pending).map_err(bad)?;
     }
     if pending.is_some() {
-        return Err(bad("invalid Unicode surrogate pair"));
+        return Err(bad_at(text.len(), "invalid Unicode surrogate pair"));
     }
-    String::from_utf8(out).map_err(|_| bad("invalid Unicode escape value"))
+    String::from_utf8(out).map_err(|_| bad_at(0, "invalid Unicode escape value"))
 }

@@ -102,6 +102,8 @@ impl Parser<'_> {
                         || self.is_word(0, "enforced")) =>
                 {
                     let Some((new, last)) = self.constraint_attributes()?.zip(constraints.last_mut()) else {
+                        // After NOT, the next word is the wrong one.
+                        self.eat(K::NOT);
                         return Err(self.error());
                     };
                     add_attributes(last, new, pos)?;

@@ -390,11 +390,9 @@ impl<'a> Printer<'a> {
                 self.close();
             }
             Exists(query) => {
-                self.open();
-                self.push("EXISTS (");
+                self.push("(EXISTS (");
                 self.subquery(query);
-                self.push(")");
-                self.close();
+                self.push("))");
             }
             Subquery(query) => {
                 self.push("(");

@@ -264,6 +264,12 @@ impl Binder<'_> {
     }
 
     fn cast(&mut self, inner: &ast::Expr, ty: &ast::TypeName, pos: Pos) -> Result<Expr> {
+        let is_unknown = matches!(ty.name.as_slice(), [name] if name.text == "unknown") && !ty.array;
+        if is_unknown && matches!(inner.kind, ExprKind::String(_) | ExprKind::Null) {
+            self.note_recent("cast to unknown");
+            return self.expr(inner);
+        }
+
         let to = self.resolve_type(ty)?;
         // ARRAY[…]::type[]: the elements are cast one by one.
         if let (ExprKind::Array(items), Some(element)) = (&inner.kind, to.element()) {
