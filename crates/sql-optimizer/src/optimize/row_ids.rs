@@ -1,6 +1,6 @@
 //! Conditions on ctid. It is made from the primary key ([`datum::builtin::tid`]), so they are lookups by that key.
 
-use catalog::layout::declared_key_ordinals;
+use catalog::layout::primary_key_ordinals;
 use datum::builtin::Builtin;
 use datum::builtin::tid::integer_below;
 use datum::{Datum, Type};
@@ -18,7 +18,7 @@ pub(super) fn key_values(wanted: &ScanRequest<'_>, cond: &Expr) -> Option<Vec<(u
     let (Some(Comparison::Eq), [a, b]) = (function.comparison, &args[..]) else { return None };
     let sides = [(a, b), (b, a)];
     let (_, value) = sides.into_iter().find(|(own, value)| is_ctid(wanted, own) && wanted.is_known(value))?;
-    let key = declared_key_ordinals(wanted.table);
+    let key = primary_key_ordinals(wanted.table);
     let types: Vec<Type> = key.iter().map(|at| wanted.ty(*at).ty).collect();
     let column = |(count, at): (usize, usize)| (at, tid::key_column(value.clone(), &types[..=count]));
     Some(key.into_iter().enumerate().map(column).collect())
@@ -37,7 +37,7 @@ pub(super) fn key_range(wanted: &ScanRequest<'_>, cond: &Expr) -> Option<(usize,
     let sides = [(a, b, is_less), (b, a, !is_less)];
     let (own, value, is_upper) =
         sides.into_iter().find(|(own, value, _)| is_ctid(wanted, own) && wanted.is_known(value))?;
-    let column = *declared_key_ordinals(wanted.table).first()?;
+    let column = *primary_key_ordinals(wanted.table).first()?;
     let ty = wanted.ty(column).ty;
     if matches!(own, Expr::Call { function, .. } if function.name == tid::FROM_INTEGER) {
         let bound = KeyBound { inclusive: true, value: tid::key_bound(value.clone(), ty, is_upper) };
@@ -60,14 +60,13 @@ pub(super) fn array(wanted: &ScanRequest<'_>, cond: &Expr) -> Option<Expr> {
         Expr::In { left, list } if is_ctid(wanted, left) => Expr::Array(list.items.clone(), &TID),
         _ => return None,
     };
-    // A ctid does not say in which region its row lies.
-    (wanted.is_known(&array) && wanted.table.region_column().is_none()).then_some(array)
+    wanted.is_known(&array).then_some(array)
 }
 
 fn is_ctid(wanted: &ScanRequest<'_>, expr: &Expr) -> bool {
     let Expr::Call { function, args, .. } = expr else { return false };
     let (true, [Expr::Row(fields, _)]) = (tid::makes_ctid(function.name), &args[..]) else { return false };
-    let key = declared_key_ordinals(wanted.table);
+    let key = primary_key_ordinals(wanted.table);
     let is_column =
         |(field, at): (&Expr, &usize)| matches!(field, Expr::Column(id, _) if *id == wanted.cols[*at]);
     fields.len() == key.len() && fields.iter().zip(&key).all(is_column)
