@@ -31,6 +31,15 @@ def test_hermitage_at_read_committed_permits_what_postgresql_does(database, monk
     assert [name for name, verdict in verdicts.items() if verdict == "prevented"] == ["G0", "G1a", "G1b", "G1c", "OTV"], out
 
 
+@pytest.mark.long
+def test_hermitage_at_repeatable_read_permits_what_postgresql_does(database, monkeypatch, shared):
+    monkeypatch.setenv("PGOPTIONS", "-c compatibility=postgresql-18")
+    _, out = run(shared("suites", "hermitage"), database, "--level", "repeatable read")
+    verdicts = dict(re.findall(r"^(\S+) +\d/\d/1 +\S+ (prevented|allowed);", out, re.MULTILINE))
+    assert len(verdicts) == 15, out
+    assert {name for name, verdict in verdicts.items() if verdict == "allowed"} == {name for name in verdicts if name.startswith("G2")}, out
+
+
 # The suite as it is, but each of its two rows lies in a range of its own. An error of the split ends it.
 APART = """
 import os, runpy, sys
