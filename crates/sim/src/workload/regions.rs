@@ -185,19 +185,14 @@ impl Regions {
         }
         let rows = write(session, &insert("DEFAULT")).await?;
         let id: u64 = number(&rows)?;
-        self.last_event.set(id);
-        if rng.below(2) == 0 {
-            // Other clients of the node draw some of these values first.
-            let (first, last) = (id + 4, id + 8);
-            let ahead = format!("INSERT INTO region_events (id) SELECT generate_series({first}, {last})");
+        let other = self.last_event.replace(id);
+        if other > 0 && other.abs_diff(id) > 64 && rng.below(3) > 0 {
+            // Values that another node will draw soon. For those of its own block, this node would use its tickets.
+            let ahead = format!("INSERT INTO region_events (id) SELECT {other} + generate_series(6, 30)");
             write(session, &ahead).await?;
-            let region = any_region(rng);
-            let drawn = format!(
-                "INSERT INTO region_events (crdb_region) SELECT '{region}' FROM generate_series(1, 8)"
-            );
-            return write(session, &drawn).await;
         }
-        Ok(rows)
+        write(session, "INSERT INTO region_events (id) VALUES (DEFAULT), (DEFAULT), (DEFAULT), (DEFAULT)")
+            .await
     }
 }
 
