@@ -30,6 +30,7 @@ CASES = [
     ([WRITE], 0, 1),
     ([PURCHASE], 0, 1),
     (["INSERT INTO event DEFAULT VALUES"], 0, 1),
+    (["INSERT INTO event (crdb_region) SELECT 'asia' FROM generate_series(1, 20)"], 0, 1),
     (["INSERT INTO member (email) VALUES (random()::text)"], 1, 2),
     (["BEGIN", PRICE, PURCHASE, WRITE, "COMMIT"], 0, 1),
     (["BEGIN ISOLATION LEVEL READ COMMITTED", "SET LOCAL isolation_levels = 'postgresql'", PRICE, PURCHASE, "COMMIT"], 0, 1),
