@@ -116,3 +116,16 @@ def test_an_index_has_the_extremes_of_a_few_groups(sessions, sql):
 def test_a_condition_does_not_fail_for_rows_that_no_outer_row_selects(sessions):
     sql = "SELECT count(*) FROM d, LATERAL (SELECT v FROM s WHERE owner = d.id AND 1000 / (owner - 300) < 0) x"
     assert sessions[0].execute(sql).fetchone() == (720,)
+
+
+@pytest.mark.parametrize("sql", [
+    "SELECT id FROM d WHERE id = 3 OR EXISTS (SELECT FROM c WHERE owner = d.id AND v > 90)",
+    "SELECT id, NOT EXISTS (SELECT FROM c WHERE d.id = owner AND tag = d.code) FROM d",
+    "SELECT id, CASE WHEN id < 50 THEN EXISTS (SELECT FROM c WHERE c.day = d.local) END FROM d",
+])
+def test_exists_reads_a_with_query_once(sessions, sql):
+    def loops(node):
+        return max([node["Actual Loops"], *map(loops, node.get("Plans", []))])
+
+    plan = checked_plan(sessions, f"WITH c AS MATERIALIZED (TABLE s) {sql}")
+    assert loops(plan["Plan"]) == 1, plan

@@ -73,8 +73,9 @@ pub(crate) fn is_unknown(key: &[Datum], known: &Batch, null_keys: &[usize]) -> b
 
 /// The keys of an equation: over the outer row, and over a row of the subquery alone.
 fn sides(equation: &Expr, width: usize) -> Option<(Expr, Expr)> {
-    let (outer, inner) = equation_keys(equation)?;
+    let (a, b) = equation_keys(equation)?;
     let is_outer = |column: &u32| (*column as usize) < width;
+    let (outer, inner) = if a.columns().iter().all(is_outer) { (a, b) } else { (b, a) };
     let fits = outer.columns().iter().all(is_outer)
         && !inner.columns().iter().any(is_outer)
         && !is_correlated(&inner)

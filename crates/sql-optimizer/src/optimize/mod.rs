@@ -29,6 +29,7 @@ mod failures;
 mod gathered;
 mod group_extremes;
 mod guards;
+mod hashed_exists;
 mod implication;
 mod inline;
 mod inverted;

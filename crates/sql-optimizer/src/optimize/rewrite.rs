@@ -15,8 +15,8 @@ use sql_parser::stack::with_stack;
 use super::or_conditions::{factor, own_branches};
 use super::rescan::risky_columns;
 use super::{
-    Planner, early_subqueries, equalities, filtered, join_graph, join_order, lateral, nodes, outer_joins,
-    postpone, pull_up, stays_small, subquery, subquery_bounds,
+    Planner, early_subqueries, equalities, filtered, hashed_exists, join_graph, join_order, lateral, nodes,
+    outer_joins, postpone, pull_up, stays_small, subquery, subquery_bounds,
 };
 use crate::logical::{ApplyUse, ColId, LazyUse, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
 use crate::plan::JoinKind;
@@ -243,11 +243,7 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
                     up.extend(down);
                     push(planner, joined, up)
                 }
-                Err((inner, kind)) => {
-                    let input = Box::new(push(planner, input, down));
-                    let inner = Box::new(push(planner, inner, Vec::new()));
-                    filtered(Rel::Apply { input, inner, kind }, up)
-                }
+                Err((inner, kind)) => without_join(planner, input, inner, kind, [down, up]),
             }
         }
         ApplyUse::Lateral { outer, on } => {
@@ -321,11 +317,25 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
             result_first(planner, input, inner, kind, [down, up].concat())
         }
         kind @ (ApplyUse::Array(..) | ApplyUse::Lazy { .. }) => {
-            let input = Box::new(push(planner, input, down));
-            let inner = Box::new(push(planner, inner, Vec::new()));
-            filtered(Rel::Apply { input, inner, kind }, up)
+            without_join(planner, input, inner, kind, [down, up])
         }
     }
+}
+
+/// A subquery that stays one. The conditions `down` move below it, and `up` stay above it.
+fn without_join(
+    planner: &mut Planner<'_>,
+    input: Rel,
+    inner: Rel,
+    kind: ApplyUse,
+    [down, up]: [Vec<Expr>; 2],
+) -> Rel {
+    if let Some(hashed) = hashed_exists::as_in(planner, &input, &inner, &kind, &down) {
+        return filtered(push(planner, hashed, down), up);
+    }
+    let input = Box::new(push(planner, input, down));
+    let inner = Box::new(push(planner, inner, Vec::new()));
+    filtered(Rel::Apply { input, inner, kind }, up)
 }
 
 /// Whether a subquery with an effect decides about all rows at once, as in `WHERE (SELECT pg_try_advisory_lock(1))`. It
