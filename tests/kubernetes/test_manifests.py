@@ -146,6 +146,7 @@ def test_only_the_first_of_several_kubernetes_clusters_creates_the_database(char
         assert flags["--advertise-addr"] == f"$(HOLDFAST_KUBERNETES_POD).{domain}:7433"
         assert flags["--join"].split(",") == [f"holdfast-{n}.{each}:7433" for each in joined for n in range(3)]
         assert ("--bootstrap-expect" in flags) == (domain == "eu")
+        assert pod(rendered)["containers"][0]["readinessProbe"]["httpGet"]["path"] == "/readyz?scope=region"
         assert {"ipBlock": {"cidr": "10.0.0.0/8"}} in rendered["NetworkPolicy/holdfast"]["spec"]["ingress"][0]["from"]
 
 

@@ -1,5 +1,7 @@
 """A region that is cut off accepts logins and reads the past. All else fails with an error that names it."""
 
+import urllib.error
+
 import psycopg
 import pytest
 
@@ -15,6 +17,13 @@ def answer(node: Node, sql: str) -> list[tuple] | str:
         return node.sql(sql)
     except psycopg.Error as error:
         return f"{error.sqlstate}: {error}"
+
+
+def is_ready(node: Node, path: str) -> bool:
+    try:
+        return node.get(path) == "ready\n"
+    except urllib.error.HTTPError:
+        return False
 
 
 def check_pools_keep_their_connections(node: Node) -> None:
@@ -47,8 +56,13 @@ def test_a_region_that_is_cut_off_serves_the_past(cluster, count, lost):
             assert error.startswith("57P03")
             assert f'region "us" from region "{lost}"' in error
         check_pools_keep_their_connections(node)
+        assert (is_ready(node, "/readyz"), is_ready(node, "/readyz?scope=region")) == (False, True)
         assert [answer(node, sql) for sql in QUERIES] == [[(10,)], [(10,)]]
     assert str(answer(inside[0], "SELECT price FROM plan AS OF SYSTEM TIME with_max_staleness('1s')")).startswith("57P03")
+
+    if len(inside) > 1:
+        nodes.network.isolate(inside[0])
+        eventually(lambda: not is_ready(inside[0], "/readyz?scope=region"))
 
     nodes.network.heal()
     eventually(lambda: all(answer(node, "SELECT price FROM plan") == [(11,)] for node in inside), interval=0.3)

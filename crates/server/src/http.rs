@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use axum::Router;
 use axum::extract::connect_info::Connected;
 use axum::extract::{Request, State};
-use axum::http::{StatusCode, header};
+use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::serve::IncomingStream;
@@ -35,6 +35,8 @@ pub struct Running {
     pub alive: Box<dyn Fn() -> bool + Send + Sync>,
     /// Says why clients should go to another node.
     pub ready: Box<dyn Fn() -> Result<(), String> + Send + Sync>,
+    /// Whether it lacks at most the other regions.
+    pub ready_in_region: Box<dyn Fn() -> bool + Send + Sync>,
     /// Renders the series that come and go, which the registry cannot have.
     pub series: Box<dyn Fn() -> String + Send + Sync>,
     /// Answers all other paths.
@@ -85,6 +87,12 @@ impl Health {
         let running = self.started()?;
         self.alive()?;
         if self.draining.is_cancelled() { Err("the node is draining".to_owned()) } else { (running.ready)() }
+    }
+
+    /// What is enough for `/readyz?scope=region`.
+    fn is_ready_in_region(&self) -> bool {
+        !self.draining.is_cancelled()
+            && self.running.get().is_some_and(|running| (running.alive)() && (running.ready_in_region)())
     }
 }
 
@@ -154,7 +162,11 @@ async fn startupz(State(health): State<Arc<Health>>) -> Response {
     report("started", health.started().map(drop))
 }
 
-async fn readyz(State(health): State<Arc<Health>>) -> Response {
+/// The scope is a parameter, so that a probe with it also works with releases that do not know it.
+async fn readyz(State(health): State<Arc<Health>>, uri: Uri) -> Response {
+    if uri.query() == Some("scope=region") && health.is_ready_in_region() {
+        return report("ready", Ok(()));
+    }
     report("ready", health.ready().map_err(|why| format!("not ready: {why}")))
 }
 

@@ -40,11 +40,25 @@ impl Readiness {
 
     /// Says why the node is not ready.
     pub fn check(&self) -> Result<(), String> {
+        self.check_among(self.voters())
+    }
+
+    /// Whether it would be ready if a majority of its own region were a quorum. In a region that is cut off, such a node
+    /// accepts logins and serves the past.
+    pub fn is_ready_in_region(&self) -> bool {
+        let topology = self.peers.network().topology();
+        let near = self.peers.members().into_iter().filter(|node| !topology.is_far(*node));
+        topology.has_far_nodes()
+            && self.was_reached.load(Ordering::Relaxed)
+            && self.check_among(near.collect()).is_ok()
+    }
+
+    fn check_among(&self, voters: BTreeSet<NodeId>) -> Result<(), String> {
         let network = self.peers.network();
         let state = State {
             clock_off_ms: network.is_clock_wrong().then(|| network.clock_ahead().unsigned_abs() / 1_000_000),
             is_rebuilding: !self.store.quarantined().is_empty(),
-            voters: self.voters(),
+            voters,
             running: network.running(),
             is_mutual: &|node| network.is_mutual(node),
         };

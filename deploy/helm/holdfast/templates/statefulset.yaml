@@ -178,7 +178,7 @@ spec:
           terminationGracePeriodSeconds: 60
         readinessProbe:
           httpGet:
-            path: /readyz
+            path: /readyz{{ if (.Values.multiCluster).domain }}?scope=region{{ end }}
             port: http
             scheme: {{ $scheme }}
           periodSeconds: 2
