@@ -11,7 +11,7 @@ pytestmark = pytest.mark.long
 def places(nodes, table):
     """The regions of the voters and of the non-voters of each range."""
     regions = {str(node.id): node.region for node in nodes}
-    rows = nodes[0].records(f"SHOW RANGES FROM TABLE {table}")
+    rows = nodes[0].records(f"SHOW RANGES FROM TABLE {table} WITH DETAILS")
     return [tuple(" ".join(sorted(regions[n] for n in row[kind].strip("{}").split(",") if n)) for kind in ("replicas", "non_voters")) for row in rows]
 
 
@@ -45,6 +45,7 @@ def test_mr4_a_non_voter_serves_the_past_and_holds_up_no_commit(cluster):
         assert far_waits(db, "SELECT nextval('t_k_seq') FROM generate_series(1, 200)") == 0
         assert db.execute("SELECT currval('t_k_seq'), setval('t_k_seq', 7), nextval('t_k_seq')").fetchone() == (400, 7, 8)
     assert us.metrics()['holdfast_region_round_trip_seconds{to="eu"}'] >= 0.02
+    assert "non_voters" not in us.records("SHOW RANGES")[0]
     assert "3 of 3 live" in us.get("/")
 
     nodes.network.isolate(us)

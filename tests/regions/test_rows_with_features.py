@@ -37,7 +37,7 @@ def contents(client: Client) -> list[object]:
 
 def replica_regions(client: Client, table: str) -> list[list[str]]:
     """For each range, the regions of its replicas."""
-    ranges = client.session.cursor(row_factory=psycopg.rows.dict_row).execute(f"SHOW RANGES FROM TABLE {table}").fetchall()
+    ranges = client.session.cursor(row_factory=psycopg.rows.dict_row).execute(f"SHOW RANGES FROM TABLE {table} WITH DETAILS").fetchall()
     assert not any(row["non_voters"].strip("{}") for row in ranges)
     return [[region for region in REGIONS if f"region={region}" in row["replica_localities"]] for row in ranges]
 

@@ -57,7 +57,7 @@ impl Parser<'_> {
         self.ranges_of(index, name)
     }
 
-    /// Behind `SHOW`: RANGE LOG, or [HOT] RANGES [FROM {TABLE t | INDEX i}].
+    /// Behind `SHOW`: RANGE LOG, or [HOT] RANGES [FROM {TABLE t | INDEX i}] [WITH DETAILS].
     pub(crate) fn show_ranges(&mut self) -> Result<Option<Statement>> {
         let ends = |p: &Self, n| matches!(p.peek_at(n).tok, Tok::End | Tok::Punct(b';'));
         if self.is_word(0, "range") && self.is_word(1, "log") && ends(self, 2) {
@@ -67,15 +67,15 @@ impl Parser<'_> {
         }
         let hot = self.is_word(0, "hot") && self.is_word(1, "ranges");
         let at = usize::from(hot);
-        if !self.is_word(at, "ranges") || !(ends(self, at + 1) || self.kw_at(at + 1) == K::FROM) {
+        if !self.is_word(at, "ranges")
+            || !(ends(self, at + 1) || self.kw_at(at + 1) == K::FROM || self.is_word(at + 1, "with"))
+        {
             return Ok(None);
         }
         for _ in 0..=at {
             self.next();
         }
-        if !self.eat(K::FROM) {
-            return Ok(Some(Statement::ShowRanges { of: None, hot }));
-        }
-        Ok(Some(Statement::ShowRanges { of: Some(self.table_or_index()?), hot }))
+        let of = if self.eat(K::FROM) { Some(self.table_or_index()?) } else { None };
+        Ok(Some(Statement::ShowRanges { of, hot, details: self.eat_words(&["with", "details"]) }))
     }
 }

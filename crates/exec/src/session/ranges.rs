@@ -38,6 +38,8 @@ const RANGE_COLUMNS: [(&str, Type); 13] = [
     ("not_split", Type::Text),
     ("non_voters", Type::Text),
 ];
+/// How many of them are shown without WITH DETAILS. Programs rely on this number.
+const PLAIN_RANGE_COLUMNS: usize = 12;
 const LOG_COLUMNS: [(&str, Type); 6] = [
     ("time", Type::TimestampTz),
     ("node_id", Type::Int8),
@@ -57,7 +59,8 @@ pub(super) fn fields(statement: &Statement) -> Vec<Field> {
         Statement::ShowZone(_) => &ZONE_COLUMNS,
         Statement::ShowRegions(shown) => exec_state::regions::columns(shown),
         Statement::ShowRangeLog => &LOG_COLUMNS,
-        _ => &RANGE_COLUMNS[..],
+        Statement::ShowRanges { details: true, .. } => &RANGE_COLUMNS,
+        _ => &RANGE_COLUMNS[..PLAIN_RANGE_COLUMNS],
     };
     let field = |(name, ty): &(&str, Type)| Field::computed(name, (*ty).into());
     columns.iter().map(field).collect()
@@ -182,7 +185,12 @@ impl Session {
     }
 
     /// `hot`: only ranges with requests, the busiest first.
-    pub(super) async fn show_ranges(&mut self, of: Option<&RangesOf>, hot: bool) -> Result<Batch> {
+    pub(super) async fn show_ranges(
+        &mut self,
+        of: Option<&RangesOf>,
+        hot: bool,
+        details: bool,
+    ) -> Result<Batch> {
         let state = self.statement_state(Arc::default())?;
         let catalog = self.session_catalog();
         let mut ranges: Vec<RangeStatus> = Vec::new();
@@ -206,7 +214,8 @@ impl Session {
             ranges.retain(|range| requests(range) >= HOT_MIN);
             ranges.sort_by(|a, b| requests(b).total_cmp(&requests(a)));
         }
-        let mut rows = Batch::new(RANGE_COLUMNS.len());
+        let width = if details { RANGE_COLUMNS.len() } else { PLAIN_RANGE_COLUMNS };
+        let mut rows = Batch::new(width);
         for range in ranges {
             let show = |key: &Key| Datum::text(pretty(key, &catalog, &state.session.format));
             // Only voters count here: a learner that is still catching up does not protect the data yet.
@@ -220,7 +229,7 @@ impl Session {
             let hot_key = range.load.as_ref().and_then(|load| load.hot_key.as_ref());
             let is_known = range.localities.iter().any(|locality| !locality.is_empty());
             let localities = is_known.then(|| Datum::text(format!("{{{}}}", range.localities.join(";"))));
-            rows.push([
+            let row = [
                 int8(range.descriptor.id.0),
                 show(&range.descriptor.span.start),
                 show(&range.descriptor.span.end),
@@ -238,7 +247,8 @@ impl Session {
                     .and_then(|load| load.not_split.as_deref())
                     .map_or(Datum::Null, Datum::text),
                 Datum::text(format!("{{{}}}", non_voters.join(","))),
-            ]);
+            ];
+            rows.push(row.into_iter().take(width));
         }
         Ok(rows)
     }

@@ -103,8 +103,8 @@ impl Session {
                     let rows = self.node.show_zones(&catalog.snapshot, of.as_ref()).await?;
                     give(portal, bound, rows, tag)
                 }
-                Statement::ShowRanges { of, hot } => {
-                    let rows = self.show_ranges(of.as_ref(), *hot).await?;
+                Statement::ShowRanges { of, hot, details } => {
+                    let rows = self.show_ranges(of.as_ref(), *hot, *details).await?;
                     give(portal, bound, rows, tag)
                 }
                 Statement::ShowRangeLog => {

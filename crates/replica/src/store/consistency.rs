@@ -1,7 +1,7 @@
 //! What a node does for the consistency check of a range. The leaseholder compares the results and decides.
 //!
 //! ```text
-//!   leaseholder   marker in the log ──► asks each voter for checksums ──► compares ──► quarantines the minority
+//!   leaseholder   marker in the log ──► asks each replica for checksums ──► compares ──► quarantines the minority
 //!   each replica  applies the marker, takes a snapshot ──► reads the snapshot, one chunk for each question
 //! ```
 

@@ -171,6 +171,13 @@ pub(crate) fn next_members(
         .filter(|next| *next != had)
 }
 
+/// The present voters, and whether `next` are fewer. The leader votes, even if a joint configuration shows it as a learner.
+fn compare_voters(shown: &Members, leader: NodeId, next: &BTreeSet<NodeId>) -> (BTreeSet<NodeId>, bool) {
+    let before = &shown.voters | &BTreeSet::from([leader]);
+    let shrinks = next.len() < before.len();
+    (before, shrinks)
+}
+
 /// Checks each range once. `unfit` records the nodes on which a new replica did not catch up, and when.
 /// Returns whether all ranges had the right voters.
 async fn pass(
@@ -187,15 +194,13 @@ async fn pass(
         let Some(next) = next_members(store, &range, zones.as_deref(), &nodes) else { continue };
         is_settled = false;
         let (broken, shown, voters) = (store.lost_log(range.id), Members::of(&range), next.voters.clone());
-        // The leader votes, even if the descriptor of a joint configuration shows it as a learner.
-        let before = &shown.voters | &BTreeSet::from([store.node()]);
+        let (before, shrinks) = compare_voters(&shown, store.node(), &voters);
         let only_non_voters = voters == before && !next.non_voters.is_empty();
         if only_non_voters && begun.elapsed() > NON_VOTERS_FOR {
             continue;
         }
         // A move in progress adds a replica that is no voter yet.
         let Some(_claim) = overview.claim(range.id) else { continue };
-        let shrinks = voters.len() < before.len();
         // The change of another range may have taken long. With fewer voters, commits depend on each one more.
         if store.led_range(range.id)?.as_ref() != Some(&range)
             || (shrinks && broken.is_empty() && !store.unconfirmed(range.id).is_disjoint(&voters))
@@ -258,4 +263,18 @@ async fn pass(
         nodes = look(network, overview, unfit);
     }
     Ok(is_settled)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leader_that_is_shown_as_a_learner_counts_when_a_range_shrinks() {
+        let nodes = |ids: &[u64]| -> BTreeSet<NodeId> { ids.iter().copied().map(NodeId).collect() };
+        let shown = Members { voters: nodes(&[2, 3, 4]), non_voters: nodes(&[1, 5]) };
+        let next = nodes(&[1, 2, 3]);
+        assert_eq!(compare_voters(&shown, NodeId(1), &next), (nodes(&[1, 2, 3, 4]), true));
+        assert_eq!(compare_voters(&shown, NodeId(2), &next), (nodes(&[2, 3, 4]), false));
+    }
 }

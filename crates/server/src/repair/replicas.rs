@@ -17,6 +17,7 @@ use super::report::{self, Difference, RangeReport, ReplicaReport, Verdict};
 use super::{Pace, Repair, RepairCall};
 use crate::cluster::calls::Call;
 use crate::cluster::range_status::RangeStatuses;
+use crate::placement::fit;
 use crate::placement::range_log::Action;
 
 /// Timeout of a call to a replica.
@@ -104,7 +105,7 @@ impl Repair {
         })?;
         let job = Job::new("check", format!("compare the replicas of range {}", range.0));
         let job = self.sql.get().map(|sql| sql.begin_job(job));
-        let readings = self.read_voters(&marker, pace).await;
+        let readings = self.read_replicas(&marker, pace).await;
         let replica = |Reading { node, chunks }: &Reading| ReplicaReport {
             node: *node,
             checksum: chunks.as_deref().map(Chunk::total).map_err(Clone::clone),
@@ -135,9 +136,14 @@ impl Repair {
         Ok(report)
     }
 
-    async fn read_voters(&self, marker: &CheckMarker, pace: Pace) -> Vec<Reading> {
+    async fn read_replicas(&self, marker: &CheckMarker, pace: Pace) -> Vec<Reading> {
+        let mut nodes: Vec<NodeId> = marker.descriptor.voters().collect();
+        // In other clusters, a replica without a vote is only coming or going.
+        if self.ranges.overview.zones().is_some_and(|zones| zones.zones().any(fit::has_roles)) {
+            nodes.extend(marker.descriptor.non_voters());
+        }
         let mut all: Vec<_> =
-            marker.descriptor.voters().map(|node| Reading { node, chunks: Ok(Vec::new()) }).collect();
+            nodes.into_iter().map(|node| Reading { node, chunks: Ok(Vec::new()) }).collect();
         while all.iter().any(|reading| reading.next().is_some()) {
             let asking = all.iter_mut().map(async |reading| {
                 let chunk = self.chunk(reading.node, marker.id, reading.next()?, false).await;
@@ -177,7 +183,8 @@ impl Repair {
     /// Collects the evidence for each replica with another checksum, and quarantines it. A node with an unreadable
     /// replica acts by itself ([`super::damage`]).
     async fn repair_range(&self, marker: &CheckMarker, readings: &[Reading], report: &mut RangeReport) {
-        let (equal, is_majority) = report.reference();
+        let voters: Vec<NodeId> = marker.descriptor.voters().collect();
+        let (equal, is_majority) = report.reference(&voters);
         let Some(reference) = readings.iter().find(|reading| equal.contains(&reading.node)) else { return };
         let (store, range) = (&self.ranges.store, report.range);
         let mut differing = Vec::new();

@@ -40,11 +40,11 @@ pub struct RangeReport {
     pub span: Span,
     /// The log index at which the replicas were compared, or why they were not.
     pub index: Result<u64, String>,
-    /// All voters.
+    /// All voters, and then the non-voters.
     pub replicas: Vec<ReplicaReport>,
 }
 
-/// One voter in a check.
+/// One replica in a check.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ReplicaReport {
     /// Its node.
@@ -80,12 +80,13 @@ impl RangeReport {
         }
     }
 
-    /// The nodes with the most common checksum, and whether they are a majority of all voters.
-    pub(super) fn reference(&self) -> (Vec<NodeId>, bool) {
+    /// The nodes with the checksum that most of these voters have, voters first, and whether a majority has it (MR4).
+    pub(super) fn reference(&self, voters: &[NodeId]) -> (Vec<NodeId>, bool) {
+        let votes = |nodes: &[NodeId]| nodes.iter().filter(|node| voters.contains(node)).count();
         let largest =
-            self.groups().into_values().max_by_key(|nodes| (nodes.len(), std::cmp::Reverse(nodes[0])));
+            self.groups().into_values().max_by_key(|nodes| (votes(nodes), std::cmp::Reverse(nodes[0])));
         let largest = largest.unwrap_or_default();
-        let is_majority = largest.len() * 2 > self.replicas.len();
+        let is_majority = votes(&largest) * 2 > voters.len();
         (largest, is_majority)
     }
 
@@ -161,8 +162,9 @@ pub(super) fn differences(
 mod tests {
     use super::*;
 
-    /// One character for each voter: a digit is a checksum, `?` is unknown, `!` is unreadable.
-    fn judged(voters: &str) -> (Verdict, Option<Vec<u64>>) {
+    /// One character for each voter: a digit is a checksum, `?` is unknown, `!` is unreadable. Non-voters follow a space.
+    fn judged(states: &str) -> (Verdict, Option<Vec<u64>>) {
+        let (voters, others) = states.split_once(' ').unwrap_or((states, ""));
         let replica = |(node, state): (u64, char)| ReplicaReport {
             node: NodeId(node),
             checksum: match state {
@@ -173,9 +175,10 @@ mod tests {
             differences: Vec::new(),
             rebuilt: None,
         };
-        let replicas = (1..).zip(voters.chars()).map(replica).collect();
+        let replicas = (1..).zip(voters.chars().chain(others.chars())).map(replica).collect();
         let report = RangeReport { range: RangeId(1), span: Span::all(), index: Ok(7), replicas };
-        let (nodes, is_majority) = report.reference();
+        let voters: Vec<NodeId> = (1..).take(voters.len()).map(NodeId).collect();
+        let (nodes, is_majority) = report.reference(&voters);
         (report.verdict(), is_majority.then(|| nodes.iter().map(|node| node.0).collect()))
     }
 
@@ -192,5 +195,9 @@ mod tests {
         assert_eq!(judged("112??"), (Inconsistent, None));
         assert_eq!(judged("11!"), (Inconsistent, Some(vec![1, 2])));
         assert_eq!(judged("!"), (Inconsistent, None));
+        assert_eq!(judged("111 2"), (Inconsistent, Some(vec![1, 2, 3])));
+        assert_eq!(judged("112 221"), (Inconsistent, Some(vec![1, 2, 6])));
+        assert_eq!(judged("12? 11"), (Inconsistent, None));
+        assert_eq!(judged("111 ?"), (Incomplete, Some(vec![1, 2, 3])));
     }
 }

@@ -20,18 +20,22 @@ async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
     tokio::time::timeout(SOON, waiting).await.unwrap_or_else(|_| panic!("{what}: never"));
 }
 
+async fn add_node(nodes: &mut Vec<TestNode>, check_interval: Duration) {
+    let (data, log) = MemEngine::pair();
+    let join: Vec<String> = nodes.iter().map(|node| node.node.rpc_addr.clone()).collect();
+    let adjust = |config: &mut server::Config| {
+        config.bootstrap_expect = join.is_empty().then_some(1);
+        (config.join, config.check_interval) = (join, check_interval);
+        config.max_offset = Duration::from_millis(250);
+    };
+    nodes.push(TestNode::start_on(data, log, adjust).await);
+}
+
 /// Three nodes with one range, which the first one leads, and a client of the first one.
 async fn three(check_interval: Duration) -> (Vec<TestNode>, Client) {
     let mut nodes: Vec<TestNode> = Vec::new();
     for _ in 0..3 {
-        let (data, log) = MemEngine::pair();
-        let join: Vec<String> = nodes.iter().map(|node| node.node.rpc_addr.clone()).collect();
-        let adjust = |config: &mut server::Config| {
-            config.bootstrap_expect = join.is_empty().then_some(1);
-            (config.join, config.check_interval) = (join, check_interval);
-            config.max_offset = Duration::from_millis(250);
-        };
-        nodes.push(TestNode::start_on(data, log, adjust).await);
+        add_node(&mut nodes, check_interval).await;
     }
     let (client, _) = nodes[0].connect().await;
     let table =
@@ -92,6 +96,31 @@ async fn the_background_check_has_a_leader_rebuilt_that_differs() {
     );
     until("the row is right again", async || row(&nodes[0]) == row(&nodes[1])).await;
     until_consistent(&nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_non_voter_that_differs_is_rebuilt() {
+    let (mut nodes, client) = three(Duration::ZERO).await;
+    add_node(&mut nodes, Duration::ZERO).await;
+    let zone = "ALTER RANGE default CONFIGURE ZONE USING num_replicas = 4, num_voters = 3";
+    client.batch_execute(zone).await.unwrap();
+    let check_rows = async || {
+        let from = Span::prefix(exec::first_row_key()).start;
+        match nodes[0].node.repair().answer(RepairQuestion::CheckRanges(from)).await {
+            Ok(RepairAnswer::Ranges(mut reports)) => reports.pop().unwrap(),
+            other => panic!("{other:?}"),
+        }
+    };
+    let are_equal =
+        |report: RangeReport| report.verdict() == Verdict::Consistent && report.replicas.len() == 4;
+    until("four replicas are equal", async || are_equal(check_rows().await)).await;
+    let plain = client.query_one("SHOW RANGES FROM TABLE t", &[]).await.unwrap();
+    let detailed = client.query_one("SHOW RANGES FROM TABLE t WITH DETAILS", &[]).await.unwrap();
+    assert_eq!((plain.len(), detailed.get::<_, &str>("non_voters")), (12, "{4}"));
+    change_row(&nodes[3], 4);
+    assert_eq!(check_rows().await.replicas[3].rebuilt, Some(Ok(())));
+    until("the non-voter is rebuilt", async || are_equal(check_rows().await)).await;
+    assert_eq!(row(&nodes[3]), row(&nodes[0]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

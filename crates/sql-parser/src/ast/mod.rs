@@ -296,6 +296,8 @@ pub enum Statement {
         of: Option<RangesOf>,
         /// Only ranges with requests, the busiest first.
         hot: bool,
+        /// WITH DETAILS: further columns.
+        details: bool,
     },
     /// SHOW RANGE LOG
     ShowRangeLog,

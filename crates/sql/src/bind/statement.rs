@@ -225,9 +225,9 @@ impl Binder<'_> {
             }
             Ast::ShowRegions(shown) => Ok(Statement::ShowRegions(shown.clone())),
             Ast::ShowZone(of) => Ok(Statement::ShowZone(of.as_ref().map(|of| self.zone_of(of)).transpose()?)),
-            Ast::ShowRanges { of, hot } => {
+            Ast::ShowRanges { of, hot, details } => {
                 let of = of.as_ref().map(|of| self.ranges_of(of)).transpose()?;
-                Ok(Statement::ShowRanges { of, hot: *hot })
+                Ok(Statement::ShowRanges { of, hot: *hot, details: *details })
             }
             Ast::ShowRangeLog => Ok(Statement::ShowRangeLog),
             Ast::Job(job) => self.job_statement(job),

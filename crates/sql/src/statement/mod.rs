@@ -361,6 +361,8 @@ pub enum Statement {
         of: Option<RangesOf>,
         /// Only ranges with requests, the busiest first.
         hot: bool,
+        /// WITH DETAILS: further columns.
+        details: bool,
     },
     /// A statement about backups, jobs, schedules or external connections.
     Job(Box<JobStatement>),
