@@ -71,3 +71,4 @@ select jsonb_populate_record_valid(null::pair, '{"a": 2}'), jsonb_populate_recor
 create function own() returns text language plpgsql as $$ declare o oid; a wait.i%type[] := '{1 day}'; r wait%rowtype array;
   begin get diagnostics o = pg_routine_oid; return concat_ws(' ', o::regproc, a, pg_typeof(r)); end $$;
 select own();
+select pg_size_bytes('3 B');

@@ -106,6 +106,7 @@ impl Session {
     pub(crate) async fn copy_step(&mut self, mut copy: CopyIn, data: Option<Bytes>) -> Result<u64> {
         let (cancel, deadline) = (self.shared().cancel.clone(), copy.deadline);
         let last = data.is_none();
+        let memory = self.memory.clone();
         let work = async {
             let (tx, node) = self.parts()?;
             if let Some(data) = &data {
@@ -139,6 +140,10 @@ impl Session {
                 if let Err(error) = converted {
                     let Some(skipped) = &mut copy.skipped else { return Err(error) };
                     skipped.skip(error, copy.row.len(), &copy.names, &copy.reader, &cx)?;
+                    let has_many_notices = session.shared.notices.lock().should_spill();
+                    if has_many_notices {
+                        Box::pin(session.shared.spill_notices(node, &memory)).await?;
+                    }
                     continue;
                 }
                 if copy.copy.options.default.is_some() {

@@ -108,7 +108,7 @@ pub(crate) use run::guard;
 pub struct Session {
     node: Arc<Node>,
     shared: Arc<SessionShared>,
-    memory: Account,
+    pub(crate) memory: Account,
     block: Block,
     tx: Option<Tx>,
     /// When the transaction began: microseconds since 2000-01-01 UTC.

@@ -108,7 +108,7 @@ fn size_bytes(text: &str) -> Result<i64> {
     let number = Numeric::parse(&trimmed[..end]).map_err(|_| wrong())?;
     let unit = trimmed[end..].trim();
     let factor: i64 = match unit.to_ascii_lowercase().as_str() {
-        "" | "bytes" => 1,
+        "" | "b" | "bytes" => 1,
         "kb" => 1 << 10,
         "mb" => 1 << 20,
         "gb" => 1 << 30,

@@ -139,7 +139,7 @@ impl Binder<'_> {
                 None if generated(i) || (column.hidden && column.default.is_none()) => {
                     crate::bind::call::null_of(column.ty.ty)
                 }
-                None => self.default_of(column)?,
+                None => self.default_in(&table, column)?,
             });
         }
         if options.default.is_some() {

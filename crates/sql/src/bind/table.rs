@@ -198,6 +198,23 @@ impl Binder<'_> {
         Ok(bound.remap_columns(&|id| id.wrapping_sub(first)))
     }
 
+    /// [`Binder::default_of`] for a new row of this table. Since PostgreSQL 17, a partition draws from the identity of
+    /// its partitioned table.
+    pub(crate) fn default_in(&mut self, table: &TableDescriptor, column: &ColumnDescriptor) -> Result<Expr> {
+        let may_inherit = column.default.is_none() && column.generated == Generated::No && !column.nullable;
+        if !may_inherit || !table.is_partition() || !self.compatibility().is_18() {
+            return self.default_of(column);
+        }
+        let catalog = self.catalog;
+        let parent = |child: &TableDescriptor| catalog.table_by_id(*child.inheritance.parents.first()?);
+        let identity =
+            std::iter::successors(parent(table), |child| parent(child.as_ref())).find_map(|above| {
+                let same = above.columns.get(above.column_named(&column.name)?)?;
+                matches!(same.generated, Generated::Identity { .. }).then(|| same.clone())
+            });
+        self.default_of(identity.as_ref().unwrap_or(column))
+    }
+
     /// The value of a column that a statement does not set: its default, the next value of its sequence, or NULL. The
     /// caller computes stored generated columns.
     pub(crate) fn default_of(&mut self, column: &ColumnDescriptor) -> Result<Expr> {

@@ -267,7 +267,7 @@ impl Binder<'_> {
                 _ if matches!(column.generated, Generated::Stored { .. }) => {
                     crate::bind::call::null_of(column.ty.ty)
                 }
-                _ => self.default_of(column)?,
+                _ => self.default_in(table, column)?,
             });
         }
         Ok(row)
@@ -344,7 +344,7 @@ impl Binder<'_> {
                     bound.push(if defaulted[i] || matches!(column.generated, Generated::Stored { .. }) {
                         crate::bind::call::null_of(column.ty.ty)
                     } else {
-                        self.default_of(column)?
+                        self.default_in(table, column)?
                     });
                     continue;
                 }
