@@ -51,3 +51,21 @@ def test_a_template_needs_no_other_sessions_and_the_same_locale(node, database):
         assert "incompatible" in psql(node.url(), "-c", f"{create} LOCALE 'de_DE.UTF-8'", check=False)
         session.execute(create)
     assert psql(f"{database}_copy", "-c", "SELECT relname FROM pg_stat_user_tables") == "t\n"
+
+
+def test_is_template_lets_others_copy_and_prevents_a_drop(start):
+    node = start(flags=["--compatibility", "postgresql-18"])
+    node.sql("CREATE ROLE runner LOGIN CREATEDB")
+    node.sql("CREATE DATABASE seed IS_TEMPLATE true")
+    psql(node.url("seed"), "-c", "CREATE TABLE t AS SELECT 1 AS n")
+    with psycopg.connect(node.url(), user="runner", options="-c enforce_privileges=on", autocommit=True) as runner:
+        runner.execute("CREATE DATABASE plain TEMPLATE seed")
+        runner.execute("CREATE DATABASE marked TEMPLATE seed IS_TEMPLATE = true")
+        assert node.sql("SELECT datname FROM pg_database WHERE datistemplate AND oid > 16383 ORDER BY 1") == [("marked",), ("seed",)]
+        with pytest.raises(psycopg.errors.WrongObjectType):
+            node.sql("DROP DATABASE seed")
+        node.sql("ALTER DATABASE seed WITH IS_TEMPLATE false")
+        with pytest.raises(psycopg.errors.InsufficientPrivilege):
+            runner.execute("CREATE DATABASE refused TEMPLATE seed")
+    node.sql("DROP DATABASE seed")
+    assert psql(node.url("marked"), "-c", "TABLE t") == "1\n"

@@ -30,10 +30,15 @@ pub use second_release::unknown_to_second_release;
 use writer::Writer;
 
 const VERSION: u8 = 1;
+/// It stands before the kind of a database that is a template. Since cluster version 7.
+const TEMPLATE_MARK: u8 = 71;
 
 /// Encodes a descriptor.
 pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
     let mut w = Writer::new(VERSION);
+    if matches!(descriptor, Descriptor::Database(database) if database.is_template) {
+        w.byte(TEMPLATE_MARK);
+    }
     match descriptor {
         Descriptor::Database(d) if d.regions.is_some() => w.regional_database(d),
         Descriptor::Database(d) if d.large_objects != d.id.0 => w.restored_database(d),
@@ -162,6 +167,16 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
 
 /// Decodes a descriptor.
 pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
+    let [VERSION, TEMPLATE_MARK, rest @ ..] = bytes else { return decode_unmarked(bytes) };
+    match decode_unmarked(&[[VERSION].as_slice(), rest].concat())? {
+        Descriptor::Database(it) => {
+            Ok(Descriptor::Database(DatabaseDescriptor { is_template: true, ..(*it).clone() }.into()))
+        }
+        _ => Err(corrupt("descriptor of a template is no database")),
+    }
+}
+
+fn decode_unmarked(bytes: &[u8]) -> Result<Descriptor> {
     let mut r = Reader::new(bytes);
     match r.byte()? {
         VERSION => {}
@@ -180,6 +195,7 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
                     large_objects: id.0,
                     change_order: r.change_order()?,
                     regions: None,
+                    is_template: false,
                 }
                 .into(),
             )
@@ -390,6 +406,7 @@ mod tests {
             large_objects: 2,
             change_order: ChangeOrder::Net,
             regions: None,
+            is_template: false,
         };
         for (descriptor, bytes) in [
             (Descriptor::Collation(collation.into()), &b"\x28\x01\x02\x03\x01n\x01o\x07id|||sv\x01\x01v"[..]),
@@ -405,6 +422,14 @@ mod tests {
         {
             assert_eq!(CollationDescriptor::predefined_by_name(name).unwrap().id.0, oid);
         }
+    }
+
+    #[test]
+    fn a_template_keeps_its_bytes() {
+        let bytes = b"\x01\x47\x01\x02\x01n\x01o";
+        let decoded = decode(bytes).unwrap();
+        assert!(matches!(&decoded, Descriptor::Database(it) if it.is_template && it.name == "n"));
+        assert_eq!(encode(&decoded).unwrap(), bytes);
     }
 
     #[test]

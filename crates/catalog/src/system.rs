@@ -193,6 +193,7 @@ pub fn first_descriptors() -> Vec<(DescriptorId, Descriptor)> {
             large_objects: id.0,
             change_order: crate::ChangeOrder::Net,
             regions: None,
+            is_template: false,
         };
         out.push((id, Descriptor::Database(Arc::new(database))));
     }

@@ -152,11 +152,9 @@ impl Rules<'_> {
                 for (_, name) in options.iter().filter(|(option, name)| {
                     option == "template" && !matches!(&**name, "template0" | "template1")
                 }) {
-                    if self
-                        .catalog
-                        .database(name)
-                        .is_some_and(|database| rights.require_owner(database.id).is_err())
-                    {
+                    if self.catalog.database(name).is_some_and(|database| {
+                        !database.is_template && rights.require_owner(database.id).is_err()
+                    }) {
                         return Err(denied(format!("permission denied to copy database \"{name}\"")));
                     }
                 }

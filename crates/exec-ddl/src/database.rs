@@ -38,7 +38,8 @@ impl Ddl<'_> {
         let collation =
             self.database_collation(options, filled.as_ref().map(|it| it.name.as_str()).or(template));
         if let Some(template) = filled {
-            return exec_operators::dml::erased(self.copy_database(&template, name, &owner, collation)).await;
+            exec_operators::dml::erased(self.copy_database(&template, name, &owner, collation)).await?;
+            return self.mark_template(name, options);
         }
         let id = self.next_id().await?;
         let database = DatabaseDescriptor {
@@ -49,6 +50,7 @@ impl Ddl<'_> {
             large_objects: id.0,
             change_order: catalog::ChangeOrder::Net,
             regions: None,
+            is_template: false,
         };
         self.put(id, Descriptor::Database(Arc::new(database)))?;
         let public = self.next_id().await?;
@@ -61,7 +63,8 @@ impl Ddl<'_> {
         };
         self.put(public, Descriptor::Schema(Arc::new(schema)))?;
         let comment = self.next_id().await?;
-        self.put(comment, Descriptor::Comment(public, "standard public schema".into()))
+        self.put(comment, Descriptor::Comment(public, "standard public schema".into()))?;
+        self.mark_template(name, options)
     }
 
     pub(super) async fn alter_database(&mut self, name: &str, change: &AlterDatabase) -> Result<()> {
@@ -86,7 +89,8 @@ impl Ddl<'_> {
                 next.name = new_name.clone();
             }
             AlterDatabase::Name(NameChange::Owner(owner)) => next.owner = self.owner(owner)?,
-            AlterDatabase::Name(NameChange::Schema(_)) | AlterDatabase::Options(_) => return Ok(()),
+            AlterDatabase::Name(NameChange::Schema(_)) => return Ok(()),
+            AlterDatabase::Options(options) => return self.mark_template(name, options),
             AlterDatabase::Regions(change) => {
                 return exec_operators::dml::erased(
                     self.change_regions(&database, std::slice::from_ref(change)),

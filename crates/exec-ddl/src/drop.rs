@@ -778,6 +778,11 @@ impl Ddl<'_> {
                 format!("database \"{name}\" does not exist"),
             ));
         };
+        // Programs for version 0.3.0 drop their templates directly.
+        if database.is_template && self.state.session.catalog.compatibility.is_18() {
+            return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, "cannot drop a template database")
+                .hint("Use ALTER DATABASE with IS_TEMPLATE false first."));
+        }
         if database.id == self.database() {
             return Err(Error::new(sqlstate::OBJECT_IN_USE, "cannot drop the currently open database"));
         }

@@ -38,7 +38,7 @@ const ROLE_CLASS: u32 = 1260;
 fn database(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_DATABASE);
     for d in ctx.catalog.snapshot.databases() {
-        let template = d.id == system::TEMPLATE0 || d.id == system::TEMPLATE1;
+        let template = d.is_template || d.id == system::TEMPLATE0 || d.id == system::TEMPLATE1;
         let plain = datum::collation::Definition::libc("C");
         let locale = d.collation.map_or(&plain, |own| own.rules().definition());
         let (provider, provided_locale) = postgresql_18::provider(ctx.catalog, locale);

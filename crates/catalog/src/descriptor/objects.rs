@@ -23,6 +23,8 @@ pub struct DatabaseDescriptor {
     pub change_order: ChangeOrder,
     /// Its regions, if it has any.
     pub regions: Option<std::sync::Arc<super::DatabaseRegions>>,
+    /// IS_TEMPLATE. `template0` and `template1` are templates without it.
+    pub is_template: bool,
 }
 
 /// Whether the writers of a database note the order of their changes. They do while it has a replication slot.

@@ -53,6 +53,7 @@ impl Reader<'_> {
             large_objects: self.small()?,
             change_order: self.change_order()?,
             regions: None,
+            is_template: false,
         })
     }
 

@@ -248,6 +248,7 @@ mod tests {
             large_objects: 102,
             change_order: crate::ChangeOrder::Net,
             regions: None,
+            is_template: false,
         };
         catalog.remove(DescriptorId(102));
         catalog.put(id, Descriptor::Database(database.into()));

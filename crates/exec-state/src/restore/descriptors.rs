@@ -135,14 +135,23 @@ impl Mapper<'_> {
     }
 
     fn database(&self, old: &DatabaseDescriptor) -> Result<DatabaseDescriptor> {
-        let DatabaseDescriptor { id, name, owner, collation, large_objects, change_order: _, regions } =
-            old.clone();
+        let DatabaseDescriptor {
+            id,
+            name,
+            owner,
+            collation,
+            large_objects,
+            change_order: _,
+            regions,
+            is_template,
+        } = old.clone();
         let (selection, new_id) = (self.restore.selection, self.ids.object(id));
         Ok(DatabaseDescriptor {
             id: new_id,
             name: selection.databases.get(&id).cloned().unwrap_or(name),
             owner: self.owner(owner),
             collation: collation.map(|collation| self.ids.collation(collation)),
+            is_template,
             // A backup has no slots.
             change_order: catalog::ChangeOrder::Net,
             regions: regions.map(|all| {

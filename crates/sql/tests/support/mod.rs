@@ -311,6 +311,7 @@ impl CatalogView for TestCatalog {
                 large_objects: DATABASE.0,
                 change_order: catalog::ChangeOrder::Net,
                 regions: None,
+                is_template: false,
             })
         })
     }
