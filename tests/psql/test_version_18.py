@@ -70,8 +70,13 @@ def test_ddl_has_the_results_of_postgresql(database, script):
     assert found == (HERE / "version18" / f"{script}.out").read_text()
 
 
+def test_a_session_cannot_widen_createrole(start):
+    found = answers(start(flags=FLAGS).url(), "creators", "-c compatibility=holdfast -c enforce_privileges=on")
+    assert found == (HERE / "version18/creators.out").read_text()
+
+
 @pytest.mark.long
-@pytest.mark.parametrize("script", SCRIPTS)
+@pytest.mark.parametrize("script", [*SCRIPTS, "creators"])
 def test_the_recorded_results_are_those_of_postgresql(real, script):
     found, recorded = answers(new_database(real), script), HERE / "version18" / f"{script}.out"
     if os.environ.get("UPDATE_GOLDENFILES"):

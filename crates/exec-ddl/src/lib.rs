@@ -46,6 +46,7 @@ mod regions;
 mod reindex;
 mod replica_identity;
 mod rewrite;
+mod role_creators;
 mod roles;
 mod routine_dependencies;
 mod routines;

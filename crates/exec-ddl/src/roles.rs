@@ -12,6 +12,7 @@ use security::scram::Verifier;
 use sql::statement::{GrantChange, MembershipOptions, RoleOptions};
 
 use super::Ddl;
+use super::role_creators::CREATOR;
 
 pub(super) fn undefined_role(name: &str) -> Error {
     Error::new(sqlstate::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
@@ -126,13 +127,23 @@ impl Ddl<'_> {
     pub(super) async fn create_role(&mut self, name: &str, options: &RoleOptions) -> Result<()> {
         options.syntax_error.clone().map_or(Ok(()), |error| self.tolerate(error))?;
         self.superuser_if(options.superuser == Some(true), "create superusers")?;
-        self.superuser_if(options.replication == Some(true), "create replication users")?;
-        self.superuser_if(options.bypass_rls == Some(true), "create bypassrls users")?;
+        let is_limited = self.has_limited_create_role();
+        if is_limited {
+            self.require_own_attributes(options, |given| given == Some(true))?;
+        } else {
+            self.superuser_if(options.replication == Some(true), "create replication users")?;
+            self.superuser_if(options.bypass_rls == Some(true), "create bypassrls users")?;
+        }
         self.require_create_role("permission denied to create role")?;
         check_prefix(name)?;
         self.check_new_name(name)?;
         let mut role = RoleDescriptor::new(self.next_id().await?, name);
         role.login = options.user;
+        if is_limited {
+            self.put_role(role.clone())?;
+            let creator = self.role(&self.user())?;
+            self.put_role(with_membership(&creator, role.id, CREATOR))?;
+        }
         self.apply_options(role, options)?;
         let wanted = self.shared.settings().get("createrole_self_grant").unwrap_or_default();
         if wanted.is_empty() || self.rights().user.role.superuser {
@@ -152,15 +163,20 @@ impl Ddl<'_> {
             role.superuser || options.superuser.is_some(),
             "alter superuser roles or change superuser attribute",
         )?;
-        self.superuser_if(
-            role.replication || options.replication.is_some(),
-            "alter replication roles or change replication attribute",
-        )?;
-        self.superuser_if(options.bypass_rls.is_some(), "change bypassrls attribute")?;
+        if self.has_limited_create_role() {
+            self.require_own_attributes(options, |given| given.is_some())?;
+        } else {
+            self.superuser_if(
+                role.replication || options.replication.is_some(),
+                "alter replication roles or change replication attribute",
+            )?;
+            self.superuser_if(options.bypass_rls.is_some(), "change bypassrls attribute")?;
+        }
         let only_password =
             RoleOptions { password: options.password.clone(), user: options.user, ..RoleOptions::default() };
         if role.id != self.rights().user.role.id || *options != only_password {
             self.require_create_role("permission denied")?;
+            self.require_managed(&role, "alter")?;
         }
         self.apply_options((*role).clone(), options)
     }
@@ -257,6 +273,7 @@ impl Ddl<'_> {
         self.check_new_name(new_name)?;
         self.superuser_if(role.superuser, "rename superusers")?;
         self.require_create_role("permission denied to rename role")?;
+        self.require_managed(&role, "rename")?;
         // Owners are stored by name. The owner stays the same role, so the privileges do not change.
         for id in self.owned_by(role.id) {
             if let Some(descriptor) = self.with_owner(id, new_name) {
@@ -286,7 +303,10 @@ impl Ddl<'_> {
         match (&role, database) {
             (Some(role), _) if role.superuser => self.superuser_if(true, "alter superusers")?,
             (Some(role), _) if role.id == self.rights().user.role.id => {}
-            (Some(_), _) => self.require_create_role("permission denied")?,
+            (Some(role), _) => {
+                self.require_create_role("permission denied")?;
+                self.require_managed(role, "alter")?;
+            }
             (None, Some(database)) => self.rights().require_owner(database)?,
             (None, None) => self.superuser_if(true, "alter settings globally")?,
         }
@@ -307,6 +327,7 @@ impl Ddl<'_> {
             return Err(Error::new(sqlstate::OBJECT_IN_USE, "current user cannot be dropped"));
         }
         self.superuser_if(role.superuser, "drop superusers")?;
+        self.require_managed(&role, "drop")?;
         let needed = |message| Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message);
         if is_required(&role) {
             return Err(needed(format!(
@@ -362,9 +383,8 @@ impl Ddl<'_> {
 
     /// Returns 42501 if the current user may not change the members of a role.
     fn require_admin(&self, group: &RoleDescriptor) -> Result<()> {
-        let rights = self.rights();
         self.superuser_if(group.superuser, "alter superusers")?;
-        if self.manages_roles() || rights.is_admin(&rights.user, group.id) {
+        if (self.manages_roles() && !self.has_limited_create_role()) || self.administers(group.id) {
             return Ok(());
         }
         Err(denied(format!("must have admin option on role \"{}\"", group.name)))
@@ -386,6 +406,12 @@ impl Ddl<'_> {
         if options.admin.is_some() && !self.stores_access()? {
             options.admin = None;
         }
+        if self.is_own_administration(&member, group.id)
+            && with_membership(&member, group.id, CREATOR) == *member
+        {
+            options.inherit = options.inherit.or(Some(member.inherit));
+            options.set = options.set.or(Some(true));
+        }
         let next = with_membership(&member, group.id, options);
         if next == *member {
             let message = format!("role \"{}\" is already a member of role \"{}\"", member.name, group.name);
@@ -400,6 +426,9 @@ impl Ddl<'_> {
         let (member, group) = (self.role(member)?, self.role(group)?);
         if member.member_of.contains(&group.id) {
             return self.put_role(match options == MembershipOptions::default() {
+                true if self.is_own_administration(&member, group.id) => {
+                    with_membership(&member, group.id, CREATOR)
+                }
                 true => without_membership(&member, group.id),
                 false => with_membership(&member, group.id, options),
             });
