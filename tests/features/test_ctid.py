@@ -51,6 +51,15 @@ def test_a_ctid_names_its_row(database, kind):
         assert c.execute("DELETE FROM t WHERE ctid = ANY (%s::tid[])", [list(dict(rows[:20]))]).rowcount == 20
 
 
+def test_subscripts_give_the_page_and_the_item(database):
+    with connect(database) as c:
+        fill(c, "int")
+        assert c.execute("SELECT (ctid::text::point)[0], (ctid::text::point)[1] FROM t WHERE id = 130").fetchall() == [(1, 2)]
+        c.execute("CREATE TABLE shapes (p point, b box, l line); CREATE INDEX ON shapes ((p[1]))")
+        c.execute("INSERT INTO shapes VALUES ('(1,2)', '(0,0),(3,4)', '{5,6,7}'), (NULL, NULL, NULL)")
+        assert c.execute("SELECT p[2], b[0]::text, (b[0])[1], l[2] FROM shapes WHERE p[1] = 2").fetchall() == [(None, "(3,4)", 4, 7)]
+
+
 def test_a_ctid_fails_where_it_cannot_be_resolved(database):
     with connect(database) as c, connect(database) as other:
         fill(c, "text")

@@ -276,7 +276,10 @@ impl Expr {
                 let (mut s, mut t) = (Datum::Null, Datum::Null);
                 let array_value = array.eval_ref(row, ctx, &mut s)?;
                 let index_value = index.eval_ref(row, ctx, &mut t)?;
-                Ok(subscript(array_value, index_value).cloned().unwrap_or_default())
+                match array_value {
+                    Datum::Packed(..) => crate::builtin::geometry::subscript(array_value, index_value),
+                    _ => Ok(subscript(array_value, index_value).cloned().unwrap_or_default()),
+                }
             }
             Expr::Slice { array, lower, upper, .. } => {
                 let array = array.eval(row, ctx)?;

@@ -1,12 +1,25 @@
 //! The common operators and functions of the geometric types. Most of them serve several types.
 
-use datum::Type;
 use datum::builtin::Builtin;
 use datum::builtin::geometry::measures::{ORIGIN, convert, less, line_through, near, regular_polygon};
 use datum::builtin::geometry::{EPSILON, Point, Shape, box_of};
 use datum::error::{Error, Result, division_by_zero, sqlstate};
+use datum::{Datum, Type};
 
 use crate::functions::scalars;
+
+/// `value[index]`, counted from 0: a coordinate of a point, a coefficient of a line, or a corner of a box or an lseg.
+pub(crate) fn subscript(value: &Datum, index: &Datum) -> Result<Datum> {
+    let point = |at: Point| Builtin::Point.value([at.x.to_be_bytes(), at.y.to_be_bytes()].concat());
+    Ok(match (datum::builtin::geometry::shape(value)?, index.as_i64()) {
+        (Shape::Point(at), Some(0)) => Datum::Float8(at.x),
+        (Shape::Point(at), Some(1)) => Datum::Float8(at.y),
+        (Shape::Line(coefficients), Some(at @ 0..=2)) => Datum::Float8(coefficients[at as usize]),
+        (Shape::Segment(first, _) | Shape::Box(first, _), Some(0)) => point(first),
+        (Shape::Segment(_, second) | Shape::Box(_, second), Some(1)) => point(second),
+        _ => Datum::Null,
+    })
+}
 
 scalars! {
     construct_point(x: f8, y: f8) => Shape::Point(Point { x, y });

@@ -1,5 +1,7 @@
 //! Arrays: ARRAY[…], subscripts, and ANY and ALL over them.
 
+use base::version::Version;
+use datum::builtin::Builtin;
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use sql_eval::Expr;
@@ -145,9 +147,7 @@ impl Binder<'_> {
             }
             return Ok(value);
         }
-        if let (Type::Builtin(datum::builtin::Builtin::Hstore), [ast::Subscript::Index(index)]) =
-            (ty, subscripts)
-        {
+        if let (Type::Builtin(Builtin::Hstore), [ast::Subscript::Index(index)]) = (ty, subscripts) {
             let key = self.expr(index)?;
             let key = self.coerce_to(key, index.pos, Type::Text, "a subscript of hstore")?;
             let op = OpName { symbol: "->".into(), schema: None, pos: ast::NO_POS };
@@ -155,6 +155,12 @@ impl Binder<'_> {
         }
         if let (Type::Name, [ast::Subscript::Index(index)]) = (ty, subscripts) {
             return self.byte_of_name(value, index, pos);
+        }
+        if let (Some(part), [ast::Subscript::Index(index)]) = (geometric_part(ty), subscripts) {
+            // An older node would evaluate it to NULL.
+            self.ctx.session.require_version(Version::RELEASE_0_4, "a subscript of a geometric value")?;
+            let index = Box::new(self.array_subscript(index)?);
+            return Ok(Expr::Subscript { array: Box::new(value), index, ty: part });
         }
         let element = ty.element().ok_or_else(|| cannot_subscript(ty, pos))?;
         // A string after the first subscript of an array of jsonb is a key in the element.
@@ -250,4 +256,13 @@ pub(in crate::bind) fn is_slice(subscripts: &[ast::Subscript]) -> bool {
 pub(in crate::bind) fn cannot_subscript(ty: Type, pos: Pos) -> Error {
     let message = format!("cannot subscript type {ty} because it does not support subscripting");
     Error::new(sqlstate::DATATYPE_MISMATCH, message).at(pos as usize)
+}
+
+/// The type that a subscript takes from a value of a geometric type.
+fn geometric_part(ty: Type) -> Option<Type> {
+    match ty {
+        Type::Builtin(Builtin::Point | Builtin::Line) => Some(Type::Float8),
+        Type::Builtin(Builtin::Box | Builtin::Lseg) => Some(Type::Builtin(Builtin::Point)),
+        _ => None,
+    }
 }
