@@ -33,6 +33,21 @@ def test_a_writer_exports_its_snapshot(urls, level):
         assert value(exporter, "SELECT count(*) FROM own") == 2
 
 
+def test_an_importer_writes_unless_the_catalog_has_changed(urls):
+    with connect(urls[0]) as other, connect(urls[1]) as worker:
+        other.execute("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1), (2, 2)")
+        begin = f"BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT '{value(other, 'SELECT pg_export_snapshot()')}'"
+        other.execute("UPDATE t SET v = 20 WHERE id = 2")
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            worker.execute(f"{begin}; DELETE FROM t WHERE id = 2")
+        worker.execute(f"ROLLBACK; {begin}; UPDATE t SET v = 10 WHERE id = 1; CREATE TABLE copy AS TABLE t; COMMIT")
+        assert value(other, "SELECT ARRAY[(SELECT sum(v) FROM t), (SELECT sum(v) FROM copy)]") == [30, 12]
+        worker.execute(begin)
+        assert value(worker, "SELECT sum(v) FROM t") == 3
+        with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+            worker.execute("INSERT INTO t VALUES (3, 3)")
+
+
 def test_the_types(database):
     with connect(database) as c:
         for prefix, id_type in [("pg", "xid8"), ("txid", "bigint")]:

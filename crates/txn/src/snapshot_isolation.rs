@@ -51,6 +51,15 @@ impl Transaction {
         Ok(())
     }
 
+    /// Makes the snapshot of a transaction that reads the past a kept and frozen one, so that it can write. Call it
+    /// before the transaction reads a row.
+    pub fn keep_fixed_snapshot(&mut self) {
+        (self.fixed, self.read_only) = (false, false);
+        self.set_read_committed(true);
+        self.rules.is_kept = true;
+        self.freeze_snapshot();
+    }
+
     /// Whether all its statements read the snapshot of [`Transaction::keep_snapshot`].
     pub fn keeps_snapshot(&self) -> bool {
         self.rules.is_kept

@@ -247,7 +247,7 @@ impl Tx {
     /// read has changed.
     pub async fn move_to_present(&mut self) -> Result<()> {
         if self.txn.inner().is_frozen() {
-            return Err(datum::Error::unsupported("this statement after pg_export_snapshot()")
+            return Err(datum::Error::unsupported("this statement at an exported snapshot")
                 .detail("It must see the latest commits, and an exported snapshot cannot move."));
         }
         self.txn.catch_up().await?;
@@ -258,6 +258,17 @@ impl Tx {
     pub async fn changed_by_others(&mut self) -> Result<Vec<DescriptorId>> {
         let Some(newest) = self.newer_catalog().await? else { return Ok(Vec::new()) };
         Ok(self.own.base.changes_to(&newest).iter().map(|change| change.id).collect())
+    }
+
+    /// Whether no object has changed since its snapshot, apart from temporary ones.
+    pub async fn has_present_catalog(&mut self) -> Result<bool> {
+        let Some(newest) = self.newer_catalog().await? else { return Ok(true) };
+        let base = &self.own.base;
+        let changes = base.changes_to(&newest);
+        Ok(changes.iter().all(|change| {
+            change.old.is_none_or(|old| base.is_temporary(old))
+                && change.new.is_none_or(|new| newest.is_temporary(new))
+        }))
     }
 
     /// Bases its catalog on another committed one (C3).

@@ -141,7 +141,7 @@ impl Session {
                     return Err(read_only::too_late());
                 }
             }
-            if !read_only && self.read_at.is_some() {
+            if !read_only && self.read_at.is_some() && self.shared.is_read_only() {
                 // Only a transaction that reads the present can write.
                 self.leave_present("transaction read-write mode must be set before any query")?;
                 self.read_at = None;

@@ -560,7 +560,11 @@ impl Session {
             self.wait_until_past(read_ts).await?;
             self.follow_privileges().await;
         }
-        self.tx = Some(self.new_tx(first, moment).await?);
+        let mut tx = self.new_tx(first, moment).await?;
+        if tx.is_as_of && !self.shared.is_read_only() {
+            self.adopt_imported_snapshot(&mut tx).await?;
+        }
+        self.tx = Some(tx);
         Ok(())
     }
 
