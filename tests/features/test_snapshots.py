@@ -79,6 +79,16 @@ def test_an_open_writer_at_another_node_holds_back_xmin(urls, level):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("level", LEVELS)
+def test_the_first_poll_of_a_cluster_shows_no_error(cluster, level):
+    with connect(cluster(2)[1].url()) as poller:
+        poller.execute(f"{OUTBOX}; CREATE TABLE progress AS SELECT 0 AS n; INSERT INTO outbox VALUES (1)")
+        poller.execute(f"BEGIN ISOLATION LEVEL {level}; SELECT n FROM progress FOR UPDATE")
+        assert value(poller, POLL) == [1]
+        poller.execute("UPDATE progress SET n = 1; COMMIT")
+
+
+@pytest.mark.long
 def test_a_poller_passes_a_silent_node_whose_writer_then_fails(cluster):
     nodes = cluster(3, partitions=True)
     nodes.await_replicas()

@@ -39,6 +39,23 @@ def test_beyond_the_limits_of_locks_and_claims(start):
     check(node.url(), FOLDER / "constraints.steps")
 
 
+@pytest.mark.long
+def test_beyond_the_limit_of_guards(start):
+    """Joined guards also cover the odd rows. A change of one must neither be lost, nor reach the client as an error."""
+    pins = "contention.exact_guards=8,contention.read_set_spans=4,sql.batch_rows=4"
+    url = start(env={"HOLDFAST_TEST_THRESHOLDS": pins, "HOLDFAST_TEST_DISPOSABLE_NODE": "1"}).url()
+    with psycopg.connect(compatible(url), autocommit=True) as a, psycopg.connect(url, autocommit=True) as b:
+        b.execute("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT i, 0 FROM generate_series(1, 100) i")
+        a.execute(f"{BEGIN}; SELECT 1")
+        b.execute("UPDATE t SET v = 1000 WHERE id % 2 = 1")
+        a.execute("UPDATE t SET v = v + 1 WHERE id % 2 = 0; COMMIT")
+        assert b.execute("SELECT sum(v) FROM t").fetchall() == [(50_050,)]
+        a.execute(f"{BEGIN}; SELECT 1")
+        b.execute("UPDATE t SET v = 0 WHERE id = 98")
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            a.execute("UPDATE t SET v = v + 1 WHERE id % 2 = 0")
+
+
 def test_a_key_of_the_snapshot_is_not_inserted_again(database):
     with psycopg.connect(compatible(database), autocommit=True) as a, psycopg.connect(database, autocommit=True) as b:
         b.execute("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
