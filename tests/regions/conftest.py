@@ -1,3 +1,4 @@
+import os
 from collections.abc import Iterator
 
 import pytest
@@ -9,7 +10,9 @@ from regions.shop import IN_ALL_REGIONS, REGIONS, Client, Shop
 @pytest.fixture(scope="module")
 def shop(tmp_path_factory) -> Iterator[Shop]:
     files = tmp_path_factory.mktemp("external")
-    with harness.cluster(3, regions=REGIONS, flags=["--external-io-dir", str(files)]) as nodes:
+    # Tests wait for the claims of a row's unique keys, of which each region has a copy.
+    pins = ",".join(filter(None, [os.environ.get("HOLDFAST_TEST_THRESHOLDS"), "contention.claimed_keys=default"]))
+    with harness.cluster(3, regions=REGIONS, env={"HOLDFAST_TEST_THRESHOLDS": pins}, flags=["--external-io-dir", str(files)]) as nodes:
         harness.eventually(lambda: len(nodes[0].sql("SHOW REGIONS")) == 3)
         nodes[0].sql(f"CREATE DATABASE shop {IN_ALL_REGIONS}")
         yield Shop(nodes, files)

@@ -110,6 +110,26 @@ def test_the_hidden_column_has_the_region_of_the_gateway(clients):
         assert f"Regions: {regions}" in str(eu(f"EXPLAIN SELECT * FROM t WHERE {condition}"))
 
 
+def test_an_inserted_row_can_take_the_home_of_its_parent(clients):
+    eu = clients[0]
+    eu(f"""
+        CREATE TABLE parent (id bigint PRIMARY KEY) {BY_ROW}; INSERT INTO parent (id, crdb_region) VALUES (1, 'eu'), (2, 'us'), (3, 'asia');
+        CREATE TABLE child (id int PRIMARY KEY, up int CONSTRAINT fk REFERENCES parent, home crdb_internal_region DEFAULT 'eu') {BY_ROW} AS home;
+        ALTER TABLE child SET (infer_rbr_region_col_using_constraint = 'fk'); ALTER TABLE child RENAME CONSTRAINT fk TO to_parent""")
+    assert eu("INSERT INTO child VALUES (1, 3), (2, NULL), (3, 2), (4, 3) RETURNING home") == [("asia",), ("eu",), ("us",), ("asia",)]
+    eu("INSERT INTO child VALUES (1, 2), (5, 2) ON CONFLICT DO NOTHING")
+    eu("MERGE INTO child USING (VALUES (6)) v (id) ON child.id = v.id WHEN NOT MATCHED THEN INSERT VALUES (6, 2)")
+    with eu.session.cursor().copy("COPY child (id, up) FROM STDIN") as copy:
+        copy.write_row((7, 2))
+    assert eu("SELECT id FROM child WHERE home = 'us' ORDER BY id") == [(3,), (5,), (6,), (7,)]
+    assert eu.outcome("INSERT INTO child VALUES (8, 4)") == "23503"
+    assert eu.outcome("ALTER TABLE child ADD near bool GENERATED ALWAYS AS (home = 'eu') STORED") == "42P16"
+    eu("""
+        CREATE ROLE european; GRANT USAGE ON SCHEMA public TO european; GRANT INSERT ON child TO european;
+        ALTER TABLE child ENABLE ROW LEVEL SECURITY; CREATE POLICY near ON child USING (home = 'eu'); SET ROLE european""")
+    assert [eu.outcome(f"INSERT INTO child VALUES (8, {parent})") for parent in (2, 1)] == ["42501", []]
+
+
 def blocked(pool: ThreadPoolExecutor, client: Client, statement: str, observer: Client) -> Future[object]:
     """Starts a statement, and returns when it waits for a lock."""
     pid = client.session.info.backend_pid
@@ -225,6 +245,9 @@ def test_a_refused_change_leaves_regions_and_localities_as_they_are(clients):
         "ALTER DATABASE shop DROP REGION asia": "2BP01",
         "UPDATE t SET home = 'eu', other = 'us'; ALTER DATABASE shop DROP REGION us": "2BP01",
         "DELETE FROM t; ALTER TABLE t ALTER home SET DEFAULT 'us'; ALTER DATABASE shop DROP REGION us": "2BP01",
+        "DELETE FROM t; CREATE VIEW v AS SELECT id FROM t WHERE home = 'us'; ALTER DATABASE shop DROP REGION us": "2BP01",
+        "DELETE FROM t; CREATE POLICY p ON t USING (home = 'us'); ALTER DATABASE shop DROP REGION us": "2BP01",
+        "DELETE FROM t; CREATE DOMAIN d AS crdb_internal_region CHECK (VALUE <> 'us'); ALTER DATABASE shop DROP REGION us": "2BP01",
         "DROP TABLE u; ALTER DATABASE shop DROP REGION asia; ALTER DATABASE shop SURVIVE REGION FAILURE": "22023",
         "ALTER DATABASE shop SURVIVE REGION FAILURE; ALTER DATABASE shop DROP REGION asia": "22023",
         "ALTER DATABASE shop SURVIVE REGION FAILURE; ALTER DATABASE shop PLACEMENT RESTRICTED": "22023",

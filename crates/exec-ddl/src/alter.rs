@@ -174,6 +174,11 @@ impl Ddl<'_> {
             return Err(undefined_constraint(old, name));
         };
         *found = new_name.to_owned();
+        if let Some(option) =
+            new.options.iter_mut().find(|option| option.0 == INFER_REGION && option.1 == name)
+        {
+            option.1 = new_name.to_owned();
+        }
         self.put_table(new)?;
         Ok(())
     }
@@ -222,6 +227,7 @@ impl Ddl<'_> {
         }
         check_audit_option(&new)?;
         if new.options != old.options {
+            self.warn_of_missing_home_key(&new);
             self.put_table(new)?;
         }
         Ok(())

@@ -55,6 +55,7 @@ impl Ddl<'_> {
             table.indexes.push(index);
         }
         let id = table.id;
+        self.warn_of_missing_home_key(&table);
         self.finish_table(table).await?;
         self.join_group(id).await?;
         Box::pin(self.join_parents(id, &create.inheritance)).await

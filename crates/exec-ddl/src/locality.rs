@@ -8,7 +8,8 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use exec_operators::dml::erased;
-use exec_state::expressions::{default_value, rewritten};
+use exec_state::api::Severity;
+use exec_state::expressions::{default_value, over_table, rewritten};
 use sql::statement::AlterTable;
 use sql_eval::Expr;
 
@@ -16,9 +17,6 @@ use super::Ddl;
 use super::alter::ordinal;
 use super::regions::no_regions;
 use super::sharding::OptionChange;
-
-/// CockroachDB's option that takes the region of a row from the row that it references.
-const INFER_REGION: &str = "infer_rbr_region_col_using_constraint";
 
 impl Ddl<'_> {
     /// The locality of a new table that has its columns, its primary index and its sharding. Without the clause, a
@@ -136,15 +134,34 @@ impl Ddl<'_> {
             let message = format!("column \"{REGION_COLUMN}\" of relation \"{}\" already exists", table.name);
             return Err(Error::new(sqlstate::DUPLICATE_COLUMN, message));
         }
-        if table.option(INFER_REGION).is_some() {
-            return Err(Error::unsupported(INFER_REGION)
-                .hint("A BEFORE trigger can set the column of REGIONAL BY ROW AS."));
+        if table.option(INFER_REGION).is_some() && self.generates_with_region(table) {
+            return Err(invalid_table(format!(
+                "with {INFER_REGION}, no generated column can be or read the region"
+            )));
         }
         let family = &table.inheritance;
         if table.is_partitioned() || !family.parents.is_empty() || !family.children.is_empty() {
             return Err(Error::unsupported("REGIONAL BY ROW with partitions or inheritance"));
         }
         Ok(())
+    }
+
+    fn generates_with_region(&self, table: &TableDescriptor) -> bool {
+        let Some(region) = table.region_ordinal() else { return false };
+        table.columns.iter().enumerate().any(|(at, column)| {
+            let Generated::Stored { expr, .. } = &column.generated else { return false };
+            let value = over_table(expr, table, &self.state.session.catalog);
+            at == region || value.is_ok_and(|value| value.columns().contains(&(region as u32)))
+        })
+    }
+
+    /// After [`INFER_REGION`] was set. It is no error, because a dump adds foreign keys after the rows.
+    pub(super) fn warn_of_missing_home_key(&self, table: &TableDescriptor) {
+        let Some(name) = table.option(INFER_REGION).filter(|_| table.home_key().is_none()) else { return };
+        let warning = Error::new(sqlstate::WARNING, format!("{INFER_REGION} has no effect yet")).detail(
+            format!("Table \"{}\" must be regional by row and have the foreign key \"{name}\".", table.name),
+        );
+        self.shared.notice(Severity::Warning, warning);
     }
 
     /// Returns 55000 if the zone settings of a table or of its indexes contradict its locality.

@@ -199,19 +199,41 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Returns 2BP01 if a default, a constraint or an index names a region that the type no longer has.
+    /// Returns 2BP01 if a table, a view, a policy or a domain names a region that the type no longer has.
     fn check_expressions(&self, database: DescriptorId) -> Result<()> {
+        let session = &self.state.session;
         let catalog = SessionCatalog::new(self.tx.catalog.clone(), database, "", "public", None);
-        for table in catalog.snapshot.tables(database).filter(|table| texts_name(table, REGION_TYPE)) {
-            let mut copy = (**table).clone();
-            let mut errors =
-                texts(&mut copy).into_iter().filter_map(|text| over_table(text, table, &catalog).err());
-            if errors.any(|error| error.code() == sqlstate::INVALID_TEXT_REPRESENTATION) {
-                let message = format!(
-                    "cannot drop the region because an expression of table \"{}\" names it",
-                    table.name
-                );
-                return Err(Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message));
+        let context = session.bind_context(&[]);
+        for table in catalog.snapshot.tables(database) {
+            if let Some((query, path)) = table.query() {
+                let names = catalog.of_view(table, path, &session.user);
+                require_labels(sql::ViewText::new(query, &names, &context), "view", &table.name)?;
+            }
+            let policies = catalog.snapshot.access(table.id).map(|access| access.policies.as_slice());
+            for policy in policies.unwrap_or_default() {
+                for text in policy.using.iter().chain(&policy.check) {
+                    require_labels(
+                        sql::PolicyText::new(text, table, &catalog, &context),
+                        "a policy of table",
+                        &table.name,
+                    )?;
+                }
+            }
+            if texts_name(table, REGION_TYPE) {
+                let mut copy = (**table).clone();
+                for text in texts(&mut copy) {
+                    require_labels(over_table(text, table, &catalog), "an expression of table", &table.name)?;
+                }
+                for text in table.triggers.list.iter().filter_map(|trigger| trigger.when.as_ref()) {
+                    require_labels(sql::bind_when(text, table, &catalog), "a trigger of table", &table.name)?;
+                }
+            }
+        }
+        for ty in catalog.snapshot.types(database) {
+            let Some(domain) = ty.domain() else { continue };
+            let base = datum::ColumnType { ty: catalog.snapshot.type_of(ty), ..domain.base };
+            for text in domain.checks.iter().map(|check| &check.expr).chain(&domain.default) {
+                require_labels(sql::bind_domain_expr(text, base, &catalog), "domain", &ty.name)?;
             }
         }
         Ok(())
@@ -259,6 +281,15 @@ fn has_label(value: &Datum, ty: Type, wanted: (DescriptorId, i64)) -> bool {
         (Datum::Int8(rank), Type::Enum(found)) => (DescriptorId(found.definition().oid), *rank) == wanted,
         _ => false,
     }
+}
+
+/// Returns 2BP01 if a stored text of an object could not be bound for lack of a label.
+fn require_labels<T>(bound: Result<T>, kind: &str, name: &str) -> Result<()> {
+    if bound.is_err_and(|error| error.code() == sqlstate::INVALID_TEXT_REPRESENTATION) {
+        let message = format!("cannot drop the region because {kind} \"{name}\" names it");
+        return Err(Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message));
+    }
+    Ok(())
 }
 
 fn in_use(region: &Region, detail: String) -> Error {

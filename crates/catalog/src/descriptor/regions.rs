@@ -5,13 +5,16 @@ use datum::regions::RegionSet;
 use datum::{Error, Result};
 use sql_eval::deparse::quote_name;
 
-use super::{ColumnId, DescriptorId, TableDescriptor};
+use super::{ColumnId, DescriptorId, ForeignKeyDescriptor, TableDescriptor};
 use crate::{RegionPlace, Snapshot};
 
 /// The enum type whose values are the regions of its database. It has CockroachDB's name.
 pub const REGION_TYPE: &str = "crdb_internal_region";
 /// The hidden column with the region of a row.
 pub const REGION_COLUMN: &str = "crdb_region";
+
+/// The option of a table that names its [`TableDescriptor::home_key`].
+pub const INFER_REGION: &str = "infer_rbr_region_col_using_constraint";
 
 /// The option of a table that stands for the clause LOCALITY, so that pg_dump keeps it.
 pub const LOCALITY: &str = "locality";
@@ -172,6 +175,13 @@ impl TableDescriptor {
     /// The position of that column.
     pub fn region_ordinal(&self) -> Option<usize> {
         self.column_ordinal(self.region_column()?)
+    }
+
+    /// The foreign key whose target gives an inserted row its region.
+    pub fn home_key(&self) -> Option<&ForeignKeyDescriptor> {
+        self.region_column()?;
+        let name = self.option(INFER_REGION)?;
+        self.foreign_keys.iter().find(|key| key.name == name)
     }
 
     /// The regions of its rows, if it is regional by row.

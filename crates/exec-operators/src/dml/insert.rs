@@ -14,7 +14,7 @@ use sql_eval::Expr;
 use super::arbiters::Arbiters;
 use super::first_error::FirstError;
 use super::key_set::KeySet;
-use super::{RowWriter, claims, postponed, regional_keys};
+use super::{RowWriter, claims, postponed, regional_keys, regional_targets};
 use crate::scan::lock_options;
 use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
 
@@ -92,6 +92,9 @@ async fn make_good_rows(
     .await;
     let mut error = FirstError::default();
     error.note(made)?;
+    if writer.table().home_key().is_some() {
+        super::erased(regional_targets::infer_homes(writer.table(), &mut rows, cx)).await?;
+    }
     for i in 0..rows.len() {
         writer.complete_new(rows.row_mut(i), cx).await?;
     }

@@ -75,6 +75,9 @@ impl<'p> Merge<'p> {
             match change {
                 Change::Nothing => continue,
                 Change::Insert(new) => {
+                    if self.table.home_key().is_some() {
+                        super::erased(super::regional_targets::infer_home(self.table, new, cx)).await?;
+                    }
                     writer.complete_new(new, cx).await?;
                     cx.waiting(|cx| writer.check(new, self.checks, cx)).await?;
                     continue;

@@ -220,7 +220,7 @@ impl<'l> UniqueIndex<'l> {
     fn mark_random(&self, ordinal: usize, are_new: bool, keys: &[RowKey<'_>], cx: &mut Cx<'_>) -> Result<()> {
         for RowKey { key, row, .. } in keys {
             let Datum::Uuid(value) = &row[ordinal] else { continue };
-            let Some(marker) = Marker::Random.beside(key, &datum::stored_hash(value).to_be_bytes()) else {
+            let Some(marker) = random_marker(key, value) else {
                 continue;
             };
             if are_new {
@@ -260,9 +260,7 @@ impl<'l> UniqueIndex<'l> {
         let mut stale: BTreeSet<Key> = BTreeSet::new();
         for (at, RowKey { key, row, .. }) in keys.iter().enumerate() {
             let Some(value) = row[ordinal].as_i64() else { continue };
-            let name =
-                [self.id.to_be_bytes().as_slice(), (value >> BLOCK_BITS).to_be_bytes().as_slice()].concat();
-            let Some(marker) = Marker::Serial.beside(key, &name) else { continue };
+            let Some(marker) = serial_marker(key, self.id, value) else { continue };
             if !node.sequences.fresh.take(sequence, value, cx.txn.age()) {
                 stale.insert(marker);
             } else if may_survey && node.was_unused(self.table, (self.id, self.layout), value).await? {
@@ -294,6 +292,35 @@ impl<'l> UniqueIndex<'l> {
     }
 }
 
+fn random_marker(key: &Key, value: &[u8; 16]) -> Option<Key> {
+    Marker::Random.beside(key, &datum::stored_hash(value).to_be_bytes())
+}
+
+fn serial_marker(key: &Key, index: IndexId, value: i64) -> Option<Key> {
+    let name = [index.to_be_bytes().as_slice(), (value >> BLOCK_BITS).to_be_bytes().as_slice()].concat();
+    Marker::Serial.beside(key, &name)
+}
+
 fn is_integer(ty: Type) -> bool {
     matches!(ty, Type::Int2 | Type::Int4 | Type::Int8)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn markers_keep_their_bytes() {
+        let key = catalog::RegionPlace::Rows(3).in_database(DescriptorId(7)).prefix(9, Some(1));
+        let prefix: &[u8] = b"\x04\x00\x00\x00\x07\x80\x00\x00\x20\x00\x03\x00\x00\x00\x09\x00\x00\x00\x00";
+        let cases: [(Option<Key>, &[u8]); 4] = [
+            (serial_marker(&key, 1, 5 * 1024), b"s\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x05"),
+            (random_marker(&key, &[7; 16]), b"r\x91\xc9\x4a\xd5\x9f\x84\xe4\x3f"),
+            (Marker::Moved.beside(&key, b"x"), b"mx"),
+            (Marker::Gate.beside(&key, b"x"), b"gx"),
+        ];
+        for (marker, rest) in cases {
+            assert_eq!(marker.unwrap().as_bytes(), [prefix, rest].concat().as_slice());
+        }
+    }
 }

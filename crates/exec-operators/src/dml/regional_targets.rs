@@ -3,16 +3,20 @@
 //! A row of a table that is regional by row is searched in the gateway's region first (MR9). A row of a global table is
 //! not locked, because only the primary region has its locks: the commit validates that it still exists.
 
+use std::collections::BTreeMap;
+
 use base::{Key, Span};
-use catalog::{ForeignKeyDescriptor, TableDescriptor};
-use datum::Result;
-use datum::regions::{RegionSet, in_region};
+use catalog::{ColumnId, ForeignKeyDescriptor, Region, TableDescriptor};
+use datum::error::sqlstate;
+use datum::regions::{RegionSet, home_of, in_region};
+use datum::{Batch, Datum, Error, Result};
 use exec_state::error::corrupt;
 use exec_state::planted::{self, Bug};
 use exec_state::state::deferred::Check;
 use proto::LockOptions;
 
-use super::foreign_keys::{find_keys, foreign_key, target_of};
+use super::foreign_keys::{find_keys, foreign_key, target_key, target_of, values_of};
+use super::referencing::convert;
 use crate::Cx;
 use crate::homes::{Access, HomeSearch, Misses, twins};
 
@@ -59,7 +63,9 @@ async fn find_anywhere(
     lock: Option<LockOptions>,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<bool>> {
-    let likely = likely_keys(target, keys, regions, cx).await?;
+    let located = locate(target, keys, regions, cx).await?;
+    let likely: Vec<Key> =
+        located.into_iter().zip(keys).map(|(found, key)| found.unwrap_or_else(|| key.clone())).collect();
     let mut found = cx.txn.are_present(&likely, lock).await?;
     // A row may have come or moved since the snapshot.
     let mut everywhere = Vec::new();
@@ -78,13 +84,14 @@ async fn find_anywhere(
     Ok(found)
 }
 
-/// Each key in the region that has it in the snapshot. Locks are taken one range after the other, so this look takes none.
-async fn likely_keys(
+/// Each key in the region that has it in the snapshot, if one has. Locks are taken one range after the other, so this
+/// look takes none.
+async fn locate(
     target: &TableDescriptor,
     keys: &[Key],
     regions: RegionSet,
     cx: &mut Cx<'_>,
-) -> Result<Vec<Key>> {
+) -> Result<Vec<Option<Key>>> {
     let mut likely = keys.to_vec();
     let mut values = cx.txn.peek(keys).await?;
     let search = HomeSearch::new(regions.iter(), cx);
@@ -98,7 +105,59 @@ async fn likely_keys(
         }
         misses.fill(found, &mut values);
     }
-    Ok(likely)
+    Ok(likely.into_iter().zip(values).map(|(key, value)| value.map(|_| key)).collect())
+}
+
+/// Gives rows that will be inserted the regions of the targets of the table's [home key](TableDescriptor::home_key).
+/// A row without a target keeps its region. The foreign key is checked later, as always.
+pub(super) async fn infer_homes(table: &TableDescriptor, rows: &mut Batch, cx: &mut Cx<'_>) -> Result<()> {
+    let (Some(key), Some(ordinal)) = (table.home_key(), table.region_ordinal()) else { return Ok(()) };
+    let target = target_of(key, cx.session())?;
+    let Some(regions) = target.row_regions() else { return Ok(()) };
+    let (own, theirs): (Vec<ColumnId>, Vec<ColumnId>) = key
+        .columns
+        .iter()
+        .copied()
+        .zip(key.target_columns.iter().copied())
+        .filter(|(_, id)| target.region_column() != Some(*id))
+        .unzip();
+    let mut positions: BTreeMap<Key, Vec<usize>> = BTreeMap::new();
+    for at in 0..rows.len() {
+        let values = values_of(table, &own, rows.row(at));
+        if values.iter().any(Datum::is_null) {
+            continue;
+        }
+        let Some(values) = convert(&values, (table, &own[..]), (&*target, &theirs[..]), cx)? else {
+            continue;
+        };
+        let (entry, _) = target_key(&target, &theirs, &values, cx)?.ok_or_else(|| {
+            Error::new(
+                sqlstate::INVALID_FOREIGN_KEY,
+                format!("cannot infer a region from foreign key \"{}\"", key.name),
+            )
+            .detail("The referenced columns must be a unique key also without the region.")
+        })?;
+        positions.entry(entry).or_default().push(at);
+    }
+    if positions.is_empty() {
+        return Ok(());
+    }
+    let entries: Vec<Key> = positions.keys().cloned().collect();
+    let located = locate(&target, &entries, regions, cx).await?;
+    for (found, positions) in located.into_iter().zip(positions.into_values()) {
+        let Some(region) = found.and_then(|entry| home_of(entry.as_bytes())) else { continue };
+        positions.into_iter().for_each(|at| rows.row_mut(at)[ordinal] = Datum::Int8(Region::rank(region)));
+    }
+    Ok(())
+}
+
+/// The same for one row.
+pub(super) async fn infer_home(table: &TableDescriptor, row: &mut [Datum], cx: &mut Cx<'_>) -> Result<()> {
+    let mut rows = Batch::with_capacity(row.len(), 1);
+    rows.push(row.iter().cloned());
+    infer_homes(table, &mut rows, cx).await?;
+    row.clone_from_slice(rows.row(0));
+    Ok(())
 }
 
 /// Where another row can have a key that the transaction has removed. Only the transaction itself can have written one.

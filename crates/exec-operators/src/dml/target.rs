@@ -245,6 +245,9 @@ impl<'p> Target<'p> {
             let value = eval_rows(cx, |eval| value.eval(row, eval)).await?;
             row[*at] = value;
         }
+        if policy == RowStep::InsertPolicy && self.table.home_key().is_some() {
+            super::erased(super::regional_targets::infer_home(self.table, row, cx)).await?;
+        }
         writer.complete_new(row, cx).await?;
         self.run(policy, (row, &[]), cx).await?;
         let checks = self.checks;

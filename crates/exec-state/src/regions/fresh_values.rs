@@ -72,9 +72,7 @@ impl FreshValues {
         if last <= greatest || last < first {
             return Ok(None);
         }
-        let mut value = vec![FORMAT];
-        put_i64(&mut value, last);
-        txn.put(key, bytes::Bytes::from(value))?;
+        txn.put(key, bytes::Bytes::from(encoded(last)))?;
         Ok(Some(first.max(greatest + 1)..=last))
     }
 
@@ -118,9 +116,21 @@ impl Tickets {
     }
 }
 
+fn encoded(greatest: i64) -> Vec<u8> {
+    let mut value = vec![FORMAT];
+    put_i64(&mut value, greatest);
+    value
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_record_keeps_its_bytes() {
+        assert_eq!(keys::fresh_values(DescriptorId(7)).as_bytes(), b"\x02af\x00\x00\x00\x07");
+        assert_eq!(encoded(258), [1, 0x80, 0, 0, 0, 0, 0, 1, 2]);
+    }
 
     #[test]
     fn a_ticket_goes_to_one_transaction_and_its_retries() {

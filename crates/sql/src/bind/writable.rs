@@ -95,13 +95,13 @@ impl WriteTarget {
         let fires = |trigger: &catalog::TriggerDescriptor| {
             (may_move && trigger.for_each_row) || events.iter().any(|event| trigger.events.contains(event))
         };
-        // Policies must see the columns that a partition or child generates.
+        // Policies must see the columns that a partition or child generates, and an inferred region.
         let mut columns = self.members.iter().flat_map(|member| &member.columns);
         let is_generated = |column: &catalog::ColumnDescriptor| {
             matches!(column.generated, catalog::Generated::Stored { .. })
         };
         let checks_new_rows = self.conds.iter().any(|cond| cond.is_checked)
-            || (self.policies.is_some() && columns.any(is_generated));
+            || (self.policies.is_some() && (columns.any(is_generated) || self.table.home_key().is_some()));
         matches!(self.table.kind, RelationKind::View { .. })
             || enabled.any(fires)
             || (events != [TriggerEvent::Delete] && checks_new_rows)
