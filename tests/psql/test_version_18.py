@@ -132,6 +132,17 @@ def test_functions_of_monitors_return_the_rows_of_their_session(database):
                 session.execute(statement)
 
 
+def test_tools_identify_the_cluster_and_measure_columns(database):
+    with psycopg.connect(database, autocommit=True, replication="database") as replication:
+        [(system, *_)] = replication.execute("IDENTIFY_SYSTEM").fetchall()
+    assert int(psql(database, "-c", "SELECT system_identifier FROM pg_control_system()")) % 2**64 == int(system)
+    psql(database, "-c", "CREATE DOMAIN code AS varchar(7); CREATE TABLE m (c code, n numeric(5, 2))")
+    of_type = "information_schema._pg_truetypid(a, t), information_schema._pg_truetypmod(a.*, t.*)"
+    query = f"""SELECT information_schema._pg_char_max_length({of_type}), information_schema._pg_numeric_scale({of_type})
+        FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid WHERE attrelid = 'm'::regclass AND attnum > 0 ORDER BY attnum"""
+    assert psql(database, "-c", query, "-c", SWITCH, "-c", query) == "7|\n|2\n" * 2
+
+
 def test_migrations_for_version_15_keep_their_not_null(database):
     """They give a CHECK the name that version 18 generates for NOT NULL, and may use a name twice."""
     psql(database, "-c", """CREATE TABLE t (a int, b int CONSTRAINT nn NOT NULL, c int CONSTRAINT nn NOT NULL);

@@ -14,6 +14,9 @@ pub use crate::state::snapshot::identifier as snapshot_identifier;
 
 /// The replication slots of the cluster. It checks the privileges itself. Each future may be dropped at any time.
 pub trait Publisher: Send + Sync {
+    /// The cluster's identifier in IDENTIFY_SYSTEM.
+    fn system_identifier(&self) -> u64;
+
     /// Runs a function of [`sql::PUBLISHER_CALL`]. A replay does not repeat the call.
     fn call(self: Arc<Self>, caller: Caller, call: Vec<Datum>) -> BoxFuture<'static, Result<Datum>>;
 

@@ -96,6 +96,10 @@ impl Service {
 }
 
 impl Publisher for Service {
+    fn system_identifier(&self) -> u64 {
+        self.system
+    }
+
     fn call(self: Arc<Self>, caller: Caller, call: Vec<Datum>) -> BoxFuture<'static, Result<Datum>> {
         Box::pin(async move { functions::call(&self, &caller, &call).await })
     }

@@ -83,6 +83,7 @@ pub const SESSION_FUNCTIONS: &[&str] = &[
     "holdfast_far_round_trips",
     "holdfast_last_read",
     "holdfast_round_trips",
+    "pg_control_system",
     "pg_get_publication_tables",
     catalog::idempotency::ONCE,
     catalog::idempotency::OUTCOME,

@@ -94,16 +94,16 @@ fn tables(ctx: &VirtualContext<'_>) -> Result<Batch> {
 }
 
 /// The lengths and precisions of a type.
-struct Measures {
-    characters: Option<i32>,
-    octets: Option<i32>,
-    precision: Option<i32>,
-    radix: Option<i32>,
-    scale: Option<i32>,
-    datetime: Option<i32>,
+pub(crate) struct Measures {
+    pub characters: Option<i32>,
+    pub octets: Option<i32>,
+    pub precision: Option<i32>,
+    pub radix: Option<i32>,
+    pub scale: Option<i32>,
+    pub datetime: Option<i32>,
 }
 
-fn measures(ty: ColumnType) -> Measures {
+pub(crate) fn measures(ty: ColumnType) -> Measures {
     const OCTETS_MAX: i32 = 1 << 30;
     let mut out = Measures {
         characters: None,

@@ -33,6 +33,13 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("inet_client_addr", inet_client_addr),
     function("inet_client_port", inet_client_port),
     function("pg_backend_pid", |call| Ok(Datum::Int4(call.session.pid))),
+    function("pg_control_system", |call| {
+        Ok(call
+            .session
+            .node
+            .publisher()
+            .map_or(Datum::Null, |it| Datum::Int8(it.system_identifier().cast_signed())))
+    }),
     function("pg_current_snapshot", |call| call.session.current_snapshot(Builtin::PgSnapshot)),
     function("pg_current_xact_id", |call| Ok(xid8::value(call.session.transaction_id()))),
     function("pg_current_xact_id_if_assigned", |call| if_assigned(call, xid8::value)),

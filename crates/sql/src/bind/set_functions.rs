@@ -29,6 +29,21 @@ pub static SET_FUNCTIONS: &[SetFunction] = &[
         eval: |args, context| session_rows("holdfast_last_read", args, context),
     },
     SetFunction {
+        name: "pg_control_system",
+        oid: 3441,
+        args: &[],
+        variadic: false,
+        columns: &[
+            ("pg_control_version", ReturnType::Exact(Type::Int4)),
+            ("catalog_version_no", ReturnType::Exact(Type::Int4)),
+            ("system_identifier", INT8),
+            ("pg_control_last_modified", ReturnType::Exact(Type::TimestampTz)),
+        ],
+        strict: true,
+        volatility: Volatility::Volatile,
+        eval: pg_control_system,
+    },
+    SetFunction {
         name: "pg_get_publication_tables",
         oid: 6119,
         args: &[ArgType::Exact(Type::Text)],
@@ -100,6 +115,12 @@ fn session_rows(name: &str, args: &[Datum], context: &EvalContext<'_>) -> Result
         _ => None,
     };
     Ok(records.as_array().map_or_else(Vec::new, |array| array.items.iter().filter_map(row).collect()))
+}
+
+/// Applications tell clusters apart by the identifier. There is no control file.
+fn pg_control_system(_: &[Datum], context: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
+    let identifier = context.session.call("pg_control_system", &[])?;
+    Ok(vec![vec![Datum::Int4(0), Datum::Int4(0), identifier, Datum::Null]])
 }
 
 /// There are no such files. Without any row, monitors get a NULL for the sum of the sizes and fail.

@@ -1,4 +1,4 @@
-//! Functions on counters, statistics, waits and privileges. The session evaluates them.
+//! Functions on counters, statistics, waits, privileges and types. The session evaluates them.
 
 use datum::Type;
 use datum::volatility::Volatility::{Stable, Volatile};
@@ -9,6 +9,8 @@ const PID_AND_PIDS: &[ArgType] = &[ArgType::Exact(Type::Int4), ArgType::Exact(Ty
 const OBJECT: &[ArgType] =
     &[ArgType::Exact(Type::Oid), ArgType::Exact(Type::Oid), ArgType::Exact(Type::Int4)];
 const NAMES_AND_VALUES: &[ArgType] = &[ArgType::Any];
+const TYPE_AND_MODIFIER: &[ArgType] = &[ArgType::Exact(Type::Oid), ArgType::Exact(Type::Int4)];
+const COLUMN_AND_TYPE: &[ArgType] = &[ArgType::Any, ArgType::Any];
 const NONE: &[ArgType] = &[];
 
 macro_rules! functions {
@@ -29,8 +31,16 @@ macro_rules! functions {
     };
 }
 
-/// The functions, with PostgreSQL's OIDs.
+/// The functions, with PostgreSQL's OIDs where these are fixed.
 pub static COUNTER_FUNCTIONS: &[Function] = functions! {
+    _pg_char_max_length(TYPE_AND_MODIFIER) -> Int4 = 12921, Stable;
+    _pg_char_octet_length(TYPE_AND_MODIFIER) -> Int4 = 12922, Stable;
+    _pg_datetime_precision(TYPE_AND_MODIFIER) -> Int4 = 12923, Stable;
+    _pg_numeric_precision(TYPE_AND_MODIFIER) -> Int4 = 12924, Stable;
+    _pg_numeric_precision_radix(TYPE_AND_MODIFIER) -> Int4 = 12925, Stable;
+    _pg_numeric_scale(TYPE_AND_MODIFIER) -> Int4 = 12926, Stable;
+    _pg_truetypid(COLUMN_AND_TYPE) -> Oid = 12927, Stable;
+    _pg_truetypmod(COLUMN_AND_TYPE) -> Int4 = 12928, Stable;
     pg_get_acl(OBJECT) -> Array(&Type::Text) = 6385, Stable;
     pg_isolation_test_session_is_blocked(PID_AND_PIDS) -> Bool = 3378, Volatile;
     pg_restore_attribute_stats(NAMES_AND_VALUES) -> Bool = 6363, Volatile;

@@ -7,6 +7,7 @@ mod access;
 mod comments;
 mod definitions;
 mod lists;
+mod measures;
 mod names;
 mod relations;
 
@@ -26,6 +27,7 @@ pub static FUNCTIONS: &[&[CatalogFunction]] = &[
     comments::FUNCTIONS,
     definitions::FUNCTIONS,
     lists::FUNCTIONS,
+    measures::FUNCTIONS,
     names::FUNCTIONS,
     relations::FUNCTIONS,
 ];
