@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use catalog::access::{Access, ObjectKind};
 use catalog::{Descriptor, DescriptorId, SessionCatalog};
-use datum::{Datum, Type};
+use datum::Datum;
 use sql::Statement;
 use sql::statement::*;
 use system_views::{Address, addresses};
@@ -256,16 +256,11 @@ fn command_row(address: &Address, tag: &str) -> Vec<Datum> {
 }
 
 fn dropped_row(address: &Address, is_original: bool, is_normal: bool) -> Vec<Datum> {
-    let texts = |all: &[String]| Datum::array(Type::Text, all.iter().map(Datum::text).collect());
     let name = if address.has_unique_name { Datum::text(address.name()) } else { Datum::Null };
-    let names = if address.kind == "type" {
-        std::slice::from_ref(&address.identity)
-    } else {
-        address.names.as_slice()
-    };
+    let [names, args] = address.as_arrays();
     let mut row = key_columns(address);
     row.extend([is_original, is_normal, address.schema.as_deref() == Some("pg_temp")].map(Datum::Bool));
     row.extend([Datum::text(address.kind), address.schema.as_ref().map_or(Datum::Null, Datum::text), name]);
-    row.extend([Datum::text(&address.identity), texts(names), texts(&address.args)]);
+    row.extend([Datum::text(&address.identity), names, args]);
     row
 }

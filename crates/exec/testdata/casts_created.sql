@@ -34,6 +34,13 @@ SELECT 1.0::bool;
 DROP VIEW volumes;
 DROP CAST (size AS int);
 INSERT INTO box VALUES (2, 'small');
+-- In assignments of PL/pgSQL, and for a common type.
+CREATE TYPE fit AS ENUM ('tight');
+CREATE FUNCTION sized(fit) RETURNS size RETURN 'small'::size;
+CREATE CAST (fit AS size) WITH FUNCTION sized AS IMPLICIT;
+DO $$ DECLARE s size; BEGIN s := 'tight'::fit; RAISE NOTICE '%', s; END $$;
+SELECT 'tight'::fit UNION SELECT 'large'::size ORDER BY 1;
+SELECT coalesce(NULL::size, 'tight'::fit);
 -- Mistakes.
 CREATE CAST (varchar AS size) WITH INOUT;
 CREATE CAST (int AS bigint) WITH INOUT;

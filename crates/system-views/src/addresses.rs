@@ -1,8 +1,8 @@
 //! [`Address`]: an object as event triggers see it, with PostgreSQL's name for its kind and its full name.
 
 use catalog::*;
-use datum::Type;
 use datum::composite::{ROW_ARRAY_BITS, ROW_TYPE_BIT};
+use datum::{Datum, Type};
 use sql::deparse::quote_identifier;
 
 use super::depend::{ATTRDEF, CLASS, CONSTRAINT, NAMESPACE, POLICY, PROC, REWRITE, TYPE};
@@ -88,6 +88,30 @@ impl Address {
     /// The last part of its name.
     pub fn name(&self) -> &str {
         self.names.last().map_or("", String::as_str)
+    }
+
+    /// The parts of its name, and its arguments, as PostgreSQL lists them.
+    pub fn as_arrays(&self) -> [Datum; 2] {
+        let names =
+            if self.kind == "type" { std::slice::from_ref(&self.identity) } else { self.names.as_slice() };
+        [names, self.args.as_slice()]
+            .map(|all| Datum::array(Type::Text, all.iter().map(Datum::text).collect()))
+    }
+
+    /// The object with a key. A part without an index to its holder takes a pass over the database's descriptors.
+    pub(crate) fn find(catalog: &SessionCatalog, key: (u32, u32, u32)) -> Option<Address> {
+        let (snapshot, id) = (&*catalog.snapshot, DescriptorId(key.1));
+        let within = |holder: DescriptorId| {
+            let descriptor = snapshot.get(holder)?;
+            let object = descriptor.attached_to().map_or(Some(descriptor), |of| snapshot.get(of))?;
+            object.database().filter(|database| *database == catalog.database)?;
+            addresses(catalog, holder).into_iter().find(|address| address.key == key)
+        };
+        let near = within(id).or_else(|| within(snapshot.index_by_oid(id)?.0.id));
+        if near.is_some() || key.1 < FIRST_USER_ID {
+            return near;
+        }
+        snapshot.descriptors().find_map(|(holder, _)| within(holder))
     }
 
     fn of(snapshot: &Snapshot, class: u32, id: DescriptorId) -> Address {

@@ -138,7 +138,10 @@ impl Interpreter<'_, '_> {
         Box::pin(self.convert_other(value, to)).await
     }
 
-    async fn convert_other(&mut self, value: Value, to: ColumnType) -> Result<Datum> {
+    async fn convert_other(&mut self, mut value: Value, to: ColumnType) -> Result<Datum> {
+        if let Some(cast) = self.user_cast(&value, to.ty)? {
+            value = Value { datum: self.frame.eval(&cast, &[]).await?, ty: to.ty };
+        }
         let has_cast =
             cast::find(value.ty, to.ty).is_some_and(|cast| cast.context >= CastContext::Assignment);
         let source = match (&value.datum, to.ty.composite()) {
@@ -162,6 +165,17 @@ impl Interpreter<'_, '_> {
             converted = sql_eval::domains::check_call(converted, to, false, "");
         }
         self.frame.eval(&converted, &[]).await
+    }
+
+    fn user_cast(&mut self, value: &Value, to: Type) -> Result<Option<Expr>> {
+        if value.datum.is_null()
+            || value.ty == to
+            || cast::find(value.ty, to).is_some_and(|cast| !cast.through_text)
+        {
+            return Ok(None);
+        }
+        let session = self.frame.session();
+        sql::bind_user_cast(&value.datum, value.ty, to, &session.catalog, &session.bind_context(&[]))
     }
 
     /// Converts values to the fields of a composite type, by position.

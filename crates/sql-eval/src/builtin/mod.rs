@@ -35,6 +35,7 @@ pub(crate) static PARTS: &[&Part] = &[
     &crate::sql_json::PART,
     &crate::functions::type_io::PART,
     &crate::functions::event_triggers::PART,
+    &crate::functions::introspection::PART,
     &crate::functions::large_objects::PART,
     &crate::extensions::vector::registry::PART,
     &crate::search::registry::PART,

@@ -31,8 +31,8 @@ static FUNCTIONS: &[Function] = &[
 ];
 
 static SETS: &[SetFunction] = &[
-    set(COMMANDS, 4568, &[], COMMAND_COLUMNS, Stable, |_, ctx| rows(COMMANDS, ctx)),
-    set(DROPPED, 3566, &[], DROPPED_COLUMNS, Stable, |_, ctx| rows(DROPPED, ctx)),
+    set(COMMANDS, 4568, &[], COMMAND_COLUMNS, Stable, |args, ctx| rows(COMMANDS, args, ctx)),
+    set(DROPPED, 3566, &[], DROPPED_COLUMNS, Stable, |args, ctx| rows(DROPPED, args, ctx)),
 ];
 
 #[rustfmt::skip]
@@ -59,8 +59,8 @@ pub fn as_records(rows: Vec<Vec<Datum>>) -> Datum {
     Datum::array(Type::Record, rows.into_iter().map(record).collect())
 }
 
-fn rows(name: &str, ctx: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
-    let records = ctx.session.call(name, &[])?;
+pub(super) fn rows(name: &str, args: &[Datum], ctx: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
+    let records = ctx.session.call(name, args)?;
     let fields =
         |item: &Datum| if let Datum::Record(record) = item { Some(record.fields.clone()) } else { None };
     Ok(datum::get::arr(&records)?.items.iter().filter_map(fields).collect())

@@ -21,7 +21,9 @@ pub(crate) mod declare;
 pub mod encoding;
 pub mod enums;
 pub mod event_triggers;
+
 pub(crate) mod internal;
+pub(crate) mod introspection;
 pub(crate) mod json;
 pub(crate) mod json_build;
 pub(crate) mod json_text;

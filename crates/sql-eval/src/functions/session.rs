@@ -23,6 +23,7 @@ pub fn names() -> impl Iterator<Item = &'static str> {
         .chain(casts)
         .chain(others)
         .chain(super::event_triggers::SESSION_NAMES)
+        .chain(super::introspection::SESSION_NAMES)
 }
 
 macro_rules! session {

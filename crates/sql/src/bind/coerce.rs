@@ -364,7 +364,7 @@ impl Binder<'_> {
             }
             match first {
                 None => first = Some(ty),
-                Some(old) => match common(&[old, ty]) {
+                Some(old) => match self.common_of(old, ty) {
                     Some(both) => first = Some(both),
                     None => {
                         return Err(Error::new(

@@ -65,7 +65,7 @@ mod text_search;
 pub(crate) mod trigger;
 mod types;
 pub(crate) mod user_aggregate;
-mod user_casts;
+pub(crate) mod user_casts;
 mod user_operators;
 pub(crate) mod uses;
 pub(crate) mod variables;

@@ -193,8 +193,12 @@ impl Binder<'_> {
         self.levels.push(level);
         let bound = self.expr(e);
         self.levels.pop();
-        // A literal in USING gets the new type of the column.
-        let bound = if clause == Clause::Using { bound? } else { self.resolve_unknown(bound?)? };
+        // A literal in USING or GENERATED gets the type of the column.
+        let bound = if matches!(clause, Clause::Using | Clause::Generated) {
+            bound?
+        } else {
+            self.resolve_unknown(bound?)?
+        };
         Ok(bound.remap_columns(&|id| id.wrapping_sub(first)))
     }
 
@@ -380,11 +384,25 @@ impl Binder<'_> {
 
     /// Fails if an expression is not immutable, as generated columns and index expressions must be.
     pub(crate) fn require_immutable(&self, e: &Expr, what: &str, pos: ast::Pos) -> Result<()> {
-        if e.declared_volatility() == Volatility::Immutable {
+        // A call of a routine is always evaluated in a session, which can also check domains.
+        let volatility = if e.calls_routine() {
+            without_domain_checks(e).declared_volatility()
+        } else {
+            e.declared_volatility()
+        };
+        if volatility == Volatility::Immutable {
             return Ok(());
         }
         Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, what.to_owned()).at(pos as usize))
     }
+}
+
+/// An expression with the values of its casts to domains in their place.
+pub(super) fn without_domain_checks(e: &Expr) -> Expr {
+    e.transform(&mut |part| {
+        let value = sql_eval::domains::as_check_call(&part).map(|call| call.value.clone());
+        value.unwrap_or(part)
+    })
 }
 
 /// Whether an index has expressions: as keys, or as its WHERE.

@@ -43,6 +43,19 @@ impl Binder<'_> {
         Ok(found.and_then(|(_, found)| Some(ColumnType { ty: found.ty.array_of()?, ..found })))
     }
 
+    /// The base type of a domain of `information_schema`, which stands for that domain.
+    pub(super) fn standard_domain(&self, name: &Name) -> Option<Type> {
+        let base = match name.text.as_str() {
+            "cardinal_number" => Type::Int4,
+            "character_data" | "yes_or_no" => Type::Varchar,
+            "sql_identifier" => Type::Name,
+            "time_stamp" => Type::TimestampTz,
+            _ => return None,
+        };
+        self.note_recent("domains of information_schema");
+        Some(base)
+    }
+
     fn type_or_table(&mut self, name: &[Name]) -> Result<Option<(DescriptorId, ColumnType)>> {
         let find = |schema: DescriptorId, name: &str| match self.catalog.user_type(schema, name) {
             Some(found) => Some((found.id, found.column_type(self.catalog.type_of(&found)))),

@@ -4,13 +4,15 @@
 
 use std::sync::Arc;
 
-use catalog::{Auxiliary, AuxiliaryDescriptor, AuxiliaryKind, DescriptorId};
+use catalog::{Auxiliary, AuxiliaryDescriptor, AuxiliaryKind, CatalogView, DescriptorId};
 use datum::builtin::Builtin;
 use datum::{ColumnType, Datum, Result, Type};
 use sql_eval::{Expr, function};
 
 use super::Binder;
-use super::coerce::{Candidate, Choice, Coercion, choose, choose_with};
+use super::coerce::{Candidate, Choice, Coercion, choose, choose_with, common};
+use crate::BindContext;
+
 use crate::parse::ast::NO_POS;
 
 impl Binder<'_> {
@@ -40,6 +42,13 @@ impl Binder<'_> {
         }
     }
 
+    /// The common type of two branches. As in PostgreSQL, a user's cast joins only types of one category.
+    pub(crate) fn common_of(&self, a: Type, b: Type) -> Option<Type> {
+        let target = |from: Type, to: Type| self.user_cast(from, to, Coercion::Implicit).map(|_| to);
+        common(&[a, b])
+            .or_else(|| target(b, a).or_else(|| target(a, b)).filter(|_| a.category() == b.category()))
+    }
+
     /// Applies a result of [`Binder::user_cast`].
     pub(super) fn apply_user_cast(
         &mut self,
@@ -64,6 +73,25 @@ impl Binder<'_> {
         };
         Ok(self.with_typmod(built_in_cast(converted, to.ty), to, explicit, how))
     }
+}
+
+/// The conversion of a value by a user's assignment cast, if there is one.
+///
+/// # Errors
+/// Those of binding the call of its function.
+pub fn bind_user_cast(
+    value: &Datum,
+    from: Type,
+    to: Type,
+    catalog: &dyn CatalogView,
+    context: &BindContext<'_>,
+) -> Result<Option<Expr>> {
+    if catalog.auxiliaries(AuxiliaryKind::Cast, None).is_empty() {
+        return Ok(None);
+    }
+    let mut binder = Binder::new(catalog, context, Arc::from(""));
+    let Some(cast) = binder.user_cast(from, to, Coercion::Assignment) else { return Ok(None) };
+    binder.apply_user_cast(&cast, Expr::Const(value.clone(), from), to.into(), Coercion::Assignment).map(Some)
 }
 
 fn built_in_cast(value: Expr, to: Type) -> Expr {

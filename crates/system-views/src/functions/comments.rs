@@ -116,6 +116,10 @@ fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, colum
     if let Some(object) = catalog.auxiliary(id).filter(|object| object.kind() as u32 == class) {
         return Some(crate::auxiliaries::describe(catalog, &object));
     }
+    if let Some(routine) = catalog.routine_by_id(id).filter(|_| class == PROC_CLASS) {
+        return Some(format!("function {}", crate::routine_text::signature(catalog, &routine)));
+    }
+
     match class {
         CLASS_CLASS => {
             if let Some(table) = snapshot.table_by_id(id) {
@@ -182,6 +186,15 @@ fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, colum
             Some(format!("rule _RETURN on view {}", relation_name(catalog, view.schema, &view.name)))
         }
         1247 => type_name(catalog, id.0).map(|name| format!("type {name}")),
+
+        crate::depend::POLICY => snapshot.accesses().find_map(|(of, access)| {
+            let (policy, table) = (access.policies.iter().find(|it| it.id == id)?, snapshot.table_by_id(of)?);
+            Some(format!(
+                "policy {} on table {}",
+                policy.name,
+                relation_name(catalog, table.schema, &table.name)
+            ))
+        }),
         _ => None,
     }
 }

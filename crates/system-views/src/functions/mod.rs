@@ -6,6 +6,8 @@
 mod access;
 mod comments;
 mod definitions;
+mod introspection;
+
 mod lists;
 mod measures;
 mod names;
@@ -26,6 +28,7 @@ pub static FUNCTIONS: &[&[CatalogFunction]] = &[
     access::FUNCTIONS,
     comments::FUNCTIONS,
     definitions::FUNCTIONS,
+    introspection::FUNCTIONS,
     lists::FUNCTIONS,
     measures::FUNCTIONS,
     names::FUNCTIONS,

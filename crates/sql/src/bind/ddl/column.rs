@@ -180,8 +180,12 @@ impl Binder<'_> {
         ty: ColumnType,
         e: &ast::Expr,
     ) -> Result<BoundText> {
-        let bound = self.over_row(table, known, e, Clause::Generated)?;
-        self.require_immutable(&bound, "generation expression is not immutable", ast::NO_POS)?;
+        let mut bound = self.over_row(table, known, e, Clause::Generated)?;
+        if bound.ty() == Type::Unknown {
+            bound = self.coerce(bound, e.pos, if ty.ty.is_textual() { Type::Text } else { ty.ty })?;
+        }
+        let unchecked = crate::bind::table::without_domain_checks(&bound);
+        self.require_immutable(&unchecked, "generation expression is not immutable", ast::NO_POS)?;
         if let Some(own) = known.iter().position(|c| c.0 == name)
             && crate::logical::expr_cols(&bound).contains(&(own as u32))
         {

@@ -57,6 +57,7 @@ impl Binder<'_> {
     }
 
     fn compare_rows(&mut self, op: &OpName, a: &[ast::Expr], b: &[ast::Expr]) -> Result<Expr> {
+        let (a, b) = (self.compared_fields(a)?, self.compared_fields(b)?);
         if a.len() != b.len() {
             return Err(Error::new(sqlstate::SYNTAX_ERROR, "unequal number of entries in row expressions")
                 .at(op.pos as usize));
@@ -65,11 +66,23 @@ impl Binder<'_> {
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "cannot compare rows of zero length")
                 .at(op.pos as usize));
         }
-        let mut bind = |items: &[ast::Expr]| -> Result<Vec<(Expr, Pos)>> {
-            items.iter().map(|i| Ok((self.expr(i)?, i.pos))).collect()
-        };
-        let (a, b) = (bind(a)?, bind(b)?);
         self.compare_bound_rows(op, a, b)
+    }
+
+    /// The items of a row constructor, with the fields of each `t.*`. Literals still have no type.
+    fn compared_fields(&mut self, items: &[ast::Expr]) -> Result<Vec<(Expr, Pos)>> {
+        let mut out = Vec::with_capacity(items.len());
+        for item in items {
+            if matches!(item.kind, ExprKind::Star(_) | ExprKind::FieldStar(_))
+                && self.semantics != datum::semantics::Semantics::Legacy
+                && let Expr::Row(fields, _) = self.row_constructor(std::slice::from_ref(item))?
+            {
+                out.extend(fields.into_iter().map(|field| (field, item.pos)));
+            } else {
+                out.push((self.expr(item)?, item.pos));
+            }
+        }
+        Ok(out)
     }
 
     /// `(a, b) < (c, d)`, field by field.

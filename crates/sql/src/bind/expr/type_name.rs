@@ -18,6 +18,8 @@ impl Binder<'_> {
         let base = match ty.name.as_slice() {
             [name] if name.text == "char" => Some(Type::Char),
             [name] => Type::from_name(&name.text),
+            [schema, name] if schema.text == "information_schema" => self.standard_domain(name),
+
             [schema, name] if schema.text == "pg_catalog" => {
                 if name.text == "char" {
                     Some(Type::Char)

@@ -43,7 +43,7 @@ impl Binder<'_> {
         let mut cols = Vec::with_capacity(l.len());
         for (i, (a, b)) in l.iter().zip(&r).enumerate() {
             let (ta, tb) = (self.cols[*a as usize].ty, self.cols[*b as usize].ty);
-            let ty = crate::bind::coerce::common(&[ta.ty, tb.ty]).ok_or_else(|| {
+            let ty = self.common_of(ta.ty, tb.ty).ok_or_else(|| {
                 Error::new(
                     sqlstate::DATATYPE_MISMATCH,
                     format!("{what} types {} and {} cannot be matched", ta.ty, tb.ty),
