@@ -54,7 +54,9 @@ impl Ddl<'_> {
                 })?
             }
             CommentObject::Role(name) => {
-                self.catalog().role(name).map(|r| r.id).ok_or_else(|| undefined_role(name))?
+                let role = self.catalog().role(name).ok_or_else(|| undefined_role(name))?;
+                self.require_managed(role, "comment on")?;
+                role.id
             }
             CommentObject::Constraint(table, name) => {
                 if let Some(constraint) = table.not_null_named(name) {

@@ -21,7 +21,7 @@ pub(super) static FUNCTIONS: &[CatalogFunction] = &[
 /// The arguments are a type and its modifier.
 fn measure(call: &CatalogCall<'_>, pick: fn(Measures) -> Option<i32>) -> Result<Datum> {
     let [_, modifier] = call.args::<2>()?;
-    let modifier = datum::get::i4(modifier)?;
+    let modifier = datum::get::i4(modifier)?.max(-1);
     let found =
         Type::from_oid(call.id().0).and_then(|ty| pick(measures(ColumnType::with_typmod(ty, modifier))));
     Ok(found.map_or(Datum::Null, Datum::Int4))
