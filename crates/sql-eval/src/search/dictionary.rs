@@ -75,7 +75,8 @@ impl Dictionary {
                         "true" | "on" | "1" => Method::Stem,
                         "false" | "off" | "0" => Method::PassOn,
                         _ => {
-                            return Err(Error::new(sqlstate::SYNTAX_ERROR, "accept requires a Boolean value"));
+                            let message = "accept requires a Boolean value";
+                            return Err(Error::new(sqlstate::SYNTAX_ERROR, message));
                         }
                     };
                 }
