@@ -68,7 +68,7 @@ select pg_input_is_valid('1', 'missing');
 select pg_basetype('even'), pg_basetype('even[]'), pg_basetype(1), to_regtypemod('varchar(5)'),
   to_regtypemod('missing');
 select jsonb_populate_record_valid(null::pair, '{"a": 2}'), jsonb_populate_record_valid(null::pair, '{"b": "abc"}');
-create function own() returns text language plpgsql as $$ declare o oid; a wait.i%type[] := '{1 day}'; r wait%rowtype array;
-  begin get diagnostics o = pg_routine_oid; return concat_ws(' ', o::regproc, a, pg_typeof(r)); end $$;
+create function own() returns text language plpgsql as $$ declare o oid; a wait.i%type[] := '{1 day}'; r wait%rowtype array; begin
+  get diagnostics o = pg_routine_oid; return concat_ws(' ', o::regproc, a, pg_typeof(r)); end $$;
 select own();
 select pg_size_bytes('3 B');

@@ -27,7 +27,8 @@ with done as (merge into bin using (select 1 as k) on id = k when matched then u
   table done;
 with done as (merge into bin using (select where false) on true when not matched by source and id = 6 then delete returning id)
   table done;
-merge into bin using wanted w on false when not matched by source then insert default values;
+merge into bin using wanted w on false
+  when not matched by source then insert default values;
 select merge_action();
 with done as (merge into small s using wanted w on s.id = w.id
   when not matched then insert values (w.id, w.n)
@@ -63,8 +64,8 @@ create function take(k int) returns text language sql as
   'merge into wanted using (select) on id = k when matched then delete returning merge_action() || old.n';
 select take(6);
 do $$ declare was int; begin
-  merge into wanted using (select) on true when matched then update set n = 8 returning old.n into was;
-  raise notice '%', was; end $$;
+  merge into wanted using (select) on true when matched then update set n = 8 returning old.n
+  into was; raise notice '%', was; end $$;
 -- These errors point at another word than in PostgreSQL.
 create function error_of(query text) returns text language plpgsql as
   $$ begin execute query; exception when others then return sqlstate || ' ' || sqlerrm; end $$;

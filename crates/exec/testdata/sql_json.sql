@@ -60,7 +60,8 @@ select json_value(1, '$');
 select json_value('1', 1);
 select json_value('1', '$' returning record);
 select json_value(doc, '$' default id on error) from part;
-select json_value('1', '$' returning date default 1 on error);
+select json_value('1', '$' returning date
+  default 1 on error);
 create domain positive as int not null check (value > 0);
 select json_value('-1', '$' returning positive default 7 on error), json_value('2', '$' returning positive);
 select json_value('-1', '$' returning positive);
@@ -86,7 +87,8 @@ select * from json_table('{}', 'strict $.a' columns (a int) error on error);
 select * from json_table('{"a": "x"}', '$' columns (a int) error on error);
 select * from json_table('{}', '$' columns (a int error on empty));
 select * from json_table('{"a": [1]}', '$' columns (a int error on error));
-select * from json_table('{}', '$' columns (a int, nested '$' columns (a int)));
+select * from json_table('{}', '$' columns (a int,
+  nested '$' columns (a int)));
 select jsonb_path_query_array('[1.5, "2"]', '$.integer()'),
   jsonb_path_query_array('[1, 0, "yes", false]', '$.boolean()'),
   jsonb_path_query_array('[1.50, true, "a"]', '$.string()'),
