@@ -111,11 +111,12 @@ def test_the_hidden_column_has_the_region_of_the_gateway(clients):
 
 
 def test_an_inserted_row_can_take_the_home_of_its_parent(clients):
-    eu = clients[0]
+    eu, option = clients[0], "infer_rbr_region_col_using_constraint"
     eu(f"""
         CREATE TABLE parent (id bigint PRIMARY KEY) {BY_ROW}; INSERT INTO parent (id, crdb_region) VALUES (1, 'eu'), (2, 'us'), (3, 'asia');
-        CREATE TABLE child (id int PRIMARY KEY, up int CONSTRAINT fk REFERENCES parent, home crdb_internal_region DEFAULT 'eu') {BY_ROW} AS home;
-        ALTER TABLE child SET (infer_rbr_region_col_using_constraint = 'fk'); ALTER TABLE child RENAME CONSTRAINT fk TO to_parent""")
+        CREATE TABLE child (id int PRIMARY KEY, up int CONSTRAINT fk REFERENCES parent, home crdb_internal_region DEFAULT 'eu')
+            WITH ({option} = fk) {BY_ROW} AS home;
+        ALTER TABLE child RENAME CONSTRAINT fk TO to_parent""")
     assert eu("INSERT INTO child VALUES (1, 3), (2, NULL), (3, 2), (4, 3) RETURNING home") == [("asia",), ("eu",), ("us",), ("asia",)]
     eu("INSERT INTO child VALUES (1, 2), (5, 2) ON CONFLICT DO NOTHING")
     eu("MERGE INTO child USING (VALUES (6)) v (id) ON child.id = v.id WHEN NOT MATCHED THEN INSERT VALUES (6, 2)")
@@ -128,6 +129,15 @@ def test_an_inserted_row_can_take_the_home_of_its_parent(clients):
         CREATE ROLE european; GRANT USAGE ON SCHEMA public TO european; GRANT INSERT ON child TO european;
         ALTER TABLE child ENABLE ROW LEVEL SECURITY; CREATE POLICY near ON child USING (home = 'eu'); SET ROLE european""")
     assert [eu.outcome(f"INSERT INTO child VALUES (8, {parent})") for parent in (2, 1)] == ["42501", []]
+    eu(f"""
+        RESET ROLE; ALTER TABLE child ADD UNIQUE (home, id);
+        CREATE TABLE toy (home crdb_internal_region, up int, CONSTRAINT fk FOREIGN KEY (home, up) REFERENCES child (home, id) ON UPDATE CASCADE)
+            WITH ({option} = fk) {BY_ROW} AS home;
+        INSERT INTO toy (up) VALUES (3), (5); UPDATE child SET home = 'asia' WHERE id = 5""")
+    assert eu("SELECT * FROM toy ORDER BY up") == [("us", 3), ("asia", 5)]
+    for key, change, home in [(9, f"RESET ({option})", "eu"), (10, f"SET ({option} = 'to_parent')", "us")]:
+        eu(f"ALTER TABLE child {change}")
+        assert eu(f"INSERT INTO child VALUES ({key}, 2) RETURNING home") == [(home,)], change
 
 
 def blocked(pool: ThreadPoolExecutor, client: Client, statement: str, observer: Client) -> Future[object]:

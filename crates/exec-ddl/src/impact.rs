@@ -57,10 +57,12 @@ fn of_action(
             Dependence::Read
         }
         A::ValidateConstraint(_) | A::Nothing => Dependence::Whole,
-        // Row TTL and auditing change what a write does.
+        // Row TTL, auditing and an inferred region change what a write does.
         A::SetOptions(options)
             if table.kind == catalog::RelationKind::Table
-                && options.iter().all(|(name, _)| !name.starts_with("ttl") && name != "audit_log") =>
+                && options.iter().all(|(name, _)| {
+                    !name.starts_with("ttl") && name != "audit_log" && name != catalog::INFER_REGION
+                }) =>
         {
             Dependence::Whole
         }

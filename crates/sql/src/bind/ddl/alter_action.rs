@@ -317,7 +317,12 @@ impl Binder<'_> {
 fn set_options(table: &TableDescriptor, options: &[(String, Option<String>)]) -> Result<AlterAction> {
     let all = options.iter().map(|(name, value)| (name, value.as_ref()));
     let mut effective = super::view::security_options(all, table.kind != RelationKind::Table)?;
-    effective.extend(options.iter().filter(|(name, _)| catalog::is_ttl_option(name)).cloned());
+    effective.extend(
+        options
+            .iter()
+            .filter(|(name, _)| catalog::is_ttl_option(name) || name == catalog::INFER_REGION)
+            .cloned(),
+    );
     Ok(AlterAction::SetOptions(effective))
 }
 
