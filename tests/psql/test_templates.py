@@ -21,6 +21,7 @@ def dump(url: str) -> str:
     return re.sub(r"(?m)^\\(un)?restrict .*", "", subprocess.check_output(["pg_dump", url], text=True))
 
 
+@pytest.mark.long
 def test_a_copy_has_the_same_dump(node, database):
     psql(database, "-f", pathlib.Path(__file__).parent / "clinic.sql", "-c", "SELECT lo_from_bytea(0, 'scan')")
     assert dump(copy_of(node, database)) == dump(database)
