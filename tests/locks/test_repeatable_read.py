@@ -26,6 +26,7 @@ def test_schedule(database, schedule):
     check(database, schedule)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("schedule", SCHEDULES, ids=lambda path: path.stem)
 def test_through_a_far_node(urls, schedule):
     check(urls[1], schedule)
