@@ -35,8 +35,14 @@ struct way {
 
 static int rule(int from, int to) { return atomic_load(&rules[from * WIDTH + to]); }
 
+// Only one thread polls for each link. Each attempt to connect adds a thread, and all together would use up the CPU.
+static pthread_mutex_t polling[WIDTH * WIDTH];
+
 static void wait_while_held(int from, int to) {
-    while (rule(from, to) == HOLD) usleep(2000);
+    if (rule(from, to) != HOLD) return;
+    pthread_mutex_lock(&polling[from * WIDTH + to]);
+    while (rule(from, to) == HOLD) usleep(5000);
+    pthread_mutex_unlock(&polling[from * WIDTH + to]);
 }
 
 static void pass(int from, int to) {
@@ -175,6 +181,7 @@ static void *serve(void *argument) {
 
 int main(int count, char **arguments) {
     signal(SIGPIPE, SIG_IGN);
+    for (int link = 0; link < WIDTH * WIDTH; link++) pthread_mutex_init(&polling[link], NULL);
     int file = open(arguments[1], O_RDWR);
     rules = mmap(NULL, WIDTH * WIDTH * 4 + 16, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     if (file < 0 || rules == MAP_FAILED) return 1;
