@@ -61,7 +61,7 @@ pub fn is_node(node: &Expr) -> bool {
         Expr::Call { function, .. } | Expr::AnyAll { function, .. } => {
             is_function(function.oid)
                 || crate::sql_json::parts(node).is_some()
-                || crate::collation::calls::folds_case(node)
+                || crate::collation::calls::has_recent_case(node)
         }
         Expr::Cast { expr, to, .. } => {
             let types = [expr.ty().innermost(), to.ty.innermost()];
