@@ -887,7 +887,8 @@ async fn prepare_sql(sql: &Arc<exec::Node>) -> Result<(), StartError> {
     loop {
         match sql.bootstrap().await {
             Ok(()) => return Ok(()),
-            Err(error) if matches!(error.code(), "57P03" | "40001" | "40003") => {
+            // 72000: the attempt has waited for a range until the versions of its snapshot were collected.
+            Err(error) if matches!(error.code(), "57P03" | "40001" | "40003" | "72000") => {
                 if logged.is_none_or(|at| at.elapsed() >= LOG_EVERY) {
                     tracing::warn!(%error, "cannot read the system tables yet");
                     logged = Some(tokio::time::Instant::now());
