@@ -125,3 +125,5 @@ def test_many_ranges_cost_about_as_much_as_few(cluster, tmp_path):
     for name, noise in ("calls", 10), ("export_pages shortcut", 10), ("export_keys", 10), ("bytes read", 10_000):
         assert many[name] <= 1.5 * few[name] + noise, name
     assert many["export_pages scan"] < 1
+    # The full backup has read all ranges. Had it woken them all, their heartbeats would have come late.
+    assert sum(node.log.read_text().count("no longer leading") for node in database.nodes) < MANY / 20
