@@ -2,15 +2,23 @@
 
 import os
 from collections.abc import Generator, Iterator
+from pathlib import Path
 
 import pytest
 
 from .clusters import OPEN, thresholds_of
 from .errors import Broken, Missing
+from .progress import Progress
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--require-programs", action="store_true", help="fail the tests that a missing package or program would skip")
+    parser.addoption("--progress", type=Path, metavar="FOLDER", help="record the results there, and leave out the tests that have passed")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if folder := config.getoption("--progress"):
+        config.pluginmanager.register(Progress(folder.absolute(), getattr(config, "workerinput", {}).get("passed")))
 
 
 def pytest_report_header() -> list[str]:

@@ -31,7 +31,8 @@ cargo xtask COMMAND
   demo [--release] [ARGS]
                 run `holdfast demo ARGS`, a cluster to play with; it is fully optimised only with --release
   test          the check before a commit lands: lints, unit and golden tests, a few seeds, a failover, the drivers
-  test --long   all tests, also of clusters, applications, a release binary and its packages
+  test --long   all tests, also of clusters, applications, a release binary and its packages;
+                --resume leaves out what has passed in the last run
   test CRATE [FILTER]
                 the unit and integration tests of one crate; takes what `cargo nextest run` takes
   pytest [ARGS] the tests with psql and drivers in tests/; takes what pytest takes

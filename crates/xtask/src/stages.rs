@@ -9,7 +9,7 @@ use anyhow::{Result, bail};
 pub struct Stages(Vec<Stage>);
 
 struct Stage {
-    name: &'static str,
+    name: String,
     took: Duration,
     error: Option<anyhow::Error>,
 }
@@ -40,7 +40,7 @@ impl Stages {
             Ok(value) => (Some(value), None),
             Err(error) => (None, Some(error)),
         };
-        let stage = Stage { name, took: begun.elapsed(), error };
+        let stage = Stage { name: name.to_owned(), took: begun.elapsed(), error };
         println!("<== {}", stage.line());
         self.0.push(stage);
         value.ok_or(Stop)
@@ -51,8 +51,17 @@ impl Stages {
         let _ = self.require(name, work);
     }
 
+    /// Names a stage in the summary that this run leaves out.
+    pub fn passed_earlier(&mut self, name: &str) {
+        self.0.push(Stage { name: format!("{name} (passed earlier)"), took: Duration::ZERO, error: None });
+    }
+
     fn summary(&self) -> String {
-        let total = Stage { name: "total", took: self.0.iter().map(|stage| stage.took).sum(), error: None };
+        let total = Stage {
+            name: "total".to_owned(),
+            took: self.0.iter().map(|stage| stage.took).sum(),
+            error: None,
+        };
         self.0.iter().chain([&total]).map(|stage| stage.line() + "\n").collect()
     }
 }
@@ -84,7 +93,11 @@ mod tests {
 
     #[test]
     fn the_summary_has_each_time_and_their_sum() {
-        let stage = |name, seconds, error| Stage { name, took: Duration::from_secs(seconds), error };
+        let stage = |name: &str, seconds, error| Stage {
+            name: name.to_owned(),
+            took: Duration::from_secs(seconds),
+            error,
+        };
         let stages = Stages(vec![stage("build", 65, None), stage("tests", 600, Some(anyhow!("no")))]);
         assert_eq!(stages.summary(), "  1:05  build\n 10:00  tests  FAILED\n 11:05  total\n");
     }

@@ -1,6 +1,7 @@
 //! `cargo xtask test`: the check before a commit lands, and with `--long` all tests.
 
 mod background;
+mod progress;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,6 +10,7 @@ use std::sync::OnceLock;
 use anyhow::{Result, bail};
 
 use self::background::Background;
+use self::progress::Progress;
 use crate::binary::{self, Binary};
 use crate::shell::{cache_dir, cargo, output, root, run};
 use crate::stages::{Stages, Stop};
@@ -17,12 +19,25 @@ use crate::{lint, rocksdb, setup, tidy};
 /// These run again where each connection leads to another of three nodes.
 const CLIENT_FOLDERS: &[&str] = &["drivers", "programs", "suites", "psql/test_psql.py"];
 
-/// `test`, `test --long`, or `test CRATE [ARGS]`.
+/// Together these filters of nextest match all tests. A failure costs only the time of its own stage again.
+const LONG_RUST_STAGES: [(&str, &str); 4] = [
+    ("tests in Rust", "not (package(=sim) | package(=holdfast) | test(every_order_))"),
+    ("real nodes in Rust", "package(=holdfast)"),
+    ("exhaustive searches", "test(every_order_)"),
+    ("tests of the simulator", "package(=sim)"),
+];
+
+/// `test`, `test --long [--resume]`, or `test CRATE [ARGS]`.
 pub fn run_tests(args: &[String]) -> Result<()> {
     match args {
         [] => Stages::run(quick),
-        [flag] if flag == "--long" => Stages::run(long),
-        [flag, ..] if flag.starts_with('-') => bail!("usage: cargo xtask test [--long | CRATE [FILTER]]"),
+        [flag, rest @ ..] if flag == "--long" && (rest.is_empty() || rest == ["--resume"]) => {
+            let progress = Progress::open(binary::target_dir()?.join("long"), !rest.is_empty())?;
+            Stages::run(|stages| long(stages, &progress))
+        }
+        [flag, ..] if flag.starts_with('-') => {
+            bail!("usage: cargo xtask test [--long [--resume] | CRATE [FILTER]]")
+        }
         [name, rest @ ..] => run(nextest_of(std::slice::from_ref(name))?.args(rest)),
     }
 }
@@ -57,15 +72,24 @@ fn quick(stages: &mut Stages) -> Result<(), Stop> {
     Ok(())
 }
 
-fn long(stages: &mut Stages) -> Result<(), Stop> {
-    let holdfast = lint_and_build(stages)?;
-    stages.check("tests in Rust", || run(&mut rust_tests("default")?));
-    stages.check("all tests of the binary", || run(&mut parallel(&holdfast, 1)?));
-    stages.check("clients on three nodes", || run(parallel(&holdfast, 3)?.args(CLIENT_FOLDERS)));
+/// Lints and builds also run when a run is resumed, because a fix has changed the sources.
+fn long(stages: &mut Stages, progress: &Progress) -> Result<(), Stop> {
+    let built = lint_and_build(stages)?;
+    let holdfast = stages.require("copy of the binary", || progress.keep(&built))?;
+    for (name, filter) in LONG_RUST_STAGES {
+        progress.check(stages, name, |_| run(rust_tests("default")?.args(["--filterset", filter])));
+    }
+    let pytest = |holdfast: &Path, nodes: u32, tests: &[&str], folder: &Path| {
+        run(parallel(holdfast, nodes)?.arg(format!("--progress={}", folder.display())).args(tests))
+    };
+    progress.check(stages, "all tests of the binary", |folder| pytest(&holdfast, 1, &[], folder));
+    progress.check(stages, "clients on three nodes", |folder| pytest(&holdfast, 3, CLIENT_FOLDERS, folder));
 
     let release = stages.require("release build", || Binary::Release.build())?;
-    stages.check("clients on the release", || run(parallel(&release, 3)?.args(CLIENT_FOLDERS).arg("crash")));
-    stages.check("packages", || {
+    progress.check(stages, "clients on the release", |folder| {
+        pytest(&release, 3, &[CLIENT_FOLDERS, &["crash"]].concat(), folder)
+    });
+    progress.check(stages, "packages", |_| {
         setup::emulator()?;
         let paths = output(cargo().args(["xtask", "package"]))?;
         run(pytest_with(&release)?
