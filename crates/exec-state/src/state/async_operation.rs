@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use advisory_locks::{Call, SessionHandle, WaitLimits};
 use datum::Result;
+use futures::future::BoxFuture;
 
 use super::{AsyncOperation, StatementSession};
 use crate::api::Severity;
@@ -15,7 +16,12 @@ use crate::sequence::{SequenceState, undefined};
 
 impl StatementSession {
     /// Executes the operation that an expression waits for.
-    pub async fn perform(&self, operation: AsyncOperation) -> Result<()> {
+    pub fn perform(&self, operation: AsyncOperation) -> BoxFuture<'_, Result<()>> {
+        // Boxed, or each crate that evaluates expressions would compile all operations again.
+        Box::pin(self.do_operation(operation))
+    }
+
+    async fn do_operation(&self, operation: AsyncOperation) -> Result<()> {
         match operation {
             AsyncOperation::Next(id) => {
                 let sequence =

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use base::metrics::Gauge;
+use futures::future::BoxFuture;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
@@ -158,26 +159,31 @@ impl LeadershipWatch {
 
 impl Instance {
     /// Starts the first instance, which applies again the entries that it knows to be committed.
-    pub(super) async fn open(parts: Parts, machine: StateMachine) -> Result<Instance, String> {
-        let lender = Lender::new(machine);
-        let raft = parts.build(&lender).await?;
-        parts.scoped(async { raft.run() }).await;
-        let view = watch::Sender::new(View::Live(raft.server_metrics()));
-        let state = State::Running(raft.clone());
-        let slot = Slot {
-            state,
-            waiting: Vec::new(),
-            used: false,
-            heard: None,
-            woken_from: None,
-            bound_until: None,
-            task: None,
-        };
-        let shared = Arc::new(Shared { parts, slot: Mutex::new(slot), view, order: AppendOrder::default() });
-        let mut slot = shared.slot.lock();
-        slot.task = Some(shared.parts.peers.env.spawn("raft-instance", shared.clone().run(raft, lender)));
-        drop(slot);
-        Ok(Instance(shared))
+    ///
+    /// This future and that of [`Shared::wake`] contain all of openraft. They are boxed, so that no other crate compiles it.
+    pub(super) fn open(parts: Parts, machine: StateMachine) -> BoxFuture<'static, Result<Instance, String>> {
+        Box::pin(async move {
+            let lender = Lender::new(machine);
+            let raft = parts.build(&lender).await?;
+            parts.scoped(async { raft.run() }).await;
+            let view = watch::Sender::new(View::Live(raft.server_metrics()));
+            let state = State::Running(raft.clone());
+            let slot = Slot {
+                state,
+                waiting: Vec::new(),
+                used: false,
+                heard: None,
+                woken_from: None,
+                bound_until: None,
+                task: None,
+            };
+            let shared =
+                Arc::new(Shared { parts, slot: Mutex::new(slot), view, order: AppendOrder::default() });
+            let mut slot = shared.slot.lock();
+            slot.task = Some(shared.parts.peers.env.spawn("raft-instance", shared.clone().run(raft, lender)));
+            drop(slot);
+            Ok(Instance(shared))
+        })
     }
 
     /// Calls `operation` with a running instance, at once or later, in the order of the calls. Drops it if the instance
@@ -407,10 +413,12 @@ impl Shared {
     }
 
     /// Starts the next instance, and runs it.
-    async fn wake(self: Arc<Self>, settled: Option<Settled>, lender: Lender) {
-        if let Some(raft) = self.start(settled, &lender).await {
-            self.run(raft, lender).await;
-        }
+    fn wake(self: Arc<Self>, settled: Option<Settled>, lender: Lender) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            if let Some(raft) = self.start(settled, &lender).await {
+                self.run(raft, lender).await;
+            }
+        })
     }
 
     /// Watches an instance until the replica hibernates or is closed.
