@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use base::RangeId;
 
 use crate::election_timer::QUIESCENT_MAX;
+use crate::store::Shared;
 
 /// Beats without a request after which a range becomes quiescent.
 const IDLE: u32 = 5;
@@ -23,6 +24,19 @@ const UNUSED: u32 = 30;
 const QUIESCENT_BEATS: usize = 3;
 /// … or less often, if more replicas of a node than this would send or receive at one beat.
 const SENDERS_MAX: usize = 15;
+
+base::threshold! {
+    /// On a node that leads more awake ranges, a passing scan wakes no range, and ranges with distant replicas become
+    /// quiescent as soon as the others.
+    AWAKE_MAX: usize = 256, Count "raft.awake_ranges", drawn 0..=8;
+}
+
+impl Shared {
+    /// Whether further ranges should be awake only if they must, so that the node's heartbeats stay on time.
+    pub(crate) fn has_many_awake_ranges(&self) -> bool {
+        self.active.lock().len() > AWAKE_MAX.get()
+    }
+}
 
 /// Tracks whether a range that is led here is idle, so that its leader sends fewer heartbeats.
 #[derive(Default)]

@@ -85,6 +85,7 @@ pub(crate) struct Replica {
     applied: watch::Receiver<Option<LogId>>,
     /// Whether the range is idle. While this replica leads.
     quiescence: Quiescence,
+    scan_position: quiet_scans::ScanPosition,
     /// While this replica follows.
     election_timer: ElectionTimer,
     /// Whether this leader has a quorum.
@@ -220,6 +221,7 @@ impl Replica {
             applied: changes.applied.clone(),
             last_write: changes.last_write.clone(),
             quiescence,
+            scan_position: quiet_scans::ScanPosition::default(),
             election_timer: ElectionTimer::new(shared.config.lease),
             quorum: CheckQuorum::default(),
             progress: Progress::default(),

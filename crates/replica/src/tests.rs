@@ -15,6 +15,7 @@ mod merge;
 mod missed_split;
 mod node_heartbeats;
 mod quarantine;
+mod quiet_scans;
 mod removal;
 mod slow_syncs;
 mod split;

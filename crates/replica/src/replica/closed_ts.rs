@@ -10,11 +10,6 @@ use crate::closed_ts::Closed;
 use crate::planted::Bug;
 use crate::quiescence::Beat;
 
-base::threshold! {
-    /// On a node that leads more awake ranges, those with distant replicas become quiescent as soon as the others.
-    LINGERING_MAX: usize = 256, Count "raft.lingering_ranges", drawn 0..=8;
-}
-
 impl Replica {
     /// Call this about once a second: the state of the range, if this replica leads and has followers.
     pub(crate) fn due(&self) -> Option<Beat> {
@@ -25,9 +20,7 @@ impl Replica {
         }
         followers.then(|| {
             self.progress.committed(self.applied_index().unwrap_or(0));
-            if !self.is_quiescent()
-                && self.group.has_distant_member()
-                && self.shared.active.lock().len() <= LINGERING_MAX.get()
+            if !self.is_quiescent() && self.group.has_distant_member() && !self.shared.has_many_awake_ranges()
             {
                 return self.quiescence.beat_distant();
             }

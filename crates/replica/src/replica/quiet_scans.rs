@@ -1,25 +1,43 @@
 //! A scan of thousands of idle ranges, such as a full backup, must not wake them all. Their heartbeats would come late, and
 //! their followers would hold elections.
 
-use base::Timestamp;
-use proto::Request;
+use base::{Key, Timestamp};
+use parking_lot::Mutex;
+use proto::{Request, ScanRequest};
 
 use super::Replica;
 
-base::threshold! {
-    /// On a node that leads more awake ranges, a single scan leaves a range quiescent.
-    AWAKE_MAX: usize = 256, Count "raft.awake_ranges_for_scans", drawn 0..=8;
+/// The key at which the last scan of a quiescent range began.
+#[derive(Default)]
+pub(super) struct ScanPosition(Mutex<Option<Key>>);
+
+impl ScanPosition {
+    /// Notes a scan. Returns whether it is the first one or begins beyond the last one, as a next page does.
+    fn advance(&self, scan: &ScanRequest) -> bool {
+        let begin = if scan.reverse { &scan.span.end } else { &scan.span.start };
+        // A copy, because the key may share the buffer of a large message.
+        let last = self.0.lock().replace(Key::from(begin.as_bytes()));
+        last.is_none_or(|last| if scan.reverse { *begin < last } else { *begin > last })
+    }
 }
 
 impl Replica {
-    /// Whether this request should leave the range quiescent. The next one within its lease wakes the range.
+    /// Whether this request should leave the range quiescent. A scan that goes back within one lease wakes the range,
+    /// because the range is then in regular use.
     pub(super) fn is_passing_scan(&self, request: &Request) -> bool {
-        let now = || Timestamp::new(self.shared.clock.physical(), 0);
-        matches!(request, Request::Scan(_))
-            && self.is_quiescent()
-            && !request.is_locking_read()
-            && self.shared.active.lock().len() > AWAKE_MAX.get()
-            && self.incarnation().is_some_and(|leader| !self.lease.covers(leader.term, now()))
+        let Request::Scan(scan) = request else { return false };
+        if !self.is_quiescent() || request.is_locking_read() || !self.shared.has_many_awake_ranges() {
+            return false;
+        }
+        let Some(leader) = self.incarnation() else { return false };
+        let now = Timestamp::new(self.shared.clock.physical(), 0);
+        self.scan_position.advance(scan) || !self.lease.covers(leader.term, now)
+    }
+
+    /// Lists many other ranges as awake, until the next beat.
+    #[cfg(test)]
+    pub(crate) fn pretend_many_awake_ranges(&self) {
+        self.shared.active.lock().extend((1000..2000).map(base::RangeId));
     }
 
     /// Gets a lease with one round of heartbeats, which say that the range stays quiescent. `false` without a quorum.

@@ -8,7 +8,7 @@ use crate::Store;
 use crate::testing::{Disks, R1, Setup, commit, now};
 
 /// A quiescent range with one version, and its leader.
-async fn start() -> (TestNetwork, Store) {
+pub(super) async fn start() -> (TestNetwork, Store) {
     let network = TestNetwork::default();
     for node in (1..=3).map(NodeId) {
         network.open_as(Setup { real: true, ..network.setup(node) }, &Disks::default()).await;
