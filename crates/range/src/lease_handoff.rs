@@ -119,4 +119,22 @@ impl HandoffStates {
             table.release_txn(txn);
         }
     }
+
+    /// As [`HandoffStates::release`], for a transaction that has passed its locks to a new id (K3b).
+    pub(crate) fn pass(&self, range: RangeId, from: TxnId, to: &TxnRef) {
+        let table = {
+            let mut inner = self.inner.lock();
+            if let Some(handoff) = inner.states.get_mut(&range) {
+                let queued = handoff.locks.iter_mut().flat_map(|(_, held)| held).map(|(owner, _)| owner);
+                let packed = handoff.packed.iter_mut().map(|locks| &mut locks.txn);
+                for owner in queued.chain(packed).filter(|owner| owner.id == from) {
+                    owner.clone_from(to);
+                }
+            }
+            inner.tables.get(&range).and_then(Weak::upgrade)
+        };
+        if let Some(table) = table {
+            table.pass(from, to);
+        }
+    }
 }

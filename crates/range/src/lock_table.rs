@@ -41,6 +41,7 @@ use self::grants::Grants;
 pub(crate) use self::packed::PackedLocks;
 use self::queue::{Holder, Queue, Waiter};
 use crate::lease_handoff::{HandoffStates, Locks};
+use crate::planted::{self, Bug};
 use crate::rmw_queue::RmwQueue;
 use crate::settings::{Coordinators, Owner, Settings};
 use crate::wait_graph::{Targets, WaitGraph, WaitId};
@@ -301,7 +302,8 @@ impl LockTable {
         }
     }
 
-    /// Gives the locks of `from` to `to`, with their grants. No waiter gets one in between (K3b).
+    /// Gives the locks of `from` to `to`, with their grants, in ranges that were split off too. No waiter gets one in
+    /// between (K3b).
     pub(crate) fn pass(&self, from: TxnId, to: &TxnRef) {
         self.rmw_queue.release(from);
         let mut inner = self.inner.lock();
@@ -310,6 +312,10 @@ impl LockTable {
                 continue;
             };
             inner.held -= 1;
+            if planted::on(Bug::WaiterOvertakesPass) {
+                self.pump(&mut inner, &key, 0);
+                inner.queues.entry(key.clone()).or_default();
+            }
             for grant in holder.grants.iter() {
                 self.grant(&mut inner, &key, to, *grant);
             }
@@ -319,10 +325,15 @@ impl LockTable {
             packed.txn = to.clone();
             inner.packed.entry(to.id).or_insert(packed);
         }
-        for range in inner.elsewhere.remove(&from).unwrap_or_default() {
-            inner.note_elsewhere(to.id, range);
+        let elsewhere = inner.elsewhere.remove(&from).unwrap_or_default();
+        for range in &elsewhere {
+            inner.note_elsewhere(to.id, *range);
         }
         self.count(&inner);
+        drop(inner);
+        for range in elsewhere {
+            self.handoffs.pass(range, from, to);
+        }
     }
 
     /// Whether a transaction holds or waits for a lock on one of these keys.
@@ -688,6 +699,8 @@ impl Drop for QueuePlace {
 
 #[cfg(test)]
 mod packed_tests;
+#[cfg(test)]
+mod pass_tests;
 #[cfg(test)]
 mod queue_tests;
 #[cfg(test)]

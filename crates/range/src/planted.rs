@@ -67,6 +67,8 @@ base::planted_bugs! {
     MergeForgetsThresholds,
     /// K3: an Unlock for a savepoint also frees later grants.
     LateUnlockFrees,
+    /// K3b: a waiter gets a lock that is being passed to a new id.
+    WaiterOvertakesPass,
     /// RC4: a commit does not notice that its transaction has lost a lock.
     IgnoreLostLock,
     /// Read leases: a key is written without taking back the leases on it.

@@ -10,11 +10,11 @@ use proto::LockWait::{NoWait, SkipLocked};
 use super::tests::{BOUND, table_with, txn};
 use super::*;
 
-fn row(number: u64) -> Key {
+pub(super) fn row(number: u64) -> Key {
     Key::from(number.to_be_bytes().as_slice())
 }
 
-fn packing_after(queued_locks_max: usize) -> Arc<LockTable> {
+pub(super) fn packing_after(queued_locks_max: usize) -> Arc<LockTable> {
     table_with(Settings { queued_locks_max, ..Settings::default() })
 }
 
