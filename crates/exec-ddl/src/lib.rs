@@ -54,6 +54,7 @@ mod schema;
 mod sequence;
 mod sharding;
 mod subscriptions;
+mod table_options;
 mod templates;
 mod temporary;
 mod triggers;

@@ -16,7 +16,7 @@ use sql_eval::Expr;
 use super::Ddl;
 use super::alter::ordinal;
 use super::regions::no_regions;
-use super::sharding::OptionChange;
+use super::table_options::OptionChange;
 
 impl Ddl<'_> {
     /// The locality of a new table that has its columns, its primary index and its sharding. Without the clause, a

@@ -15,14 +15,12 @@ use sql::statement::{AlterAction, AlterTable};
 use super::Ddl;
 use super::alter::ordinal;
 use super::create::not_indexable;
+use super::table_options::{OptionChange, invalid};
 
 base::threshold! {
     /// For tests: each table with a primary key gets this many shards, by the first column of that key.
     FORCED_SHARDS: u32 = 0, Count "test.forced_shard_count", pinned 0..=4096;
 }
-
-/// The name of an option, and its new value. `None` is RESET.
-pub(super) type OptionChange = (String, Option<String>);
 
 const RESET_HINT: &str = "ALTER TABLE ... RESET (distribution_column) makes it an ordinary table.";
 
@@ -182,16 +180,7 @@ impl Ddl<'_> {
 
     fn distribution_column(&self, table: &TableDescriptor, name: &str) -> Result<ColumnId> {
         self.node.require_version(Version::RELEASE_0_4, "a distribution column")?;
-        if table.query().is_some() {
-            return Err(Error::new(
-                sqlstate::WRONG_OBJECT_TYPE,
-                format!("\"{}\" is not a table", table.name),
-            )
-            .detail("Only tables can have a distribution column."));
-        }
-        if self.is_temporary(table.schema) {
-            return Err(Error::unsupported("a distribution column for a temporary table"));
-        }
+        self.require_permanent_table(table, "a distribution column")?;
         Ok(table.columns[ordinal(table, name)?].id)
     }
 
@@ -266,8 +255,4 @@ fn number(option: &str, value: &str, allowed: RangeInclusive<u16>) -> Result<u16
             allowed.end()
         ))
     })
-}
-
-fn invalid(message: String) -> Error {
-    Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
 }

@@ -15,6 +15,7 @@ use sql::deparse::quote_string;
 use sql_eval::{EvalContext, Expr};
 
 use super::Ddl;
+use super::table_options::invalid;
 use super::type_users::type_id;
 
 /// The name of an option, and its new value. `None` is RESET.
@@ -133,16 +134,7 @@ impl Ddl<'_> {
         if !is_wanted {
             return Ok(ttl);
         }
-        if table.query().is_some() {
-            return Err(Error::new(
-                sqlstate::WRONG_OBJECT_TYPE,
-                format!("\"{}\" is not a table", table.name),
-            )
-            .detail("Only the rows of a table can expire."));
-        }
-        if self.is_temporary(table.schema) {
-            return Err(Error::unsupported("row TTL for a temporary table"));
-        }
+        self.require_permanent_table(table, "row TTL")?;
         if ttl.get(TTL_EXPIRE_AFTER).or(ttl.get(TTL_EXPRESSION)).is_none() {
             let error = invalid(format!("\"{TTL_EXPIRE_AFTER}\" or \"{TTL_EXPRESSION}\" must be set"));
             return Err(if table.ttl.is_on() { error.hint(REMOVE_HINT) } else { error });
@@ -287,8 +279,4 @@ fn interval(name: &str, value: &str) -> Result<String> {
         Ok(parsed) => Ok(datum::text::to_string(&parsed, Type::Interval, settings)),
         Err(_) => Err(invalid(format!("invalid value for interval option \"{name}\": {value}"))),
     }
-}
-
-fn invalid(message: String) -> Error {
-    Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
 }
