@@ -1,15 +1,12 @@
 """A node that returns catches up by log, or by a compressed snapshot that it ingests (docs/internals/catch-up.md)."""
 
-import time
-
 import pytest
 
-from harness import eventually, holdfast
+from harness import Node, eventually, holdfast
 
 SHORT_LOGS = {"HOLDFAST_TEST_DISPOSABLE_NODE": "1", "HOLDFAST_TEST_THRESHOLDS": "node.raft_log_bytes=262144"}
 ROWS = 6000
-# Leaders wait 5 s for any silent follower, and look at their logs every 10 s.
-UNTIL_TRUNCATION_SECONDS = 16
+RETAINED = "holdfast_raft_log_retained_bytes"
 
 
 @pytest.fixture
@@ -41,6 +38,13 @@ def give_up_logs(leader):
     eventually(lambda: leader.metrics()["holdfast_raft_log_truncation_total"] > before, interval=0.5)
 
 
+def await_look_at_logs(leader: Node) -> None:
+    """A node sets this gauge each time that it has decided which logs to truncate. A write makes the value differ."""
+    before = leader.metrics()[RETAINED]
+    leader.sql("UPDATE t SET n = n + 1 WHERE k = 0")
+    eventually(lambda: leader.metrics()[RETAINED] != before, interval=0.5)
+
+
 def incoming(node, pattern="*"):
     return list((node.directory / "engine/data/incoming").glob(pattern))
 
@@ -48,8 +52,10 @@ def incoming(node, pattern="*"):
 @pytest.mark.long
 def test_a_log_that_is_smaller_than_its_range_is_kept(outage):
     leader, away = outage
-    time.sleep(UNTIL_TRUNCATION_SECONDS)
-    assert leader.metrics()["holdfast_raft_log_retained_bytes"] > 1 << 20
+    # At the first look, the leader may still wait for the node as for any silent follower.
+    await_look_at_logs(leader)
+    await_look_at_logs(leader)
+    assert leader.metrics()[RETAINED] > 1 << 20
     away.start()
     eventually(lambda: is_consistent(leader), interval=0.5)
     assert away.metrics()["holdfast_raft_snapshots_installed_total"] == 0
