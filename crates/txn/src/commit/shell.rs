@@ -507,7 +507,7 @@ async fn plan(
         }
     }
     drop(cursor);
-    let Planner { mut parts, keys, bytes, .. } = planner;
+    let Planner { mut parts, keys, bytes, has_global_rows, .. } = planner;
     let Some(first) = parts.first() else { return Ok(None) };
     let last = parts.last().map_or_else(|| first.last.clone(), |part| part.last.clone());
     let steps = keys.div_ceil(settings.admission.step_keys_max());
@@ -546,10 +546,7 @@ async fn plan(
     let mut plan = Plan { form, parts, elsewhere, reads: !txn.reads.is_empty() };
     if let Some(part) = carrier {
         Box::pin(deferred::anchor(txn, &mut plan, part)).await;
-    } else if form == Form::OneRange
-        && !plan.elsewhere.is_empty()
-        && datum::regions::is_global(plan.parts[0].first.as_bytes())
-    {
+    } else if form == Form::OneRange && !plan.elsewhere.is_empty() && has_global_rows {
         // Each attempt at an exact timestamp would be announced to all regions, and fail if one has read the row meanwhile.
         plan.form = Form::Staged;
     }
@@ -566,10 +563,13 @@ struct Planner {
     part_keys: usize,
     bytes: u64,
     listed_bytes: u64,
+    /// Until placement has split a range, it can hold them among other keys.
+    has_global_rows: bool,
 }
 
 impl Planner {
     fn add(&mut self, key: Key, bytes: u64, piece: Piece) {
+        self.has_global_rows |= datum::regions::is_global(key.as_bytes());
         self.keys += 1;
         self.part_keys += 1;
         self.bytes += bytes;

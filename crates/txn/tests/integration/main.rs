@@ -12,6 +12,7 @@ mod clock_waits;
 mod export;
 #[cfg(debug_assertions)]
 mod forwarded;
+mod global_rows;
 mod leases;
 mod listed_keys;
 mod load;
