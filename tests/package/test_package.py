@@ -1,6 +1,7 @@
 """The .tar.gz and the .deb, as a user gets them.
 
 HOLDFAST_PACKAGES has the two lines that `cargo xtask package` prints; `cargo xtask test --long` sets it.
+HOLDFAST_INSTALLED may have the absolute path of a binary from `cargo install`, which then starts the demo too.
 """
 
 import contextlib
@@ -23,6 +24,7 @@ import pytest
 from harness import ROOT, psql
 
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+INSTALLED = os.environ.get("HOLDFAST_INSTALLED")
 BINARY_BYTES_MAX = 80_000_000
 FREE_PORTS = ["--sql-addr", "127.0.0.1:0", "--rpc-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0"]
 # Nothing of the checkout or of the user's own cluster. dpkg needs the programs in sbin.
@@ -211,8 +213,13 @@ def test_the_deb_starts_nothing_and_deletes_no_data(deb, tmp_path):
     assert not config.exists() and data.read_text() == key.read_text() == "mine"
 
 
-def test_the_demo_answers_psql(files, tmp_path):
-    with serving([files.binary, "demo", "--sql-port", "0"], tmp_path, "Ctrl-C") as printed:
+@pytest.fixture(params=["archive", "deb", *(["cargo"] if INSTALLED else [])])
+def binary(request):
+    return INSTALLED if request.param == "cargo" else request.getfixturevalue(f"{request.param}_files").binary
+
+
+def test_the_demo_answers_psql(binary, tmp_path):
+    with serving([binary, "demo", "--sql-port", "0"], tmp_path, "Ctrl-C") as printed:
         first, _, third = re.findall(r"postgres://\S+", printed)
         psql(first, "-c", "CREATE TABLE t (k int PRIMARY KEY)", "-c", "INSERT INTO t VALUES (1), (2)")
         assert psql(third, "-c", "SELECT sum(k) FROM t") == "3\n"
