@@ -17,11 +17,12 @@ import subprocess
 import pytest
 
 from applications.install import Npm, install
+from backup import minio
 from backup.client import one, refused, run
 from backup.mock_s3 import BUCKET
 from backup.seaweed import ADMIN_ID, ADMIN_SECRET, s3_url, signed_request
 from backup.test_stores import TABLE, round_trip
-from harness import conda_forge, eventually, holdfast
+from harness import eventually, holdfast
 
 AZURE_KEY = base64.b64encode(b"the key of the test's account").decode()
 RETENTION = b"""<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>
@@ -57,9 +58,7 @@ def locked_bucket(tmp_path):
         digest = base64.b64encode(hashlib.md5(RETENTION).digest()).decode()
         signed_request(addr, "PUT", "/locked", RETENTION, {"object-lock": ""}, {"content-md5": digest})
 
-    minio = shutil.which("minio") or conda_forge.install("minio", ["minio-server=2025.01.20.14.49.07"], "minio") / "minio"
-    variables = {"MINIO_ROOT_USER": ADMIN_ID, "MINIO_ROOT_PASSWORD": ADMIN_SECRET, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}
-    with server([minio, "server", "--quiet", "--address=127.0.0.1:{port}", "minio"], tmp_path, variables, create) as addr:
+    with server([minio.program(), "server", "--quiet", "--address=127.0.0.1:{port}", "minio"], tmp_path, minio.VARIABLES, create) as addr:
         yield s3_url("locked", "backups", f"http://{addr}", AWS_ACCESS_KEY_ID=ADMIN_ID, AWS_SECRET_ACCESS_KEY=ADMIN_SECRET)
 
 

@@ -21,6 +21,7 @@ from collections.abc import Callable
 
 import psycopg
 
+from backup import minio
 from harness import Missing
 
 from . import scenarios, tools
@@ -51,6 +52,9 @@ def main() -> int:
     begun, tool = time.monotonic(), [options.tool, options.dir.resolve()]
     try:
         path = tools.search_path()
+        if not options.scenario or "backup" in options.scenario:
+            # Nothing can be installed from inside.
+            minio.program()
         run(*tool, "up", len(scenarios.ZONES))
     except (Missing, AssertionError) as error:
         sys.exit(str(error))

@@ -51,6 +51,12 @@ class Cluster:
         """Changes values of the chart."""
         run("helm", "--namespace", self.namespace, "upgrade", "holdfast", CHART, "--reuse-values", "--set", ",".join(values))
 
+    def create_certificates(self) -> None:
+        """Makes the Secret of a further namespace, with the authority of the first installation."""
+        holdfast = self.folder / "target/release/holdfast"
+        run(holdfast, "cert", "create-node", f"holdfast.{self.namespace}", "--ca-key", "ca.key", "--overwrite", cwd=self.folder)
+        self.kubectl("create", "secret", "generic", "holdfast-certs", f"--from-file={self.folder / 'certs'}")
+
     def holdfast(self, *arguments: str) -> str:
         """Runs a command in the first pod."""
         return self.kubectl("exec", "holdfast-0", "--", "holdfast", *arguments)

@@ -3,12 +3,14 @@
 import contextlib
 import pathlib
 import re
+import secrets
 import time
 from collections.abc import Callable, Iterator
 
 import psycopg
 
 from . import clients
+from .bucket import temporary_bucket
 from .cluster import Cluster, Object, container, eventually, run
 from .tools import BASE, CHART, EARLIER_BASE, INSECURE, ROOT
 
@@ -23,6 +25,7 @@ GAP_MAX = 1.5
 HEAVY_GAP_MAX = 4.0
 ROWS = 10_000_000
 SMALL_MEMORY = ["resources.requests.memory=512Mi", "resources.limits.memory=512Mi"]
+PASSPHRASE = "a passphrase of the test"
 
 Report = Iterator[str]
 
@@ -322,6 +325,58 @@ def peak_memory(pod: Object) -> str:
     return "unknown"
 
 
+def backup(cluster: Cluster) -> Report:
+    """The chart's schedule writes to a bucket during a rolling restart. A new, encrypted cluster restores all rows."""
+    def check_backed_up(moment: object) -> None:
+        chains = cluster.sql("SHOW BACKUPS IN 'external://helm'")
+        assert any(chain["restorable_until"] > moment for chain in chains), cluster.sql("SHOW SCHEDULES")
+
+    def await_backup() -> None:
+        moment = cluster.sql("SELECT now()")[0]["now"]
+        eventually(lambda: check_backed_up(moment))
+
+    def event() -> None:
+        cluster.set("backup.secretName=holdfast-backup", "backup.fullBackup=@every 24h")
+        await_backup()
+        # This runs the Job again, while the pods restart.
+        roll(cluster, lambda: cluster.set("podAnnotations.scenario=backup"))
+
+    with temporary_bucket(cluster) as url:
+        # With line ends, as an editor writes the files.
+        cluster.kubectl("create", "secret", "generic", "holdfast-backup", f"--from-literal=url={url}\n",
+                        f"--from-literal=passphrase={PASSPHRASE}\n")
+        try:
+            yield from under_load(cluster, event)
+            await_backup()
+            chains = cluster.sql("SHOW BACKUPS IN 'external://helm'")
+            assert len(chains) == 1, f"the chain has not continued: {chains}"
+            yield f"one full backup and {chains[0]['increments']} increments"
+        finally:
+            cluster.set("backup.secretName=")
+            cluster.sql("DROP SCHEDULE IF EXISTS helm")
+        yield from restore(cluster, url)
+
+
+def restore(main: Cluster, url: str) -> Report:
+    """Follows "Restore into a new cluster" of docs/operate/kubernetes.md, and compares the rows with those of `main`."""
+    cluster = Cluster("restored", main.folder)
+    cluster.kubectl("create", "namespace", cluster.namespace)
+    try:
+        cluster.create_certificates()
+        cluster.kubectl("create", "secret", "generic", "holdfast-key-1", f"--from-literal=key={secrets.token_hex(32)}")
+        run("helm", "--namespace", cluster.namespace, "install", "holdfast", CHART, "--set=encryption.secretName=holdfast-key-1", "--wait")
+        cluster.holdfast("sql", "-e", f"RESTORE FROM LATEST IN '{url}' WITH encryption_passphrase = '{PASSPHRASE}'")
+        cluster.await_whole()
+        for query in ("TABLE spread ORDER BY id", "TABLE writes ORDER BY client, n"):
+            assert cluster.sql(query) == main.sql(query), f"the rows differ: {query}"
+        # The role has its password and its privileges again.
+        with psycopg.connect(cluster.url("app"), connect_timeout=10) as connection:
+            yield f"all {connection.execute('TABLE writes').rowcount} writes are restored"
+    finally:
+        cluster.close()
+        cluster.kubectl("delete", "namespace", cluster.namespace, "--wait=false")
+
+
 def earlier_base(main: Cluster) -> Report:
     """A cluster of the earlier base follows docs/operate/kubernetes.md: to the insecure overlay, and then to the secure base."""
     cluster = Cluster("earlier", main.folder, secure=False)
@@ -345,9 +400,7 @@ def earlier_base(main: Cluster) -> Report:
         written = cluster.sql("SELECT count(*) FROM writes")
 
         begun = time.monotonic()
-        holdfast = main.folder / "target/release/holdfast"
-        run(holdfast, "cert", "create-node", "holdfast.earlier", "--ca-key", "ca.key", "--overwrite", cwd=main.folder)
-        cluster.kubectl("create", "secret", "generic", "holdfast-certs", f"--from-file={main.folder / 'certs'}")
+        cluster.create_certificates()
         cluster.kubectl("scale", "statefulset/holdfast", "--replicas=0")
         cluster.kubectl("wait", "--for=delete", "pod", "-l", "app.kubernetes.io/name=holdfast", "--timeout=120s")
         apply(BASE)
@@ -363,5 +416,5 @@ def earlier_base(main: Cluster) -> Report:
 ALL: dict[str, Callable[[Cluster], Report]] = {
     scenario.__name__.replace("_", "-"): scenario
     for scenario in [validation, restart, heavy, one_down, stop_all, drain, leader, scale, too_few, lost_volume, all_pods, upgrade,
-                     earlier_base, memory]
+                     backup, earlier_base, memory]
 }
