@@ -158,7 +158,8 @@ impl Node {
         })
     }
 
-    fn value_and_origin(&self, entry: &Entry) -> (u64, &'static str) {
+    /// The value of a cluster setting that this node uses now, and where it comes from. It needs no quorum.
+    pub fn value_and_origin(&self, entry: &Entry) -> (u64, &'static str) {
         let flag = self.config.flag_values.iter().find(|(name, _)| *name == entry.name);
         match (entry.setting(), flag) {
             (Some(value), _) => (value, "override"),

@@ -1,5 +1,6 @@
-//! `holdfast debug …`: checks and repairs of a running cluster.
+//! `holdfast debug …`: reports, checks and repairs of a running cluster.
 
+mod bundle;
 mod check;
 mod recover;
 
@@ -10,12 +11,18 @@ use clap::Subcommand;
 use server::cluster::join_service::{Answer, Question};
 use server::repair::{RepairAnswer, RepairQuestion};
 
+pub use self::bundle::process_facts;
 pub use self::check::Inconsistent;
 use crate::options::NodeOptions;
 
-/// Commands that check and repair.
+/// Commands that report, check and repair.
 #[derive(Subcommand, Debug)]
 pub enum DebugCommand {
+    /// Collect the status, settings, ranges, jobs and metrics of all nodes, for the report of a fault.
+    ///
+    /// The archive has no rows, keys of rows, statements or secrets. The command needs no quorum: it names what is
+    /// missing, and the exit status is 0 if it has written an archive.
+    Bundle(bundle::Options),
     /// Compare the replicas of each range, and each table with its indexes.
     ///
     /// A replica that differs from the majority is rebuilt. Exit status: 0 if everything is consistent, 3 if something
@@ -36,6 +43,7 @@ pub fn run(command: DebugCommand) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         match command {
+            DebugCommand::Bundle(options) => bundle::run(&options).await,
             DebugCommand::Check(options) => check::run(&options).await,
             DebugCommand::Recover(options) => recover::run(&options).await,
             DebugCommand::Thresholds => crate::thresholds::list().map(say),

@@ -157,14 +157,15 @@ impl NodeOptions {
     }
 
     /// An environment whose connections present the operator's certificate, if there is one.
-    fn env(&self) -> Result<Env> {
+    pub fn env(&self) -> Result<Env> {
         let env = base::env::os::env();
         let Some(dir) = &self.certs_dir else { return Ok(env) };
         let net = Mutual::of_operator(env.net().clone(), &security::files::read_operator(dir)?)?;
         Ok(env.with_net(Arc::new(net)))
     }
 
-    fn explain(&self, error: Error) -> anyhow::Error {
+    /// The error of a call, for the operator.
+    pub fn explain(&self, error: Error) -> anyhow::Error {
         match error {
             Error::Unanswered(AdminError::Silent(error)) if self.certs_dir.is_none() => {
                 anyhow!("{error} (a secure cluster needs --certs-dir)")

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::{Args, Parser, Subcommand};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 /// Invalid or contradictory options: exit status 2.
 #[derive(Debug, thiserror::Error)]
@@ -51,7 +51,7 @@ pub enum Command {
     /// Check backups, without a cluster.
     #[command(subcommand)]
     Backup(crate::backup::BackupCommand),
-    /// Check the data of a cluster, or recover ranges that have lost their quorum.
+    /// Collect the state of a cluster, check its data, or recover ranges that have lost their quorum.
     #[command(subcommand)]
     Debug(crate::debug::DebugCommand),
     /// Print a script with which a shell completes the commands and flags of holdfast.
@@ -99,7 +99,7 @@ pub struct NodeOptions {
 }
 
 /// Options of `holdfast start`.
-#[derive(Args, Debug, Clone, Default, Deserialize)]
+#[derive(Args, Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 pub struct StartOptions {
     /// Data directory of the node. Created if it does not exist.

@@ -507,7 +507,7 @@ fn report_file_size_limit() {
 
 /// Raises the limit of open files to the hard limit, because thousands of connections need thousands of file
 /// descriptors. Returns the limit that applies then.
-fn raise_file_limit() -> usize {
+pub fn raise_file_limit() -> usize {
     // The usual limit, in case the system does not tell.
     let mut limit = libc::rlimit { rlim_cur: 1024, rlim_max: 1024 };
     // SAFETY: both calls only read or write their argument, which outlives them.

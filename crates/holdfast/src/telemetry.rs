@@ -41,7 +41,8 @@ pub fn start(options: &StartOptions) -> Result<(Telemetry, Option<Exporter>)> {
     };
     let (exporter, queue) = started.unzip();
     let traces = queue.map(|queue| TraceExport { queue, sample_ratio });
-    Ok((Telemetry { slow_after, traces, log_filter }, exporter))
+    let process = crate::debug::process_facts(options);
+    Ok((Telemetry { slow_after, traces, log_filter, process }, exporter))
 }
 
 /// Whether OpenTelemetry's standard variables name a collector that speaks gRPC.

@@ -72,6 +72,21 @@ impl Health {
         self.gauges.lock().push(Box::new(update));
     }
 
+    /// The content of `/metrics`.
+    pub fn metrics_page(&self) -> String {
+        let ready = self.metrics.gauge("node_ready", &[], "1 while /readyz says that the node is ready.");
+        ready.set(self.ready().is_ok().into());
+        self.gauges.lock().iter().for_each(|update| update());
+        let mut page = self.metrics.render();
+        page.extend(self.running.get().map(|running| (running.series)()));
+        page
+    }
+
+    /// Whether `/startupz` succeeds.
+    pub fn has_started(&self) -> bool {
+        self.running.get().is_some()
+    }
+
     fn started(&self) -> Result<&Running, String> {
         self.running.get().ok_or_else(|| format!("starting: {}", self.stage.lock()))
     }
@@ -171,12 +186,7 @@ async fn readyz(State(health): State<Arc<Health>>, uri: Uri) -> Response {
 }
 
 async fn metrics(State(health): State<Arc<Health>>) -> impl IntoResponse {
-    let ready = health.metrics.gauge("node_ready", &[], "1 while /readyz says that the node is ready.");
-    ready.set(health.ready().is_ok().into());
-    health.gauges.lock().iter().for_each(|update| update());
-    let mut page = health.metrics.render();
-    page.extend(health.running.get().map(|running| (running.series)()));
-    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page)
+    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], health.metrics_page())
 }
 
 async fn page(State(health): State<Arc<Health>>, request: Request) -> Response {

@@ -12,6 +12,7 @@ mod clock;
 pub mod cluster;
 mod config;
 mod console;
+pub mod debug_bundle;
 pub mod descriptors;
 mod external_io;
 mod gc;

@@ -7,6 +7,8 @@ use std::time::Duration;
 pub use exec::telemetry::{Report, SpanIds, StatementTrace, TraceExport};
 use serde::{Deserialize, Serialize};
 
+use crate::debug_bundle::ProcessFacts;
+
 /// The settings of a node's logs and traces. By default everything is off.
 #[derive(Clone, Debug, Default)]
 pub struct Telemetry {
@@ -16,6 +18,8 @@ pub struct Telemetry {
     pub traces: Option<TraceExport>,
     /// The filter of the log, if it can be changed.
     pub log_filter: Option<Arc<dyn LogFilter>>,
+    /// What a debug bundle says about the process.
+    pub process: ProcessFacts,
 }
 
 /// Says what the process logs.

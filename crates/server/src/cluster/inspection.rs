@@ -114,7 +114,8 @@ pub async fn jobs(ranges: &RangeStatuses) -> Gathered<Vec<Job>> {
     others.map(|others| others.into_iter().flat_map(|(_, jobs)| jobs).chain(here).collect())
 }
 
-fn snapshot_jobs(ranges: &RangeStatuses) -> Vec<Job> {
+/// The snapshots that this node is sending.
+pub(crate) fn snapshot_jobs(ranges: &RangeStatuses) -> Vec<Job> {
     let job = |sent: replica::SnapshotProgress| Job {
         progress: Some(format!("{:.1} MiB sent", sent.bytes as f64 / f64::from(1 << 20))),
         node: Some(ranges.store.node()),

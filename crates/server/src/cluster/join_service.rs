@@ -15,12 +15,13 @@ use super::bootstrap::{Bootstrap, Founder, NO_CLUSTER};
 use super::identity::Identity;
 use super::upgrade::{self, VersionReport};
 use crate::clock::{self, ClockReading, SteadyClock};
+use crate::debug_bundle::{BundleFile, BundleSource};
 use crate::placement::departures::{self, DepartureError, Member};
 use crate::placement::overview::{Overview, Summary};
 use crate::repair::{Repair, RepairAnswer, RepairQuestion};
 use crate::telemetry::{LogChange, LogFilter};
 
-const NOT_RUNNING: &str = "the node is starting or stopping";
+pub(crate) const NOT_RUNNING: &str = "the node is starting or stopping";
 
 /// An admin call. New variants go to the end, here and in [`Answer`], and released ones never change ([`super::admin`]).
 #[derive(Debug, Serialize, Deserialize)]
@@ -64,6 +65,8 @@ pub enum Question {
     LogFilter(LogChange),
     /// Asks for the time of the node and of its machine.
     Clock,
+    /// Asks for one file of a debug bundle.
+    BundleFile(BundleFile),
 }
 
 impl Question {
@@ -76,7 +79,7 @@ impl Question {
             | Question::Nodes
             | Question::Drain => Version::INITIAL,
             Question::Repair(RepairQuestion::LegacyObjects) => Version::RELEASE_0_3,
-            Question::Clock => Version::RELEASE_0_4,
+            Question::Clock | Question::BundleFile(_) => Version::RELEASE_0_4,
             Question::Placement
             | Question::SetLeaving(..)
             | Question::Versions
@@ -118,6 +121,8 @@ pub enum Answer {
     LogFilter(String),
     /// Answers [`Question::Clock`]. A founder has no identity yet.
     Clock(Option<Identity>, ClockReading),
+    /// Answers [`Question::BundleFile`]: the content, or why there is none. A bundle may show either.
+    BundleFile(Result<String, String>),
 }
 
 /// The state of a node, as another one sees it.
@@ -150,6 +155,8 @@ pub struct JoinService {
     repair: Mutex<Option<Repair>>,
     log_filter: Mutex<Option<Arc<dyn LogFilter>>>,
     clock: Mutex<Option<(Arc<SteadyClock>, Option<Identity>)>>,
+    /// The start adds the parts of the node as they open.
+    pub(crate) bundle_source: Mutex<BundleSource>,
 }
 
 impl Default for JoinService {
@@ -163,6 +170,7 @@ impl Default for JoinService {
             repair: Mutex::default(),
             log_filter: Mutex::default(),
             clock: Mutex::default(),
+            bundle_source: Mutex::default(),
         }
     }
 }
@@ -212,6 +220,11 @@ impl JoinService {
         }
     }
 
+    async fn bundle_file(&self, file: BundleFile) -> Answer {
+        let source = self.bundle_source.lock().clone();
+        Answer::BundleFile(source.render(file).await.map_err(str::to_owned))
+    }
+
     fn change_log_filter(&self, change: LogChange) -> Answer {
         let filter =
             self.log_filter.lock().clone().ok_or_else(|| "the log filter cannot be changed".to_owned());
@@ -221,6 +234,7 @@ impl JoinService {
     /// The node is stopping.
     pub fn close(&self) {
         *self.repair.lock() = None;
+        *self.bundle_source.lock() = BundleSource::default();
         *self.role.lock() = Role::Starting;
         *self.coordinator.lock() = None;
         *self.on_join.lock() = None;
@@ -250,6 +264,9 @@ impl JoinService {
         if let Question::LogFilter(change) = question {
             return self.change_log_filter(change);
         }
+        if let Question::BundleFile(file) = question {
+            return self.bundle_file(file).await;
+        }
         // Nodes that start together ask each other.
         if matches!(question, Question::Clock) {
             return self.read_clock();
@@ -277,6 +294,7 @@ impl JoinService {
             }
             Question::LogFilter(change) => self.change_log_filter(change),
             Question::Clock => self.read_clock(),
+            Question::BundleFile(file) => self.bundle_file(file).await,
             Question::Versions => Answer::Versions(upgrade::report(&network)),
             Question::Nodes => {
                 let status = |entry: NodeEntry| NodeStatus { live: network.is_live(entry.node), entry };

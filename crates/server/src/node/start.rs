@@ -54,6 +54,7 @@ use crate::cluster::{
     write_pressure,
 };
 use crate::config::Config;
+use crate::debug_bundle::BundleSource;
 use crate::external_io::NodeStores;
 use crate::listen::Port;
 use crate::placement::balancer::Balancer;
@@ -199,6 +200,7 @@ impl Listening {
                 stopping: Arc::default(),
             };
             start.join_service.set_log_filter(start.config.telemetry.log_filter.clone());
+            *start.join_service.bundle_source.lock() = BundleSource::new(&start.config, &start.health);
             if let Some(security) = start.config.security.clone() {
                 // First, because the start may wait for nodes that only new certificates can reach.
                 let Start { env, metrics, reload, .. } = &start;
@@ -473,6 +475,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             metrics: self.metrics.clone(),
         });
         self.join_service.set_repair(repair.clone());
+        self.join_service.bundle_source.lock().set_open(&status, &waits, &txns.sql);
         // The age of a file is measured with the clock that has dated it.
         let files_env = self.env.clone().with_clock(steady.machine().clone());
         let stores = Arc::new(NodeStores::new(files_env, &self.config, peers.clone()));
