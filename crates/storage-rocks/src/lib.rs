@@ -18,6 +18,7 @@
 //! space, for the bloom filters.
 
 mod backlog;
+mod block_memory;
 mod cursor;
 mod disk_reads;
 mod disk_space;

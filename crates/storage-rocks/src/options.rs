@@ -75,7 +75,7 @@ impl Default for Options {
 
 impl Options {
     pub(crate) fn cache(&self) -> Cache {
-        let mut options = rocksdb::LruCacheOptions::default();
+        let mut options = crate::block_memory::cache_options();
         options.set_capacity(self.cache_bytes);
         options.set_num_shard_bits((self.cache_bytes / CACHE_SHARD_BYTES).clamp(1, 64).ilog2() as i32);
         Cache::new_lru_cache_opts(&options)
@@ -185,7 +185,9 @@ impl Options {
         table.set_pin_l0_filter_and_index_blocks_in_cache(true);
         table.set_optimize_filters_for_memory(true);
 
-        let mut options = rocksdb::Options::default();
+        // The blocks of a file leave the cache when a compaction replaces it. Otherwise steady writes fill a cache of
+        // any size with blocks that cannot be read again. This option has no setter.
+        let mut options = rocksdb::Options::default().get_options_from_string("uncache_aggressiveness=1000")?;
         if space != Space::Mvcc {
             // Each log entry is written next to the last one of its range, and so is its applied state. The memtable
             // remembers that place for each range and kind of key, and needs no search. This option has no setter.

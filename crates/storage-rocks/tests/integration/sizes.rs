@@ -1,8 +1,8 @@
-//! The size of a span before compression, in memory and in files.
+//! The size of a span before compression, in memory and in files; the size of the cache.
 
 use base::{Key, Span, Timestamp};
 use storage::keys::{intent_key, version_key};
-use storage::{Engine, Space, WriteBatch, size};
+use storage::{CursorOptions, Engine, Space, WriteBatch, size};
 use storage_rocks::{Options, open};
 use tempfile::TempDir;
 
@@ -54,5 +54,22 @@ fn resolved_intents_that_are_still_in_files_do_not_count() {
         let size = size::uncompressed(&engine, &Span::prefix(Key::from(vec![1]))).unwrap();
         assert!(size.abs_diff(bytes) < bytes / 4, "{size} for {bytes}");
         engine.sync().unwrap();
+    }
+}
+
+/// Steady writes filled a cache of any size with the blocks of files that no longer existed.
+#[test]
+fn the_blocks_of_a_replaced_file_leave_the_cache() {
+    let dir = TempDir::new().unwrap();
+    let engine = open(dir.path(), &Options::default()).unwrap().data;
+    for _ in 0..5 {
+        let bytes = write(&engine, 1, 0..2000);
+        engine.compact(Space::Mvcc).unwrap();
+        let mut cursor = engine.snapshot().unwrap().cursor(Space::Mvcc, CursorOptions::default()).unwrap();
+        assert!(cursor.seek_to_first().unwrap());
+        while cursor.next().unwrap() {}
+        // RocksDB may still be removing the file of the round before.
+        let cached = engine.stats().block_cache_bytes;
+        assert!((bytes / 2..3 * bytes).contains(&cached), "{cached} for {bytes}");
     }
 }
