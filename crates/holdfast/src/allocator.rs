@@ -9,6 +9,8 @@ use std::ptr;
 
 use mimalloc::MiMalloc;
 
+use crate::heap;
+
 /// Larger blocks are not kept.
 const BYTES_MAX: usize = 16 << 10;
 /// The alignment of all blocks of a size class.
@@ -96,11 +98,12 @@ pub fn release() {
         for (class, stack) in stacks.iter().enumerate() {
             while let Some(block) = stack.pop() {
                 // SAFETY: `alloc` got it from mimalloc with this layout.
-                unsafe { MiMalloc.dealloc(block, layout_of(class)) };
+                unsafe { Counted.dealloc(block, layout_of(class)) };
             }
             stack.room.set(0);
         }
     });
+    heap::report();
 }
 
 // SAFETY: each block with a class comes from mimalloc with the layout of the class, which is large and aligned enough
@@ -111,13 +114,13 @@ unsafe impl GlobalAlloc for Allocator {
         let class = class_of(layout);
         let kept = class.and_then(|class| STACKS.with(|stacks| stacks[class].pop()));
         // SAFETY: neither layout has the size zero.
-        kept.unwrap_or_else(|| unsafe { MiMalloc.alloc(class.map_or(layout, layout_of)) })
+        kept.unwrap_or_else(|| unsafe { Counted.alloc(class.map_or(layout, layout_of)) })
     }
 
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         // SAFETY: neither layout has the size zero.
-        unsafe { MiMalloc.alloc_zeroed(class_of(layout).map_or(layout, layout_of)) }
+        unsafe { Counted.alloc_zeroed(class_of(layout).map_or(layout, layout_of)) }
     }
 
     #[inline]
@@ -126,7 +129,7 @@ unsafe impl GlobalAlloc for Allocator {
         // SAFETY: the caller got the block for this layout, so it has the layout of the class.
         unsafe {
             if !class.is_some_and(|class| STACKS.with(|stacks| stacks[class].push(block))) {
-                MiMalloc.dealloc(block, class.map_or(layout, layout_of));
+                Counted.dealloc(block, class.map_or(layout, layout_of));
             }
         }
     }
@@ -136,7 +139,7 @@ unsafe impl GlobalAlloc for Allocator {
         unsafe {
             let wanted = Layout::from_size_align_unchecked(bytes, layout.align());
             match (class_of(layout), class_of(wanted)) {
-                (None, None) => MiMalloc.realloc(block, layout, bytes),
+                (None, None) => Counted.realloc(block, layout, bytes),
                 (old, new) if old == new => block,
                 _ => {
                     let moved = self.alloc(wanted);
@@ -148,6 +151,46 @@ unsafe impl GlobalAlloc for Allocator {
                 }
             }
         }
+    }
+}
+
+/// mimalloc, with a count of its bytes. The blocks on the stacks count as allocated.
+struct Counted;
+
+/// Counts an allocation, unless it has failed. No layout is larger than `isize::MAX`.
+#[inline]
+fn counted(block: *mut u8, bytes: isize) -> *mut u8 {
+    if !block.is_null() {
+        heap::count(bytes);
+    }
+    block
+}
+
+// SAFETY: each call is passed on unchanged. None is inlined, because the program allocates in very many places.
+unsafe impl GlobalAlloc for Counted {
+    #[inline(never)]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller has the same duties.
+        counted(unsafe { MiMalloc.alloc(layout) }, layout.size() as isize)
+    }
+
+    #[inline(never)]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller has the same duties.
+        counted(unsafe { MiMalloc.alloc_zeroed(layout) }, layout.size() as isize)
+    }
+
+    #[inline(never)]
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        heap::count(-(layout.size() as isize));
+        // SAFETY: the caller has the same duties.
+        unsafe { MiMalloc.dealloc(block, layout) }
+    }
+
+    #[inline(never)]
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, bytes: usize) -> *mut u8 {
+        // SAFETY: the caller has the same duties.
+        counted(unsafe { MiMalloc.realloc(block, layout, bytes) }, bytes as isize - layout.size() as isize)
     }
 }
 

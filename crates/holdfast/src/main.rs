@@ -14,6 +14,7 @@ mod demo;
 mod encryption;
 mod engine_sizes;
 mod external_io;
+mod heap;
 mod kubernetes;
 mod logging;
 mod machine;

@@ -60,13 +60,15 @@ impl Shares {
         // A function needs its argument and its result at once. The default leaves PostgreSQL's limit of 1 GiB.
         datum::value_limit::lower(size(self.query_bytes / 2));
         datum::value_limit::limit_builds(self.query_bytes);
+        if self.process_bytes.is_some_and(|bytes| bytes < SMALL_BYTES) {
+            crate::heap::return_freed_memory();
+        } else {
+            crate::heap::return_large_buffers();
+        }
         let Shares { process_bytes: Some(process_bytes), query_bytes, cache_bytes, .. } = *self else {
             return;
         };
         datum::value_limit::lower(size(process_bytes) / (threads * 8));
-        if process_bytes < SMALL_BYTES {
-            return_freed_memory();
-        }
         tracing::info!(
             process_bytes,
             query_bytes,
@@ -78,26 +80,6 @@ impl Shares {
             tracing::warn!(
                 "--memory-bytes and --cache-bytes are more than half of the limit; it is safer to omit them"
             );
-        }
-    }
-}
-
-/// Makes both allocators give freed memory back to the kernel at once. That costs page faults. But after a large
-/// transaction they would keep more than 200 MB.
-fn return_freed_memory() {
-    /// `mi_option_purge_delay`, in milliseconds.
-    const PURGE_DELAY: libc::c_int = 15;
-    unsafe extern "C" {
-        fn mi_option_set(option: libc::c_int, value: libc::c_long);
-    }
-    // SAFETY: these calls only set options, and may be made at any time.
-    unsafe {
-        mi_option_set(PURGE_DELAY, 0);
-        // RocksDB uses the allocator of the C library.
-        #[cfg(target_env = "gnu")]
-        {
-            libc::mallopt(libc::M_MMAP_THRESHOLD, 128 << 10);
-            libc::mallopt(libc::M_ARENA_MAX, 2);
         }
     }
 }

@@ -307,6 +307,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
         std::future::pending().await
     };
     let rotating = settings.encryption.rotate(&env, &rocks, &node.sql().metrics).await;
+    let measuring = crate::heap::watch(&node.sql().metrics);
     // After a restart, the reader of standard output may be gone.
     announce(&node).or_else(|error| if repair::was_restarted() { Ok(()) } else { Err(error) })?;
     let mut is_damaged = false;
@@ -323,6 +324,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
         never = noting => never,
         never = reloading => never,
         never = rotating => match never {},
+        never = measuring => match never {},
         () = supervision.watch(&env, &node) => {
             is_damaged = true;
             true

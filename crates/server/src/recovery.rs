@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use admission::Admission;
 use base::env::Env;
-use base::metrics::{Gauge, Registry};
+use base::metrics::{Counter, Gauge, Registry};
 use base::{Key, Span, Timestamp, TxnId};
 use hybrid_clock::Clock;
 use proto::TxnRecord;
@@ -47,6 +47,7 @@ pub struct Recovery {
     collect_after: Duration,
     intents: Gauge,
     records: Gauge,
+    collected: Counter,
 }
 
 /// What a [`Recovery`] is made of.
@@ -95,6 +96,11 @@ impl Recovery {
             records: gauge(
                 "txn_records",
                 "Transaction records in ranges led by this node, at the last collection.",
+            ),
+            collected: parts.metrics.counter(
+                "txn_records_collected_total",
+                &[],
+                "Transaction records that this node has removed.",
             ),
         }
     }
@@ -217,7 +223,9 @@ impl Recovery {
     async fn collect_batch(&self, records: Vec<(Key, TxnId, TxnRecord)>) -> u64 {
         // The batch queues with other bulk work. It keeps no permit, because it waits for other nodes (A3).
         drop(self.admission.turn().await);
-        self.coordinator.collect_records(records).await
+        let removed = self.coordinator.collect_records(records).await;
+        self.collected.add(removed);
+        removed
     }
 }
 

@@ -202,6 +202,7 @@ async fn t5a_records_are_removed_when_no_commit_can_need_them() {
     cluster.wall.advance(retention());
     assert_eq!(cluster.recovery.collect(&cluster.all).await, 0);
     assert_eq!(cluster.local(), before + 1, "only the record threshold remains");
+    assert_eq!(cluster.recovery.collected.get(), 101);
     // A late command cannot create the record again.
     assert_eq!(["a", "x", "b", "y"].map(|k| cluster.versions(k)), [100, 100, 0, 0]);
 }
