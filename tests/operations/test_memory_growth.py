@@ -44,3 +44,17 @@ def test_the_gauges_of_the_heap_and_of_tasks_follow_open_sessions(fresh_node: No
     for session in sessions:
         session.close()
     eventually(lambda: growth(HEAP) < 10 * MIB and growth("holdfast_tasks") < 15)
+
+
+@pytest.mark.long
+def test_a_dropped_table_costs_no_more_than_the_ones_before(fresh_node: Node) -> None:
+    """Each DROP made the node read the records of all earlier ones, and keep that page until `--gc-ttl` had passed."""
+    with fresh_node.connect() as session:
+        session.execute("DO $$ BEGIN FOR i IN 1..1000 LOOP CREATE TABLE t (id serial); DROP TABLE t; COMMIT; END LOOP; END $$")
+        before = fresh_node.metrics()
+        for _ in range(200):
+            session.execute("CREATE TABLE t (id int)")
+            session.execute("DROP TABLE t")
+    after = fresh_node.metrics()
+    assert after["holdfast_scan_keys_total"] - before["holdfast_scan_keys_total"] < 2000 * 200 / 4
+    assert after[HEAP] - before[HEAP] < 8 * MIB

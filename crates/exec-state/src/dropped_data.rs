@@ -169,6 +169,13 @@ pub async fn protected(node: &Node) -> datum::Result<Option<Timestamp>> {
 #[derive(Default)]
 pub struct CommitTimes(BTreeMap<Key, u64>);
 
+impl CommitTimes {
+    /// How many records the last pass has read.
+    pub(crate) fn count(&self) -> usize {
+        self.0.len()
+    }
+}
+
 /// A time by which the transaction of a record had committed. That is one deadline after the drop, unless the commit was
 /// very long.
 async fn committed_by(node: &Node, key: &Key, record: &Record) -> txn::Result<u64> {
@@ -229,7 +236,8 @@ pub async fn collect(node: &Arc<Node>, times: &mut CommitTimes) -> datum::Result
             Some(known) => known,
             None => committed_by(node, &key, &record).await.map_err(|error| from_txn(&error))?,
         };
-        times.0.insert(key.clone(), committed);
+        // A copy, because the key shares its memory with the whole page of this scan.
+        times.0.insert(Key::from(key.as_bytes()), committed);
         let due = committed.saturating_sub(commit_max).saturating_add(ttl);
         let read_below = Timestamp::new(committed, 0);
         // J4, GC3: the refusal of older reads would also stop work that reads the span's neighbours.

@@ -4,12 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proto::BoxFuture;
+use tokio::time::Instant;
 
 use crate::node::Node;
 use crate::{dropped_data, private_load, temporary};
 
 /// The pause after a failure, and while garbage collection is switched off.
 const TRY_AGAIN: Duration = Duration::from_secs(60);
+/// A pass over the dropped data reads all records, and these stay for hours. Without a rest between two passes, each
+/// DROP would cost more than the one before.
+const REST_PER_RECORD: Duration = Duration::from_millis(1);
+const REST_MAX: Duration = Duration::from_secs(60);
 
 impl Node {
     /// Removes temporary schemas of ended sessions, and the rows of dropped and truncated tables, in an endless loop.
@@ -17,13 +22,21 @@ impl Node {
     pub fn collect_garbage(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let mut times = dropped_data::CommitTimes::default();
+            let mut rests_until = Instant::now();
             loop {
                 // Temporary schemas first, because removing them drops tables.
                 let schemas = temporary::collect(&self).await;
                 let loads = private_load::collect(&self).await;
                 let mut wait: Option<Duration> = None;
+                let rest = rests_until.saturating_duration_since(Instant::now());
                 let rows = match catalog::zone::COLLECTS_GARBAGE.get() {
-                    true => dropped_data::collect(&self, &mut times).await,
+                    true if !rest.is_zero() => Ok(Some(rest)),
+                    true => {
+                        let next = dropped_data::collect(&self, &mut times).await;
+                        rests_until =
+                            Instant::now() + REST_PER_RECORD.mul_f64(times.count() as f64).min(REST_MAX);
+                        next
+                    }
                     false => Ok(Some(TRY_AGAIN)),
                 };
                 for result in [schemas, loads, rows] {
