@@ -257,6 +257,16 @@ impl Snapshot {
         self.statistics.insert(table, statistics);
     }
 
+    /// Forgets a table's statistics.
+    pub fn remove_statistics(&mut self, table: DescriptorId) {
+        self.statistics.remove(&table);
+    }
+
+    /// The dropped tables that still have statistics.
+    pub fn orphaned_statistics(&self) -> Vec<DescriptorId> {
+        self.statistics.keys().filter(|table| !self.descriptors.contains_key(*table)).copied().collect()
+    }
+
     /// A table's statistics.
     pub fn statistics(&self, table: DescriptorId) -> Option<Arc<TableStatistics>> {
         self.statistics.get(&table).cloned()

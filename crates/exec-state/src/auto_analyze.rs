@@ -34,6 +34,8 @@ const CHANGED_MIN: (f64, f64) = (500.0, 0.1);
 /// A smaller table gets no first statistics. They would lead to scans of the whole table, and these conflict with all
 /// writes to it.
 const ROWS_MIN: f64 = 1000.0;
+/// A round deletes the statistics of at most so many dropped tables.
+const ORPHANS_PER_ROUND: usize = 1000;
 
 /// The rows that the sessions of this node have written since each table was analyzed, including rolled back ones.
 #[derive(Default)]
@@ -89,6 +91,8 @@ impl Node {
                 return Ok(());
             }
             self.read_statistics().await?;
+            self.delete_orphaned_statistics().await?;
+            self.sequences.forget_dropped(&self.catalog.latest());
             if !IS_ENABLED.get() {
                 return Ok(());
             }
@@ -150,6 +154,18 @@ impl Node {
             {
                 self.catalog.add_statistics(id, Arc::new(encoding::decode_statistics(&bytes)?));
             }
+        }
+        Ok(())
+    }
+
+    /// A DROP of 0.3.0 leaves the statistics of its table, and so does one beside the table's first ANALYZE.
+    async fn delete_orphaned_statistics(&self) -> Result<()> {
+        let mut tables = self.catalog.latest().orphaned_statistics();
+        tables.truncate(ORPHANS_PER_ROUND);
+        if !tables.is_empty() {
+            let deletions = tables.iter().map(|table| (keys::statistics(*table), None)).collect();
+            self.write(deletions).await?;
+            self.catalog.remove_statistics(&tables);
         }
         Ok(())
     }

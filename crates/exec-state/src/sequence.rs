@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::Env;
-use base::map::HashMap;
+use base::map::{HashMap, HashSet};
 use bytes::Bytes;
-use catalog::{DescriptorId, SequenceDescriptor, keys};
+use catalog::{Descriptor, DescriptorId, SequenceDescriptor, Snapshot, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
 use parking_lot::Mutex;
@@ -39,6 +39,9 @@ pub struct SequenceState {
 const BLOCK_LASTS: Duration = Duration::from_secs(1);
 /// The size of the largest block.
 const BLOCK_MAX: i64 = 8192;
+/// A sequence that the catalog lacks may belong to an open transaction. It keeps its block for this long, and then has a
+/// gap.
+const UNKNOWN_KEPT_FOR: Duration = Duration::from_secs(4 * 3600);
 
 /// The smallest and the largest block of a node that fetches ahead.
 const BLOCK_AHEAD: (i64, i64) = (256, 1 << 16);
@@ -128,6 +131,26 @@ impl Sequences {
         // A block that is being fetched may have been taken before the change.
         let _fetched = last_block.lock().await;
         self.blocks.lock().remove(&sequence).map(|stock| stock.block)
+    }
+
+    /// Frees the blocks of the sequences that no longer exist.
+    pub(crate) fn forget_dropped(&self, catalog: &Snapshot) {
+        let mut counters = HashSet::default();
+        for (_, descriptor) in catalog.descriptors() {
+            if let Descriptor::Sequence(sequence) = descriptor {
+                counters.insert(sequence.counter);
+            }
+        }
+        let now = self.env.clock().monotonic();
+        self.last_blocks.lock().retain(|id, last_block| {
+            // A task that is fetching a block has a second reference.
+            let last = Arc::get_mut(last_block).and_then(|last| *last.get_mut());
+            let stays = counters.contains(id) || last.is_none_or(|(_, at)| now < at + UNKNOWN_KEPT_FOR);
+            if !stays {
+                self.blocks.lock().remove(id);
+            }
+            stays
+        });
     }
 
     /// Reserves the next block of values, unless some are left.

@@ -155,6 +155,14 @@ impl StoredCatalog {
         self.statistics.lock().retain(|table, _| latest.table_by_id(*table).is_some());
     }
 
+    /// Removes the statistics of these dropped tables from the newest snapshot.
+    pub(crate) fn remove_statistics(&self, tables: &[DescriptorId]) {
+        if let Some(newest) = self.snapshots.lock().front_mut() {
+            let newest = Arc::make_mut(newest);
+            tables.iter().for_each(|table| newest.remove_statistics(*table));
+        }
+    }
+
     /// As [`StoredCatalog::at`], if it is known without a request.
     pub(crate) fn known_at(&self, read_ts: Timestamp) -> Option<Arc<Snapshot>> {
         self.of_shared_version(read_version(Some(self.version.value_at(read_ts)?)).ok()?)
@@ -251,8 +259,9 @@ impl StoredCatalog {
         }
         let mut descriptors = Vec::with_capacity(ids.len());
         for ((id, descriptor), statistics) in ids.iter().copied().zip(found).zip(statistics) {
-            if let Some(bytes) = descriptor {
-                descriptors.push((id, encoding::decode(&bytes)?));
+            match descriptor {
+                Some(bytes) => descriptors.push((id, encoding::decode(&bytes)?)),
+                None => next.remove_statistics(id),
             }
             if let Some(bytes) = statistics {
                 next.put_statistics(id, Arc::new(encoding::decode_statistics(&bytes)?));

@@ -154,9 +154,6 @@ pub fn remove_content(tx: &mut Tx, schema: DescriptorId) -> Result<()> {
     inside.extend(comments.iter().flat_map(|on| tx.catalog.attachments(*on)));
     tx.discarded.extend(rows);
     for id in inside {
-        if tx.catalog.statistics(id).is_some() {
-            tx.txn.delete(keys::statistics(id))?;
-        }
         tx.remove(id)?;
     }
     Ok(())

@@ -404,13 +404,17 @@ impl Tx {
         Ok(table)
     }
 
-    /// Removes a descriptor.
+    /// Removes a descriptor, and the statistics of a table.
     pub fn remove(&mut self, id: DescriptorId) -> Result<()> {
         let Some(descriptor) = self.catalog.get(id).cloned() else { return Ok(()) };
         stored_catalog::write(&mut self.txn, id, None)?;
         let private = self.is_private(&descriptor);
         self.note_change(id, &descriptor, private);
         self.change_catalog().remove(id);
+        if self.catalog.statistics(id).is_some() {
+            self.txn.delete(keys::statistics(id))?;
+            self.change_catalog().remove_statistics(id);
+        }
         Ok(())
     }
 

@@ -12,6 +12,7 @@ mod catalog;
 mod catalog_moves;
 mod collations;
 mod cursors;
+mod dropped_objects;
 mod dropped_shards;
 mod fuzz;
 mod index_check;
