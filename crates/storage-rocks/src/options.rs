@@ -187,12 +187,17 @@ impl Options {
 
         // The blocks of a file leave the cache when a compaction replaces it. Otherwise steady writes fill a cache of
         // any size with blocks that cannot be read again. This option has no setter.
-        let mut options = rocksdb::Options::default().get_options_from_string("uncache_aggressiveness=1000")?;
+        let mut options =
+            rocksdb::Options::default().get_options_from_string("uncache_aggressiveness=1000")?;
         if space != Space::Mvcc {
             // Each log entry is written next to the last one of its range, and so is its applied state. The memtable
             // remembers that place for each range and kind of key, and needs no search. This option has no setter.
             options =
                 options.get_options_from_string("memtable_insert_with_hint_prefix_extractor=capped:10")?;
+        } else {
+            // After each deletion of a span, the next read sorts all such deletions in the memtable again. They are too
+            // small to fill it, and each dropped table makes one.
+            options = options.get_options_from_string("memtable_max_range_deletions=1000")?;
         }
         options.set_compression_type(DBCompressionType::Lz4);
         options.set_level_compaction_dynamic_level_bytes(true);

@@ -73,3 +73,19 @@ fn the_blocks_of_a_replaced_file_leave_the_cache() {
         assert!((bytes / 2..3 * bytes).contains(&cached), "{cached} for {bytes}");
     }
 }
+
+#[test]
+fn deletions_of_spans_do_not_pile_up_in_the_memtable() {
+    let dir = TempDir::new().unwrap();
+    let engine = open(dir.path(), &Options::default()).unwrap().data;
+    write(&engine, 1, 0..1);
+    // Writes wait when three memtables are full, so the first flush has ended after these.
+    for table in 0..5000_u32 {
+        let [start, end] =
+            [0, 1].map(|last: u8| intent_key(&[&[2][..], &table.to_be_bytes(), &[last]].concat()));
+        let mut batch = WriteBatch::new();
+        batch.delete_range(Space::Mvcc, &start, &end);
+        engine.write(&batch).unwrap();
+    }
+    assert!(engine.stats().disk_bytes > 0);
+}
