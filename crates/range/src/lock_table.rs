@@ -291,6 +291,11 @@ impl LockTable {
         for key in inner.by_txn.remove(&txn).unwrap_or_default().keys {
             self.release_one(&mut inner, &key, txn);
         }
+        // Otherwise each range that a large statement has passed keeps a table for a thousand locks.
+        let room = (2 * inner.queues.len()).max(128);
+        if inner.queues.capacity() > 4 * room {
+            inner.queues.shrink_to(room);
+        }
         let elsewhere = inner.elsewhere.remove(&txn);
         let packed = inner.packed.remove(&txn);
         self.count(&inner);

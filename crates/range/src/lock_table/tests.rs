@@ -235,3 +235,15 @@ async fn the_end_of_the_incarnation_ends_all_waits() {
     assert!(table.acquire(&k, &waiter, LockStrength::Update, BOUND).await.is_err());
     assert!(table.waits.is_empty());
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_table_shrinks_after_a_large_transaction() {
+    let table = table_with(Settings::default());
+    for row in 0..1000 {
+        let owner = if row == 0 { txn(1, 1) } else { txn(2, 2) };
+        table.acquire(&key(&row.to_string()), &owner, LockStrength::Update, BOUND).await.unwrap();
+    }
+    table.release_txn(TxnId(2));
+    assert_eq!(table.held(), 1);
+    assert!(table.inner.lock().queues.capacity() < 500);
+}
