@@ -14,6 +14,7 @@ mod changes;
 mod command;
 mod commands;
 mod decoder;
+mod feedback;
 mod functions;
 mod hold;
 mod keeper;
@@ -26,6 +27,7 @@ mod slots;
 mod status;
 mod store;
 mod stream;
+pub mod testing;
 mod views;
 
 use std::collections::{BTreeMap, BTreeSet};

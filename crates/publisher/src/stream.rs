@@ -9,7 +9,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Buf as _, BufMut as _, Bytes};
+use bytes::{BufMut as _, Bytes};
 use change_streams::{Event, Lsn};
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -20,6 +20,7 @@ use tokio::time::Instant;
 
 use crate::Service;
 use crate::decoder::{Decoder, Request, give_up, position_after};
+use crate::feedback::Feedback;
 use crate::hold::{Ending, Hold, Progress};
 use crate::planted::{self, Bug};
 use crate::record::Sender;
@@ -30,7 +31,6 @@ const TICK: Duration = Duration::from_millis(200);
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How long the end of a stream waits for a cluster that cannot store it.
 const RELEASE_MAX: Duration = Duration::from_secs(5);
-const STATUS_BYTES: usize = 33;
 
 struct Stream {
     node: Arc<exec::Node>,
@@ -225,23 +225,13 @@ impl Stream {
 
     fn receive(&mut self, message: &[u8]) -> Result<()> {
         (self.heard_at, self.reply) = (Instant::now(), Reply::NotNeeded);
-        match message {
-            [b'r', status @ ..] if status.len() >= STATUS_BYTES => {
-                let mut status = status;
-                let (written, flushed, applied) = (status.get_u64(), status.get_u64(), status.get_u64());
-                // The client's clock.
-                status.advance(8);
-                self.wants_keepalive |= status.get_u8() != 0;
-                (self.sender.reported, self.sender.replied) =
-                    ([written, flushed, applied], Some(self.node.now()));
-                self.confirmed = self.confirmed.max(Lsn(flushed).min(self.sender.sent));
-                self.report();
-                Ok(())
-            }
-            // The feedback of a hot standby.
-            [b'h', ..] => Ok(()),
-            _ => Err(Error::new(sqlstate::PROTOCOL_VIOLATION, "invalid message of a replication client")),
-        }
+        let Some(Feedback { positions, wants_reply }) = Feedback::parse(message)? else { return Ok(()) };
+        let [_, flushed, _] = positions;
+        self.wants_keepalive |= wants_reply;
+        (self.sender.reported, self.sender.replied) = (positions, Some(self.node.now()));
+        self.confirmed = self.confirmed.max(Lsn(flushed).min(self.sender.sent));
+        self.report();
+        Ok(())
     }
 
     fn check_times(&mut self) -> Result<()> {

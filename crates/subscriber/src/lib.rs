@@ -17,6 +17,7 @@ mod rows;
 mod statements;
 mod stream;
 mod summary;
+pub mod testing;
 mod views;
 mod worker;
 

@@ -26,8 +26,9 @@ pub(crate) struct Relation {
     pub is_full: bool,
 }
 
+/// A value of a row as the publisher sends it.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Value {
+pub enum Value {
     Null,
     /// A large value that an update has not changed.
     Unchanged,

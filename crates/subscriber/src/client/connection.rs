@@ -52,7 +52,7 @@ fn silence(limit: Duration) -> Error {
 }
 
 impl Connection {
-    pub(super) fn new(stream: Stream, memory: &Account) -> Connection {
+    pub fn new(stream: Stream, memory: &Account) -> Connection {
         let (input, output) = (BytesMut::new(), BytesMut::new());
         Connection {
             stream,
