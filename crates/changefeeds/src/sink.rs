@@ -108,7 +108,8 @@ pub struct Remote {
     pub options: ClientOptions,
     /// All topics of the feed.
     pub topics: Vec<String>,
-    pub(crate) node: Arc<exec_state::Node>,
+    /// The dialer for all connections of the sink, also to a host that a server has named (F6).
+    pub dialer: outbound::Dialer,
 }
 
 /// The parts of a URL.
@@ -184,17 +185,12 @@ impl Message {
 }
 
 impl Remote {
-    /// The dialer for all connections of the sink, also to a host that a server has named (F6).
-    pub fn dialer(&self) -> outbound::Dialer {
-        self.node.dialer()
-    }
-
     /// Checks a host as the dialer does, and gives the error for SQL.
     ///
     /// # Errors
     /// 42501 if the operator does not allow it.
     pub fn check_destination(&self, host: &Host) -> Result<()> {
-        self.node.check_destination(&host.name, host.port)
+        exec_state::check_destination(&self.dialer, host)
     }
 }
 

@@ -224,7 +224,7 @@ impl Service {
         let missing = || invalid(format!("this node has no client for {}", kind.name()));
         let sinks = self.parts.sinks.as_ref().ok_or_else(missing)?;
         let (options, topics) = (options.client.clone(), details.spec.topics());
-        sinks.open(Remote { endpoint, options, topics, node: node.clone() }).await
+        sinks.open(Remote { endpoint, options, topics, dialer: node.dialer() }).await
     }
 }
 

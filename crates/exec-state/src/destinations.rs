@@ -21,8 +21,17 @@ impl Node {
     /// # Errors
     /// 42501 if [`Node::dialer`] would refuse the destination.
     pub fn check_destination(&self, host: &str, port: u16) -> Result<()> {
-        let hint = "An operator can add the destination to --allowed-destinations of all nodes.";
-        let checked = self.dialer().check(&Host { name: host.to_owned(), port });
-        checked.map_err(|error| Error::new(sqlstate::INSUFFICIENT_PRIVILEGE, error.to_string()).hint(hint))
+        check_destination(&self.dialer(), &Host { name: host.to_owned(), port })
     }
+}
+
+/// Checks a host as the dialer does, and gives the error for SQL.
+///
+/// # Errors
+/// 42501 if the dialer would refuse it.
+pub fn check_destination(dialer: &Dialer, host: &Host) -> Result<()> {
+    let hint = "An operator can add the destination to --allowed-destinations of all nodes.";
+    dialer
+        .check(host)
+        .map_err(|error| Error::new(sqlstate::INSUFFICIENT_PRIVILEGE, error.to_string()).hint(hint))
 }

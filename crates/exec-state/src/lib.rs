@@ -86,6 +86,7 @@ pub mod zones;
 
 pub use api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, Startup, TxnStatus};
 pub use cancel::CancelHandle;
+pub use destinations::check_destination;
 pub use gateways::{Gateways, Gathered, may_be_at, process_id};
 pub use login::{Credentials, LoginCatalog};
 pub use node::{Node, NodeConfig, NodeParts};

@@ -45,7 +45,7 @@ impl Dialer {
 
     pub async fn connect(&self, host: &Host) -> Result<Stream> {
         self.remote.check_destination(host)?;
-        let dialer = self.remote.dialer();
+        let dialer = &self.remote.dialer;
         let connecting = async {
             dialer.connect(host, self.tls.as_ref()).await.map_err(|error| failure(error.to_string()))
         };
@@ -55,6 +55,6 @@ impl Dialer {
     /// An HTTP client for requests to this host.
     pub fn http_client(&self, host: &Host) -> Result<HttpClient> {
         self.remote.check_destination(host)?;
-        Ok(HttpClient::new(self.remote.dialer(), self.tls.clone()))
+        Ok(HttpClient::new(self.remote.dialer.clone(), self.tls.clone()))
     }
 }
