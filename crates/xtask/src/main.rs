@@ -41,7 +41,7 @@ cargo xtask COMMAND
   tidy          structure only: layers between crates, homes of third-party crates, forbidden words
   golden [CRATE] [FILE]
                 run golden files and rewrite what they expect; review the difference
-  fuzz [TARGET [--seconds N]]
+  fuzz [all | TARGET,… [--seconds N]]
                 look for inputs that break TARGET, guided by coverage; without TARGET: which there are
   sim --seeds N [--from M] [--jobs N]
                 simulate clusters under faults, one for each seed, and check what their clients saw

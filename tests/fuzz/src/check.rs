@@ -1,9 +1,16 @@
 //! What must hold of every error and of every value, wherever they come from.
 
+use datum::builtin::Builtin;
 use datum::{Datum, Error, FormatSettings, Type, binary, codec, text};
 
 /// Values beyond this are not written out and read again: that takes time, and finds nothing that small ones do not.
 const BYTES_MAX: usize = 1 << 16;
+/// PostgreSQL has no better code than XX000 for these.
+const INTERNAL_IN_POSTGRESQL: &[&str] = &[
+    "unsupported jsonb version number",
+    "unsupported jsonpath version number",
+    "unrecognized pgoutput option",
+];
 
 /// Text as it can come from a client: UTF-8 without zero bytes.
 pub fn text_of(bytes: &[u8]) -> Option<&str> {
@@ -13,8 +20,7 @@ pub fn text_of(bytes: &[u8]) -> Option<&str> {
 /// An error of class XX says that something is wrong with us, not with the input: as bad as a panic.
 pub fn judge(error: &Error) {
     let message = &error.fields().message;
-    // PostgreSQL has no better code for this one.
-    let exempt = message.starts_with("unsupported jsonb version number");
+    let exempt = INTERNAL_IN_POSTGRESQL.iter().any(|start| message.starts_with(start));
     assert!(!error.code().starts_with("XX") || exempt, "{}: {message}", error.code());
 }
 
@@ -27,7 +33,7 @@ pub fn comes_back(value: &Datum, ty: Type) {
     let written = text::to_string(value, ty, &settings);
     let same = |back: datum::Result<Datum>, way: &str| match back {
         Ok(back) => assert_eq!(text::to_string(&back, ty, &settings), written, "{ty} {way}"),
-        Err(error) => panic!("{ty} {written:?} {way}: {error}"),
+        Err(error) => panic!("{ty} {way} {written:?}: {error}"),
     };
     let mut stored = Vec::new();
     codec::put_datum(&mut stored, value);
@@ -37,6 +43,10 @@ pub fn comes_back(value: &Datum, ty: Type) {
         return;
     }
     same(text::from_text(&written, ty.into(), &settings), "as text");
+    // Only a session can give each tid a binary form.
+    if ty.innermost() == Type::Builtin(Builtin::Tid) {
+        return;
+    }
     let mut sent = Vec::new();
     binary::to_binary(value, ty, &mut sent).unwrap_or_else(|error| panic!("{ty} {written:?}: {error}"));
     same(binary::from_binary(&sent, ty), "in binary");

@@ -5,20 +5,26 @@
 use std::fmt::Debug;
 use std::sync::LazyLock;
 
-use base::Timestamp;
+use base::{Key, Timestamp};
 use bytes::Bytes;
+use catalog::streams::notes::{Message, Note};
+use catalog::streams::{CatalogNote, RowNote, TruncateNote};
 use datum::row::{KeyColumn, ValueColumn};
 use datum::settings::{ByteaOutput, DateOrder, DateStyle, IntervalStyle};
-use datum::types::TYPES;
+use datum::types::all_types;
+use datum::wire::Wire;
 use datum::{ColumnType, Datum, FormatSettings, RowLayout, TimeZone, Type, binary, cast, codec, key, text};
 use exec::testing::Stored;
 use proto::wire::Durable;
 use proto::wire::replication::{Applied, Entry, EntryPayload, LogId, Vote};
-use proto::{Evidence, Intent, RangeDescriptor, TxnRecord, TxnRef};
+use proto::{BlockBuilder, Chunk, Evidence, Intent, Merge, RangeDescriptor, TxnRecord, TxnRef};
 use sql::statement::{CopyFormat, CopyOptions};
+use storage::mvcc::packed;
 use storage::{Engine as _, MemEngine, WriteBatch, keys};
 
 use super::check::{comes_back, judge, text_of};
+use super::input::{apply_edit, parts};
+use super::samples::sample;
 
 /// New ones go to the end: inputs that are kept name them by place.
 const DECODERS: &[fn(&[u8])] = &[
@@ -48,6 +54,16 @@ const DECODERS: &[fn(&[u8])] = &[
     |bytes| stored(Stored::SortedRow, bytes),
     write_buffer,
     copied_rows,
+    edited_sample,
+    |bytes| durable::<Merge>(bytes),
+    |bytes| stored(Stored::AdvisoryLock, bytes),
+    |bytes| stored(Stored::Gateway, bytes),
+    packed_batch,
+    load_block,
+    stream_notes,
+    |bytes| message::<sql_eval::Program>(bytes),
+    |bytes| message::<sql_eval::RowUpdate>(bytes),
+    |bytes| message::<datum::Batch>(bytes),
 ];
 
 /// Runs one input.
@@ -61,7 +77,8 @@ pub fn run(data: &[u8]) {
 
 /// The type that a byte stands for: the upper half are arrays.
 fn type_of(byte: u8) -> Type {
-    let ty = TYPES[usize::from(byte & 0x7f) % TYPES.len()].ty;
+    static TYPES: LazyLock<Vec<Type>> = LazyLock::new(|| all_types().map(|facts| facts.ty).collect());
+    let ty = TYPES[usize::from(byte & 0x7f) % TYPES.len()];
     if byte < 0x80 { ty } else { ty.array_of().unwrap_or(ty) }
 }
 
@@ -152,6 +169,34 @@ fn stored_value(bytes: &[u8]) {
     assert_eq!(codec::take_datum(&mut again.as_slice(), ty).expect("as it was"), value);
 }
 
+/// A valid value in one of its forms, after some edits.
+fn edited_sample(bytes: &[u8]) {
+    let [type_byte, number, form, edits @ ..] = bytes else { return };
+    let ty = type_of(*type_byte);
+    let Some(value) = sample(ty, usize::from(*number)) else { return };
+    let edited = |head: &[u8], mut encoded: Vec<u8>| {
+        parts(edits).into_iter().for_each(|edit| apply_edit(&mut encoded, edit));
+        [head, encoded.as_slice()].concat()
+    };
+    let mut encoded = Vec::new();
+    match *form % 4 {
+        0 if binary::to_binary(&value, ty, &mut encoded).is_ok() => {
+            binary_value(&edited(&[*type_byte], encoded))
+        }
+        1 if key::encode(&value, false, false, &mut encoded).is_ok() => {
+            key_value(&edited(&[*type_byte, 0], encoded))
+        }
+        2 => {
+            codec::put_datum(&mut encoded, &value);
+            stored_value(&edited(&[*type_byte], encoded));
+        }
+        _ => {
+            let written = text::to_string(&value, ty, &FormatSettings::default());
+            text_value(&edited(&[*type_byte, 0, 0], written.into_bytes()));
+        }
+    }
+}
+
 static LAYOUT: LazyLock<RowLayout> = LazyLock::new(|| {
     let types =
         [Type::Int4, Type::Text, Type::Numeric, Type::Jsonb, Type::Interval, Type::Array(&Type::Text)];
@@ -214,6 +259,47 @@ fn write_batch(bytes: &[u8]) {
         assert_eq!(batch.as_bytes(), bytes);
         assert_eq!(batch.iter().count(), batch.len());
         MemEngine::new().write(&batch).expect("there is room");
+        let again = unpack(&packed::pack(&batch, false)).expect("it was packed");
+        assert!(again.iter().eq(batch.iter()), "packing changes a batch");
+    }
+}
+
+fn unpack(bytes: &[u8]) -> Option<WriteBatch> {
+    let snapshot = MemEngine::new().snapshot().expect("memory can be read");
+    packed::unpack(bytes, &*snapshot).ok().flatten()
+}
+
+fn packed_batch(bytes: &[u8]) {
+    if let Some(batch) = unpack(bytes) {
+        write_batch(batch.as_bytes());
+    }
+}
+
+fn load_block(bytes: &[u8]) {
+    let Ok(chunk) = Chunk::decode(bytes) else { return };
+    let mut builder = BlockBuilder::default();
+    for (key, value) in chunk.entries() {
+        builder.add(key, value);
+    }
+    let written = builder.finish().map(|block| block.chunks).unwrap_or_default();
+    let again: Vec<Chunk> =
+        written.iter().map(|bytes| Chunk::decode(bytes).expect("it was written")).collect();
+    assert!(again.iter().flat_map(Chunk::entries).eq(chunk.entries()), "a block changes its entries");
+}
+
+fn stream_notes(bytes: &[u8]) {
+    let _ = Note::decode(&Key::from([catalog::keys::stream_notes().as_bytes(), bytes].concat()));
+    let _ = (Message::decode(bytes), CatalogNote::decode(bytes), TruncateNote::decode(bytes));
+    if let Ok(note) = RowNote::decode(&Key::from(bytes), &Key::MIN)
+        && let [key] = note.keys(&Key::MIN, 0).as_slice()
+    {
+        assert_eq!(RowNote::decode(key, &Key::MIN), Ok(note));
+    }
+}
+
+fn message<T: Wire>(bytes: &[u8]) {
+    if let Ok(first) = T::from_bytes(bytes).map(|message| message.to_bytes()) {
+        assert_eq!(T::from_bytes(&first).expect("it was a message").to_bytes(), first);
     }
 }
 

@@ -3,9 +3,10 @@
 //! ```text
 //!   1620            number in pg_proc: the first function at or after it
 //!   1e-16383        one argument per line, as text of the parameter's type
+//!   #ab             a sample of that type, chosen by the sum of the bytes
 //!   \N              NULL, as all that are missing
 //! ```
-//! Functions without a number in pg_proc follow from 60000 on.
+//! Functions without a number of their own in pg_proc follow from 60000 on.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -15,9 +16,9 @@ use datum::{Datum, Error, Result, Type, text};
 use sql_eval::EvalContext;
 use sql_eval::expr::TestSession;
 use sql_eval::function::{self, ArgType, Function, SetFunction};
-use sql_eval::functions::registry::SET_FUNCTIONS;
 
 use super::check::{comes_back, judge, text_of};
+use super::samples::sample;
 
 #[derive(Clone, Copy)]
 enum Callee {
@@ -26,10 +27,16 @@ enum Callee {
 }
 
 static BY_NUMBER: LazyLock<BTreeMap<u32, Callee>> = LazyLock::new(|| {
-    let scalars = function::all_functions().iter().map(|f| (f.oid, Callee::Scalar(f)));
-    let all = scalars.chain(SET_FUNCTIONS.iter().map(|f| (f.oid, Callee::Set(f))));
-    let numbered = |(i, (oid, callee))| (if oid == 0 { 60_000 + i as u32 } else { oid }, callee);
-    all.enumerate().map(numbered).collect()
+    let scalars = function::all_functions().iter().map(|f| (f.name, f.oid, Callee::Scalar(f)));
+    let all = scalars.chain(function::all_set_functions().iter().map(|f| (f.name, f.oid, Callee::Set(f))));
+    let mut by_number = BTreeMap::new();
+    for (spare, (name, oid, callee)) in (60_000..).zip(all) {
+        // Only the binder can make the arguments of SQL/JSON. The target `sql` reaches it.
+        if !name.contains("JSON") {
+            by_number.insert(if oid == 0 || by_number.contains_key(&oid) { spare } else { oid }, callee);
+        }
+    }
+    by_number
 });
 
 /// Runs one input.
@@ -78,6 +85,9 @@ fn call(callee: Callee, lines: &[&str]) -> Result<Vec<(Datum, Type)>> {
         };
         args.push(match line {
             "\\N" => Datum::Null,
+            line if line.starts_with('#') => {
+                sample(ty, line.bytes().skip(1).map(usize::from).sum()).unwrap_or(Datum::Null)
+            }
             line => text::from_text(line, ty.into(), &session.settings)?,
         });
         types.push(ty);

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-/// The test of a crate that a target is about.
-pub fn replay(name: &str, run: fn(&[u8])) {
+/// The test of a crate that a target is about. Returns the name and the result of each input.
+pub fn replay<T>(name: &str, run: fn(&[u8]) -> T) -> Vec<(String, T)> {
     let root =
         PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default()).join("../../tests/fuzz");
     let mut files = Vec::new();
@@ -13,9 +13,12 @@ pub fn replay(name: &str, run: fn(&[u8])) {
     }
     files.sort();
     assert!(!files.is_empty(), "nothing is kept for {name}");
+    let mut results = Vec::new();
     for file in files {
         // Shown when the next line fails.
         println!("{}", file.display());
-        run(&std::fs::read(&file).expect("it can be read"));
+        let result = run(&std::fs::read(&file).expect("it can be read"));
+        results.push((file.file_name().unwrap_or_default().to_string_lossy().into_owned(), result));
     }
+    results
 }

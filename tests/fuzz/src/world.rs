@@ -1,7 +1,7 @@
 //! A node without network and disk, made anew for each input, so that an input means the same every time.
 //!
 //! Its engine is a copy of one that was filled once. That costs next to nothing: the maps of an engine in memory are
-//! persistent. Time stands still unless everybody waits (tokio's paused clock), so no input takes long by sleeping.
+//! persistent.
 
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,6 +22,7 @@ use storage::{Engine as _, MemEngine};
 use txn::{Coordinator, Parts};
 
 use super::check::judge;
+use super::runtime::runtime;
 
 /// What is busy for longer is told to stop, and then has to.
 const BUSY_MAX: Duration = Duration::from_millis(250);
@@ -34,6 +35,8 @@ const SCHEMA: &str = "
     CREATE TABLE u (t int REFERENCES t ON DELETE CASCADE, x float8 CHECK (x <> 7), y date, z interval, w bytea);
     CREATE VIEW v AS SELECT t.id, sum(x) AS x FROM t LEFT JOIN u ON u.t = t.id GROUP BY t.id;
     CREATE SEQUENCE s;
+    CREATE EXTENSION vector;
+    CREATE EXTENSION fuzzystrmatch;
     INSERT INTO t VALUES
         (1, 10, 'one', 1.5, '2024-02-29 12:00+00', '{\"k\": [1, null]}', '{a,NULL}'),
         (2, -3, 'two', -0.01, 'infinity', '\"x\"', '{}'),
@@ -60,11 +63,6 @@ static FILLED: LazyLock<MemEngine> = LazyLock::new(|| {
 pub fn with_node<T>(work: impl AsyncFnOnce(Arc<Node>) -> T) -> T {
     let engine = FILLED.fork_crashed();
     runtime().block_on(async { work(node(&engine, LATER_NANOS)).await })
-}
-
-fn runtime() -> tokio::runtime::Runtime {
-    let mut builder = tokio::runtime::Builder::new_current_thread();
-    builder.enable_time().start_paused(true).build().expect("a runtime of one thread needs nothing")
 }
 
 fn node(engine: &MemEngine, nanos: u64) -> Arc<Node> {

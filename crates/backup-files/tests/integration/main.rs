@@ -1,6 +1,7 @@
 //! Collections in memory, written from a random history and compared with it.
 
 mod damage;
+mod fuzz;
 mod history;
 mod merges;
 mod retention;

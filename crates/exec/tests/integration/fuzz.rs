@@ -4,8 +4,14 @@
 mod check;
 #[path = "../../../../tests/fuzz/src/decode.rs"]
 mod decode;
+#[path = "../../../../tests/fuzz/src/input.rs"]
+mod input;
 #[path = "../../../../tests/fuzz/src/replay.rs"]
 mod replay;
+#[path = "../../../../tests/fuzz/src/runtime.rs"]
+mod runtime;
+#[path = "../../../../tests/fuzz/src/samples.rs"]
+mod samples;
 #[path = "../../../../tests/fuzz/src/sql.rs"]
 mod sql;
 #[path = "../../../../tests/fuzz/src/world.rs"]

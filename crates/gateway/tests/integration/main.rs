@@ -5,6 +5,8 @@
 mod check;
 #[path = "../../../../tests/fuzz/src/login.rs"]
 mod login;
+#[path = "../../../../tests/fuzz/src/runtime.rs"]
+mod runtime;
 #[path = "../../../../tests/fuzz/src/wire.rs"]
 mod wire;
 #[path = "../../../../tests/fuzz/src/world.rs"]

@@ -3,6 +3,7 @@
 mod commit_wait;
 mod disk_full;
 mod drain;
+mod fuzz;
 mod recovery;
 mod released_messages;
 mod repair;

@@ -1,4 +1,7 @@
 //! `cargo xtask fuzz decode`: see `fuzz::decode`.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| fuzz::decode::run(data));
+use fuzz::findings;
+use libfuzzer_sys::{Corpus, fuzz_target};
+
+fuzz_target!(init: findings::prepare(), |data: &[u8]| -> Corpus { findings::watch(data, fuzz::decode::run) });

@@ -1,4 +1,7 @@
 //! `cargo xtask fuzz functions`: see `fuzz::functions`.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| fuzz::functions::run(data));
+use fuzz::findings;
+use libfuzzer_sys::{Corpus, fuzz_target};
+
+fuzz_target!(init: findings::prepare(), |data: &[u8]| -> Corpus { findings::watch(data, fuzz::functions::run) });

@@ -1,0 +1,3 @@
+//! The clients against servers in memory.
+
+mod fuzz;

@@ -1,0 +1,7 @@
+//! `cargo xtask fuzz replication`: see `fuzz::replication`.
+#![no_main]
+
+use fuzz::findings;
+use libfuzzer_sys::{Corpus, fuzz_target};
+
+fuzz_target!(init: findings::prepare(), |data: &[u8]| -> Corpus { findings::watch(data, fuzz::replication::run) });
