@@ -192,7 +192,9 @@ impl Manifest {
         }
         let raw = decompress(&body, header.raw_bytes).ok_or_else(malformed)?;
         let manifest: Manifest = postcard::from_bytes(&raw).map_err(|_| malformed())?;
-        if manifest.name != *name {
+        if manifest.name != *name
+            || !manifest.catalog.iter().flat_map(|file| [&file.first, &file.last]).is_sorted()
+        {
             return Err(malformed());
         }
         if !Piece::are_whole(&manifest.pieces) {

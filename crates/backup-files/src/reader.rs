@@ -82,7 +82,8 @@ impl RunReader {
         let raw = raw.map_err(|why| damaged(&path, format!("its index {why}")))?;
         let index: Vec<BlockRef> = postcard::from_bytes(&raw).map_err(|_| malformed())?;
         let bounds = index.first().zip(index.last()).map(|(first, last)| (&first.first, &last.last));
-        if bounds != Some((&file.first, &file.last)) || !index.is_sorted_by(|a, b| a.last <= b.first) {
+        let is_sorted = index.iter().flat_map(|block| [&block.first, &block.last]).is_sorted();
+        if bounds != Some((&file.first, &file.last)) || !is_sorted {
             return Err(malformed());
         }
         let (mut blocks, mut offset) = (VecDeque::new(), 0_u64);
