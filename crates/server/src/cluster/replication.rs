@@ -4,6 +4,7 @@
 //! later moves replicas to better places ([`crate::placement`]).
 
 pub(crate) mod plan;
+mod setback;
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +22,7 @@ use crate::placement::overview::Overview;
 use crate::placement::range_log::Action;
 use crate::placement::{Locality, fit, residency};
 use plan::{NodeCondition, members, plan};
+use setback::Setback;
 
 /// Interval between two passes. A pass is cheap: it asks no other node.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -32,8 +34,6 @@ const GONE_AFTER: Duration = Duration::from_secs(5);
 const WAIT_MAX: Duration = Duration::from_secs(60);
 /// A pass begins to change non-voters only for so long. Then it looks again for ranges that lack voters.
 const NON_VOTERS_FOR: Duration = Duration::from_secs(5);
-/// How long other nodes are preferred after a new replica on a node did not catch up.
-const UNFIT_FOR: Duration = Duration::from_secs(600);
 
 /// Tells the store whenever another node stops answering or answers again, until `stop`.
 pub async fn mind_losses(store: Store, network: Network, stop: CancellationToken) {
@@ -89,7 +89,7 @@ pub async fn run(store: Store, network: Network, overview: Overview, stop: Cance
 pub(crate) fn look(
     network: &Network,
     overview: &Overview,
-    unfit: &BTreeMap<NodeId, Instant>,
+    unfit: &BTreeMap<NodeId, Setback>,
 ) -> Vec<NodeCondition> {
     let (nodes, summary) = (network.nodes(), overview.summary());
     let seen = |entry: &rpc::NodeEntry| {
@@ -102,7 +102,8 @@ pub(crate) fn look(
             live: network.is_live(entry.node),
             lost: network.silent_for(entry.node).is_some_and(|silent| silent > dead_after)
                 || nodes.iter().any(|other| other.addr == entry.addr && other.node > entry.node),
-            unfit: unfit.get(&entry.node).is_some_and(|since| since.elapsed() < UNFIT_FOR),
+            unfit: unfit.get(&entry.node).is_some_and(Setback::is_unfit),
+            paused: unfit.get(&entry.node).is_some_and(Setback::is_paused),
             leaving,
             locality: Locality::greeted(network.topology(), entry.node)
                 .or_else(|| known.map(|known| known.locality.clone()))
@@ -185,7 +186,7 @@ async fn pass(
     network: &Network,
     overview: &Overview,
     among: RangeSelection,
-    unfit: &mut BTreeMap<NodeId, Instant>,
+    unfit: &mut BTreeMap<NodeId, Setback>,
 ) -> Result<bool, KvError> {
     let mut is_settled = true;
     let (mut nodes, zones) = (look(network, overview, unfit), overview.zones());
@@ -253,7 +254,10 @@ async fn pass(
             Some(Ok(())) => tracing::info!(range = %range.id, ?voters, "changed the voters of a range"),
             Some(Err(error)) => {
                 tracing::info!(range = %range.id, %error, "cannot change the voters of a range yet");
-                unfit.extend(awaited.difference(had).map(|node| (*node, Instant::now())));
+                for node in awaited.difference(had) {
+                    let setback = Setback::after(unfit.get(node).copied());
+                    unfit.insert(*node, setback);
+                }
             }
             None => {
                 tracing::info!(range = %range.id, "a new replica is still catching up, or no longer needed")

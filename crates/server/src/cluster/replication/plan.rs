@@ -23,6 +23,8 @@ pub struct NodeCondition {
     pub lost: bool,
     /// A new replica on it did not catch up recently.
     pub unfit: bool,
+    /// That was so recent that it gets only replicas that are urgent.
+    pub paused: bool,
     /// It leaves the cluster.
     pub leaving: bool,
     /// Where it is.
@@ -118,9 +120,9 @@ impl Choice<'_> {
     }
 
     /// The same with these voters and the nodes that answer.
-    fn possible(&self, voters: &BTreeSet<NodeId>, also_unfit: bool) -> usize {
+    fn possible(&self, voters: &BTreeSet<NodeId>, also_paused: bool) -> usize {
         let place = |node: &NodeId| self.nodes.iter().find(|seen| seen.node == *node)?.place();
-        let places = voters.iter().map(place).chain(self.free(voters, also_unfit).map(NodeCondition::place));
+        let places = voters.iter().map(place).chain(self.free(voters, also_paused).map(NodeCondition::place));
         fit::voter_count(self.zone, &places.collect::<Vec<_>>()).min(self.wanted())
     }
 
@@ -139,10 +141,10 @@ impl Choice<'_> {
     }
 
     /// The nodes that can get a replica.
-    fn free(&self, voters: &BTreeSet<NodeId>, also_unfit: bool) -> impl Iterator<Item = &NodeCondition> {
+    fn free(&self, voters: &BTreeSet<NodeId>, also_paused: bool) -> impl Iterator<Item = &NodeCondition> {
         let usable = self.nodes.iter().filter(|seen| seen.live && !seen.lost && !seen.leaving);
         usable.filter(move |seen| {
-            self.admits(seen) && !voters.contains(&seen.node) && (also_unfit || !seen.unfit)
+            self.admits(seen) && !voters.contains(&seen.node) && (also_paused || !seen.paused)
         })
     }
 
@@ -155,12 +157,12 @@ impl Choice<'_> {
         &self,
         mut voters: BTreeSet<NodeId>,
         count: usize,
-        also_unfit: bool,
+        also_paused: bool,
     ) -> Option<BTreeSet<NodeId>> {
         // Learners have a part of the data.
         let is_learner = |node: NodeId| self.range.replicas.iter().any(|replica| replica.node == node);
         while voters.len() < count {
-            let best = self.free(&voters, also_unfit).min_by_key(|seen| {
+            let best = self.free(&voters, also_paused).min_by_key(|seen| {
                 let misfit = self.misfit(self.among(&voters).chain([*seen]));
                 // A non-voter is a learner too, but it may be far away.
                 let demands = fit::has_roles(self.zone).then(|| misfit.demands());
@@ -206,6 +208,7 @@ mod tests {
                 live,
                 lost,
                 unfit,
+                paused: unfit,
                 leaving: state == '>',
                 ..NodeCondition::default()
             }
@@ -349,5 +352,15 @@ mod tests {
             [1, 2, 3].map(|n| NodeCondition { node: NodeId(n), live: true, ..NodeCondition::default() });
         let planned = super::plan(&range, NodeId(2), None, &nodes, &[NodeId(1)].into());
         assert_eq!(planned, Some([NodeId(2), NodeId(3)].into()));
+    }
+
+    #[test]
+    fn a_range_grows_onto_an_unfit_node_after_its_pause() {
+        let (range, zone) = (range(&[1, 2, 3]), Zone { num_replicas: 5, ..Zone::default() });
+        let mut nodes = nodes("++++~");
+        assert_eq!(super::plan(&range, NodeId(1), Some(&zone), &nodes, &BTreeSet::new()), None);
+        nodes[4].paused = false;
+        let planned = super::plan(&range, NodeId(1), Some(&zone), &nodes, &BTreeSet::new());
+        assert_eq!(planned, Some([1, 2, 3, 4, 5].map(NodeId).into()));
     }
 }
