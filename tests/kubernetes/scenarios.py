@@ -372,6 +372,9 @@ def restore(main: Cluster, url: str) -> Report:
         # The role has its password and its privileges again.
         with psycopg.connect(cluster.url("app"), connect_timeout=10) as connection:
             yield f"all {connection.execute('TABLE writes').rowcount} writes are restored"
+        # No pod may wait for a quorum now.
+        run("helm", "--namespace", cluster.namespace, "uninstall", "holdfast")
+        cluster.kubectl("wait", "--for=delete", "pod", "-l", "app.kubernetes.io/name=holdfast", "--timeout=120s")
     finally:
         cluster.close()
         cluster.kubectl("delete", "namespace", cluster.namespace, "--wait=false")
