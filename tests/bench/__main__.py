@@ -12,7 +12,7 @@ import psycopg
 from harness import Broken
 from harness.postgres import postgres_programs
 
-from . import backups, comparison, counters, headline, keys, queries, scaling, schema_changes, streams
+from . import backups, comparison, counters, headline, keys, page, queries, scaling, schema_changes, streams
 from .arguments import numbers, positive, program, some_of, two_numbers
 from .report import Report
 from .servers import Failed
@@ -24,7 +24,7 @@ def parse() -> argparse.Namespace:
     add = parser.add_argument
     add("binary", type=program)
     add("--workloads", type=some_of(WORKLOADS), metavar="A,B", help=f"of {', '.join(WORKLOADS)}; or all (select,aggregate)")
-    add("--headline", action="store_true", help="the table of the README: default settings, clients at all nodes, new servers for each workload")
+    add("--headline", action="store_true", help="default settings, clients at all nodes, new servers for each workload")
     add("--queries", action="store_true", help="instead of workloads: the time of queries that applications send, with one client")
     add("--counters", action="store_true", help="instead of workloads: blocks that increment one commutative counter, with 64 clients")
     add("--backups", action="store_true", help="instead of workloads: backups and restores of --megabytes, and the cost of continuous backup")
@@ -49,7 +49,21 @@ def parse() -> argparse.Namespace:
     add("--megabytes", type=two_numbers, default="1000,10000", metavar="N,M", help="(%(default)s)")
     add("--ranges", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
     add("--connections", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
+    add = parser.add_argument_group("All tables of docs/reference/benchmarks.md").add_argument
+    add("--page", type=pathlib.Path, metavar="DIR", help="measures the parts that DIR does not have yet, and prints all")
+    add("--parts", type=some_of(page.PARTS), metavar="A,B", help=f"of {', '.join(page.PARTS)} (all)")
+    add("--pgvector", type=pathlib.Path, metavar="DIR", help="where the initdb of a PostgreSQL with pgvector is")
     options = parser.parse_args()
+    if options.page:
+        taken = ("page", "parts", "pgvector", "postgres", "clients", "seconds", "pairs", "rows")
+        defaults = vars(parser.parse_args([options.binary]))
+        if any(value != defaults[name] for name, value in vars(options).items() if name not in taken):
+            parser.error(f"--page takes only {', '.join(f'--{name}' for name in taken[1:])}")
+        if options.pgvector and not (options.pgvector / "initdb").exists():
+            parser.error("--pgvector does not name the programs of a PostgreSQL")
+        options.page, options.headline, options.clients = options.page.resolve(), True, options.clients or page.CLIENTS
+    elif options.parts or options.pgvector:
+        parser.error("--parts and --pgvector need --page")
     options.seconds = options.seconds or (headline.SECONDS_MIN if options.headline else 3)
     options.pairs = options.pairs or (2 if options.headline else 5)
     if not options.headline:
@@ -100,6 +114,9 @@ def main() -> int:
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     report = Report(options.pairs, options.seconds)
     try:
+        if options.page:
+            page.run(options)
+            return 0
         if options.backups:
             backups.run(options)
             return 0

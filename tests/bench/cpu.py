@@ -52,3 +52,9 @@ def when_quiet(roots: list[int], patience: float) -> float:
     """The CPU time after `becomes_quiet`."""
     becomes_quiet(roots, patience)
     return seconds(roots)
+
+
+def seconds_of_others() -> float:
+    """The CPU time of the machine so far, without that of this process and of its descendants that have ended."""
+    user, nice, system = map(int, pathlib.Path("/proc/stat").read_text().split()[1:4])
+    return (user + nice + system) * TICK - sum(os.times()[:4])

@@ -1,4 +1,4 @@
-"""The table of the README: Holdfast with its default settings and with clients at all nodes, beside PostgreSQL."""
+"""`--headline`: Holdfast with its default settings and with clients at all nodes, beside PostgreSQL."""
 
 import argparse
 import contextlib

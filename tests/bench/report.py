@@ -18,6 +18,8 @@ def figure(value: float) -> str:
 def ratio(above: list[float], below: list[float]) -> str:
     """The median of the ratios of the pairs, with the lowest and the highest."""
     ratios = [a / b for a, b in zip(above, below)]
+    if len(ratios) == 1:
+        return f"{ratios[0]:.2f}"
     return f"{statistics.median(ratios):.2f} ({min(ratios):.2f}–{max(ratios):.2f})"
 
 
@@ -31,6 +33,11 @@ def print_row(cells: list[str]) -> None:
     print("|", " | ".join(cells), "|", flush=True)
 
 
+def print_heading(cells: list[str]) -> None:
+    print_row(cells)
+    print("|---" * len(cells) + "|", flush=True)
+
+
 class Report:
     def __init__(self, pairs: int, seconds: int) -> None:
         self.pairs, self.seconds = pairs, seconds
@@ -40,8 +47,7 @@ class Report:
     def begin(self, servers: dict[str, str]) -> None:
         """Starts a table. `servers` has a description for each name."""
         print("", *(f"- {name}: {description}" for name, description in servers.items()), "", sep="\n")
-        print_row(COLUMNS)
-        print("|---" * len(COLUMNS) + "|", flush=True)
+        print_heading(COLUMNS)
 
     def measure(self, workload: str, compared: list[tuple[Side, Side]]) -> dict[Side, list[Run]]:
         """All these sides alternate. Prints a row for each two that are compared. Returns no runs after a failure."""

@@ -8,7 +8,7 @@ from collections import Counter
 
 import pytest
 
-from . import cpu, measure, pgbench, report, shop
+from . import cpu, large_statements, measure, pgbench, report, shop
 from .measure import Run, Side, alternate
 from .servers import Failed, Server
 from .workloads import WORKLOADS
@@ -29,10 +29,24 @@ def test_a_comparison_with_postgres():
 
 
 @pytest.mark.long
-def test_the_table_of_the_readme():
+def test_the_headline():
     *_, head, select, fresh, after = bench("--headline --nodes 3 --workloads select,tpcb --clients 4")
     assert head == ["workload", "nodes", "4 clients"]
     assert [row[:2] for row in (select, fresh, after)] == [["select by primary key", "3"], ["TPC-B", "3"], ["TPC-B after the selects", "3"]]
+
+
+@pytest.mark.long
+def test_the_page_keeps_finished_parts_and_mixes_no_conditions(tmp_path):
+    page = f"--page {tmp_path} --clients 2 --parts"
+    with pytest.raises(AssertionError, match="needs --pgvector"):
+        bench(f"{page} vectors,hot-1")
+    [finished] = tmp_path.glob("*.md")
+    written = finished.stat().st_mtime_ns
+    hot, _, *steps = bench(f"{page} hot-1,large-1")
+    assert hot[:3] == ["increment of one hot row", "1", "2"] and finished.stat().st_mtime_ns == written
+    assert [row[0] for row in steps] == list(large_statements.STEPS)
+    with pytest.raises(AssertionError, match="another binary, machine or size"):
+        bench(f"{page} hot-1 --rows 2000")
 
 
 @pytest.mark.long

@@ -73,7 +73,10 @@ def main() -> None:
     parser.add_argument("--rows", type=positive, default=100_000, help="(%(default)s)")
     parser.add_argument("--dimensions", type=positive, default=384, help="(%(default)s)")
     parser.add_argument("--pairs", type=positive, default=9, help="searches of each side (%(default)s)")
-    options = parser.parse_args()
+    run(parser.parse_args())
+
+
+def run(options: argparse.Namespace) -> None:
     with contextlib.ExitStack() as stack:
         servers = {"Holdfast": Holdfast(stack, options.binary, 1, None, False), "pgvector": Postgres(stack, options.postgres.resolve(), 1, None, 1)}
         for name, server in servers.items():

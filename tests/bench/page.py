@@ -1,0 +1,172 @@
+"""`--page DIR`: all tables of docs/reference/benchmarks.md, from one binary.
+
+Each part starts its own servers, and its output becomes a file in DIR once its checks have passed. A later run measures only the
+parts that have no file.
+"""
+
+import argparse
+import contextlib
+import hashlib
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from functools import partial
+
+import psycopg
+
+import chaos.run
+from chaos.faults import FAULTS
+from harness import Broken
+
+from . import backups, comparison, cpu, large_statements, queries, schema_changes, shop, vectors
+from .headline import SECONDS_MIN, TITLES
+from .measure import AFTER_LOAD, Side, alternate, prepare
+from .report import figures, print_heading, print_row
+from .servers import Failed, Holdfast, Postgres
+from .workloads import WORKLOADS
+
+CLIENTS = [1, 16]
+SLOWEST_QUERIES = 5
+FAULT_TITLES = {"kill-leader": "`kill -9`", "pause-leader": "SIGSTOP for 5 s", "isolate": "cut off from the others for 6 s",
+                "stall": "its disk stalls for 5 s", "power-leader": "power loss"}
+SECONDS_PER_FAULT = 10
+
+
+def changed(options: argparse.Namespace, **values: object) -> argparse.Namespace:
+    return argparse.Namespace(**vars(options) | values)
+
+
+def transactions(names: list[str], nodes: int, options: argparse.Namespace) -> None:
+    """The workloads run one after the other on the same servers, with the method of `--headline`."""
+    workloads = {name: WORKLOADS[name](options.rows, None) for name in names}
+    print_heading(["workload", "nodes", "clients", "ratio", "Holdfast", "PostgreSQL", "CPU time of each"])
+    retried = 0
+    with contextlib.ExitStack() as stack:
+        servers = {"Holdfast": Holdfast(stack, options.binary, nodes, None, False, one_leader=False),
+                   "PostgreSQL": Postgres(stack, options.postgres, nodes, None, max(options.clients))}
+        for server in servers.values():
+            prepare(server, list(workloads.values()))
+        for name, workload in workloads.items():
+            for clients in options.clients:
+                sides = [Side(label, server, workload, clients, spread=True) for label, server in servers.items()]
+                ours, theirs = alternate(sides, options.pairs, options.seconds).values()
+                *rates, our_cpu, their_cpu, _ = figures(ours, theirs, bulk=False)
+                print_row([TITLES[name], str(nodes), str(clients), *rates, f"{our_cpu}, {their_cpu}"])
+                retried += sum(one.retried for one in ours)
+    print(f"\nHoldfast's clients retried {retried} transactions.")
+
+
+def application_queries(options: argparse.Namespace) -> None:
+    options = changed(options, nodes=1, seconds=min(3, options.seconds), pairs=2 * options.pairs + 1)
+    with contextlib.ExitStack() as stack:
+        servers = list(comparison.start(stack, options, tls=False).values())
+        for server in servers:
+            shop.load(server, options.rows)
+            server.finish_load()
+            cpu.becomes_quiet(server.pids, AFTER_LOAD)
+        rows = [[query.name, *queries.measure(servers, query, options)] for query in shop.QUERIES]
+    rows.sort(key=lambda row: float(row[1].split()[0]))
+    last = len(rows) - 1
+    print_heading([f"rank of {len(rows)}", "query", "ratio", "Holdfast", "PostgreSQL"])
+    for rank in [*range(SLOWEST_QUERIES), last // 4, last // 2, last * 3 // 4, last]:
+        print_row([str(rank + 1), *rows[rank]])
+
+
+def large(nodes: int, options: argparse.Namespace) -> None:
+    large_statements.run(changed(options, nodes=nodes, rows=max(1, options.rows // 2), pairs=options.pairs if nodes == 1 else 1))
+
+
+def backup(options: argparse.Namespace) -> None:
+    print_heading(["statement", "ratio", "times"])
+    backups.copies(changed(options, nodes=1), max(1, options.rows // 5000))
+
+
+def vector_search(options: argparse.Namespace) -> None:
+    if not options.pgvector:
+        raise Failed("this part needs --pgvector")
+    vectors.run(changed(options, postgres=options.pgvector, rows=max(1, options.rows // 10), dimensions=384, pairs=9))
+
+
+def print_gaps(report: list[str]) -> None:
+    """Sums up the report of a chaos run, in which the line of a fault has these gaps in its second and fourth column."""
+    print_heading(["fault", "count", "longest gap of the cluster", "longest gap at a healthy node"])
+    for name, title in FAULT_TITLES.items():
+        rows = [line.split() for line in report if f"  {FAULTS[name].__doc__}" in line]
+        print_row([title, str(len(rows)), *(f"{max(float(row[column]) for row in rows):.1f} s" if rows else "" for column in (1, 3))])
+    print("", *(line for line in report if "transactions acknowledged" in line), sep="\n")
+
+
+def failures(options: argparse.Namespace) -> None:
+    folder, report = options.page / "chaos", list[str]()
+    shutil.rmtree(folder, ignore_errors=True)
+    seconds = options.pairs * len(FAULT_TITLES) * SECONDS_PER_FAULT
+    # A long gap is a figure to publish, and no reason to repeat the run.
+    verdict = chaos.run.run(folder, options.binary, 1, seconds, list(FAULT_TITLES), patience=10, every=SECONDS_PER_FAULT, say=report.append)
+    if verdict != "pass":
+        raise Failed(f"the verdict is `{verdict}`: see {folder / 'report.txt'}")
+    print_gaps(report)
+
+
+PARTS: dict[str, Callable[[argparse.Namespace], None]] = {
+    **{f"{'-'.join(names)}-{nodes}": partial(transactions, names, nodes)
+       for nodes in (1, 3) for names in (["select", "tpcb"], ["transfer"], ["hot"])},
+    "queries": application_queries,
+    "large-1": partial(large, 1),
+    "large-3": partial(large, 3),
+    "backup": backup,
+    "vectors": vector_search,
+    "failures": failures,
+    "schema-changes": partial(schema_changes.under_load, names=list(schema_changes.CHANGES)),
+}
+
+
+def conditions(options: argparse.Namespace) -> str:
+    """What must be the same for all parts."""
+    ours, theirs = (subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout.strip()
+                    for program in (options.binary, options.postgres / "postgres"))
+    with open(options.binary, "rb") as file:
+        digest = hashlib.file_digest(file, "sha256").hexdigest()
+    model = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 30
+    return (f"- {ours}, SHA-256 {digest[:16]}\n- {theirs}\n"
+            f"- {len(os.sched_getaffinity(0))} cores of {model[1] if model else os.uname().machine}, {memory} GiB\n"
+            f"- rows: {options.rows:,}; clients: {options.clients}; pairs: {options.pairs}; seconds: {options.seconds}\n")
+
+
+def measure(name: str, options: argparse.Namespace) -> None:
+    unfinished = options.page / f"{name}.unfinished"
+    begun, before = time.monotonic(), cpu.seconds_of_others()
+    with open(unfinished, "w") as file, contextlib.redirect_stdout(file):
+        PARTS[name](options)
+        took = time.monotonic() - begun
+        print(f"\nThis part took {took:.0f} s. Other programs and the kernel used {max(0, cpu.seconds_of_others() - before) / took:.2f} cores.")
+    unfinished.rename(options.page / f"{name}.md")
+
+
+def run(options: argparse.Namespace) -> None:
+    options.page.mkdir(parents=True, exist_ok=True)
+    present, recorded = conditions(options), options.page / "conditions.txt"
+    if recorded.exists() and recorded.read_text() != present:
+        raise Failed(f"{recorded} names another binary, machine or size: choose another directory")
+    recorded.write_text(present)
+    print(present)
+    failed = []
+    for name in options.parts or PARTS:
+        print(f"## {name}", flush=True)
+        result = options.page / f"{name}.md"
+        try:
+            if not result.exists():
+                measure(name, options)
+            print(result.read_text())
+        except (Broken, Failed, psycopg.Error) as error:
+            failed.append(name)
+            print(f"FAILED: {error}\n", file=sys.stderr)
+    if options.seconds < SECONDS_MIN:
+        print(f"Do not publish these figures: the runs are shorter than {SECONDS_MIN} s.")
+    if failed:
+        raise Failed(f"{', '.join(failed)}. The same command measures only these parts again")
