@@ -7,8 +7,7 @@ from collections.abc import Iterator
 
 from bench import cpu
 from harness import Broken, Cluster, Node, holdfast
-
-from .load import Load
+from harness.workload import Load
 
 CLIENTS_PER_NODE = 8
 

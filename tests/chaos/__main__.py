@@ -35,7 +35,7 @@ def main() -> int:
     binary = os.environ.get("HOLDFAST_BIN") or parser.error("HOLDFAST_BIN names no binary")
     if options.out:
         options.out.mkdir(parents=True, exist_ok=True)
-    folder = tempfile.mkdtemp(prefix=f"{options.seed}-", dir=options.out)
+    folder = tempfile.mkdtemp(prefix=f"{options.seed}-", dir=options.out and options.out.resolve())
     return {"pass": 0, "fail": 1, "unknown": 2}[run(
         folder, binary, options.seed, options.minutes * 60, names, options.patience, options.every, options.nodes, options.clients,
         secure=options.secure, with_lists=options.elle or options.commit_wait, all_wait=options.commit_wait)]

@@ -22,8 +22,10 @@ class Fault:
     # What it is good for where there is but one node.
     alone = False
 
-    def __init__(self, cluster: Cluster, random: random.Random) -> None:
+    def __init__(self, cluster: Cluster, random: random.Random, spared: Node | None = None) -> None:
+        """`one`, `first` and a rolling restart leave out the node `spared`."""
         self.cluster, self.random = cluster, random
+        self.victims = [node for node in cluster if node is not spared]
         self.begin = self.since = time.monotonic()
         self.end = 0.0
         # Numbers of nodes.
@@ -31,12 +33,13 @@ class Fault:
         self.what = ""
 
     def one(self) -> Node:
-        node = self.random.choice(self.cluster.nodes)
+        node = self.random.choice(self.victims)
         return self.strikes(node)
 
     def first(self) -> Node:
         """The node that leads most ranges. Finding it takes a moment, which is not counted."""
-        node = self.strikes(self.cluster.leader())
+        leader = self.cluster.leader()
+        node = self.strikes(leader) if leader in self.victims else self.one()
         self.begin = self.since = time.monotonic()
         return node
 
@@ -253,8 +256,8 @@ class Rolling(Fault):
     alone = True
 
     def strike(self) -> None:
-        self.strikes(*self.cluster.nodes)
-        for node in self.random.sample(self.cluster.nodes, len(self.cluster.nodes)):
+        self.strikes(*self.victims)
+        for node in self.random.sample(self.victims, len(self.victims)):
             status = node.stop(40)
             if status != 0:
                 raise Broken(f"node {node.number} ends with status {status} after SIGTERM")

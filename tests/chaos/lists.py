@@ -10,7 +10,7 @@ import psycopg
 from harness import Node
 
 from .elle import Append, Event, Get, Steps
-from .load import Load, Session, code_of
+from .load import Session, Sessions, code_of
 from .nodes import connect
 
 # So many keys are in use at a time, two in each range. A key is replaced after so many appends, so that reads stay short.
@@ -27,10 +27,14 @@ GET = "SELECT elements FROM lists WHERE id = %s"
 
 
 class Lists:
-    """The clients, which join those of `load`, and their history. Every second one has commit_wait, unless `all_wait`."""
+    """The clients, which join those of `load`, and their history. Every second one has commit_wait, unless `all_wait`.
 
-    def __init__(self, load: Load, seed: int, began: float, all_wait: bool) -> None:
+    The keys of each slot begin at `first_key`. With a `period`, all clients begin a transaction together every so many seconds.
+    """
+
+    def __init__(self, load: Sessions, seed: int, began: float, all_wait: bool, first_key: int = 0, period: float = 0) -> None:
         self.load, self.began = load, began
+        self.first_key, self.period = first_key, period
         self.lock = threading.Lock()
         self.history: list[Event] = []
         self.processes, self.elements = itertools.count(), itertools.count(1)
@@ -51,7 +55,7 @@ class Lists:
         steps: list[Append | Get] = []
         with self.lock:
             for slot in chance.choices(range(SLOTS), k=chance.randint(1, MOST_STEPS)):
-                key = slot * KEYS_OF_SLOT + self.appends_of_slot[slot] // APPENDS_OF_KEY
+                key = slot * KEYS_OF_SLOT + self.first_key + self.appends_of_slot[slot] // APPENDS_OF_KEY
                 if chance.random() < 0.5:
                     steps.append(Get(key))
                 else:
@@ -96,7 +100,8 @@ class Appender(Session):
         self.options = "-c commit_wait=on" if waits else ""
 
     def work(self) -> None:
-        while not self.load.stop.is_set():
+        period = self.lists.period
+        while not self.load.stop.wait(period and period - time.monotonic() % period):
             if self.connection or self.connect():
                 self.attempt(self.lists.plan(self.chance))
         self.close()

@@ -83,28 +83,20 @@ def code_of(error: Exception) -> str:
     return getattr(error, "sqlstate", None) or "lost"
 
 
-class Load:
-    """All clients, and what they have seen."""
+class Sessions:
+    """Clients that start and end together."""
 
-    def __init__(self, cluster: Cluster, seed: int, clients: int) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         self.stop = threading.Event()
         self.lock = threading.Lock()
-        self.attempts: list[Attempt] = []
-        self.reads: list[Read] = []
         self.hangs: list[str] = []
         # From when to when, at which node, and the error.
         self.refused_connections: list[tuple[float, float, int, str]] = []
         self.broken: list[str] = []
-        self.acknowledged, self.commits = 0, 0
-        self.clients: list[Session] = [Client(self, number, random.Random(f"{seed}/{number}")) for number in range(clients)]
-        self.clients += [Reader(self, node) for node in cluster.nodes]
-        self.clients.append(Splitter(self, random.Random(f"{seed}/splits")))
+        self.clients: list[Session] = []
 
     def begin(self) -> None:
-        with connect(self.cluster.nodes[0], autocommit=True) as c:
-            for statement in TABLES.split(";"):
-                c.execute(statement)
         for client in self.clients:
             client.start()
 
@@ -124,10 +116,29 @@ class Load:
             time.sleep(0.1)
 
 
+class Load(Sessions):
+    """The clients that move money, and what they have seen."""
+
+    def __init__(self, cluster: Cluster, seed: int, clients: int) -> None:
+        super().__init__(cluster)
+        self.attempts: list[Attempt] = []
+        self.reads: list[Read] = []
+        self.acknowledged, self.commits = 0, 0
+        self.clients += [Client(self, number, random.Random(f"{seed}/{number}")) for number in range(clients)]
+        self.clients += [Reader(self, node) for node in cluster.nodes]
+        self.clients.append(Splitter(self, random.Random(f"{seed}/splits")))
+
+    def begin(self) -> None:
+        with connect(self.cluster.nodes[0], autocommit=True) as c:
+            for statement in TABLES.split(";"):
+                c.execute(statement)
+        super().begin()
+
+
 class Session(threading.Thread):
     """A thread with a connection."""
 
-    def __init__(self, load: Load, name: str, node: Node) -> None:
+    def __init__(self, load: Sessions, name: str, node: Node) -> None:
         super().__init__(name=name, daemon=True)
         self.load, self.node = load, node
         # A psycopg.Connection, or None between two.
@@ -175,6 +186,8 @@ class Session(threading.Thread):
 
 class Client(Session):
     """Moves money; where that fails it goes on at the next node, and comes home after some seconds."""
+
+    load: Load
 
     def __init__(self, load: Load, number: int, random_: random.Random) -> None:
         nodes = load.cluster.nodes
@@ -247,6 +260,8 @@ class Client(Session):
 
 class Reader(Session):
     """Adds up what there is, always at the same node."""
+
+    load: Load
 
     def __init__(self, load: Load, node: Node) -> None:
         super().__init__(load, f"reader {node.number}", node)

@@ -67,7 +67,11 @@ class Bank:
         finally:
             for teller in tellers:
                 teller.close()
-        assert set(self.acknowledged) - {row[0] for row in self.database.rows("history")} == set()
+        self.check()
+
+    def check(self):
+        lost = set(self.acknowledged) - {row[0] for row in self.database.rows("history")}
+        assert not lost, f"acknowledged transfers are lost: {sorted(lost)}"
         check_books(self.database)
 
     def await_transfers(self, count):

@@ -3,6 +3,7 @@
 import contextlib
 import pathlib
 import time
+import urllib.parse
 
 import psycopg
 
@@ -39,7 +40,9 @@ class Database:
         """The URL with all servers, beginning with the one of this number. libpq takes the first that answers."""
         first %= len(self.servers)
         hosts = ",".join(server.sql_addr for server in self.servers[first:] + self.servers[:first])
-        return f"postgres://root@{hosts}/{self.name}?connect_timeout=10"
+        certs = self.servers[0].certs
+        settings = urllib.parse.urlencode({"connect_timeout": 10, **(certs.settings("root") if certs else {})}, quote_via=urllib.parse.quote)
+        return f"postgres://root@{hosts}/{self.name}?{settings}"
 
     def url_at(self, server):
         return server.url(self.name)

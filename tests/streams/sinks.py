@@ -10,6 +10,7 @@ import socket
 import socketserver
 import ssl
 import struct
+import sys
 import threading
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
@@ -51,9 +52,20 @@ class Webhook(http.server.ThreadingHTTPServer):
         self.refusal = lambda _: None
         self.url = f"webhook-http://127.0.0.1:{self.server_address[1]}/feed"
 
+    def handle_error(self, request, client_address):
+        # A node that is killed resets its connection.
+        if not isinstance(sys.exception(), ConnectionError):
+            super().handle_error(request, client_address)
+
     def values(self):
         """Those of rows and of resolved timestamps, in their order."""
         return [value for body in list(self.bodies) for value in body.get("payload", [body])]
+
+    def take_values(self):
+        """Like `values`, but forgets them and their requests."""
+        bodies = [self.bodies.pop(0) for _ in range(len(self.bodies))]
+        self.requests.clear()
+        return [value for body in bodies for value in body.get("payload", [body])]
 
 
 class WebhookHandler(http.server.BaseHTTPRequestHandler):

@@ -6,7 +6,8 @@ import subprocess
 import threading
 import time
 
-from harness import Broken, pipe
+from .commands import pipe
+from .errors import Broken
 
 PROGRESS = re.compile(r"\d+\.\ds ")
 
@@ -24,7 +25,7 @@ class Progress:
 
 class Load:
     def __init__(self, binary: str, arguments: list[str], urls: list[str], clients: int) -> None:
-        command = [binary, "workload", "run", *arguments, f"--clients={clients}", "--duration=1d", "--progress=250ms"]
+        command = [binary, "workload", "run", *arguments, f"--clients={clients}", "--duration=365d", "--progress=250ms"]
         command += [f"--url={url}" for url in urls]
         self._process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self._progress = Progress(time.monotonic())
