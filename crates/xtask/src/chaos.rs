@@ -1,4 +1,5 @@
 //! `cargo xtask chaos`: real nodes, broken on purpose (`tests/chaos`).
+//! `cargo xtask soak`: the same for hours, beside backups, streams and migrations (`tests/soak`).
 
 use std::process::Command;
 
@@ -10,15 +11,23 @@ use crate::{setup, test};
 
 /// `chaos [--release | --binary PATH] [--minutes N] [--faults kill,pause,…] [--seed N]`, and whatever else `tests/chaos` takes.
 pub fn run(args: &[String]) -> Result<()> {
+    run_program("chaos", args)
+}
+
+/// `soak [--release | --binary PATH] [--minutes N] [--rate N] [--seed N]`, and whatever else `tests/soak` takes.
+pub fn soak(args: &[String]) -> Result<()> {
+    run_program("soak", args)
+}
+
+fn run_program(module: &str, args: &[String]) -> Result<()> {
     let (binary, rest) = Binary::parse(args)?;
     setup::test_tools()?;
-    let (binary, python) = (binary.build()?, test::python()?);
-    run_command(
-        Command::new(python)
-            .current_dir(root().join("tests"))
-            .args(["-m", "chaos", "--out"])
-            .arg(target_dir()?.join("chaos"))
-            .args(rest)
-            .env("HOLDFAST_BIN", binary),
-    )
+    let mut command = Command::new(test::python()?);
+    // The working directory stays, so that relative paths in the arguments are right.
+    command.env("PYTHONPATH", root().join("tests"));
+    command.args(["-m", module, "--out"]).arg(target_dir()?.join(module));
+    if !rest.iter().any(|arg| matches!(*arg, "--help" | "-h" | "--report")) {
+        command.env("HOLDFAST_BIN", binary.build()?);
+    }
+    run_command(command.args(rest))
 }

@@ -55,6 +55,8 @@ cargo xtask COMMAND
                 run tests on three nodes with tiny thresholds, once for each seed; --help lists the suites
   chaos [--release | --binary PATH] [--minutes N] [--faults kill,pause,…] [--seed N]
                 three real nodes under load, and a fault every ten seconds; --help lists them
+  soak [--release | --binary PATH] [--minutes N] [--rate N] [--seed N]
+                a long run with backups, streams, migrations and a fault each minute; fails if anything leaks
   bench [--release | --binary PATH] [--workloads A,B] [--clients N,M] [--nodes 3] [--tls]
                 throughput and CPU time beside PostgreSQL; --help lists the workloads and options
   capacity [--release | --binary PATH] [--workloads A,B] [--nodes 3,6,9] [--plot FILE]
@@ -86,6 +88,7 @@ fn main() -> ExitCode {
         "capacity" => bench::capacity(&rest),
         "thresholds" => thresholds::run(&rest),
         "chaos" => chaos::run(&rest),
+        "soak" => chaos::soak(&rest),
         "upgrade-test" => upgrade::run(&rest),
         "package" => package::run(&rest),
         "build" => binary::Binary::Release.build().map(|path| println!("{}", path.display())),

@@ -1,0 +1,1 @@
+"""A cluster that does everything at once for hours, under faults. docs/contributing/soak.md is the manual."""

@@ -1,0 +1,82 @@
+"""Reads the figures of the nodes, their directories and the jobs into the journal."""
+
+import contextlib
+import http.client
+import os
+import pathlib
+import re
+import time
+from collections.abc import Iterable
+from typing import Any
+
+from harness import Cluster, Node
+
+from .journal import Journal
+from .tasks import NotYet
+
+JOB_SECONDS_MAX = 300
+
+
+def sample_node(journal: Journal, node: Node) -> None:
+    """Keeps all metrics but the buckets of histograms, because any of them may explain a finding."""
+    try:
+        if not node.ready.is_set():
+            raise NotYet("it is down")
+        values = {name.removeprefix("holdfast_"): value for name, value in node.metrics().items() if "_bucket{" not in name}
+        peak = re.search(r"VmHWM:\s*(\d+) kB", pathlib.Path(f"/proc/{node.process.pid}/status").read_text())
+    except (OSError, http.client.HTTPException) as error:
+        raise NotYet(error) from None
+    if not peak:
+        raise NotYet("it has ended")
+    sizes = file_sizes(node.directory)
+    log_bytes = sum(size for path, size in sizes.items() if path.is_relative_to(node.directory / "engine" / "log"))
+    values |= {"peak_bytes": int(peak[1]) << 10, "data_bytes": sum(sizes.values()) - log_bytes, "log_bytes": log_bytes, "files": len(sizes)}
+    journal.sample(f"node {node.number}", values)
+
+
+def file_sizes(folder: pathlib.Path) -> dict[pathlib.Path, int]:
+    sizes = {}
+    for parent, _, names in os.walk(folder):
+        for path in (pathlib.Path(parent, name) for name in names):
+            with contextlib.suppress(FileNotFoundError):
+                sizes[path] = path.stat().st_size
+    return sizes
+
+
+class Jobs:
+    def __init__(self, journal: Journal, cluster: Cluster, external: pathlib.Path, patience: float) -> None:
+        self.journal, self.cluster, self.external, self.patience = journal, cluster, external, patience
+        self.reported: set[int] = set()
+
+    def check(self) -> None:
+        jobs = self.cluster[0].records("SHOW JOBS")
+        for job_id, finding in of_jobs(jobs, time.time(), JOB_SECONDS_MAX * self.patience).items():
+            if job_id not in self.reported:
+                self.reported.add(job_id)
+                self.journal.found(finding)
+        sizes = file_sizes(self.external)
+        self.journal.sample("cluster", {
+            "scheduled_jobs": sum(job["schedule_id"] is not None for job in jobs),
+            "online_migrations": sum(job["job_type"] == "SCHEMA CHANGE" and job["status"] == "succeeded" for job in jobs),
+            "backup_files": len(sizes),
+            "backup_bytes": sum(sizes.values()),
+            "harness_cpu_seconds": time.process_time(),
+            "load_average": os.getloadavg()[0],
+        })
+
+
+def of_jobs(jobs: Iterable[dict[str, Any]], now: float, seconds_max: float) -> dict[int, str]:
+    """A finding for each row of SHOW JOBS that is stuck or has failed, by its id."""
+    findings = {}
+    for job in jobs:
+        kind, status, age = job["job_type"], job["status"], now - job["created"].timestamp()
+        if kind == "CHANGEFEED":
+            is_fine = status == "running"
+        elif status in ("running", "reverting"):
+            is_fine = age <= seconds_max
+        else:
+            # A migration is rolled back with its connection. Its client sees any other error.
+            is_fine = status == "succeeded" or (kind == "SCHEMA CHANGE" and status != "paused")
+        if not is_fine:
+            findings[job["job_id"]] = f"jobs: {kind} {job['job_id']} is {status} after {age:.0f} s: {job['error'] or job['running_status']}"
+    return findings

@@ -1,0 +1,127 @@
+"""Work that is repeated throughout a run. An error or a long silence becomes a finding, and the run goes on."""
+
+import dataclasses
+import threading
+import time
+from collections.abc import Callable
+
+from streams.database import is_passing
+
+from .journal import Journal, clock
+
+# Seconds until a step is repeated after an error that a fault explains.
+RETRY_AFTER = 3
+
+
+class NotYet(Exception):
+    """The step cannot be done now. That is a finding only if it lasts."""
+
+
+class Pulse:
+    """Counts the successes of one activity, and notices a gap of more than `gap_max` seconds between them."""
+
+    def __init__(self, journal: Journal, name: str, gap_max: float) -> None:
+        self.journal, self.name, self.gap_max = journal, name, gap_max
+        self.count = 0
+        self._last = journal.now()
+        self._longest = 0.0
+        self._is_reported = False
+        self._lock = threading.Lock()
+
+    def beat(self, count: int = 1) -> None:
+        with self._lock:
+            self._measure()
+            self.count += count
+            self._last, self._is_reported = self.journal.now(), False
+
+    def take_gap(self) -> float:
+        """The longest gap since the last call, which may not have ended yet."""
+        with self._lock:
+            self._measure()
+            longest, self._longest = self._longest, 0.0
+            return round(longest, 2)
+
+    def _measure(self) -> None:
+        gap = self.journal.now() - self._last
+        self._longest = max(self._longest, gap)
+        if gap > self.gap_max and not self._is_reported:
+            self._is_reported = True
+            self.journal.found(f"{self.name}: no success for {gap:.0f} s after {clock(self._last)}; at most {self.gap_max:.0f} s are allowed")
+
+
+@dataclasses.dataclass
+class Task:
+    name: str
+    # It raises an exception if something is wrong.
+    step: Callable[[], object]
+    # The seconds before each step, and the further seconds within which it must succeed.
+    pause: float
+    within: float = 120
+
+
+class Tasks:
+    def __init__(self, journal: Journal, patience: float) -> None:
+        self.journal, self.patience = journal, patience
+        self.pulses: list[Pulse] = []
+        self.stop = threading.Event()
+        self._threads: list[tuple[Task, threading.Thread]] = []
+
+    def pulse(self, name: str, within: float, pause: float = 0) -> Pulse:
+        self.pulses.append(Pulse(self.journal, name, pause + within * self.patience))
+        return self.pulses[-1]
+
+    def repeat(self, task: Task) -> None:
+        pulse = self.pulse(task.name, task.within, task.pause)
+
+        def work() -> None:
+            pause = task.pause
+            while not self.stop.wait(pause):
+                is_done = self._attempt(task)
+                pause = task.pause if is_done else min(task.pause, RETRY_AFTER)
+                if is_done:
+                    pulse.beat()
+
+        self._threads.append((task, spawn(work)))
+
+    def finish(self) -> None:
+        """Lets each task end its step."""
+        self.stop.set()
+        for task, thread in self._threads:
+            self._join(task, thread)
+
+    def once(self, task: Task) -> None:
+        """Runs one step to its end, without the pause."""
+
+        def work() -> None:
+            while not self._attempt(task):
+                time.sleep(RETRY_AFTER)
+
+        self._join(task, spawn(work))
+
+    def sample(self) -> None:
+        self.journal.sample("gap", {pulse.name: pulse.take_gap() for pulse in self.pulses})
+        self.journal.sample("done", {pulse.name: pulse.count for pulse in self.pulses})
+
+    def _attempt(self, task: Task) -> bool:
+        """False if the step must be repeated."""
+        try:
+            task.step()
+        except Exception as error:  # noqa: BLE001 - one failed check must not end a run of hours
+            text = f"{task.name}: {getattr(error, 'sqlstate', None) or type(error).__name__}: {str(error)[:2000]}"
+            if isinstance(error, NotYet) or is_passing(error):
+                self.journal.event("retry", text)
+                return False
+            self.journal.found(text)
+        return True
+
+    def _join(self, task: Task, thread: threading.Thread) -> None:
+        thread.join(task.within * self.patience)
+        if thread.is_alive():
+            self.journal.found(f"{task.name}: no result within {task.within * self.patience:.0f} s at the end")
+
+
+def spawn(work: Callable[[], None]) -> threading.Thread:
+    """The thread does not keep the process alive, because it may wait for a node that hangs."""
+    thread = threading.Thread(target=work, daemon=True)
+    thread.start()
+    return thread

@@ -1,0 +1,172 @@
+"""Each rule can fail, and a healthy run passes. These tests need no node."""
+
+import datetime
+import threading
+
+import psycopg
+import pytest
+
+from streams.mirror import Mirror
+
+from .expiry import of_tokens
+from .feed import differences
+from .journal import FILE, NODES, Journal, Plan, Recording, read
+from .migrations import check_state
+from .quantities import MIB, TRANSACTION_BYTES
+from .report import report
+from .samples import of_jobs
+from .tasks import Task, Tasks
+from .verdict import judge
+
+PLAN = Plan("holdfast", seed=1)
+# The title of each quantity with a rule: its sample, the healthy value of that, and a rise per minute that is too much.
+LEVELS = {
+    "Resident memory, MiB": ("process_resident_memory_bytes", 200 * MIB, MIB / 2),
+    "Peak memory, MiB": ("peak_bytes", 250 * MIB, 4 * MIB),
+    "Heap without RocksDB, MiB": ("memory_heap_bytes", 40 * MIB, MIB / 5),
+    "Memory of statements, MiB": ("memory_reserved_bytes", 0, MIB / 10),
+    "File descriptors": ("process_open_fds", 80, 0.5),
+    "Threads": ("process_threads", 30, 0.2),
+    "Tasks": ("tasks", 200, 1),
+    "Sessions": ("sql_sessions", 6, 0.2),
+    "Data without new rows, MiB": ("data_bytes", 40 * MIB, MIB / 2),
+    "Raft log of an average replica, MiB": ("raft_log_retained_bytes", 5 * MIB, 2 * MIB),
+    "Log files without the kept entries, MiB": ("log_bytes", 20 * MIB, MIB),
+    "Files of a node": ("files", 40, 0.5),
+    "Files of backups": ("backup_files", 200, 12),
+    "Replicas": ("range_replicas", 10, 0.2),
+    "Transaction records": ("txn_records", 1500, 50),
+    "Undecided intents": ("txn_undecided_intents", 0, 3),
+    "Old versions, MiB": ("gc_garbage_bytes", 3 * MIB, MIB / 5),
+    "Age of the last backup, s": ("backup_age_seconds", 10, 3),
+    "Damaged chains of backups": ("backup_damaged_chains", 0, 0.02),
+    "Lag of the changefeed, s": ("changefeed_lag_seconds", 3, 3),
+    "Lag of the subscriber's slot, s": ('replication_slot_lag_seconds{slot="soak"}', 5, 3),
+    "Age of the oldest protection, s": ("jobs_protected_age_seconds", 20, 60),
+    "Records of scheduled jobs without full backups": ("scheduled_jobs", 20, 1),
+}
+COUNTERS = {
+    "Transaction records removed": "txn_records_collected_total",
+    "Versions removed": "gc_versions_total",
+    "Expired rows removed": 'row_ttl_rows_total{result="deleted"}',
+    "Online migrations": "online_migrations",
+}
+
+
+def recorded(minutes=90, rising=None, stopping=None):
+    """Levels fill for ten minutes and have peaks, the data grows with the transactions, and node 2 restarts."""
+    recording = Recording(PLAN)
+    recording.events |= {"fault": [(30, "kill")], "end": [(minutes * 60, "")]}
+    for minute in range(minutes + 1):
+        recording.add(minute * 60, "done", {"TPC-C": minute * 3000})
+        for source in [*NODES, "cluster"]:
+            factor = min(minute / 10, 1) * (2 if minute % 9 == 0 else 1)
+            values = {name: value * factor + rise * minute * (title == rising and source not in NODES[1:])
+                      for title, (name, value, rise) in LEVELS.items()}
+            values["data_bytes"] += minute * 3000 * TRANSACTION_BYTES
+            for title, name in COUNTERS.items():
+                count = min(minute, 40) if title == stopping else minute
+                values[name] = count % 7 if source == "node 2" else count
+            recording.add(minute * 60, source, values)
+    return recording
+
+
+def failed(recording):
+    return [finding.partition(":")[0] for finding in judge(recording).findings]
+
+
+@pytest.fixture
+def journal(tmp_path):
+    return Journal(tmp_path, PLAN)
+
+
+def test_a_healthy_run_passes():
+    verdict = judge(recorded())
+    assert verdict.result == "pass"
+    assert verdict.judgements.keys() == LEVELS.keys() | COUNTERS.keys()
+
+
+@pytest.mark.parametrize("title", LEVELS)
+def test_growth_fails(title):
+    assert failed(recorded(rising=title)) == [title]
+
+
+@pytest.mark.parametrize("title", COUNTERS)
+def test_work_that_stops_fails(title):
+    assert failed(recorded(stopping=title)) == [title]
+
+
+def test_a_run_that_proves_too_little_does_not_pass():
+    unfinished, unmeasured = recorded(), recorded()
+    del unfinished.events["end"], unmeasured.series["node 1"]["process_open_fds"]
+    assert [judge(run).result for run in (unfinished, unmeasured, recorded(40), recorded(45))] == ["unknown"] * 3 + ["pass"]
+
+
+def test_a_gap_fails_once_and_before_its_end(journal, tmp_path):
+    pulse = Tasks(journal, patience=2).pulse("writes", within=100)
+    journal.began -= 150
+    pulse.beat()
+    assert not journal.has_findings
+    journal.began -= 250
+    assert pulse.take_gap() >= 250 and journal.has_findings
+    pulse.beat()
+    assert len(read(tmp_path).events["finding"]) == 1
+
+
+def test_a_task_goes_on_after_errors(journal, tmp_path):
+    tasks, errors = Tasks(journal, patience=1), [AssertionError("<wrong>"), psycopg.errors.SerializationFailure(), psycopg.errors.InternalError_()]
+
+    def step():
+        if errors:
+            raise errors.pop()
+        tasks.stop.set()
+
+    tasks.repeat(Task("check", step, pause=0))
+    tasks.stop.wait()
+    tasks.finish()
+    released = threading.Event()
+    tasks.once(Task("hang", released.wait, pause=0, within=0))
+    released.set()
+    with open(tmp_path / FILE, "a") as file:
+        file.write('{"at": 7, "kind": "sam')
+    verdict = report(tmp_path)
+    assert [text.partition(", ")[2] for text in verdict.findings] == [
+        "check: XX000: ", "check: AssertionError: <wrong>", "hang: no result within 0 s at the end"]
+    assert verdict.result == "fail" and "&lt;wrong&gt;" in (tmp_path / "report.html").read_text()
+
+
+@pytest.mark.parametrize("kind, status, age, is_found", [
+    ("BACKUP", "running", 10, False), ("BACKUP", "succeeded", 900, False), ("CHANGEFEED", "running", 900, False), ("SCHEMA CHANGE", "failed", 10, False),
+    ("BACKUP", "running", 900, True), ("ROW LEVEL TTL", "failed", 10, True), ("CHANGEFEED", "paused", 10, True), ("SCHEMA CHANGE", "reverting", 900, True),
+])
+def test_jobs(kind, status, age, is_found):
+    created = datetime.datetime.fromtimestamp(0, datetime.UTC)
+    job = {"job_id": 7, "job_type": kind, "status": status, "created": created, "error": None, "running_status": None}
+    assert (7 in of_jobs([job], now=age, seconds_max=300)) == is_found
+
+
+def test_tokens():
+    assert of_tokens({1: 90, 2: 95, 3: 110}, {2: 95, 3: 120}, now=100, overdue_max=50) == []
+    assert of_tokens({1: 110, 2: 110, 3: 10}, {2: 95, 3: 10}, now=100, overdue_max=50) == [
+        "1 tokens are gone before their time: 1", "1 renewals are lost: 2", "1 expired tokens are still there: 3"]
+
+
+def test_migrations():
+    check_state(12, 13, [False, True, True, True])
+    with pytest.raises(AssertionError, match="acknowledged"):
+        check_state(14, 13, [False, True, True, True])
+    with pytest.raises(AssertionError, match="in effect"):
+        check_state(13, 13, [True, True, True, True])
+
+
+@pytest.mark.parametrize("messages, is_right", [("1 2 3 2 4 R 1", True), ("1 3 R", False), ("1 2 R", False), ("1 2 R 3 R", False)])
+def test_a_feed_may_repeat_but_not_lose_or_delay(messages, is_right):
+    """A number is a version of the row, and R resolves version 3."""
+    mirror = Mirror()
+    for word in messages.split():
+        if word == "R":
+            mirror.receive({"resolved": "3"})
+        else:
+            before = None if word == "1" else {"n": int(word) - 1}
+            mirror.receive({"topic": "t", "key": [1], "updated": word, "before": before, "after": {"n": int(word)}})
+    assert (mirror.gaps + differences("t", [{"n": 3}], mirror.tables["t"].values()) == []) == is_right
