@@ -4,6 +4,7 @@ import base64
 import concurrent.futures
 import io
 import json
+import os
 import pathlib
 import shutil
 import signal
@@ -242,3 +243,16 @@ def test_it_lists_thousands_of_ranges(cluster: Any) -> None:
     node.sql("ALTER TABLE t SPLIT AT VALUES " + ", ".join(f"({key})" for key in range(2000)))
     listed = [row["range"] for row in Bundle(node).read(node, "ranges.json")]
     assert len(listed) > 2000 and listed == [row["range_id"] for row in node.records("SHOW RANGES")]
+
+
+@pytest.mark.long
+def test_the_range_log_has_the_reason_of_a_split_but_not_its_key(cluster: Any) -> None:
+    (node,) = cluster(1, flags=["--range-max-bytes", "1048576", "--memtable-bytes", "1048576", "--size-check-interval", "1s"])
+    node.sql("CREATE TABLE t (k text PRIMARY KEY, v bytea)")
+    with node.connect() as session:
+        for number in range(60):
+            session.execute("INSERT INTO t VALUES (%s, %s)", (f"{CANARY}{number}", os.urandom(100_000)))
+    eventually(lambda: leaks(str(node.sql("SHOW RANGE LOG"))), what="a split at a row", interval=0.2)
+    bundle = Bundle(node)
+    assert ("split", "larger than 1 MiB") in [(event["change"], event["reason"]) for event in bundle.read(node, "range-log.json")]
+    assert leaks("".join(bundle.texts.values())) == []

@@ -115,7 +115,7 @@ fn node_ids(nodes: impl IntoIterator<Item = NodeId>) -> Value {
 }
 
 /// Where a key lies, by the numbers of its shard, table and index. A `*` stands for the values of a row.
-/// Not even a hash or the length of these is shown: either could confirm a guess.
+/// A checksum of these would tell boundaries apart, but could confirm a guessed key.
 fn position(key: &Key) -> String {
     let bytes = key.as_bytes();
     let mut text = match Place::of(bytes) {
