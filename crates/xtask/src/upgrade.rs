@@ -1,4 +1,4 @@
-//! `cargo xtask upgrade-test OLD`: a rolling upgrade of real nodes (`tests/upgrade.py`).
+//! `cargo xtask upgrade-test OLD`: a rolling upgrade of real nodes (`tests/upgrade`).
 
 use std::process::Command;
 
@@ -14,5 +14,6 @@ pub fn run(args: &[String]) -> Result<()> {
     let [old] = rest[..] else { bail!("usage: cargo xtask upgrade-test OLD [--release | --binary PATH]") };
     setup::test_tools()?;
     let (new, python) = (new.build()?, test::python()?);
-    run_command(Command::new(python).arg(root().join("tests/upgrade.py")).arg(old).arg(new))
+    let tests = root().join("tests");
+    run_command(Command::new(python).env("PYTHONPATH", tests).args(["-m", "upgrade", old]).arg(new))
 }

@@ -1,0 +1,1 @@
+"""A rolling upgrade of real nodes, and the way back."""

@@ -1,0 +1,222 @@
+"""The order in which the nodes change their binaries, and what must hold after each step."""
+
+import contextlib
+import re
+import shutil
+import time
+from collections.abc import Iterator
+
+import psycopg
+
+from harness import Cluster, holdfast
+from harness.postgres import temporary_postgres
+from streams.database import Database
+from streams.sinks import Webhook, serving
+
+from .activities import Activity, Backups, Changefeed, Expiry, Replication
+from .member import Member, wait
+from .migrations import Migrations
+from .transfers import ACCOUNTS, SCHEMA, SPLIT, Client, check_books
+
+# The cluster version of the new binary, and a statement that needs it.
+NEW_VERSION = 7
+NEW_FEATURE = "ALTER DATABASE holdfast SET tcp_user_timeout = 60000"
+# A new node that stops must get along with old leaders.
+KEEP_QUORUM = ("--drain-quorum-timeout", "1h")
+# The planner of placement calls all nodes once in this many seconds.
+PLAN_EVERY = 5
+# The first cluster version with jobs and streams.
+JOBS_VERSION = 6
+
+
+class Run:
+    """The cluster, its clients, and the steps of the test."""
+
+    def __init__(self, old: str, new: str, nodes: Cluster) -> None:
+        self.old, self.new = old, new
+        # The first release has no metric for it.
+        self.old_version = 4
+        # A data directory from before the upgrade.
+        self.backup = nodes.folder / "backup"
+        self.members = [Member(node) for node in nodes]
+        self.spare = Member(nodes.add(start=False))
+        # It has the command line of the others.
+        self.spare.node.founders = len(self.members)
+        self.clients = [Client(node, number) for number, node in enumerate(self.members)]
+        self.database = Database([member.node for member in self.members], "holdfast")
+        self.external = nodes.folder / "external"
+        self.activities: list[Activity] = []
+        self.migrations: Migrations | None = None
+
+    def create(self, cleanup: contextlib.ExitStack) -> None:
+        for node in self.members:
+            # A release without backups ignores the variable, but would refuse the flag.
+            node.node.env["HOLDFAST_EXTERNAL_IO_DIR"] = str(self.external)
+            # The session of a schema change holds up its node for this long.
+            node.node.env["HOLDFAST_DRAIN_TIMEOUT"] = "5s"
+            node.start(self.old)
+        for node in self.members:
+            node.wait_until_ready()
+        if found := re.search(r"holdfast_cluster_version (\d+)", self.members[0].metrics()):
+            self.old_version = int(found[1])
+        self.database.run(f"{SCHEMA}; INSERT INTO account SELECT i, 0 FROM generate_series(0, {ACCOUNTS - 1}) i")
+        self.database.run(SPLIT)
+        if self.old_version >= JOBS_VERSION:
+            self.migrations = Migrations(self.database, self.members)
+            self.activities = [
+                self.migrations,
+                Replication(self.database, cleanup.enter_context(temporary_postgres())),
+                Changefeed(self.database, cleanup.enter_context(serving(Webhook()))),
+                Expiry(self.database),
+                Backups(self.database, self.external),
+            ]
+        for client in self.clients:
+            client.start()
+        self.serves(self.members[0], "the old binary has created the cluster")
+
+    def serves(self, restarted: Member, step: str, seconds: float = 0) -> None:
+        """Waits until all ranges are whole and each client and activity has made progress. Uses the commands of both binaries."""
+        counts, end = [len(client.acknowledged) for client in self.clients], time.monotonic() + seconds
+        for node in self.members:
+            self.wait_until_whole(node)
+            node.command(self.new, "status")
+        for activity in self.activities:
+            activity.check(restarted)
+        self.check_jobs(restarted)
+        wait("transfers", lambda: all(len(c.acknowledged) >= n + 20 for c, n in zip(self.clients, counts)))
+        wait("the end of the step", lambda: time.monotonic() >= end)
+        errors = [error for client in self.clients for error in client.errors]
+        assert not errors, errors
+        done, longest = sum(len(c.acknowledged) for c in self.clients), max(c.longest for c in self.clients)
+        print(f"{step}: {done} transfers so far, the longest of this step took {longest:.2f} s", flush=True)
+        for client in self.clients:
+            client.longest = 0
+
+    def check_jobs(self, node: Member) -> None:
+        if self.activities:
+            stopped = [job for job in node.query("SHOW JOBS") if job["status"] not in ("running", "succeeded")]
+            assert not stopped, stopped
+
+    @contextlib.contextmanager
+    def migrating(self, number: int) -> Iterator[None]:
+        """A schema change begins at this node before the block, and ends after it."""
+        with self.migrations.under_way(self.members[number]) if self.migrations else contextlib.nullcontext():
+            yield
+
+    def wait_until_whole(self, node: Member) -> None:
+        wait("all nodes are live", lambda: all("silent" not in node.command(binary, "ls") for binary in (self.old, self.new)))
+        wait("all ranges are whole", lambda: all("target" in row.values() for row in node.query("SHOW RANGES")))
+
+    def replace(self, number: int, binary: str, *options: str, seconds: float = 0) -> None:
+        node = self.members[number]
+        node.stop(self.old if binary == self.new else self.new)
+        node.start(binary, *options)
+        node.wait_until_ready()
+        self.serves(node, " ".join([f"node {number} runs the {'new' if binary == self.new else 'old'} binary", *options]), seconds)
+
+    def is_held(self, node: Member, why: str) -> None:
+        status = node.command(self.new, "status")
+        assert f"cluster version {self.old_version}\n" in status and why in status, status
+        assert f"holdfast_cluster_version {self.old_version}\n" in node.metrics()
+        if self.old_version == 4:
+            assert "needs cluster version" in node.command(self.new, "decommission", "1", status=1)
+        node.query("SHOW RANGE LOG")
+        node.query("SHOW HOT RANGES")
+        try:
+            node.query(NEW_FEATURE)
+        except psycopg.errors.ObjectNotInPrerequisiteState:
+            return
+        raise AssertionError(f"{NEW_FEATURE} was accepted")
+
+    def change_schema_through_both(self) -> None:
+        """Schema changes and splits while the first node is new and the third is old."""
+        first, _, third = self.members
+        for key, node, other in ((10, first, third), (30, third, first)):
+            node.query(f"ALTER TABLE account SPLIT AT VALUES ({key})")
+            node.query(f"CREATE TABLE t{key} (id int PRIMARY KEY, n int); CREATE INDEX ON t{key} (n)")
+            other.query(f"INSERT INTO t{key} VALUES (1, 2)")
+            assert node.query(f"SELECT id FROM t{key} WHERE n = 2") == [{"id": 1}]
+
+    def has_new_version(self) -> bool:
+        return all(f"holdfast_cluster_version {NEW_VERSION}\n" in node.metrics() for node in self.members)
+
+    def replace_within_version(self) -> None:
+        """Both binaries have the same cluster version, so each node can go back at any time."""
+        for number in (0, 1):
+            self.replace(number, self.new)
+        self.replace(2, self.old, seconds=2 * PLAN_EVERY)
+        self.change_schema_through_both()
+        self.replace(2, self.new)
+        for binary in (self.old, self.new):
+            with self.migrating(2):
+                for number in (2, 1, 0):
+                    self.replace(number, binary)
+
+    def upgrade(self) -> None:
+        first, second, third = self.members
+        with self.migrating(0):
+            self.replace(0, self.new, "--hold-version", str(self.old_version), *KEEP_QUORUM)
+            self.is_held(first, f"its binary has version {self.old_version}")
+            if self.old_version == 4:
+                assert "older version" in second.command(self.new, "decommission", "1", status=1)
+            self.replace(1, self.new, *KEEP_QUORUM)
+            self.replace(2, self.new)
+        self.is_held(third, "--hold-version")
+        with self.migrating(2):
+            for number in (2, 1, 0):
+                self.replace(number, self.old)
+        self.replace(0, self.new)
+        self.replace(1, self.new)
+        # The leaderships go to the new nodes, so that one of them plans while the third node is old.
+        self.replace(2, self.old, seconds=2 * PLAN_EVERY)
+        self.change_schema_through_both()
+        self.is_held(second, f"its binary has version {self.old_version}")
+        with self.migrating(0):
+            third.stop(self.old)
+            shutil.copytree(third.node.directory, self.backup)
+            third.start(self.new)
+            third.wait_until_ready()
+            wait("the new version", self.has_new_version)
+            first.query(NEW_FEATURE)
+            self.serves(third, "the cluster has the new version")
+
+    def old_binary_is_kept_out(self) -> None:
+        member = self.members[2]
+        node = member.node
+        member.stop(self.old)
+        # The engine keeps it out too, not only the file IDENTITY.
+        for _ in range(2):
+            member.start(self.old)
+            assert node.await_exit() == 1
+            print("  the old binary on its directory:", node.log.read_text().splitlines()[-1])
+            identity = node.directory / "IDENTITY"
+            identity.write_text(re.sub(", cluster version .*", "", identity.read_text()))
+        self.spare.start(self.old)
+        wait("a refusal to join", lambda: "too old" in self.spare.log.read_text())
+        self.spare.node.kill()
+        directory, node.directory = node.directory, self.backup
+        member.start(self.old)
+        wait("a refused connection", lambda: all("too old" in other.log.read_text() for other in self.members[:2]))
+        assert "silent" in self.members[0].command(self.new, "ls")
+        node.kill()
+        node.directory = directory
+        member.start(self.new)
+        member.wait_until_ready()
+        self.serves(member, "the old binary was kept out")
+
+    def check(self) -> None:
+        for client in self.clients:
+            client.over.set()
+            client.join()
+            assert not client.errors, client.errors
+        for activity in self.activities:
+            activity.finish()
+        status, said = holdfast("debug", "check", "--rpc-addr", self.members[0].node.rpc_addr, binary=self.new)
+        assert status == 0, said
+        acknowledged = {id for client in self.clients for id in client.acknowledged}
+        for node in self.members:
+            assert check_books(Database([node.node], "holdfast")) == acknowledged, "other transfers are stored than were acknowledged"
+            # "malformed" is part of the warnings of both binaries about a message that they cannot decode.
+            wrong = [line for line in node.log.read_text().splitlines() if re.search("malformed|panicked|older copy", line)]
+            assert not wrong, f"{node.log}: {wrong[:5]}"
+        print(f"all {len(acknowledged)} acknowledged transfers are stored, and no other")
