@@ -137,6 +137,18 @@ class Run:
             other.query(f"INSERT INTO t{key} VALUES (1, 2)")
             assert node.query(f"SELECT id FROM t{key} WHERE n = 2") == [{"id": 1}]
 
+    def new_settings_are_not_stored(self) -> None:
+        """The first node is new. The third is old, and would refuse the logins of a role with a setting that it lacks."""
+        first, _, third = self.members
+        known = {row["name"] for row in third.query("SHOW ALL")}
+        first.query("CREATE ROLE tuned LOGIN")
+        with first.connect() as session:
+            for name, value, _ in session.execute("SHOW ALL").fetchall():
+                if name not in known:
+                    with contextlib.suppress(psycopg.errors.ObjectNotInPrerequisiteState, psycopg.errors.CantChangeRuntimeParam):
+                        session.execute(f"ALTER ROLE tuned SET {name} = '{value}'".encode())
+        third.node.connect(user="tuned").close()
+
     def has_new_version(self) -> bool:
         return all(f"holdfast_cluster_version {NEW_VERSION}\n" in node.metrics() for node in self.members)
 
@@ -170,6 +182,7 @@ class Run:
         # The leaderships go to the new nodes, so that one of them plans while the third node is old.
         self.replace(2, self.old, seconds=2 * PLAN_EVERY)
         self.change_schema_through_both()
+        self.new_settings_are_not_stored()
         self.is_held(second, f"its binary has version {self.old_version}")
         with self.migrating(0):
             third.stop(self.old)

@@ -119,6 +119,7 @@ impl Ddl<'_> {
             {
                 return Err(contains_nulls(table, &table.columns[at].name, &cx));
             }
+            rows.iter().try_for_each(|row| cx.node.require_readable(row))?;
             let all: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
             writer.insert(&all, &mut cx).await?;
             count += all.len() as u64;

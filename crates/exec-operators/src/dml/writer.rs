@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::Key;
 use base::map::HashSet;
-use base::version::Version;
 use bytes::Bytes;
 use catalog::{IndexLayout, IndexState, KeyedChange, TableDescriptor, TableLayout};
 use datum::regions::are_twins;
@@ -184,16 +183,7 @@ impl RowWriter {
         {
             return Err(violation::not_null(table, *ordinal, row, cx));
         }
-        let has_dimensions = |value: &Datum| value.as_array().is_some_and(|array| !array.inner.is_empty());
-        if !cx.node.version.is_active(Version::PLACEMENT) && row.iter().any(has_dimensions) {
-            cx.node.require_version(Version::PLACEMENT, "an array of several dimensions")?;
-        }
-        if !cx.node.version.is_active(Version::RELEASE_0_4) && row.iter().any(sql_eval::recent::is_value) {
-            cx.node.require_version(
-                Version::RELEASE_0_4,
-                "an infinite interval or a newer method of jsonpath",
-            )?;
-        }
+        cx.node.require_readable(row)?;
         let eval = cx.eval();
         for (name, condition) in checks {
             if condition.eval(row, &eval)?.as_bool() == Some(false) {

@@ -507,22 +507,6 @@ impl Tx {
         if is_valid { Ok(()) } else { Err(changed_concurrently()) }
     }
 
-    /// During an upgrade, the catalog must stay readable for the nodes of earlier releases.
-    pub(super) fn check_cluster_version(&self, node: &Node) -> Result<()> {
-        if node.version.is_active(Version::RELEASE_0_3) {
-            return Ok(());
-        }
-        for descriptor in self.changed().filter_map(|id| self.catalog.get(id)) {
-            if let Some(feature) = encoding::unknown_to_second_release(descriptor)? {
-                node.require_version(Version::RELEASE_0_3, feature)?;
-            }
-            if let Some(feature) = encoding::unknown_to_first_release(descriptor)? {
-                node.require_version(Version::PLACEMENT, feature)?;
-            }
-        }
-        Ok(())
-    }
-
     /// Writes its changes of the catalog as the next version. Returns the catalog of that version.
     pub(super) async fn publish(&mut self, node: &Node) -> Result<Arc<Snapshot>> {
         if !self.own.is_newest {
