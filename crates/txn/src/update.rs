@@ -31,6 +31,9 @@ pub struct UpdateOptions {
 
 /// How often an update at an exact timestamp is tried again because the row has changed in between.
 const MOVES_MAX: u32 = 3;
+/// How often an update follows a change of its range, however long it has taken. It may have waited for a slow split,
+/// or for the first election after it, and the router has not given up then.
+const RANGE_CHANGES_MAX: u32 = 8;
 
 base::threshold! {
     /// A larger write of a single row takes the path of an ordinary transaction. On a slow link it might not reach
@@ -110,6 +113,7 @@ impl Coordinator {
         let fail = |error| Error::from_kv(error, request.txn.id, request.min_ts, started.elapsed());
         let mut tries = 0;
         let mut moves = 0;
+        let mut range_changes = 0;
         let mut elsewhere = lease.is_none() && self.reads_elsewhere(&request, false).await;
         loop {
             let now = match self.clock.wait_now().await {
@@ -215,6 +219,11 @@ impl Coordinator {
                 }
                 Judgement::Final
                     if not_served(&error) && started.elapsed() < self.settings.unavailable_max => {}
+                Judgement::Final
+                    if matches!(error, KvError::RangeChanged { .. }) && range_changes < RANGE_CHANGES_MAX =>
+                {
+                    range_changes += 1;
+                }
                 Judgement::Final => {
                     if matches!(error, KvError::Conflict { .. }) {
                         self.metrics.conflicts.inc();

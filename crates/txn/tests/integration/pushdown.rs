@@ -131,6 +131,44 @@ async fn an_update_whose_answer_is_lost_takes_effect_once() {
     assert_eq!(txn.get(&[row(1, 0).0], None).await.unwrap(), [Some(row(1, 4).1)]);
 }
 
+/// Holds each of the first updates for longer than a transaction waits for an unavailable range, and then refuses it.
+struct SlowSplits {
+    kv: LocalKv,
+    splits: usize,
+    updates: AtomicUsize,
+}
+
+impl KvSender for SlowSplits {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
+        Box::pin(async move {
+            if matches!(request, Request::Update(_))
+                && self.updates.fetch_add(1, Ordering::Relaxed) < self.splits
+            {
+                tokio::time::advance(Settings::default().unavailable_max * 2).await;
+                return Err(KvError::RangeChanged { newer: Vec::new() });
+            }
+            self.kv.send(request).await
+        })
+    }
+}
+
+/// On a busy machine, an INSERT that had waited for a split failed with 57P03.
+#[tokio::test(start_paused = true)]
+async fn an_update_follows_a_slow_split_but_not_for_ever() {
+    for (splits, expected) in [(2, 1), (usize::MAX, 0)] {
+        let clock = ManualClock::at(1_000_000_000).hybrid(Duration::ZERO);
+        let kv = LocalKv::new(clock.clone(), &[], range::Settings::default());
+        let sender = Arc::new(SlowSplits { kv: kv.clone(), splits, updates: AtomicUsize::new(0) });
+        let coordinator = support::coordinator(1, sender, Arc::new(kv), clock, Settings::default(), None);
+        put(&coordinator, &[(1, 0)]).await;
+        let done = coordinator.update_row(row(1, 0).0, increment(vec![]), UpdateOptions::default()).await;
+        assert!(matches!((&done, expected), (Ok(_), 1) | (Err(Error::Unavailable { .. }), 0)), "{done:?}");
+        let mut txn = coordinator.begin(TxnOptions::default()).unwrap();
+        txn.begin_statement().unwrap();
+        assert_eq!(txn.get(&[row(1, 0).0], None).await.unwrap(), [Some(row(1, expected).1)]);
+    }
+}
+
 /// The row lies in one range, and the other read of the update in another, like a table and its descriptor.
 #[tokio::test]
 async fn an_update_fails_when_a_read_in_another_range_has_changed() {
