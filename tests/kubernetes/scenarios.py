@@ -48,7 +48,8 @@ def under_load(cluster: Cluster, event: Callable[[], object], count: int = 3, un
     assert outcome.lost == 0, "acknowledged writes are lost"
     assert cluster.sql("SELECT count(*) FROM spread") == [{"count": 1000}]
     if unnoticed:
-        assert not outcome.failures, "statements have failed:\n" + "\n".join(outcome.failures[:10])
+        if outcome.failures:
+            yield "FAILED: statements have failed:\n" + "\n".join(outcome.failures[:10])
         if outcome.gap > gap_max:
             yield f"FAILED: the gap is longer than {gap_max} s"
 
