@@ -143,3 +143,6 @@ alter domain positive rename to counted;
 insert into diary values ('{"mood": "glad", "day": 3}');
 select pg_get_constraintdef(oid) like any (array['%RETURNING temper%', '%RETURNING counted%'])
   from pg_constraint where conrelid = 'diary'::regclass;
+select error_of($$select * from "JSON_TABLE"(1)$$);
+select error_of($$select "JSON_TABLE"(1)$$);
+select error_of($$select "SQL/JSON"(1)$$);

@@ -32,7 +32,7 @@ static BY_NUMBER: LazyLock<BTreeMap<u32, Callee>> = LazyLock::new(|| {
     let mut by_number = BTreeMap::new();
     for (spare, (name, oid, callee)) in (60_000..).zip(all) {
         // Only the binder can make the arguments of SQL/JSON. The target `sql` reaches it.
-        if !name.contains("JSON") {
+        if !sql_eval::sql_json::is_internal(name) {
             by_number.insert(if oid == 0 || by_number.contains_key(&oid) { spare } else { oid }, callee);
         }
     }

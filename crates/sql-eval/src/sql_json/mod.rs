@@ -40,6 +40,11 @@ pub(crate) static PART: Part = Part {
     aggregates: &[],
 };
 
+/// Whether it is the name of one of these functions. They trust their headers, so SQL must not call them by name.
+pub fn is_internal(name: &str) -> bool {
+    [IMMUTABLE, STABLE, table::NAME].contains(&name)
+}
+
 const fn function(name: &'static str, volatility: Volatility) -> Function {
     let plain = f(name, 0, &[ArgType::Any], TEXT, volatility, |_, _| Err(malformed()));
     Function { variadic: true, strict: false, typed: Some(evaluate), ..plain }

@@ -94,7 +94,7 @@ impl Binder<'_> {
             all = super::exactly_once::functions(name);
         }
 
-        if all.is_empty() {
+        if all.is_empty() || sql_eval::sql_json::is_internal(name) {
             return Ok(None);
         }
         let types: Vec<Type> = args.iter().map(|(e, _)| e.ty()).collect();
@@ -306,6 +306,9 @@ impl Binder<'_> {
         types: &[Type],
         pos: Pos,
     ) -> Result<Option<(&'static function::SetFunction, Vec<Type>)>> {
+        if sql_eval::sql_json::is_internal(name) {
+            return Ok(None);
+        }
         let all = set_functions(name);
         let candidates: Vec<Candidate<'_>> = all
             .iter()
