@@ -187,3 +187,11 @@ proptest! {
         let _ = datetime::timestamptz_from_epoch(factor);
     }
 }
+
+/// It was accepted, and its text could not be read again.
+#[test]
+fn a_binary_circle_has_no_negative_radius() {
+    let bytes = [0.0, 0.0, -1.0].map(f64::to_be_bytes).concat();
+    let circle = Type::Builtin(datum::builtin::Builtin::Circle);
+    assert_eq!(binary::from_binary(&bytes, circle).unwrap_err().code(), "22P03");
+}

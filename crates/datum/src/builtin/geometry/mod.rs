@@ -37,7 +37,7 @@ macro_rules! shapes {
                     text::write(&Shape::read(Builtin::$ty, bytes)?, settings, out);
                     Ok(())
                 },
-                |bytes| Ok(Shape::read(Builtin::$ty, bytes)?.stored().1),
+                |bytes| receive(Builtin::$ty, bytes),
                 send_as_stored,
             )
         };
@@ -108,6 +108,16 @@ pub fn box_of(a: Point, b: Point) -> Shape {
     let sorted = |a: f64, b: f64| if crate::value::compare_f64(a, b).is_lt() { (b, a) } else { (a, b) };
     let (x, y) = (sorted(a.x, b.x), sorted(a.y, b.y));
     Shape::Box(Point { x: x.0, y: y.0 }, Point { x: x.1, y: y.1 })
+}
+
+fn receive(ty: Builtin, bytes: &[u8]) -> Result<Vec<u8>> {
+    match Shape::read(ty, bytes)? {
+        // A stored circle may have one, because `circle(point, -1)` gives it, as in PostgreSQL.
+        Shape::Circle(_, radius) if radius < 0.0 => {
+            Err(bad_binary("invalid radius in external \"circle\" value"))
+        }
+        shape => Ok(shape.stored().1),
+    }
 }
 
 impl Shape {
