@@ -99,6 +99,7 @@ fn fuzz(name: &str, target_dir: &Path, seconds: u64) -> Result<Vec<String>> {
             break;
         }
         let mut command = Command::new("sh");
+        // An eighth of the stack of a server thread. Inputs are short, and unoptimised code has large frames.
         command.args(["-c", "ulimit -s 8192; exec \"$0\" \"$@\""]).arg(target_dir.join("debug").join(name));
         command.arg(&corpus).arg(home.join("seeds").join(name));
         command.env("HOLDFAST_FUZZ_FOUND", &found).arg(format!("-artifact_prefix={}/", found.display()));

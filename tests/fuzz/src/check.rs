@@ -42,6 +42,9 @@ pub fn comes_back(value: &Datum, ty: Type) {
     if matches!(ty, Type::Record | Type::Array(&Type::Record) | Type::NodeTree) || ty.is_object() {
         return;
     }
+    if is_unreadable_in_postgresql(&written, ty) {
+        return;
+    }
     same(text::from_text(&written, ty.into(), &settings), "as text");
     // Only a session can give each tid a binary form.
     if ty.innermost() == Type::Builtin(Builtin::Tid) {
@@ -50,4 +53,17 @@ pub fn comes_back(value: &Datum, ty: Type) {
     let mut sent = Vec::new();
     binary::to_binary(value, ty, &mut sent).unwrap_or_else(|error| panic!("{ty} {written:?}: {error}"));
     same(binary::from_binary(&sent, ty), "in binary");
+}
+
+/// PostgreSQL can make these values too, and refuses their text.
+fn is_unreadable_in_postgresql(written: &str, ty: Type) -> bool {
+    match ty.innermost() {
+        // The last timestamp, rounded up.
+        Type::Timestamp | Type::TimestampTz => written.contains("294277-01-01 00:00:00"),
+        // A negative radius from `circle(point, -1)`.
+        Type::Builtin(Builtin::Circle) => written.contains("),-"),
+        // The position 0 from the binary format.
+        Type::Builtin(Builtin::TsVector) => written.contains("':0"),
+        _ => false,
+    }
 }
