@@ -21,7 +21,8 @@ APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
     "dagster": (PyPI(["dagster==1.13.27", "dagster-postgres==0.29.27"]), pipelines.dagster),
     "mlflow": (PyPI(["mlflow==3.18.2", PSYCOPG2]), pipelines.mlflow),
     "prefect": (PyPI(["prefect==3.9.8"]), pipelines.prefect),
-    "directus": (Npm(["directus@12.4.0"], node=22, native="isolated-vm"), servers.directus),
+    # Its own version of this sandbox for scripts must be compiled, or downloaded from GitHub.
+    "directus": (Npm(["directus@12.4.0"], node=22, overrides={"isolated-vm": "6.2.0"}), servers.directus),
     "n8n": (Npm(["n8n@2.41.1"], node=24, options=("--legacy-peer-deps",)), servers.n8n),
     "redmine": (Debian(["redmine", "redmine-pgsql", "ruby-webrick"]), servers.redmine),
     # Superset imports rich and cachetools without listing them, and does not start with the newest flask-caching.

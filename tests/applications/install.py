@@ -2,6 +2,7 @@
 
 import dataclasses
 import fcntl
+import json
 import os
 import pathlib
 import shutil
@@ -35,18 +36,18 @@ class PyPI:
 
 @dataclasses.dataclass(frozen=True)
 class Npm:
-    """A `node_modules` directory."""
+    """A `node_modules` directory. No install script runs: they compile drivers of other databases, or report the installation."""
 
     packages: list[str]
     # The oldest major version of Node.js that the packages accept.
     node: int = 20
-    # The only package whose install script runs. Others compile drivers of other databases, or report the installation.
-    native: str | None = None
+    # Other versions for some of their dependencies.
+    overrides: dict[str, str] = dataclasses.field(default_factory=dict)
     # More options of `npm install`.
     options: tuple[str, ...] = ()
 
     def install(self, directory: pathlib.Path) -> None:
-        (directory / "package.json").write_text('{"private": true}')
+        (directory / "package.json").write_text(json.dumps({"private": True, "overrides": self.overrides}))
         version = subprocess.check_output(["node", "--version"], text=True)
         if int(version.lstrip("v").split(".")[0]) < self.node:
             # The commands of the application have this directory first on their PATH.
@@ -54,8 +55,6 @@ class Npm:
         env = os.environ | {"PATH": f"{directory / 'bin'}{os.pathsep}{os.environ['PATH']}"}
         options = ["--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts", "--save-exact", *self.options]
         subprocess.run(["npm", "install", *options, *self.packages], cwd=directory, env=env, check=True)
-        if self.native:
-            subprocess.run(["npm", "rebuild", "--loglevel=error", self.native], cwd=directory, env=env, check=True)
 
     def check(self) -> None:
         if not shutil.which("node"):
