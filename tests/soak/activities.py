@@ -51,14 +51,15 @@ class Activities:
         self.terminals = tpcc.Terminals(cluster, self.tasks.pulse("TPC-C", within=45))
         stack.callback(self.terminals.close)
         stack.callback(self.tasks.stop.set)
-        # The pauses are no multiples of the time between faults, so that each task meets faults in all its phases.
+        # Most pauses are no multiples of the time between faults, so that each task meets faults in all its phases.
         work = [
             Task("watch TPC-C", self.terminals.watch, pause=0.5),
             Task("move clients", self.terminals.move, pause=170),
             Task("histories", self.histories.next_round, pause=130),
             Task("transfers", Teller(bank, 1).transact, pause=1, within=60),
             Task("row TTL", self.tokens.step, pause=7, within=60),
-            Task("migrations", migrations.step, pause=0.7 * plan.every, within=300),
+            # A migration is too short to meet a fault by chance, so it begins just before one.
+            Task("migrations", migrations.step, pause=plan.every, within=300, phase=plan.every / 2),
             Task("subscriber's progress", self.subscriber.check_flow, pause=23),
             Task("sample of clients", self.tasks.sample, SAMPLE_SECONDS),
             *(Task(f"sample of node {node.number}", functools.partial(sample_node, journal, node), SAMPLE_SECONDS) for node in cluster),

@@ -30,6 +30,7 @@ class Backups:
             raise NotYet("there is no increment")
         chain = max(chains, key=lambda chain: chain["moment"])
         moment = max(chain["first_moment"], Decimal(int(chain["moment"]) - random.randrange(20 * 10**9)))
+        # Retention keeps this chain for ten more minutes at least, and garbage collection the moment.
         wanted = digests(self.database, moment)
         with cluster(1, binary=self.database.servers[0].binary, flags=[f"--external-io-dir={self.external}"]) as spare:
             spare[0].sql(f"RESTORE FROM '{chain['path']}' IN 'nodelocal://1/backups' AS OF SYSTEM TIME {moment} WITH {PASSPHRASE}")

@@ -59,7 +59,9 @@ def page(recording: Recording, verdict: Verdict) -> str:
     ]
     for title, section in quantities(recording).items():
         parts += [f"<h2>{title}</h2><section>", *(figure(quantity, recording, verdict) for quantity in section), "</section>"]
-    parts += [listing("Work and checks", activities(recording)), listing("Faults", (f"{clock(at)} {text}" for at, text in recording.events["fault"]))]
+    events = sorted((at, kind, text) for kind in ("fault", "retry") for at, text in recording.events[kind])
+    parts.append(listing("Work and checks", activities(recording)))
+    parts.append(listing("Faults, and errors that were retried", (f"{clock(at)} {kind}: {text[:200]}" for at, kind, text in events)))
     return "\n".join([*parts, "</html>\n"])
 
 

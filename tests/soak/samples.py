@@ -75,8 +75,9 @@ def of_jobs(jobs: Iterable[dict[str, Any]], now: float, seconds_max: float) -> d
         elif status in ("running", "reverting"):
             is_fine = age <= seconds_max
         else:
-            # A migration is rolled back with its connection. Its client sees any other error.
-            is_fine = status == "succeeded" or (kind == "SCHEMA CHANGE" and status != "paused")
+            # A migration is rolled back with its connection.
+            is_abandoned = status == "canceled" or "the session of the schema change is gone" in (job["error"] or "")
+            is_fine = status == "succeeded" or (kind == "SCHEMA CHANGE" and is_abandoned)
         if not is_fine:
             findings[job["job_id"]] = f"jobs: {kind} {job['job_id']} is {status} after {age:.0f} s: {job['error'] or job['running_status']}"
     return findings

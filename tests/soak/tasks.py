@@ -57,6 +57,11 @@ class Task:
     # The seconds before each step, and the further seconds within which it must succeed.
     pause: float
     within: float = 120
+    # If it is set, steps begin at this time of the run and at multiples of `pause` after it.
+    phase: float | None = None
+
+    def pause_at(self, now: float) -> float:
+        return self.pause if self.phase is None else (self.phase - now) % self.pause
 
 
 class Tasks:
@@ -74,10 +79,10 @@ class Tasks:
         pulse = self.pulse(task.name, task.within, task.pause)
 
         def work() -> None:
-            pause = task.pause
+            pause = task.pause_at(self.journal.now())
             while not self.stop.wait(pause):
                 is_done = self._attempt(task)
-                pause = task.pause if is_done else min(task.pause, RETRY_AFTER)
+                pause = task.pause_at(self.journal.now()) if is_done else min(task.pause, RETRY_AFTER)
                 if is_done:
                     pulse.beat()
 

@@ -136,7 +136,8 @@ def test_a_task_goes_on_after_errors(journal, tmp_path):
 
 
 @pytest.mark.parametrize("kind, status, age, is_found", [
-    ("BACKUP", "running", 10, False), ("BACKUP", "succeeded", 900, False), ("CHANGEFEED", "running", 900, False), ("SCHEMA CHANGE", "failed", 10, False),
+    ("BACKUP", "running", 10, False), ("BACKUP", "succeeded", 900, False), ("CHANGEFEED", "running", 900, False), ("SCHEMA CHANGE", "canceled", 10, False),
+    ("SCHEMA CHANGE", "failed", 10, True),
     ("BACKUP", "running", 900, True), ("ROW LEVEL TTL", "failed", 10, True), ("CHANGEFEED", "paused", 10, True), ("SCHEMA CHANGE", "reverting", 900, True),
 ])
 def test_jobs(kind, status, age, is_found):
@@ -159,7 +160,7 @@ def test_migrations():
         check_state(13, 13, [True, True, True, True])
 
 
-@pytest.mark.parametrize("messages, is_right", [("1 2 3 2 4 R 1", True), ("1 3 R", False), ("1 2 R", False), ("1 2 R 3 R", False)])
+@pytest.mark.parametrize("messages, is_right", [("1 2 3 2 4 R 1", True), ("1 3 R", False), ("1 2 R", False), ("1 2 3 R 0", False)])
 def test_a_feed_may_repeat_but_not_lose_or_delay(messages, is_right):
     """A number is a version of the row, and R resolves version 3."""
     mirror = Mirror()

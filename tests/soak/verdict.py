@@ -91,7 +91,7 @@ def of_level(rule: Level, series: Series, seconds: float) -> Judgement:
         return Judgement("unknown", "has too few samples")
     first, last = (statistics.median(part) for part in parts)
     most = first + max(rule.slack, rule.share * first)
-    return Judgement("pass" if last <= most else "fail", f"goes from {first:,.0f} to {last:,.0f} (limit {most:,.0f})")
+    return Judgement("pass" if last <= most else "fail", f"goes from {first:,.0f} to {last:,.0f} in {2 * third / 60:.0f} minutes (limit {most:,.0f})")
 
 
 def too_short(seconds: float) -> Judgement:

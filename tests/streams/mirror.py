@@ -1,36 +1,47 @@
 """The tables that a consumer builds from a changefeed with the options `updated` and `resolved`."""
 
-from collections import defaultdict
+from collections import OrderedDict, defaultdict
 from decimal import Decimal
 from typing import Any
 
 Row = dict[str, Any]
+# The timestamp, topic and key of a message.
+Version = tuple[Decimal, str, tuple[Any, ...]]
+# A feed repeats only what follows its last checkpoint, so older versions are forgotten.
+REMEMBERED_VERSIONS = 100_000
 
 
 class Mirror:
-    """`tables` has the rows at the timestamp `resolved`, by topic and key. Only later messages are kept.
+    """`tables` has the rows at the timestamp `resolved`, by topic and key.
 
-    A message below `resolved` counts as a repeat, so one that comes too late shows as a wrong row.
-    With the option `diff`, `gaps` also names a version that is missing between two others.
+    `gaps` names each version that first came after its resolved timestamp, and with the option `diff` each that was skipped.
     """
 
     def __init__(self) -> None:
         self.resolved = Decimal(0)
         self.tables: dict[str, dict[tuple[Any, ...], Row]] = defaultdict(dict)
         self.gaps: list[str] = []
-        self._pending: dict[tuple[Decimal, str, tuple[Any, ...]], Row] = {}
+        self._pending: dict[Version, Row] = {}
+        self._applied: OrderedDict[Version, None] = OrderedDict()
 
     def receive(self, value: Row) -> None:
         """Takes the value of a message, which has `key` and `topic` as those of a webhook do."""
         if "resolved" in value:
             self._resolve(Decimal(value["resolved"]))
-        elif (updated := Decimal(value["updated"])) > self.resolved:
-            self._pending[updated, value["topic"], tuple(value["key"])] = value
+            return
+        version = Decimal(value["updated"]), value["topic"], tuple(value["key"])
+        if version[0] > self.resolved:
+            self._pending[version] = value
+        elif version not in self._applied:
+            self.gaps.append(f"{value} has first come after the resolved timestamp {self.resolved}")
 
     def _resolve(self, resolved: Decimal) -> None:
         self.resolved = max(self.resolved, resolved)
         for updated, topic, key in sorted(place for place in self._pending if place[0] <= resolved):
             value = self._pending.pop((updated, topic, key))
+            self._applied[updated, topic, key] = None
+            if len(self._applied) > REMEMBERED_VERSIONS:
+                self._applied.popitem(last=False)
             last = self.tables[topic].pop(key, None)
             # The rows of a backfill have no `before`.
             if value.get("before") not in (None, last):
