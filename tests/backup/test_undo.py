@@ -97,3 +97,31 @@ def test_an_index_that_reads_another_table_gets_a_warning(single):
         CREATE TABLE t (a int); CREATE INDEX ON t (price(a))""")
     run(node, f"BACKUP INTO {URL}")
     assert restore(node, "t AS copy") == ["indexes or constraints of table holdfast.public.copy may rely on objects that are not restored"]
+
+
+@pytest.mark.long
+def test_an_operator_in_the_function_of_an_index_must_be_as_in_the_backup(single):
+    """The index came back with the entries of the old operator, and queries missed rows."""
+    node, plus = single(), function("plus(a int, b int)", "a + b")
+    operator = "DROP OPERATOR IF EXISTS ### (int, int); CREATE OPERATOR ### (LEFTARG = int, RIGHTARG = int, FUNCTION = plus);"
+    run(node, f"""{plus} {function("minus(a int, b int)", "a - b")} {operator} {function("top(a int)", "a ### 1")}
+        CREATE TABLE t (a int); CREATE INDEX ON t (top(a)); INSERT INTO t VALUES (1)""")
+    run(node, f"BACKUP INTO {URL}")
+    run(node, "DROP TABLE t")
+    for name, change, undo in [("plus", plus.replace("a + b", "a - b"), plus), ("###", operator.replace("plus", "minus"), operator)]:
+        run(node, change)
+        refused(node, "42804", name, f"RESTORE TABLE t FROM LATEST IN {URL}")
+        run(node, undo)
+    assert restore(node) == [] and one(node, "SELECT a FROM t WHERE top(a) = 2").a == 1
+    run(node, "CREATE DATABASE other")
+    assert restore(node, options="WITH into_db = 'other'") == []
+
+
+@pytest.mark.long
+def test_an_index_that_may_use_a_cast_gets_a_warning(single):
+    node = single()
+    run(node, f"""CREATE TYPE mood AS ENUM ('calm'); {function("score(m mood)", "1")} CREATE CAST (mood AS int) WITH FUNCTION score(mood);
+        {function("top(m mood)", "m::int")} CREATE TABLE t (m mood); CREATE INDEX ON t (top(m))""")
+    run(node, f"BACKUP INTO {URL}")
+    run(node, "DROP TABLE t; DROP CAST (mood AS int)")
+    assert restore(node) == ["indexes or constraints of table holdfast.public.t may rely on objects that are not restored"]

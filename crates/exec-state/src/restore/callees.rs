@@ -1,13 +1,14 @@
 //! The routines that the routines of indexes, checks, generated columns and partition keys call in turn (V3).
 //!
 //! A body finds its callees by name when it runs. If an index is on `slug(title)`, and `slug` calls `fold`, then the
-//! restored entries are only right if each `fold` that the call can mean is as in the backup.
+//! restored entries are only right if each `fold` that the call can mean is as in the backup. The same holds for
+//! operators and for configurations of text search. A body need not name a cast to use it, so casts cause a warning.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use catalog::backup::{Named, Tie, mentions};
 use catalog::names::split_identifiers;
-use catalog::{Descriptor, DescriptorId, RoutineDescriptor, Snapshot};
+use catalog::{AuxiliaryKind, Descriptor, DescriptorId, RoutineDescriptor, Snapshot};
 use datum::Error;
 use datum::error::sqlstate;
 
@@ -93,6 +94,16 @@ impl Comparison<'_> {
                 continue;
             }
             let needs = backup.needs(id);
+            if let Some(Descriptor::Auxiliary(old)) = backup.get(id) {
+                if let Some(Descriptor::Auxiliary(own)) = self.new.catalog.get(own)
+                    && self.ids.auxiliary(old).definition != own.definition
+                {
+                    let object = format!("{} \"{}\"", old.kind().noun(), old.name);
+                    return Err(mismatch(&object, "differs from the one in the backup"));
+                }
+                pending.extend(needs.iter().map(|(other, _)| (*other, self.ids.object(*other))));
+                continue;
+            }
             let Some((old, own)) = backup.routine_by_id(id).zip(self.new.catalog.routine_by_id(own)) else {
                 let defining = needs
                     .iter()
@@ -104,8 +115,10 @@ impl Comparison<'_> {
                 return Err(mismatch(&describe(backup, id), "differs from the one in the backup"));
             }
             for (other, tie) in needs {
-                if backup.routine_by_id(other).is_some() {
+                if matches!(backup.get(other), Some(Descriptor::Routine(_) | Descriptor::Auxiliary(_))) {
                     pending.push((other, self.ids.object(other)));
+                } else if has_casts(backup, other) || has_casts(self.new.catalog, self.ids.object(other)) {
+                    unknown.insert(format!("the casts of {}", describe(backup, other)));
                 } else if tie == Tie::Word
                     && backup.table_by_id(other).is_some()
                     && !selected.contains(&other)
@@ -179,8 +192,14 @@ fn calls(routine: &RoutineDescriptor, routines: &Routines<'_>) -> BTreeSet<(Stri
     calls
 }
 
-fn mismatch(routine: &str, how: &str) -> Error {
-    Error::new(sqlstate::DATATYPE_MISMATCH, format!("{routine} {how}"))
+/// Whether this is a type for which a user has created a cast.
+fn has_casts(catalog: &Snapshot, id: DescriptorId) -> bool {
+    let is_cast = |user: DescriptorId| matches!(catalog.get(user), Some(Descriptor::Auxiliary(it)) if it.kind() == AuxiliaryKind::Cast);
+    catalog.type_by_id(id).is_some() && catalog.auxiliaries_over(id).into_iter().any(is_cast)
+}
+
+fn mismatch(object: &str, how: &str) -> Error {
+    Error::new(sqlstate::DATATYPE_MISMATCH, format!("{object} {how}"))
         .detail("An index, a check, a generated column or a partition key calls it through another function.")
         .hint(ELSEWHERE_HINT)
 }
