@@ -185,8 +185,7 @@ impl Env {
         task: impl Future<Output = T> + Send + 'static,
     ) -> tokio::task::JoinHandle<T> {
         // tokio's code for a task is compiled several times for each type of future. Behind a box, all futures with
-        // the same output share it. A release saves the allocation instead.
-        #[cfg(debug_assertions)]
+        // the same output share it.
         let task: std::pin::Pin<Box<dyn Future<Output = T> + Send>> = Box::pin(task);
         let span = tracing::debug_span!("task", name);
         tokio::spawn(tracing::Instrument::instrument(task, span))

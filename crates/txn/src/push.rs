@@ -132,7 +132,16 @@ base::threshold! {
 
 impl Coordinator {
     /// Waits for or recovers the transactions of these intents, so that `waiter` can go on.
-    pub(crate) async fn push(&self, intents: Vec<(Key, Intent)>, waiter: &Waiter) -> Result<(), PushError> {
+    pub(crate) fn push<'a>(
+        &'a self,
+        intents: Vec<(Key, Intent)>,
+        waiter: &'a Waiter,
+    ) -> BoxFuture<'a, Result<(), PushError>> {
+        // Boxed, or each crate that reads would compile all of the recovery again.
+        Box::pin(self.push_owners(intents, waiter))
+    }
+
+    async fn push_owners(&self, intents: Vec<(Key, Intent)>, waiter: &Waiter) -> Result<(), PushError> {
         let mut owners: BTreeMap<(TxnId, u32), (Intent, Vec<Key>)> = BTreeMap::new();
         // A4: the waiter resolves only a few intents of an open commit. Their node then knows the decision for all.
         let few = self.settings.admission.bulk_keys() - 1;

@@ -59,13 +59,8 @@ pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
     let coordinator = txn.coordinator.clone();
     let started = tokio::time::Instant::now();
     let (answer, received) = Answer::new();
-    let busy = coordinator.intent_resolver.busy();
     let span = trace::span(Kind::Commit);
-    let committing = async move {
-        run(txn, answer).await;
-        drop(busy);
-    };
-    coordinator.env.spawn("commit", round_trips::inherit(trace::scope(span.context(), committing)));
+    spawn_commit(&coordinator, txn, answer, span.context());
     let result = received.await.unwrap_or_else(|_| Err(not_sent(TASK_ENDED.to_owned())));
     let metrics = &coordinator.metrics;
     match &result {
@@ -75,6 +70,21 @@ pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
         Err(_) => {}
     }
     result
+}
+
+/// Not async, so that only this crate compiles the task.
+fn spawn_commit(
+    coordinator: &Coordinator,
+    txn: Transaction,
+    answer: Answer,
+    context: Option<trace::Context>,
+) {
+    let busy = coordinator.intent_resolver.busy();
+    let committing = async move {
+        run(txn, answer).await;
+        drop(busy);
+    };
+    coordinator.env.spawn("commit", round_trips::inherit(trace::scope(context, committing)));
 }
 
 async fn run(mut txn: Transaction, answer: Answer) {
