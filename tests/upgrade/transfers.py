@@ -23,7 +23,8 @@ PAUSE_SECONDS = 0.1
 
 def check_books(database: Database) -> set[int]:
     """In one snapshot, the transfers explain each balance. Returns their ids."""
-    rows = database.run("SELECT id::int8, n::int8, NULL::int8 FROM account UNION ALL SELECT id, source, target FROM transfer")
+    # The sort reads all rows before it sends one. A query that has sent rows may be unable to move its snapshot, and get 40001.
+    rows = database.run("SELECT id::int8, n::int8, NULL::int8 FROM account UNION ALL SELECT id, source, target FROM transfer ORDER BY 2")
     transfers = [row for row in rows if row[2] is not None]
     explained = dict.fromkeys(range(ACCOUNTS), 0)
     for _, source, target in transfers:
