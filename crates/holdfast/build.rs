@@ -1,17 +1,13 @@
 //! Gives the binary the text of `--version`: the version, and the commit if it is known.
 //!
 //! The commit is `HEAD` of the checkout. Without git or without `.git`, it is the variable `HOLDFAST_COMMIT`.
-//!
-//! It also lets the linker of a release keep one copy of identical functions, if it can.
 
 use std::env;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 /// A fixed length, because git's abbreviation depends on the size of the clone.
 const COMMIT_DIGITS: usize = 7;
-/// lld, which Rust uses on x86-64, has this option. GNU ld has not.
-const FOLD_IDENTICAL_CODE: &str = "-Wl,--icf=all";
 
 fn main() {
     // Read at run time: checkouts that share a target directory share this program.
@@ -27,25 +23,6 @@ fn main() {
         None => version,
     };
     println!("cargo::rustc-env=HOLDFAST_VERSION_TEXT={text}");
-
-    if env::var("PROFILE").is_ok_and(|profile| profile == "release")
-        && links_with(FOLD_IDENTICAL_CODE) == Some(true)
-    {
-        println!("cargo::rustc-link-arg-bins={FOLD_IDENTICAL_CODE}");
-    }
-}
-
-/// Whether the linker of this build accepts the argument for an empty program.
-fn links_with(argument: &str) -> Option<bool> {
-    let out = PathBuf::from(env::var_os("OUT_DIR")?);
-    let source = out.join("empty.rs");
-    std::fs::write(&source, "fn main() {}").ok()?;
-    let flags = env::var("CARGO_ENCODED_RUSTFLAGS").unwrap_or_default();
-    let mut rustc = Command::new(env::var_os("RUSTC")?);
-    rustc.arg(source).arg("--out-dir").arg(out).arg("--target").arg(env::var_os("TARGET")?);
-    rustc.args(flags.split('\x1f').filter(|flag| !flag.is_empty()));
-    rustc.args(env::var("RUSTC_LINKER").ok().map(|linker| format!("-Clinker={linker}")));
-    Some(rustc.arg(format!("-Clink-arg={argument}")).stdout(Stdio::null()).status().ok()?.success())
 }
 
 fn commit_of_checkout(root: &Path) -> Option<String> {
