@@ -1,5 +1,6 @@
 //! `holdfast demo`: a cluster of child processes on loopback, for trying Holdfast out.
 
+mod free_ports;
 mod log_file;
 pub mod regions;
 
@@ -12,6 +13,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use tokio::sync::mpsc;
 
+use self::free_ports::FreePorts;
 use self::log_file::LogFile;
 use crate::options::{DemoOptions, WrongOption};
 
@@ -48,7 +50,9 @@ async fn demo(options: &DemoOptions) -> Result<()> {
         (None, Some(temporary)) => temporary.path(),
         (None, None) => bail!("no data directory"),
     };
-    let specs = specs(options, dir)?;
+    let mut free_ports = FreePorts::default();
+    let specs = specs(options, dir, &mut free_ports)?;
+    free_ports.allow_listeners();
     let (sender, mut events) = mpsc::unbounded_channel();
     let mut nodes =
         specs.iter().map(|spec| Node::start(spec, &specs, &sender)).collect::<Result<Vec<_>>>()?;
@@ -163,13 +167,13 @@ struct NodeSpec {
     region: Option<&'static str>,
 }
 
-fn specs(options: &DemoOptions, dir: &Path) -> Result<Vec<NodeSpec>> {
+fn specs(options: &DemoOptions, dir: &Path, free_ports: &mut FreePorts) -> Result<Vec<NodeSpec>> {
     let addr = |port: u16| format!("127.0.0.1:{port}");
     let spec = |number: u16| {
         // All ports move with --sql-port, so that two demos with different SQL ports can run at once.
-        let port = |base: u16| -> Result<u16> {
+        let mut port = |base: u16| -> Result<u16> {
             if options.sql_port == 0 {
-                return free_port();
+                return free_ports.reserve().context("cannot find a free port");
             }
             let port = u32::from(base) + u32::from(options.sql_port) + u32::from(number);
             let port = port.checked_sub(5433).and_then(|port| u16::try_from(port).ok());
@@ -193,11 +197,6 @@ fn specs(options: &DemoOptions, dir: &Path) -> Result<Vec<NodeSpec>> {
         })
     };
     (0..options.nodes).map(spec).collect()
-}
-
-/// A port that is free now. The nodes need each other's ports before they start.
-fn free_port() -> Result<u16> {
-    Ok(std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }
 
 enum Event {

@@ -32,7 +32,11 @@ impl Demo {
     /// Reads until a line contains this text, and returns the line.
     fn line_with(&mut self, text: &str) -> String {
         let mut lines = self.output.by_ref().map_while(Result::ok);
-        lines.find(|line| line.contains(text)).unwrap_or_else(|| panic!("no line contains {text:?}"))
+        if let Some(line) = lines.find(|line| line.contains(text)) {
+            return line;
+        }
+        let errors = std::io::read_to_string(self.child.stderr.take().expect("piped")).expect("text");
+        panic!("no line contains {text:?}, and the demo has ended: {errors}")
     }
 
     fn terminate(&self) {
