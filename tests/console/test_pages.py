@@ -10,6 +10,7 @@ from browsing import PAGES, PHONE, browser, cell, go, row, three_nodes, visit  #
 from playwright.sync_api import expect
 
 from harness import eventually, holdfast, psql
+from schema.load import load
 
 # ruff: noqa: F811
 
@@ -44,8 +45,10 @@ def test_a_cluster_with_lock_waits_across_nodes(cluster, visit):
         update = f'''UPDATE "{HOSTILE}" SET "<b>" = "<b>" + 1 WHERE k = '<script>' '''
         waits = [threads.submit(lambda: (waiter.execute(update), waiter.close())), threads.submit(advisory.execute, "SELECT pg_advisory_lock(7)")]
         desktop, phone = visit(nodes[2], "/hot-ranges"), visit(nodes[0], device=PHONE)
-        expect(cell(row(desktop, "/</code><script> to <max>"), "Tables and keys")).to_contain_text(f"holdfast.{HOSTILE}")
-        expect(cell(row(desktop, "/</code><script> to <max>"), "Cores")).to_contain_text(".", timeout=30_000)
+        # Earlier requests are forgotten with time, and the leadership may have moved.
+        with connect(nodes[0]) as reader, load(1, lambda *_: reader.execute(f'''SELECT pg_sleep(0.05) FROM "{HOSTILE}" WHERE k = '<script>' ''')):
+            expect(cell(row(desktop, "/</code><script> to <max>"), "Tables and keys")).to_contain_text(f"holdfast.{HOSTILE}")
+            expect(cell(row(desktop, "/</code><script> to <max>"), "Cores")).to_contain_text(".", timeout=30_000)
         for page in (desktop, phone):
             go(page, "Sessions")
             first, second, third = (page.locator(f"tr:has(#session-{pid})") for pid in pids)
