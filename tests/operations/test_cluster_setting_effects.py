@@ -92,7 +92,8 @@ def test_checks_begin_although_the_flag_has_turned_them_off(cluster):
 
 
 def test_ranges_split_and_merge(cluster):
-    [node] = nodes = cluster(1)
+    # The size counts only flushed rows, and that of an idle range is otherwise kept for a minute.
+    [node] = nodes = cluster(1, flags=["--size-check-interval", "1s"])
     fill(node, 3)
     put(node, "kv.range_merge.enabled", "off")
     put(node, "kv.range_merge.quiet_period", "'1s'")
