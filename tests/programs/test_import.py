@@ -330,7 +330,7 @@ def test_mysql_computes_values(database, tmp_path):
 def test_postgresql_clauses_that_are_unknown(database):
     script = b"""SET default_with_oids = false;
         CREATE TYPE shape (INPUT = shape_in, OUTPUT = shape_out);
-        CREATE TABLE p (id int, a shape NOT NULL, b int DEFAULT nothing(1) CHECK (b > 0), CHECK (a IS JSON)) USING columnar;
+        CREATE TABLE p (id int, a shape NOT NULL, b int DEFAULT nothing(1) CHECK (b > 0), CHECK (a IS CONVEX)) USING columnar;
         CREATE TABLE c (CONSTRAINT n NOT NULL id) INHERITS (p);
         COPY p FROM
         STDIN;
@@ -338,7 +338,7 @@ def test_postgresql_clauses_that_are_unknown(database):
 \\.
 """
     listed = load(database, "-", stdin=script)
-    for what in ["default_with_oids", "CREATE TYPE shape", "text instead of shape", "DEFAULT nothing(1)", "a IS JSON"]:
+    for what in ["default_with_oids", "CREATE TYPE shape", "text instead of shape", "DEFAULT nothing(1)", "a IS CONVEX"]:
         assert what in listed
     assert query(database, "TABLE p") == "1|(a)|2\n"
     for wrong in ["p VALUES (1, NULL, 1)", "p VALUES (1, '', 0)", "c VALUES (NULL, '', 1)"]:
