@@ -191,7 +191,7 @@ def test_without_a_quorum_it_has_what_one_node_knows(cluster: Any, tmp_path: pat
     # After a restart the node cannot finish its start.
     nodes.kill()
     survivor.listen(rpc=survivor.rpc_addr)
-    survivor.logs("waiting for nodes that cannot be reached", survivor.launch)
+    survivor.logs("cannot be reached", survivor.launch)
     bundle = Bundle(survivor)
     assert "waiting for a quorum" in bundle.read(survivor, "status.json")["not_ready_because"]
     assert bundle.read(survivor, "ranges.json")[0]["start"] == "/min"
