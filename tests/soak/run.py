@@ -24,7 +24,7 @@ RESTARTS = ["kill", "kill-leader", "power-leader", "disk-fails", "rolling"]
 OTHER_FAULTS = ["pause", "pause-leader", "one-way", "isolate", "slow", "stall", "slow-disk"]
 FLAGS = [
     "--gc-ttl=10min",
-    # Small buffers are full after minutes. After that, memory has no reason to grow.
+    # Large buffers would take hours to fill, and hide a leak meanwhile.
     f"--cache-bytes={16 << 20}",
     f"--memtable-bytes={4 << 20}",
     "--data-key-lifetime=20min",
