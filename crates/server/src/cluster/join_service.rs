@@ -16,6 +16,7 @@ use super::identity::Identity;
 use super::upgrade::{self, VersionReport};
 use crate::clock::{self, ClockReading, SteadyClock};
 use crate::debug_bundle::{BundleFile, BundleSource};
+use crate::placement::Locality;
 use crate::placement::departures::{self, DepartureError, Member};
 use crate::placement::overview::{Overview, Summary};
 use crate::repair::{Repair, RepairAnswer, RepairQuestion};
@@ -374,7 +375,10 @@ impl JoinService {
         let member = |NodeEntry { node, .. }| Member {
             node,
             live: network.is_live(node),
-            locality: summary.node(node).map(|known| known.locality.clone()).unwrap_or_default(),
+            // The planner's summary reaches a node only some seconds after its start.
+            locality: Locality::greeted(network.topology(), node)
+                .or_else(|| summary.node(node).map(|known| known.locality.clone()))
+                .unwrap_or_default(),
         };
         let (members, nodes): (Vec<Member>, _) =
             (network.nodes().into_iter().map(member).collect(), nodes.to_vec());
