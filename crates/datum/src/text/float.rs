@@ -109,7 +109,9 @@ fn is_halfway(value: f64, text: &str) -> bool {
     let exact = value.abs() as u128;
     let next = f64::from_bits(value.abs().to_bits() + 1) as u128;
     let before = f64::from_bits(value.abs().to_bits() - 1) as u128;
-    written.checked_mul(2).is_some_and(|double| double == exact + next || double == exact + before)
+    written.checked_mul(2).is_some_and(|double| {
+        [next, before].into_iter().any(|other| exact.checked_add(other) == Some(double))
+    })
 }
 
 /// Writes the value with as many digits as it takes to be no longer halfway.
