@@ -147,7 +147,7 @@ impl Civil {
 }
 
 /// Whether it is a finite timestamp in range.
-pub(crate) fn is_timestamp(ts: i64) -> bool {
+pub fn is_timestamp(ts: i64) -> bool {
     (TIMESTAMP_MIN..TIMESTAMP_END).contains(&ts)
 }
 

@@ -109,14 +109,14 @@ scalars! {
     float8_timestamptz(x: f8) => datetime::timestamptz_from_epoch(x).map(tstz);
 
     timestamp_zone(zone: txt, t: timestamp) => TimeZone::parse(zone).and_then(|z| to_utc(&z, t)).map(tstz);
-    timestamptz_zone(zone: txt, t: timestamptz) => TimeZone::parse(zone).map(|z| to_local(&z, t)).map(ts);
+    timestamptz_zone(zone: txt, t: timestamptz) => TimeZone::parse(zone).and_then(|z| datetime::utc_to_local(t, &z)).map(ts);
     timetz_zone[ctx](zone: txt, t: timetz) => TimeZone::parse(zone).map(|z| turn(t, -z.offset_at(ctx.session.transaction_timestamp())));
     timestamp_izone(zone: interval, t: timestamp) => shift(zone, t, -1).map(tstz);
     timestamptz_izone(zone: interval, t: timestamptz) => shift(zone, t, 1).map(ts);
     timetz_izone(zone: interval, t: timetz) => offset_of(zone).map(|micros| turn(t, -(micros / 1_000_000) as i32));
 
     timestamp_at_local[ctx](t: timestamp) => to_utc(&ctx.settings().timezone, t).map(tstz);
-    timestamptz_at_local[ctx](t: timestamptz) => ts(local(t, ctx));
+    timestamptz_at_local[ctx](t: timestamptz) => datetime::utc_to_local(t, &ctx.settings().timezone).map(ts);
     timetz_at_local[ctx](t: timetz) => turn(t, -ctx.settings().timezone.offset_at(ctx.session.transaction_timestamp()));
     timestamptz_pl_interval_at_zone(t: timestamptz, i: interval, zone: txt) => plus_in_zone(t, i, zone);
     timestamptz_mi_interval_at_zone(t: timestamptz, i: interval, zone: txt) => plus_in_zone(t, i.neg()?, zone);
@@ -202,17 +202,16 @@ fn at_time(d: i32, t: i64) -> Result<i64> {
     if midnight == i64::MIN || midnight == i64::MAX {
         return Ok(midnight);
     }
-    midnight
-        .checked_add(t)
-        .ok_or_else(|| Error::new(sqlstate::DATETIME_FIELD_OVERFLOW, "timestamp out of range"))
+    valid_timestamp(midnight.checked_add(t))
 }
 
 fn at_time_zone(d: i32, (t, zone): (i64, i32)) -> Result<i64> {
-    let at = at_time(d, t)?;
-    if at == i64::MIN || at == i64::MAX {
-        return Ok(at);
-    }
-    at.checked_add(i64::from(zone) * 1_000_000)
+    at_time(d, t + i64::from(zone) * 1_000_000)
+}
+
+/// `None` is an overflow.
+fn valid_timestamp(t: Option<i64>) -> Result<i64> {
+    t.filter(|t| datetime::is_timestamp(*t))
         .ok_or_else(|| Error::new(sqlstate::DATETIME_FIELD_OVERFLOW, "timestamp out of range"))
 }
 
@@ -243,10 +242,7 @@ fn shift(zone: Interval, t: i64, sign: i64) -> Result<i64> {
     if t == i64::MIN || t == i64::MAX {
         return Ok(t);
     }
-    offset
-        .checked_mul(sign)
-        .and_then(|offset| t.checked_add(offset))
-        .ok_or_else(|| Error::new(sqlstate::DATETIME_FIELD_OVERFLOW, "timestamp out of range"))
+    valid_timestamp(offset.checked_mul(sign).and_then(|offset| t.checked_add(offset)))
 }
 
 /// The same moment of the day in a zone so many seconds west of UTC.
