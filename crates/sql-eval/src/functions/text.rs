@@ -213,7 +213,12 @@ scalars! {
     parse_ident_1(s: txt) => parse_identifier(s, true);
     normalize_nfc(s: txt) => normalize(s, "NFC");
     is_normalized_nfc(s: txt) => normalize(s, "NFC").map(|n| n == s);
-    nameconcatoid(s: txt, o: oid) => format!("{s}_{o}");
+    nameconcatoid(s: txt, o: oid) => name_with_suffix(s, &format!("_{o}"));
+}
+
+/// The name is cut so that both fit into the 63 bytes of a name.
+fn name_with_suffix(name: &str, suffix: &str) -> String {
+    format!("{}{suffix}", &name[..name.floor_char_boundary(63 - suffix.len())])
 }
 
 pub(crate) fn count(s: &str) -> i32 {
