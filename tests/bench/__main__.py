@@ -49,7 +49,7 @@ def parse() -> argparse.Namespace:
     add("--megabytes", type=two_numbers, default="1000,10000", metavar="N,M", help="(%(default)s)")
     add("--ranges", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
     add("--connections", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
-    add = parser.add_argument_group("All tables of docs/reference/benchmarks.md").add_argument
+    add = parser.add_argument_group("The tables of a release").add_argument
     add("--page", type=pathlib.Path, metavar="DIR", help="measures the parts that DIR does not have yet, and prints all")
     add("--parts", type=some_of(page.PARTS), metavar="A,B", help=f"of {', '.join(page.PARTS)} (all)")
     add("--pgvector", type=pathlib.Path, metavar="DIR", help="where the initdb of a PostgreSQL with pgvector is")

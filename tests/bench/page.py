@@ -1,4 +1,4 @@
-"""`--page DIR`: all tables of docs/reference/benchmarks.md, from one binary.
+"""`--page DIR`: the tables that a release should publish, from one binary.
 
 Each part starts its own servers, and its output becomes a file in DIR once its checks have passed. A later run measures only the
 parts that have no file.
