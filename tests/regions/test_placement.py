@@ -55,6 +55,21 @@ def test_mr4_a_non_voter_serves_the_past_and_holds_up_no_commit(cluster):
     assert any(node.metrics()["holdfast_range_replica_lag_entries"] for node in (eu, nodes[2]))
 
 
+def test_a_node_that_has_just_started_checks_constraints_on_zones(cluster):
+    nodes = cluster(3)
+    only = nodes.add(locality="zone=b")
+    eventually(lambda: "zone=b" in nodes[0].admin("status")[1])
+    nodes[0].sql("ALTER RANGE default CONFIGURE ZONE USING num_replicas = 3, constraints = '{+zone=b: 1}'")
+    new = nodes.add(locality="zone=a")
+
+    def names_the_constraint():
+        status, output = new.admin("decommission", only.id)
+        assert status != 0, output
+        return "+zone=b" in output
+
+    eventually(names_the_constraint)
+
+
 def test_mr3_a_restricted_range_is_repaired_only_at_home(cluster):
     nodes = cluster(5, regions=["us", "us", "eu", "eu", "eu"], flags=["--dead-after", "5s"])
     us = nodes[0]

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use base::NodeId;
 use base::version::{Inactive, Version};
@@ -23,6 +24,8 @@ use crate::repair::{Repair, RepairAnswer, RepairQuestion};
 use crate::telemetry::{LogChange, LogFilter};
 
 pub(crate) const NOT_RUNNING: &str = "the node is starting or stopping";
+/// Less than the time for which `holdfast node` waits for an answer.
+const LOCALITIES_WITHIN: Duration = Duration::from_secs(4);
 
 /// An admin call. New variants go to the end, here and in [`Answer`], and released ones never change ([`super::admin`]).
 #[derive(Debug, Serialize, Deserialize)]
@@ -368,23 +371,47 @@ impl JoinService {
                 .map_err(|inactive| DepartureError::Impossible(format!("{inactive}. {}", Inactive::HINT)))?;
         }
         let (coordinator, overview) = (self.coordinator.lock().clone(), self.overview.lock().clone());
-        let known = overview.and_then(|overview| Some((overview.summary(), overview.zones()?)));
-        let (coordinator, (summary, zones)) = coordinator
+        let known = overview.and_then(|overview| Some((overview.zones()?, overview)));
+        let (coordinator, (zones, overview)) = coordinator
             .zip(known)
             .ok_or_else(|| DepartureError::Unavailable("the cluster does not serve yet".to_owned()))?;
+        if leaving && zones.zones().any(departures::is_constrained) {
+            await_localities(network, &overview).await?;
+        }
+        let summary = overview.summary();
         let member = |NodeEntry { node, .. }| Member {
             node,
             live: network.is_live(node),
-            // The planner's summary reaches a node only some seconds after its start.
-            locality: Locality::greeted(network.topology(), node)
-                .or_else(|| summary.node(node).map(|known| known.locality.clone()))
-                .unwrap_or_default(),
+            locality: locality_of(node, network, &summary).unwrap_or_default(),
         };
         let (members, nodes): (Vec<Member>, _) =
             (network.nodes().into_iter().map(member).collect(), nodes.to_vec());
         let change = move |all: &mut _| departures::set_leaving(all, &nodes, leaving, &members, &zones);
         departures::try_update(&coordinator, change).await.map(drop)
     }
+}
+
+fn locality_of(node: NodeId, network: &Network, summary: &Summary) -> Option<Locality> {
+    Locality::greeted(network.topology(), node).or_else(|| Some(summary.node(node)?.locality.clone()))
+}
+
+/// Waits until the locality of each live node is known. The planner's summary has a node some seconds after its start.
+async fn await_localities(network: &Network, overview: &Overview) -> Result<(), DepartureError> {
+    let waiting = async {
+        loop {
+            let summary = overview.summary();
+            let is_unknown = |node| network.is_live(node) && locality_of(node, network, &summary).is_none();
+            if !network.nodes().iter().any(|entry| is_unknown(entry.node)) {
+                return;
+            }
+            tokio::time::sleep(LOCALITIES_WITHIN / 40).await;
+        }
+    };
+    tokio::time::timeout(LOCALITIES_WITHIN, waiting).await.map_err(|_| {
+        DepartureError::Unavailable(
+            "the locality of a node is not known yet. Try again in a few seconds".to_owned(),
+        )
+    })
 }
 
 /// An id that no node has ever had: from a counter in a system key, and above the ids of all known nodes.
