@@ -15,7 +15,7 @@ use outbound::{Destinations, Proxy};
 use security::Security;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
 use server::telemetry::Telemetry;
-use server::{ClockConfig, Config, Listening, Node, descriptors};
+use server::{ClockConfig, Config, Listening, descriptors};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cert::HOW_TO;
@@ -288,6 +288,14 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     }
     let node = node.map_err(|e| supervision.failed(anyhow!("{e}")))?;
     crate::engine_sizes::log(&options);
+    // Before the next write to the disk: the node serves already, and a script that has connected looks for them.
+    announce(&format!(
+        "sql_addr={}\nrpc_addr={}\nhttp_addr={}\nnode_id={}",
+        node.sql_addr,
+        node.rpc_addr,
+        node.http_addr,
+        node.id().0
+    ))?;
     let mut versions = node.versions();
     let minimum = versions.borrow_and_update().minimum;
     note_version(&env, &dir, minimum).await;
@@ -308,8 +316,8 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     };
     let rotating = settings.encryption.rotate(&env, &rocks, &node.sql().metrics).await;
     let measuring = crate::heap::watch(&node.sql().metrics);
-    // After a restart, the reader of standard output may be gone.
-    announce(&node).or_else(|error| if repair::was_restarted() { Ok(()) } else { Err(error) })?;
+    systemd::notify("READY=1\nSTATUS=serving clients");
+    announce("ready")?;
     let mut is_damaged = false;
     let terminating = async {
         terminate.recv().await;
@@ -483,15 +491,13 @@ fn report_start(settings: &NodeSettings, is_new: bool) {
     }
 }
 
-fn announce(node: &Node) -> Result<()> {
-    systemd::notify("READY=1\nSTATUS=serving clients");
+fn announce(lines: &str) -> Result<()> {
     let mut out = std::io::stdout().lock();
-    writeln!(out, "sql_addr={}", node.sql_addr)?;
-    writeln!(out, "rpc_addr={}", node.rpc_addr)?;
-    writeln!(out, "http_addr={}", node.http_addr)?;
-    writeln!(out, "node_id={}", node.id().0)?;
-    writeln!(out, "ready")?;
-    out.flush().context("cannot write to standard output")
+    match writeln!(out, "{lines}").and_then(|()| out.flush()) {
+        // After a restart, the reader of standard output may be gone.
+        Err(_) if repair::was_restarted() => Ok(()),
+        written => written.context("cannot write to standard output"),
+    }
 }
 
 async fn resolve(option: &str, text: &str) -> Result<String> {
