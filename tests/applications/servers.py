@@ -64,6 +64,7 @@ def n8n(run: Run) -> None:
         expect([found["name"] for found in api("GET", "/rest/workflows?includeFolders=true")["data"]], ["orders"])
         api("GET", "/rest/insights/summary")
         api("POST", f"{path}/archive", {})
+        run.wait("the workflow was unpublished", lambda: run.query("SELECT count(*) FROM workflow_published_version") == "0")
         api("DELETE", path)
         expect(api("GET", "/rest/workflows")["data"], [])
 
