@@ -48,8 +48,10 @@ class Migrations:
 
     def check(self) -> int:
         """Returns the number of migrations so far."""
+        # Another thread may commit a migration after the query.
+        acknowledged = self.acknowledged
         [(count, *in_effect)] = self.database.run(STATE)
-        check_state(self.acknowledged, count, in_effect)
+        check_state(acknowledged, count, in_effect)
         return count
 
 
