@@ -1,14 +1,9 @@
 """A changefeed to a webhook. It follows tables whose size stays about the same, because their copy is in memory."""
 
-import json
-from collections.abc import Iterable
-
-from chaos.verdict import some
 from streams.database import Database
-from streams.mirror import Mirror, Row
+from streams.mirror import Mirror
 from streams.sinks import Webhook
 
-from .digests import snapshot
 from .tasks import NotYet
 
 TABLES = ["public.accounts", "public.tokens", "tpcc.warehouse", "tpcc.district", "tpcc.new_order"]
@@ -29,16 +24,5 @@ class Feed:
             self.mirror.receive(value)
         if self.mirror.resolved == self.checked:
             raise NotYet("there is no new resolved timestamp")
-        findings = some("versions are missing", self.mirror.gaps)
-        with snapshot(self.database, self.mirror.resolved) as session:
-            for table in TABLES:
-                rows = [row for (row,) in session.execute(f"SELECT to_jsonb(t) FROM {table} t")]
-                findings += differences(table, rows, self.mirror.tables[table.partition(".")[2]].values())
+        self.mirror.check(self.database, TABLES)
         self.checked = self.mirror.resolved
-        self.mirror.gaps.clear()
-        assert not findings, f"at {self.checked}: {'; '.join(findings)}"
-
-
-def differences(table: str, stored: Iterable[Row], sent: Iterable[Row]) -> list[str]:
-    wanted, found = ({json.dumps(row, sort_keys=True) for row in rows} for rows in (stored, sent))
-    return some(f"rows of {table} were not sent", wanted - found) + some(f"rows were sent that {table} lacks", found - wanted)

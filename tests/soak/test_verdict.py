@@ -6,10 +6,9 @@ import threading
 import psycopg
 import pytest
 
-from streams.mirror import Mirror
+from streams.mirror import Mirror, differences
 
 from .expiry import of_tokens
-from .feed import differences
 from .journal import FILE, NODES, Journal, Plan, Recording, read
 from .migrations import check_state
 from .quantities import MIB, TRANSACTION_BYTES

@@ -1,8 +1,14 @@
 """The tables that a consumer builds from a changefeed with the options `updated` and `resolved`."""
 
+import json
 from collections import OrderedDict, defaultdict
+from collections.abc import Iterable
 from decimal import Decimal
 from typing import Any
+
+from chaos.verdict import some
+
+from .database import Database
 
 Row = dict[str, Any]
 # The timestamp, topic and key of a message.
@@ -35,6 +41,15 @@ class Mirror:
         elif version not in self._applied:
             self.gaps.append(f"{value} has first come after the resolved timestamp {self.resolved}")
 
+    def check(self, database: Database, tables: Iterable[str]) -> None:
+        """Fails for new gaps, and unless the tables had exactly these rows at the resolved timestamp."""
+        findings = some("versions are missing", self.gaps)
+        for table in tables:
+            stored = [row for (row,) in database.run(f"SELECT to_jsonb(t) FROM {table} t AS OF SYSTEM TIME {self.resolved}")]
+            findings += differences(table, stored, self.tables[table.rpartition(".")[2]].values())
+        self.gaps.clear()
+        assert not findings, f"at {self.resolved}: {'; '.join(findings)}"
+
     def _resolve(self, resolved: Decimal) -> None:
         self.resolved = max(self.resolved, resolved)
         for updated, topic, key in sorted(place for place in self._pending if place[0] <= resolved):
@@ -48,3 +63,8 @@ class Mirror:
                 self.gaps.append(f"{topic} {key} was {value['before']} before {updated}, but the feed had sent {last}")
             if value["after"] is not None:
                 self.tables[topic][key] = value["after"]
+
+
+def differences(table: str, stored: Iterable[Row], sent: Iterable[Row]) -> list[str]:
+    wanted, found = ({json.dumps(row, sort_keys=True) for row in rows} for rows in (stored, sent))
+    return some(f"rows of {table} were not sent", wanted - found) + some(f"rows were sent that {table} lacks", found - wanted)

@@ -77,10 +77,7 @@ class Changefeed:
     def finish(self) -> None:
         moment = now(self.database)
         wait("the changefeed", lambda: self._resolved() >= moment)
-        assert not self.mirror.gaps, self.mirror.gaps
-        for table in TABLES:
-            stored = self.database.servers[0].records(f"SELECT * FROM {table} AS OF SYSTEM TIME {self.mirror.resolved}")
-            assert self.mirror.tables[table] == {(row["id"],): row for row in stored}, f"the changefeed has other rows of {table}"
+        self.mirror.check(self.database, TABLES)
 
     def _resolved(self) -> Decimal:
         for value in self.webhook.take_values():
