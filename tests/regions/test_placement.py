@@ -63,7 +63,7 @@ def test_a_node_that_has_just_started_checks_constraints_on_zones(cluster):
     new = nodes.add(locality="zone=a")
 
     def names_the_constraint():
-        status, output = new.admin("decommission", only.id)
+        status, output = new.admin("decommission", only.id, timeout=20)
         assert status != 0, output
         return "+zone=b" in output
 
