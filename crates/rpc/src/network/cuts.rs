@@ -57,10 +57,11 @@ fn contacts(network: &Network) -> Vec<Contact> {
 }
 
 /// RE4: resolves when a refused node is not listed any more. No link dials it then, so its connection must end. By
-/// connecting again, it gets listed again.
+/// connecting again, it gets listed again. A node that has left the cluster counts as refused: no call can tell it that
+/// it has left, but the answer to its next greeting does.
 pub(super) async fn refused_and_unlisted(shared: &Shared, node: NodeId) {
     let mut nodes = shared.directory.watch();
-    let is_refused = || shared.cuts.borrow().refused.contains(&node);
+    let is_refused = || shared.directory.is_removed(node) || shared.cuts.borrow().refused.contains(&node);
     while shared.directory.get(node).is_some() || !is_refused() {
         // `shared` owns the sender, so this never fails.
         drop(nodes.changed().await);
