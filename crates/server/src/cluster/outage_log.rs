@@ -8,6 +8,7 @@ use replica::Store;
 use tokio_util::sync::CancellationToken;
 
 use super::peers::Peers;
+use super::replica_gc::is_in_transit;
 use crate::placement::overview::Overview;
 
 /// A connection that is back within this time is not worth a warning.
@@ -82,7 +83,7 @@ fn without_quorum(store: &Store, lost: &BTreeSet<NodeId>) -> Option<Vec<RangeId>
     let mut ranges = store.descriptors().ok()?;
     ranges.retain(|range| {
         let away = range.voters().filter(|node| lost.contains(node)).count();
-        away > 0 && away * 2 >= range.voters().count()
+        away > 0 && away * 2 >= range.voters().count() && !is_in_transit(range, store.node())
     });
     Some(ranges.iter().map(|range| range.id).collect())
 }

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 
 use super::catch_up::Lag;
 use crate::cluster::peers::Peers;
+use crate::cluster::replica_gc::is_in_transit;
 
 /// The interval of [`Readiness::await_reached`].
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -70,6 +71,7 @@ impl Readiness {
     /// A node without a replica of it counts all nodes.
     fn voters(&self) -> BTreeSet<NodeId> {
         let here = self.store.descriptor_of_key(&catalog::keys::catalog_version());
+        let here = here.filter(|range| !is_in_transit(range, self.store.node()));
         here.map_or_else(|| self.peers.members(), |range| range.voters().collect())
     }
 }
