@@ -132,11 +132,13 @@ def test_a_restore_gives_new_ids(single):
 
 
 @pytest.mark.long
-def test_a_template_with_a_publication_is_not_empty(node, database):
+def test_a_template_passes_on_its_publication(node, database):
     psql(database, "-c", "CREATE PUBLICATION everything FOR ALL TABLES")
     template = psql(database, "-c", "SELECT current_database()").strip()
-    with pytest.raises(errors.FeatureNotSupported):
-        run(node, f"CREATE DATABASE without_its_publication TEMPLATE {template}")
+    run(node, f"CREATE DATABASE with_its_publication TEMPLATE {template}")
+    copy = database.replace(f"/{template}", "/with_its_publication")
+    assert psql(copy, "-c", "SELECT pubname, puballtables FROM pg_publication").strip() == "everything|t"
+    run(node, "DROP DATABASE with_its_publication")
 
 
 @pytest.mark.long
@@ -184,15 +186,15 @@ CHANGE = "UPDATE t SET v = 7 WHERE id = 1; DELETE FROM t WHERE id = 2; INSERT IN
 @pytest.mark.parametrize(("statements", "actions"), [
     (REWRITE, ""),
     (f"{REWRITE}; {AGAIN}", ""),
-    (f"{CHANGE}; {REWRITE}", "DDDIII"),
-    (f"{REWRITE}; {CHANGE}; {AGAIN}", "DDDIII"),
+    (f"{CHANGE}; {REWRITE}", "UDI"),
+    (f"{REWRITE}; {CHANGE}; {AGAIN}", "UDI"),
     (f"{REWRITE}; DELETE FROM head", "DDD"),
-    (f"{REWRITE}; DO 'BEGIN DELETE FROM t WHERE id = 3; END'", "DDDII"),
+    (f"{REWRITE}; DO 'BEGIN DELETE FROM t WHERE id = 3; END'", "D"),
     (f"{REWRITE}; SAVEPOINT s; {CHANGE}; ROLLBACK TO s", ""),
-    (f"{CHANGE}; SAVEPOINT s; {REWRITE}; TRUNCATE t; ROLLBACK TO s", "DUI"),
-    (f"{CHANGE}; {REWRITE}; TRUNCATE t; INSERT INTO t VALUES (1, 5)", "TI"),
+    (f"{CHANGE}; SAVEPOINT s; {REWRITE}; TRUNCATE t; ROLLBACK TO s", "UDI"),
+    (f"{CHANGE}; {REWRITE}; TRUNCATE t; INSERT INTO t VALUES (1, 5)", "UDITI"),
     (f"TRUNCATE t; INSERT INTO t VALUES (1, 5); {REWRITE}", "TI"),
-    ("DO 'BEGIN DELETE FROM t; TRUNCATE t; INSERT INTO t VALUES (1, 5); END'", "TI"),
+    ("DO 'BEGIN DELETE FROM t; TRUNCATE t; INSERT INTO t VALUES (1, 5); END'", "DDDTI"),
 ])
 def test_a_consumer_follows_rewrites(source, statements, actions):
     source.run("""
