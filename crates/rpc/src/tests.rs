@@ -524,3 +524,15 @@ async fn bulk_calls_are_compressed_and_their_connection_breaks_alone() {
     second.stop().await;
     first.stop().await;
 }
+
+#[tokio::test]
+async fn a_node_that_is_removed_while_it_is_connected_learns_of_it() {
+    let wall = at(1000);
+    let first = Node::start(1, 7, &wall, Vec::new()).await;
+    let second = Node::start(2, 7, &wall, vec![first.network.me().clone()]).await;
+    assert_eq!(second.call(1, b"x").await, "n2: x");
+    first.network.remove(NodeId(2));
+    tokio::time::timeout(WITHIN, second.network.removed()).await.expect("a refusal");
+    second.stop().await;
+    first.stop().await;
+}
