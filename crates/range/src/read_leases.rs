@@ -132,8 +132,9 @@ impl Core {
             () = self.passed(over) => None,
         };
         match relied {
-            Some(relied) if relied < *until => relied,
-            _ => {
+            // The holder answers with its present time, by which the lease may have ended.
+            Some(relied) => relied.min(*until),
+            None => {
                 base::sometimes!("a read lease was waited out");
                 self.passed(over).await;
                 *until

@@ -162,6 +162,16 @@ async fn a_writer_waits_for_commits_that_use_the_lease() {
     assert!(began.elapsed() < LEASE / 5, "it need not wait until the lease has expired");
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_writer_does_not_wait_for_a_lease_that_is_returned_after_its_end() {
+    let w = world(true).await;
+    let inserted = w.insert().await.await.unwrap().commit_ts.unwrap();
+    tokio::time::sleep(LEASE + LEASE / 50).await;
+    let began = Instant::now();
+    assert!(w.change("2").await > inserted);
+    assert!(began.elapsed() < LEASE / 5, "{:?}", began.elapsed());
+}
+
 /// Whether a row that is valid for version 1 can be written after version 2 is visible.
 async fn is_late_insert_let_through(answers: bool) -> bool {
     let w = world(answers).await;
