@@ -223,12 +223,7 @@ pub async fn collect(node: &Arc<Node>, times: &mut CommitTimes) -> datum::Result
     let (notes, ttl) = records(node).await?;
     let (now, commit_max) = (node.env.clock().wall(), nanos(node.config.commit_max));
     let mut next: Option<Duration> = None;
-    let is_due = |value: &Bytes| Record::read(value).is_ok_and(|it| it.at.saturating_add(ttl) <= now);
     let mut oldest_needed = None;
-    if notes.iter().any(|(_, value)| is_due(value)) {
-        let working = node.oldest_working_snapshot(&node.statuses().await);
-        oldest_needed = protected(node).await?.into_iter().chain(working).min();
-    }
     times.0.retain(|key, _| notes.binary_search_by(|(noted, _)| noted.cmp(key)).is_ok());
     for (key, value) in notes {
         let record = Record::read(&value)?;
@@ -240,6 +235,12 @@ pub async fn collect(node: &Arc<Node>, times: &mut CommitTimes) -> datum::Result
         times.0.insert(Key::from(key.as_bytes()), committed);
         let due = committed.saturating_sub(commit_max).saturating_add(ttl);
         let read_below = Timestamp::new(committed, 0);
+        // The time in the record does not say whether it is due: another collector may have stored a later one.
+        if due <= now && oldest_needed.is_none() {
+            let working = node.oldest_working_snapshot(&node.statuses().await);
+            let oldest = protected(node).await?.into_iter().chain(working).min();
+            oldest_needed = Some(oldest.unwrap_or(Timestamp::MAX));
+        }
         // J4, GC3: the refusal of older reads would also stop work that reads the span's neighbours.
         if due > now || oldest_needed.is_some_and(|needed| needed < read_below) {
             let wait = match due.saturating_sub(now) {
