@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use base::map::HashMap;
+use base::map::{HashMap, HashSet};
 use base::version::Version;
 use base::{NodeId, ProcessId};
 use exec::notify::{Outgoing, queued_bytes};
@@ -109,11 +109,14 @@ impl Notifications {
         let uptime = self.started.elapsed();
         // Locked throughout: a repeated message must not overtake the first one.
         let mut received = self.received.lock();
-        if received.skip_to(notices) && ages.given_up.is_some_and(|age| age <= uptime) {
+        if received.skip_to(notices)
+            && ages.given_up.is_some_and(|age| !received.is_before_start(notices.from, age, uptime))
+        {
             let sessions = sql.end_listeners();
             tracing::warn!(from = %notices.from, sessions, "ended the sessions that listen: they have missed notifications");
         }
-        received.accept(notices, |new| ages.newest > uptime || sql.notify_here(new))
+        let is_old = received.is_before_start(notices.from, ages.newest, uptime);
+        received.accept(notices, |new| is_old || sql.notify_here(new))
     }
 
     /// Waits until the nodes that can be reached have all notifications. For a node that stops.
@@ -253,14 +256,28 @@ impl Queue {
     }
 }
 
-/// For each other node, its latest known run and the number of the next notification from it.
+/// What has come from the other nodes.
 #[derive(Default)]
-struct Received(HashMap<NodeId, (ProcessId, u64)>);
+struct Received {
+    /// For each node, its latest known run and the number of the next notification from it.
+    positions: HashMap<NodeId, (ProcessId, u64)>,
+    /// The nodes of which the sessions may have got a notification.
+    heard: HashSet<NodeId>,
+}
 
 impl Received {
+    /// Whether a message may be left out because of its [`Ages`]. An age lacks the time in transit, so a delayed message
+    /// can pass although the next one looks too old. Leaving that one out would make a gap (NT1).
+    fn is_before_start(&mut self, from: NodeId, age: Duration, uptime: Duration) -> bool {
+        if age <= uptime {
+            self.heard.insert(from);
+        }
+        !self.heard.contains(&from)
+    }
+
     /// Expects nothing before this message any more. Returns whether that leaves a gap.
     fn skip_to(&mut self, notices: &Notices) -> bool {
-        let position = self.0.entry(notices.from).or_insert((notices.process, 0));
+        let position = self.positions.entry(notices.from).or_insert((notices.process, 0));
         let is_ahead = (notices.process, notices.first) > *position;
         if is_ahead {
             *position = (notices.process, notices.first);
@@ -270,7 +287,7 @@ impl Received {
 
     /// After [`Received::skip_to`]: offers the new notifications of the message to `take`, and returns its answer.
     fn accept(&mut self, notices: &Notices, take: impl FnOnce(&[Notification]) -> bool) -> bool {
-        let position = self.0.get_mut(&notices.from).filter(|(run, _)| *run == notices.process);
+        let position = self.positions.get_mut(&notices.from).filter(|(run, _)| *run == notices.process);
         let Some((_, next)) = position else { return true };
         let known = usize::try_from(next.saturating_sub(notices.first)).unwrap_or(usize::MAX);
         let new = notices.notifications.get(known..).unwrap_or_default();
