@@ -120,7 +120,9 @@ impl Restore {
         };
         self.compare_table(session, table, copy).await?;
         let (expected, found) = (indexes.get(table), record::indexes(session).await?);
-        if found.get(copy) != expected {
+        // A restored index keeps its name if that is free. The workload `ddl` drops its index by that name.
+        let may_be_dropped = table == "changing" && (expected, found.get(copy)) == (Some(&2), Some(&1));
+        if found.get(copy) != expected && !may_be_dropped {
             return Err(Failure::Wrong(format!(
                 "{table} had {expected:?} indexes, and {copy} has {:?}",
                 found.get(copy)
