@@ -28,11 +28,13 @@ impl Version {
     pub const RELEASE_0_3: Version = Version(6);
     /// What version 0.4.0 adds. `docs/operate/upgrade.md` lists it.
     pub const RELEASE_0_4: Version = Version(7);
+    /// What version 0.5.0 adds. `docs/operate/upgrade.md` lists it.
+    pub const RELEASE_0_5: Version = Version(8);
 
     /// The oldest cluster version at which this binary runs.
     pub const OLDEST: Version = Version::INITIAL;
     /// The newest version that this binary knows.
-    pub const NEWEST: Version = Version::RELEASE_0_4;
+    pub const NEWEST: Version = Version::RELEASE_0_5;
 }
 
 impl fmt::Display for Version {
