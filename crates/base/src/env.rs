@@ -13,6 +13,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use hybrid_clock::Uptime;
 use parking_lot::Mutex;
 use rand::rngs::OsRng;
@@ -49,6 +50,10 @@ pub enum Blocking {
 pub trait Lag: Send + Sync + 'static {
     /// The duration of the work since the last call.
     fn take(&self) -> Duration;
+    /// If that work has met a disk that hangs: completes when the disk answers again.
+    fn take_hang(&self) -> Option<BoxFuture<'static, ()>> {
+        None
+    }
 }
 
 /// The environment of one node. Cheap to clone.
@@ -172,7 +177,11 @@ impl Env {
 
     /// In the simulator, sleeps for the duration of the blocking work that was just done. Otherwise does nothing.
     pub async fn catch_up(&self) {
-        let took = self.lag.as_ref().map_or(Duration::ZERO, |lag| lag.take());
+        let Some(lag) = &self.lag else { return };
+        let took = lag.take();
+        if let Some(hang) = lag.take_hang() {
+            hang.await;
+        }
         if !took.is_zero() {
             tokio::time::sleep(took).await;
         }
