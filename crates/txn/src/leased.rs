@@ -230,6 +230,11 @@ impl CommitLease {
         if state.lease.covers(self.read_ts, self.read_ts) { state.lease.until } else { Timestamp::ZERO }
     }
 
+    /// No earlier result of [`CommitLease::max_ts`] lies above this, even if the lease was given back meanwhile.
+    pub fn promised_ts(&self) -> Timestamp {
+        self.key.state.lock().promised
+    }
+
     /// Called before a command is sent again: requests a new lease if the current one ends soon.
     pub async fn extend(&self) {
         if let Ok(now) = self.key.coordinator.clock.now() {

@@ -5,6 +5,8 @@
 //!   a record ────────────────► decide it, as recovery does (T5) ── removed long ago ──► look for its version
 //! ```
 //! The commit itself has written nothing for this: each version has the id of its transaction anyway.
+//!
+//! A coordinator uses the same look for its own command, if one send was never answered and the next one is refused.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +20,10 @@ use crate::error::Error;
 use crate::export::ExportOptions;
 use crate::planted::{self, Bug};
 use crate::push::Verdict;
+
+/// The time for [`Coordinator::close_lost_sends`], without far round trips. It waits for the end of a read lease, and
+/// perhaps for an intent whose transaction waits for this one.
+const CLOSE_WITHIN: Duration = Duration::from_secs(2);
 
 /// What is needed to find the outcome of a commit whose commands may have been sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +48,17 @@ pub enum CommitStatus {
     NotCommitted,
     /// What would show that has been removed.
     Unknown,
+}
+
+/// What has become of the sends of a command that were never answered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LostSends {
+    /// One has taken effect at this timestamp.
+    Committed(Timestamp),
+    /// None has taken effect, and none can any more.
+    Void,
+    /// One may still take effect.
+    Open,
 }
 
 impl Coordinator {
@@ -73,6 +90,32 @@ impl Coordinator {
         })
     }
 
+    /// Makes a refusal final before the deadline of its command (T9). No send so far may write above `max_ts`. After a look
+    /// at the first key up to there, none can write at or below it either (B1).
+    pub(crate) fn close_lost_sends<'a>(
+        self: &'a Arc<Self>,
+        commit: &'a SentCommit,
+        max_ts: Timestamp,
+    ) -> BoxFuture<'a, LostSends> {
+        Box::pin(async move {
+            if max_ts == Timestamp::MAX {
+                return LostSends::Open;
+            }
+            let looking = async {
+                let upto = self.clock_above(max_ts).await?;
+                self.version_in(commit, commit.start_ts.prev(), upto).await
+            };
+            match tokio::time::timeout(CLOSE_WITHIN + self.env.topology().farthest() * 2, looking).await {
+                Ok(Ok(Some(commit_ts))) => LostSends::Committed(commit_ts),
+                Ok(Ok(None)) => {
+                    base::sometimes!("the lost sends of a command were closed before its deadline");
+                    LostSends::Void
+                }
+                Ok(Err(_)) | Err(_) => LostSends::Open,
+            }
+        })
+    }
+
     async fn status_by_version(
         self: &Arc<Self>,
         commit: &SentCommit,
@@ -93,36 +136,36 @@ impl Coordinator {
         let (start, dead_after) = (commit.start_ts.prev(), deadline.add(max_offset));
         // Most commits that have taken effect are found without a wait.
         let early = self.clock.wait_now().await?.min(dead_after);
-        if self.has_version_in(commit, start, early).await? {
+        if self.version_in(commit, start, early).await?.is_some() {
             return Ok(true);
         }
         let late = self.clock_above(dead_after).await?;
-        if self.has_version_in(commit, early.max(start), late).await? {
+        if self.version_in(commit, early.max(start), late).await?.is_some() {
             return Ok(true);
         }
         // That look has outlasted each evaluation. But one of them may have chosen a later timestamp, by a faster clock or
         // because of the look itself.
         let limit = self.clock.wait_now().await?.add(max_offset);
         let last = self.clock_above(limit).await?;
-        self.has_version_in(commit, late, last).await
+        Ok(self.version_in(commit, late, last).await?.is_some())
     }
 
-    /// Whether the first key has a version of the commit in `(after, upto]`.
-    async fn has_version_in(
+    /// The timestamp of the commit's version of its first key, if that lies in `(after, upto]`.
+    async fn version_in(
         self: &Arc<Self>,
         commit: &SentCommit,
         after: Timestamp,
         upto: Timestamp,
-    ) -> Result<bool, Error> {
+    ) -> Result<Option<Timestamp>, Error> {
         let span = Span::point(commit.first_key.clone());
         let all_versions = !planted::on(Bug::StatusFromNewestVersion);
         let mut export = self.export(ExportOptions { span, after, upto, all_versions });
         while let Some(versions) = export.next_page().await? {
-            if versions.iter().any(|version| version.txn == commit.txn) {
-                return Ok(true);
+            if let Some(own) = versions.iter().find(|version| version.txn == commit.txn) {
+                return Ok(Some(own.commit_ts));
             }
         }
-        Ok(false)
+        Ok(None)
     }
 
     /// Waits until this node's clock has passed a timestamp, and returns its reading. It never moves the clock there.

@@ -14,7 +14,7 @@ use crate::coordinator::Coordinator;
 use crate::error::Error;
 use crate::leased::{CommitLease, LeasedKey};
 use crate::push::Waiter;
-use crate::settle::SentCommit;
+use crate::settle::{LostSends, SentCommit};
 
 /// What an update depends on besides its row.
 #[derive(Clone, Default)]
@@ -114,6 +114,8 @@ impl Coordinator {
         let mut tries = 0;
         let mut moves = 0;
         let mut range_changes = 0;
+        // No send whose answer was lost may write above this.
+        let mut lost_max_ts = Timestamp::ZERO;
         let mut elsewhere = lease.is_none() && self.reads_elsewhere(&request, false).await;
         loop {
             let now = match self.clock.wait_now().await {
@@ -160,7 +162,12 @@ impl Coordinator {
                 }
             }
             once.sent(now);
+            let max_ts = sent.max_ts;
             let answer = self.send(Request::Update(sent)).await;
+            let is_lost = matches!(answer, Err(KvError::Unknown(_)));
+            if is_lost {
+                lost_max_ts = lost_max_ts.max(max_ts);
+            }
             // Without a clock it is not known whether an earlier send can still be evaluated. Assume that this one
             // was sent too late.
             let now = self.clock.wait_now().await.unwrap_or(Timestamp::MAX);
@@ -230,7 +237,20 @@ impl Coordinator {
                     }
                     return Err(fail(error));
                 }
-                Judgement::Again => {}
+                Judgement::Again if is_lost => {}
+                // If an earlier send has taken effect, the next one finds that out.
+                Judgement::Again => {
+                    let commit = SentCommit {
+                        txn: request.txn.id,
+                        first_key: request.key.clone(),
+                        start_ts: request.start_ts,
+                        deadline: Some(request.deadline),
+                        birth: None,
+                    };
+                    if self.close_lost_sends(&commit, lost_max_ts).await == LostSends::Void {
+                        once.void_unanswered();
+                    }
+                }
                 Judgement::Unknown => {
                     self.metrics.unknown.inc();
                     return Err(fail(KvError::Unknown(why_unknown(&error))));

@@ -69,6 +69,8 @@ pub struct AtMostOnce {
     /// When the command was last sent.
     sent_at: Timestamp,
     unanswered: bool,
+    /// The last answer was negative, and is not final only because of an unanswered send.
+    doubts_refusal: bool,
 }
 
 /// How to treat a negative answer.
@@ -93,7 +95,7 @@ pub fn why_unknown(error: &KvError) -> String {
 impl AtMostOnce {
     /// For a command that no node evaluates after `dead_after`.
     pub fn new(dead_after: Timestamp) -> AtMostOnce {
-        AtMostOnce { dead_after, sent_at: Timestamp::ZERO, unanswered: false }
+        AtMostOnce { dead_after, sent_at: Timestamp::ZERO, unanswered: false, doubts_refusal: false }
     }
 
     /// The command is being sent.
@@ -106,13 +108,18 @@ impl AtMostOnce {
         self.unanswered
     }
 
+    /// No unanswered send has taken effect, and none can any more.
+    pub fn void_unanswered(&mut self) {
+        (self.unanswered, self.doubts_refusal) = (false, false);
+    }
+
     /// Judges an error.
     pub fn judge(&mut self, now: Timestamp, error: &KvError) -> Judgement {
         if let KvError::Unknown(_) = error {
             if planted::on(Bug::UnknownIsFailed) {
                 return Judgement::Final;
             }
-            self.unanswered = true;
+            (self.unanswered, self.doubts_refusal) = (true, false);
             return if now <= self.dead_after { Judgement::Again } else { Judgement::Unknown };
         }
         // This is not a refusal: an earlier send has taken effect, and its result is lost.
@@ -142,7 +149,9 @@ impl AtMostOnce {
     /// counts is when the command was sent, not when the answer came: an earlier send may have been evaluated in
     /// between.
     pub fn judge_negative(&mut self, looked: bool) -> Judgement {
-        match (self.unanswered, self.sent_at <= self.dead_after) {
+        let is_early = self.sent_at <= self.dead_after;
+        self.doubts_refusal = self.unanswered && is_early;
+        match (self.unanswered, is_early) {
             (false, _) => Judgement::Final,
             (true, true) => Judgement::Again,
             (true, false) if looked => Judgement::Final,
@@ -281,6 +290,11 @@ impl Machine {
         }
     }
 
+    /// Whether the one-range command was refused, but an earlier send that was never answered may still take effect.
+    pub(crate) fn doubts_refusal(&self) -> bool {
+        self.once.doubts_refusal
+    }
+
     /// Whether it may write a record. A one-range commit may become a staged one after several moves.
     pub(crate) fn may_stage(&self) -> bool {
         self.plan.form != Form::OneRange || !self.plan.elsewhere.is_empty()
@@ -303,6 +317,12 @@ impl Machine {
             }
             Event::Forwarded(answers) => self.on_forwarded(answers),
             Event::ForwardLost => self.on_forward_lost(),
+            Event::LostSendsVoid => {
+                if self.outstanding.remove(&Sent::Commit) {
+                    self.once.void_unanswered();
+                    self.again_now(Sent::Commit);
+                }
+            }
             Event::Fixed(is_allowed) => self.on_fixed(is_allowed),
         }
         if self.state == State::Draining && self.outstanding.is_empty() {

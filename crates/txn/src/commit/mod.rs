@@ -16,7 +16,8 @@
 //! If one other node leads all ranges, the first Validate takes the Commit or the Prepares along (W1, W2).
 //!
 //! T9 in short: a commit command may be sent again unchanged, any number of times. A negative answer counts only when
-//! no earlier send can still be evaluated. Only then has the transaction failed.
+//! no earlier send can still take effect. Only then has the transaction failed. The shell mostly brings that about at
+//! once, and otherwise the deadline does.
 
 mod answer;
 mod deferred;
@@ -165,6 +166,8 @@ pub enum Event {
     Forwarded(Vec<Result<Response, KvError>>),
     /// After [`Action::Forward`]: there is no answer.
     ForwardLost,
+    /// In place of the answer to [`Sent::Commit`]: it was not sent again, and no earlier send has or can have an effect.
+    LostSendsVoid,
     /// The answer to [`Action::Fix`]: whether the promises allow its timestamp. If not, they lie below the clock.
     Fixed(bool),
 }

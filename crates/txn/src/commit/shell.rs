@@ -31,6 +31,7 @@ use crate::planted::{self, Bug};
 use crate::push::Waiter;
 use crate::read_set::ReadSet;
 use crate::registry::Registration;
+use crate::settle::{LostSends, SentCommit};
 use crate::transaction::{Committed, Transaction};
 
 /// The cost of a write in a command, beside its bytes.
@@ -221,6 +222,16 @@ async fn drive(
                                 division,
                             ));
                         }
+                        Ok(request) if sent == Sent::Commit && tries > 0 && machine.doubts_refusal() => {
+                            let commit = machine.sent_commit(start_ts);
+                            pending.push(close_or_send(
+                                coordinator.clone(),
+                                commit,
+                                request,
+                                tries,
+                                lease.clone(),
+                            ));
+                        }
                         Ok(request) => {
                             let wanted = live
                                 .as_ref()
@@ -368,6 +379,33 @@ fn send(
             None => coordinator.send(request).await,
         };
         Event::Answer(sent, answer)
+    })
+}
+
+/// [`send`] for a one-range command whose refusal is not final. It is sent only if its lost sends cannot be closed.
+fn close_or_send(
+    coordinator: Arc<Coordinator>,
+    commit: SentCommit,
+    request: Request,
+    tries: u32,
+    lease: Option<Arc<CommitLease>>,
+) -> Pending {
+    let command = match &request {
+        Request::Commit(command) => Some(command),
+        Request::DeferredCommit(deferred) => Some(&deferred.commit),
+        _ => None,
+    };
+    // All sends since the last final answer have the same c, and are all exact or none is.
+    let max_ts = match command.filter(|command| command.exact) {
+        Some(command) => command.min_ts,
+        None => lease.as_ref().map_or(Timestamp::MAX, |lease| lease.promised_ts()),
+    };
+    Box::pin(async move {
+        match coordinator.close_lost_sends(&commit, max_ts).await {
+            LostSends::Committed(at) => Event::Answer(Sent::Commit, Err(KvError::AlreadyCommitted(at))),
+            LostSends::Void => Event::LostSendsVoid,
+            LostSends::Open => send(coordinator, Sent::Commit, request, tries, lease, None).await,
+        }
     })
 }
 

@@ -13,6 +13,7 @@ mod export;
 #[cfg(debug_assertions)]
 mod forwarded;
 mod global_rows;
+mod late_sends;
 mod leases;
 mod listed_keys;
 mod load;

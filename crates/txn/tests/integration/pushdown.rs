@@ -32,7 +32,7 @@ fn layout() -> Arc<RowLayout> {
     })
 }
 
-fn row(id: i64, n: i64) -> (Key, Bytes) {
+pub(crate) fn row(id: i64, n: i64) -> (Key, Bytes) {
     let row = [Datum::Int8(id), Datum::Int8(n)];
     (Key::from(layout().encode_key(&row).unwrap()), Bytes::from(layout().encode_value(&row).unwrap()))
 }
@@ -47,7 +47,7 @@ fn operator(symbol: &str, left: Expr, right: i64) -> Expr {
 }
 
 /// UPDATE t SET n = n + 1 WHERE id = …
-fn increment(returning: Vec<Expr>) -> Arc<RowUpdate> {
+pub(crate) fn increment(returning: Vec<Expr>) -> Arc<RowUpdate> {
     let set = vec![(1, operator("+", column(1), 1))];
     let on_row = OnRow::Update { filter: None, set };
     Arc::new(RowUpdate { layout: layout(), insert: None, on_row, checks: Vec::new(), returning })
