@@ -4,6 +4,7 @@ import itertools
 import os
 import re
 import subprocess
+import urllib.parse
 
 import pytest
 
@@ -134,6 +135,37 @@ def test_mv1_all_problems_are_listed_before_anything_is_copied(move, one_node):
     move.run("stop")
     assert move.target.rows("orders") == move.source.rows("orders") == [(1, 0)] and move.leftovers() == []
     assert "was stopped" in move.run("finish", 1)
+
+
+@pytest.mark.long
+def test_mv8_a_role_with_more_rights_in_the_target_is_merged_only_on_request(move, one_node):
+    one_node.run("""CREATE ROLE admin SUPERUSER; CREATE ROLE chief SUPERUSER; CREATE ROLE unused SUPERUSER;
+                    CREATE ROLE staff IN ROLE pg_read_all_data; CREATE ROLE same CREATEDB""")
+    move.source.run("""CREATE ROLE admin; CREATE ROLE chief; CREATE ROLE unused; CREATE ROLE staff; CREATE ROLE same CREATEDB;
+                       CREATE ROLE ann IN ROLE admin, staff, same; ALTER TABLE orders OWNER TO chief""")
+    for step in ("check", "start --skip-refused"):
+        output = move.run(step, 3)
+        assert re.findall(r'problem: role "(\w+)" has more rights', output) == ["admin", "chief", "staff"]
+        assert '(membership in "pg_read_all_data"), which pass to its member "ann"' in output
+    assert move.target.run("SELECT to_regrole('ann')") == [(None,)]
+    move.source.run("ALTER ROLE admin RENAME TO old_admin")
+    assert 'warning: role "chief" has more rights' in move.run("start --merge-role chief --merge-role staff")
+    assert move.target.run("SELECT pg_has_role('ann', 'admin', 'member'), pg_has_role('ann', 'staff', 'member')") == [(False, True)]
+    move.run("stop")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("version", [15, 18])
+@pytest.mark.parametrize("name", ["user=nobody", "it's a\\b=c"])
+def test_the_name_of_the_source_is_no_connection_string(start_postgres, one_node, version, name):
+    postgres = start_postgres(programs=postgres_18() if version == 18 else None)
+    move = Move(postgres, one_node)
+    move.source.run(ORDERS)
+    postgres.run(f'ALTER DATABASE shop RENAME TO "{name}"')
+    move.flags["--source"] = move.flags["--source"].replace("/shop", "/" + urllib.parse.quote(name))
+    for step in ("check", "start", "finish"):
+        move.run(step)
+    assert move.target.rows("orders") == [(1, 0)]
 
 
 @pytest.mark.long

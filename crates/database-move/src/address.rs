@@ -108,10 +108,13 @@ impl Address {
             settings.push((*name, value));
         }
         let given = settings.iter().filter(|(_, value)| !value.is_empty());
-        let pairs = given
-            .map(|(name, value)| format!("{name}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'")));
-        Ok(pairs.collect::<Vec<String>>().join(" "))
+        Ok(given.map(|(name, value)| setting(name, value)).collect::<Vec<String>>().join(" "))
     }
+}
+
+/// One part of a connection string.
+pub(crate) fn setting(name: &str, value: &str) -> String {
+    format!("{name}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))
 }
 
 fn joined<T: ToString>(items: &[T]) -> String {

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use import::{Splitter, Statement};
 use tokio::process::Command;
 
-use crate::address::Recipient;
+use crate::address::{Recipient, setting};
 use crate::report::warn;
 use crate::server::{Server, identifier, literal};
 use crate::triggers;
@@ -83,7 +83,9 @@ impl Dump {
 
 /// The statements that create all roles of the source's server.
 pub(crate) async fn roles(source: &Server, pg_bin: Option<&Path>) -> Result<Vec<String>> {
-    let mut arguments = vec!["--roles-only", "--database", source.address.database()];
+    // pg_dumpall reads a name with `=`, or one that looks like a URL, as a connection string. So it gets a real one.
+    let database = setting("dbname", source.address.database());
+    let mut arguments = vec!["--roles-only", "--database", &database];
     if !source.holds("has_table_privilege('pg_authid', 'SELECT')").await? {
         warn("the user of --source may not read passwords: set those of the roles in the target yourself");
         arguments.push("--no-role-passwords");

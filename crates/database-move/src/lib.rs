@@ -1,13 +1,13 @@
 //! `holdfast move`: moves a database from PostgreSQL to Holdfast while its application runs.
 //!
 //! ```text
-//!   check     `source_checks`, and a trial of the `dump` that is rolled back
+//!   check     `source_checks`, `role_merges`, and a trial of the `dump` that is rolled back
 //!   start     `dump` ──► `schema` ──► a `stream` copies the rows and follows
 //!   verify    checksums of `tables`
 //!   finish    `switch`: the last change, the `remainder` and `large_objects`, and a `stream` back
 //! ```
 //! The command is only a client of both servers, and keeps its `state` in the target. So it can be killed at any time,
-//! and run again from any machine. docs/internals/moves.md has the invariants MV1 to MV7.
+//! and run again from any machine. docs/internals/moves.md has the invariants MV1 to MV8.
 
 mod address;
 mod dump;
@@ -15,6 +15,7 @@ mod large_objects;
 mod options;
 mod remainder;
 mod report;
+mod role_merges;
 mod schema;
 mod server;
 mod source_checks;

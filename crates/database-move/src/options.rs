@@ -50,6 +50,10 @@ pub struct StartOptions {
     /// Leave out the statements of the schema that Holdfast refuses, with a warning for each.
     #[arg(long)]
     pub skip_refused: bool,
+    /// Accept that this role has more rights in the target than in the source, and that its members and its code get
+    /// them. It can be given several times.
+    #[arg(long, value_name = "ROLE")]
+    pub merge_role: Vec<String>,
 }
 
 /// The options of `finish`.

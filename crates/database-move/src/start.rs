@@ -13,7 +13,7 @@ use crate::schema::SchemaLoad;
 use crate::server::{POLL_EVERY, Server, identifier, literal, sqlstate};
 use crate::state::{Move, Phase, State};
 use crate::stream::{PATIENCE, Stream};
-use crate::{source_checks, tables};
+use crate::{role_merges, source_checks, tables};
 
 /// The database in which `check` tries the schema. The next `check` drops what a killed one has left.
 const TRIAL_DATABASE: &str = "holdfast_move_check";
@@ -36,6 +36,7 @@ pub(crate) async fn check(options: &StartOptions) -> Result<()> {
         (dump::roles(&source, pg_bin).await?, Dump::of(&source, pg_bin, TRIAL_DATABASE).await?);
 
     let cluster = connect_to_cluster(&address).await?;
+    role_merges::check(&source, &cluster, &options.merge_role, &mut problems).await?;
     cluster.exclude_others(TRIAL_DATABASE).await?;
     let drop_trial = format!("DROP DATABASE IF EXISTS {TRIAL_DATABASE} WITH (FORCE)");
     cluster.run(&drop_trial).await?;
@@ -161,6 +162,7 @@ async fn copy_schema(options: &StartOptions, source: &Server, target: &Server) -
     let mut problems = Problems::default();
     check_target(source, target, &mut problems).await?;
     source_checks::check(source, &mut problems).await?;
+    role_merges::check(source, target, &options.merge_role, &mut problems).await?;
     problems.require_none()?;
     let pg_bin = options.databases.pg_bin.as_deref();
     let roles = dump::roles(source, pg_bin).await?;
