@@ -67,3 +67,25 @@ def test_exactly_the_tables_that_refuse_a_row_are_named(database, tmp_path):
 def test_a_default_without_an_equivalent(database, tmp_path, dialect, default):
     dump = f"CREATE TABLE T (a int, B varchar(30) NOT NULL DEFAULT ({default}));"
     assert report(database, tmp_path, dump, dialect) == ['"t": column b is NOT NULL, and its default is left out']
+
+
+def test_the_timing_of_sqlites_foreign_keys_is_kept_and_its_conflict_clauses_are_listed(database, tmp_path):
+    script = tmp_path / "shop.sql"
+    script.write_text("""
+        CREATE TABLE Parent (id INTEGER PRIMARY KEY, code TEXT UNIQUE ON CONFLICT IGNORE);
+        CREATE TABLE child (a INTEGER REFERENCES "Parent" (id) DEFERRABLE INITIALLY DEFERRED, "B" INTEGER, c INTEGER REFERENCES parent,
+            d INTEGER REFERENCES parent NOT DEFERRABLE INITIALLY DEFERRED,
+            CONSTRAINT late FOREIGN KEY (b) REFERENCES parent ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED);""")
+    status, output = holdfast("import", script, "--format", "sqlite", "--url", database)
+    assert status == 0 and "table Parent: ON CONFLICT IGNORE" in output, output
+    with psycopg.connect(database) as session:
+        keys = session.execute("SELECT conkey[1], condeferred FROM pg_constraint WHERE contype = 'f' ORDER BY 1").fetchall()
+    assert keys == [(1, True), (2, True), (3, False), (4, False)]
+
+
+@pytest.mark.parametrize("cast", ["TRY_CAST([a] AS int)", "TRY_CONVERT(int, [a])"])
+def test_a_cast_that_gives_null_for_a_wrong_value_is_listed(database, tmp_path, cast):
+    script = tmp_path / "shop.sql"
+    script.write_text(f"CREATE TABLE [dbo].[t] ([a] [varchar](9))\nGO\nCREATE VIEW [dbo].[v] AS SELECT {cast} AS n FROM [dbo].[t]\nGO\n")
+    status, output = holdfast("import", script, "--format", "mssql", "--url", database)
+    assert status == 0 and cast.split("(")[0] in output, output

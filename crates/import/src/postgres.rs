@@ -4,6 +4,7 @@
 pub(crate) mod definition;
 mod large_object;
 pub(crate) mod reduction;
+mod root_role;
 mod script;
 pub mod split;
 
@@ -14,6 +15,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use self::definition::{CompositeTypes, Definition, list, name_len};
 use self::large_object::LargeObjects;
+use self::root_role::RootRole;
 use self::script::Script;
 use self::split::{Token, text_of, tokens};
 use crate::copy_row::CopyRow;
@@ -100,11 +102,13 @@ fn run(input: &Input, progress: &Progress, out: &mut dyn Output, notes: &mut BTr
     let mut script = Script::new(input.read_script(progress)?);
     let (mut database, mut large_objects, mut types) =
         (None, LargeObjects::default(), CompositeTypes::default());
+    let mut root = RootRole::default();
     while let Some(statement) = script.statement()? {
         let (class, line, sql) = (classify(&statement), statement.line as u64, statement.text.trim_end());
         let mut note = |line, what| notes.insert(Note { line, what });
         let mut run = |sql, kind| out.statement(Statement { sql, line, kind });
         let context = || format!("line {line}");
+        root.check(sql).with_context(context)?;
         if is_about_journal(sql) {
             note(
                 0,

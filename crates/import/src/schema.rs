@@ -131,7 +131,7 @@ pub struct ForeignKey {
     pub table: Name,
     /// The columns of that table; empty for its primary key.
     pub referred: Vec<String>,
-    /// `ON DELETE …` and `ON UPDATE …`, or nothing.
+    /// `ON DELETE …`, `ON UPDATE …` and `DEFERRABLE …`, or nothing.
     pub actions: String,
 }
 

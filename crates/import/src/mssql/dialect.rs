@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use sqlparser::ast::{BinaryOperator, DataType, Expr};
+use sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr};
 use sqlparser::dialect::{Dialect as Parsed, MsSqlDialect};
 
 use crate::dump::Dialect;
@@ -111,6 +111,9 @@ impl Dialect for Mssql {
                 Ok(Some(Sql::compound(text, Some(Type::Text))))
             }
             Expr::Convert { styles, .. } if !styles.is_empty() => Err("CONVERT with a style".to_owned()),
+            // They give NULL where a cast fails.
+            Expr::Cast { kind: CastKind::TryCast, .. } => Err("TRY_CAST".to_owned()),
+            Expr::Convert { is_try: true, .. } => Err("TRY_CONVERT".to_owned()),
             _ => Ok(None),
         }
     }

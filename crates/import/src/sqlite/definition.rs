@@ -17,6 +17,10 @@ pub struct Definition {
     pub generated: BTreeMap<String, Expr>,
     /// Columns whose comparisons ignore case.
     pub ignoring_case: BTreeSet<String>,
+    /// The foreign keys that are checked at the commit: their columns, and the table that they refer to.
+    pub deferred_keys: Vec<(Vec<String>, String)>,
+    /// What constraints do in place of an error: `REPLACE` or `IGNORE`.
+    pub conflict_actions: BTreeSet<&'static str>,
     /// What cannot be read.
     pub unknown: Vec<String>,
 }
@@ -51,9 +55,16 @@ impl Definition {
     fn item(&mut self, tokens: &[Token]) {
         let column = tokens.first().and_then(text).unwrap_or_default().to_ascii_lowercase();
         let (mut at, mut name) = (0, None);
+        let (mut key_columns, mut referred) = (vec![column.clone()], String::new());
         while let Some(token) = tokens.get(at) {
             let next = tokens.get(at + 1);
             let is_before_parenthesis = next == Some(&Token::LParen);
+            let has_words = |words: &[&str]| {
+                words
+                    .iter()
+                    .enumerate()
+                    .all(|(n, word)| tokens.get(at + n).is_some_and(|it| is_word(it, word)))
+            };
             if *token == Token::LParen {
                 at += 1 + closing(&tokens[at + 1..], false);
             } else if is_word(token, "CONSTRAINT") {
@@ -61,6 +72,18 @@ impl Definition {
                 at += 1;
             } else if is_word(token, "COLLATE") && next.is_some_and(|next| is_word(next, "NOCASE")) {
                 self.ignoring_case.insert(column.clone());
+            } else if has_words(&["FOREIGN", "KEY"]) {
+                let list = tokens[at + 2..].iter().take_while(|token| **token != Token::RParen);
+                key_columns = list.filter_map(text).map(str::to_ascii_lowercase).collect();
+            } else if is_word(token, "REFERENCES") {
+                referred = next.and_then(text).unwrap_or_default().to_ascii_lowercase();
+            } else if has_words(&["NOT", "DEFERRABLE"]) {
+                at += 1;
+            } else if has_words(&["DEFERRABLE", "INITIALLY", "DEFERRED"]) {
+                self.deferred_keys.push((key_columns.clone(), referred.clone()));
+            } else if has_words(&["ON", "CONFLICT"]) {
+                let actions = ["IGNORE", "REPLACE"].into_iter();
+                self.conflict_actions.extend(actions.filter(|action| has_words(&["ON", "CONFLICT", action])));
             } else if is_before_parenthesis && (is_word(token, "CHECK") || is_word(token, "AS")) {
                 let inner = &tokens[at + 2..];
                 let inner = &inner[..closing(inner, false)];

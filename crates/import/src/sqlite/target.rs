@@ -287,6 +287,11 @@ impl Parts<'_> {
         for what in &old.definition.unknown {
             self.plan.note(line, format!("table {}: cannot read {what}", old.name));
         }
+        for action in &old.definition.conflict_actions {
+            let what =
+                format!("table {}: ON CONFLICT {action}: a violated constraint is an error here", old.name);
+            self.plan.note(line, what);
+        }
         for index in &old.indexes {
             let line = index.name.as_ref().map_or(line, |name| self.catalog.line(name));
             match self.index(index, &table, line) {
@@ -454,7 +459,10 @@ impl Parts<'_> {
                 "NO ACTION" => None,
                 action => Some(format!("ON {event} {action}")),
             };
-            let actions = [action("DELETE", &key.on_delete), action("UPDATE", &key.on_update)];
+            let own = key.columns.iter().map(|column| column.to_ascii_lowercase()).collect();
+            let is_deferred = old.definition.deferred_keys.contains(&(own, key.table.to_ascii_lowercase()));
+            let timing = is_deferred.then(|| "DEFERRABLE INITIALLY DEFERRED".to_owned());
+            let actions = [action("DELETE", &key.on_delete), action("UPDATE", &key.on_update), timing];
             table.foreign_keys.push(ForeignKey {
                 name: None,
                 line: table.line,
