@@ -32,3 +32,16 @@ def test_defaults_and_triggers_run_as_the_owner_of_the_table(one_node, postgres)
     assert set(one_node.rows("seen")) == {(trigger, "tenant") for trigger in ("early", "late", "emptied")}
     one_node.run("DROP SUBSCRIPTION s")
     one_node.run("DROP OWNED BY tenant; DROP ROLE tenant")
+
+
+def test_the_name_of_a_subscription_cannot_forge_a_line_of_the_log(one_node, postgres):
+    [node] = one_node.servers
+    postgres.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE PUBLICATION p FOR TABLE t")
+    # The row stops the copy, and the warning has the name.
+    one_node.run("CREATE TABLE t (id int PRIMARY KEY CHECK (id > 1))")
+    name = "s\nforged\r\x07\u2028é"
+    one_node.run(f"CREATE SUBSCRIPTION \"{name}\" CONNECTION '{postgres.url}' PUBLICATION p WITH (slot_name = s)")
+    eventually(lambda: "a subscription has met an error" in node.log.read_text())
+    lines = [line for line in node.log.read_text().splitlines() if "forged" in line]
+    assert lines and all(line[:4].isdigit() for line in lines), lines
+    assert any(r"subscription=s\nforged\r\u0007\u2028é" in line for line in lines), lines

@@ -1,5 +1,7 @@
 //! The log of a node, its filter, and `holdfast node log-level`, which changes the filter of a running node.
 
+mod one_line;
+
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Result, bail};
@@ -9,6 +11,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Registry, fmt, reload};
 
+use self::one_line::OneLine;
 use crate::options::{NodeOptions, WrongOption};
 
 /// openraft logs every step of its core at INFO.
@@ -43,8 +46,10 @@ pub fn to_stderr(json: bool) -> Arc<dyn LogFilter> {
     });
     let at_start = given.unwrap_or_else(|| DEFAULT_FILTER.to_owned());
     let (filter, handle) = reload::Layer::new(EnvFilter::new(&at_start));
-    let (registry, output) =
-        (tracing_subscriber::registry().with(filter), fmt::layer().with_writer(std::io::stderr));
+    let (registry, output) = (
+        tracing_subscriber::registry().with(filter),
+        fmt::layer().with_writer(|| OneLine(std::io::stderr())),
+    );
     if json {
         registry.with(output.json()).init()
     } else {
