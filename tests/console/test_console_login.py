@@ -62,6 +62,20 @@ def test_a_role_sees_what_it_sees_in_sql(start, certs, visit):
 
 
 @pytest.mark.long
+def test_slots_and_subscriptions_are_for_those_who_look_after_them(start, certs, visit):
+    node = start(certs=certs)
+    node.sql("CREATE USER ann PASSWORD 'p'; CREATE USER ops PASSWORD 'p' IN ROLE pg_monitor; CREATE USER feed PASSWORD 'p' REPLICATION")
+    node.sql("SELECT pg_create_logical_replication_slot('the_slot', 'pgoutput')")
+    node.sql("CREATE SUBSCRIPTION the_subscription CONNECTION 'host=127.0.0.1 user=u' PUBLICATION p WITH (connect = false)")
+    for role, expected in [("ann", []), ("feed", ["the_slot"]), ("ops", ["the_slot", "the_subscription"])]:
+        page = visit(node)
+        log_in(page, role, "p")
+        text = page.request.get("/streams").text()
+        assert "There is no changefeed" in text
+        assert [name for name in ("the_slot", "the_subscription") if name in text] == expected, role
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("change", ["DROP ROLE {}", "ALTER ROLE {} PASSWORD 'new'", "ALTER ROLE {} NOLOGIN", "ALTER ROLE {} VALID UNTIL '2001-01-01'"])
 def test_a_login_ends_with_the_right_to_log_in(secure_node, visit, change):
     role = f"console_{sum(change.encode())}"

@@ -113,6 +113,16 @@ impl Observer {
         sees_work_of(&self.rights, &self.catalog, role)
     }
 
+    /// Whether it sees the replication slots. They have no owner: each role with REPLICATION may use all of them.
+    pub fn sees_slots(&self) -> bool {
+        self.sees_cluster() || self.rights.user.role.replication
+    }
+
+    /// Whether it sees a subscription of this owner.
+    pub fn sees_subscription_of(&self, owner: DescriptorId) -> bool {
+        self.sees_cluster() || self.rights.user.has_role(owner)
+    }
+
     /// Whether it sees the text of a row of pg_stat_statements.
     pub fn sees_statement(&self, key: &StatementKey) -> bool {
         self.sees_cluster() || self.rights.user.role.id.0 == key.role

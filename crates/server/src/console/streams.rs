@@ -24,6 +24,9 @@ pub async fn page(visit: &Visit<'_>) -> Html {
 }
 
 async fn slots(visit: &Visit<'_>) -> Html {
+    if !visit.observer.sees_slots() {
+        return Html::default();
+    }
     let Ok(Ok(all)) = tokio::time::timeout(READ_WITHIN, visit.parts().publisher.statuses()).await else {
         return warning("The replication slots cannot be read now.");
     };
@@ -57,7 +60,7 @@ async fn subscriptions(visit: &Visit<'_>) -> Html {
     let Ok(Ok(all)) = tokio::time::timeout(READ_WITHIN, subscriber::list(&visit.parts().sql)).await else {
         return warning("The subscriptions cannot be read now.");
     };
-    let rows = all.iter().map(|it| {
+    let rows = all.iter().filter(|it| visit.observer.sees_subscription_of(it.owner)).map(|it| {
         let tone = if it.error.is_some() { Tone::Bad } else { Tone::Plain };
         [
             html!("{}{}", it.name, small(visit.observer.database_name(it.database.0))),
