@@ -86,6 +86,23 @@ def test_a_login_trigger_prepares_or_refuses_the_session(database: str) -> None:
         assert session.execute("TABLE visits").fetchall() == [("wanted",)]
 
 
+def test_a_login_trigger_reads_the_present_and_leaves_the_settings_of_the_client(database: str) -> None:
+    psql(database, "-c", """
+        CREATE TABLE closed (program text); CREATE TABLE visits (program text);
+        CREATE FUNCTION guard() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+            IF current_setting('application_name') IN (TABLE closed) THEN RAISE 'closed for you'; END IF;
+            INSERT INTO visits VALUES (current_setting('application_name'));
+        END $$;
+        CREATE EVENT TRIGGER guard ON login EXECUTE FUNCTION guard(); INSERT INTO closed VALUES ('unwanted')""")
+    # A few seconds ago there was neither the trigger nor the row.
+    in_the_past = "-c default_transaction_use_follower_reads=on"
+    with pytest.raises(psycopg.OperationalError, match="closed for you"):
+        psycopg.connect(database, application_name="unwanted", options=in_the_past)
+    with psycopg.connect(database, application_name="reader", options=in_the_past) as session:
+        assert session.execute("SHOW transaction_read_only").fetchone() == ("on",)
+    assert psql(database, "-c", "SELECT count(*) FROM visits WHERE program = 'reader'") == "1\n"
+
+
 def test_only_a_superuser_avoids_a_login_trigger(secure_node: Node) -> None:
     secure_node.sql("CREATE DATABASE guarded")
     psql(secure_node.url("guarded"), "-c", """

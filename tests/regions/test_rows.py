@@ -203,6 +203,21 @@ def test_a_new_key_that_a_client_passes_on_before_its_commit(clients, key, level
     assert eu.outcome(f"INSERT INTO t (n) VALUES (1) ON CONFLICT (n) DO UPDATE SET id = '{new}'") == "23505"
 
 
+def test_enforce_home_region_hides_nothing_from_a_login_trigger(clients):
+    eu, us, _ = clients
+    eu("""CREATE TABLE far AS SELECT 'unwanted' AS program;
+        CREATE FUNCTION guard() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+            IF current_setting('application_name') IN (TABLE far) THEN RAISE 'closed for you'; END IF;
+        END $$;
+        CREATE EVENT TRIGGER guard ON login EXECUTE FUNCTION guard()""")
+    us("TABLE far")
+    with pytest.raises(psycopg.OperationalError, match="closed for you"):
+        psycopg.connect(us.url, application_name="unwanted", options="-c enforce_home_region=on")
+    with psycopg.connect(us.url, options="-c enforce_home_region=on") as session:
+        assert Client(session, us.url).outcome("TABLE far") == "XCHR1"
+    eu("DROP EVENT TRIGGER guard")
+
+
 def test_enforce_home_region_refuses_what_needs_another_region(clients):
     eu, us, _ = clients
     eu(f"""

@@ -25,6 +25,7 @@ impl SessionShared {
     pub fn enforces_home_region(&self, node: &Node) -> bool {
         node.env.topology().region().is_some()
             && self.change_settings(|settings| settings.fast().enforce_home_region)
+            && !self.is_logging_in()
     }
 }
 

@@ -1,6 +1,7 @@
 //! [`FiringEvent`]: the event for which a session is running its event triggers.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use catalog::{DatabaseEvent, DescriptorId, Snapshot};
 use datum::Datum;
@@ -38,6 +39,12 @@ impl Drop for EventScope {
 }
 
 impl SessionShared {
+    /// Whether the login triggers are running. They decide about the client, so the settings that let a session read
+    /// the past or fewer regions do not apply to them.
+    pub fn is_logging_in(&self) -> bool {
+        self.routines.is_logging_in.load(Ordering::Relaxed)
+    }
+
     /// The functions of the event triggers that fire in this session, in their order.
     pub fn event_functions(&self, catalog: &Snapshot, event: DatabaseEvent, tag: &str) -> Vec<DescriptorId> {
         let mut triggers = catalog.event_triggers(self.database, event);

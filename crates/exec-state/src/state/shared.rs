@@ -162,6 +162,8 @@ pub struct RoutineState {
     pub trigger_depth: std::sync::atomic::AtomicI32,
     /// The event of the innermost event trigger that is running.
     pub event: parking_lot::Mutex<Option<Arc<super::firing_event::FiringEvent>>>,
+    /// The transaction of the login triggers is running.
+    pub is_logging_in: std::sync::atomic::AtomicBool,
 }
 
 /// The nested scopes in which a session acts as another role, or is restricted.

@@ -6,6 +6,7 @@
 //! The first event comes before the binding, so the statement sees what its triggers have changed.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use catalog::{DatabaseEvent, SessionCatalog};
 use datum::semantics::Semantics;
@@ -44,10 +45,12 @@ impl Session {
                 return Ok(());
             }
             self.note_query(LOGIN);
+            self.shared.routines.is_logging_in.store(true, Ordering::Relaxed);
             let prepared = Arc::new(Prepared::simple(Parsed::login_triggers(), LOGIN.to_owned()));
             let mut portal = Portal::new(prepared, Arc::from([]), Vec::new());
             self.execute_portal(&mut portal, Run { commit: true, describe: true, max_rows: 0 }, sink).await?;
             self.end_implicit().await?;
+            self.shared.routines.is_logging_in.store(false, Ordering::Relaxed);
             self.note_idle();
             Ok(())
         })

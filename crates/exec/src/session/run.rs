@@ -512,6 +512,7 @@ impl Session {
             self.shared.set_began(self.began);
             let (read_only, follower) =
                 self.shared.change_settings(|s| (s.fast().read_only, s.fast().follower_reads));
+            let follower = follower && !self.shared.is_logging_in();
             let a_little_ago = || Timestamp::new(self.node.env.clock().wall(), 0).sub(FOLLOWER_READ_LAG);
             self.read_at = follower.then(a_little_ago);
             self.follower_ts = self.read_at;
