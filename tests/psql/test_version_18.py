@@ -175,10 +175,15 @@ def test_new_formats_wait_for_the_cluster_version(start):
     assert node.sql("SELECT conname FROM pg_constraint WHERE conrelid = 't'::regclass") == [("t_a_not_null",)]
     for statement in [f"ALTER ROLE ALL {SWITCH}", "ALTER TABLE t ADD CHECK (a > 0) NOT ENFORCED", "ALTER TABLE t ADD NOT NULL r NO INHERIT",
                       "ALTER TABLE t ADD UNIQUE (q, r WITHOUT OVERLAPS)", "GRANT a TO b WITH SET FALSE", "GRANT pg_maintain TO a",
+                      "GRANT SELECT ON t TO pg_maintain", "GRANT SELECT (a) ON t TO pg_create_subscription", "ALTER TABLE t OWNER TO pg_maintain",
+                      "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO pg_maintain", "CREATE POLICY p ON t TO pg_maintain USING (true)",
+                      "ALTER DEFAULT PRIVILEGES FOR ROLE pg_maintain GRANT SELECT ON TABLES TO a", "REASSIGN OWNED BY a TO pg_maintain",
+                      "CREATE SCHEMA s AUTHORIZATION pg_maintain", "SELECT lo_create(7); GRANT SELECT ON LARGE OBJECT 7 TO pg_maintain",
                       "CREATE VIEW v AS SELECT conperiod FROM pg_constraint", "ALTER TABLE t ADD c text COLLATE pg_c_utf8"]:
         with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState):
             node.sql(statement)
             pytest.fail(f"accepted: {statement}")
+    node.sql("REVOKE ALL ON t FROM pg_maintain")
 
 
 @pytest.mark.long

@@ -150,9 +150,13 @@ impl Editor<'_> {
 }
 
 impl Ddl<'_> {
-    /// The id of a grantee.
-    pub(super) fn grantee(&self, name: &str) -> Result<DescriptorId> {
-        if name == "public" { Ok(PUBLIC) } else { self.role(name).map(|role| role.id) }
+    /// The id of a role that gets something, or loses it.
+    pub(super) fn grantee(&self, name: &str, loses: bool) -> Result<DescriptorId> {
+        match name {
+            "public" => Ok(PUBLIC),
+            _ if loses => Ok(self.role(name)?.id),
+            _ => Ok(self.role_to_store(name)?.id),
+        }
     }
 
     /// GRANT, REVOKE, ALTER DEFAULT PRIVILEGES.
@@ -162,7 +166,11 @@ impl Ddl<'_> {
             return self.grant_roles(change);
         }
         let (rights, catalog) = (self.rights(), self.tx.catalog.clone());
-        let grantees = change.grantees.iter().map(|name| self.grantee(name)).collect::<Result<Vec<_>>>()?;
+        let grantees = change
+            .grantees
+            .iter()
+            .map(|name| self.grantee(name, change.revoke))
+            .collect::<Result<Vec<_>>>()?;
         if rights.enforced && change.granted_by.as_ref().is_some_and(|name| *name != rights.user.role.name) {
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "grantor must be current user"));
         }
@@ -382,7 +390,7 @@ impl Ddl<'_> {
         let schemas: Vec<_> =
             if schemas.is_empty() { vec![None] } else { schemas.iter().copied().map(Some).collect() };
         for role in if roles.is_empty() { &user[..] } else { roles } {
-            let role = self.role(role)?;
+            let role = self.role_to_store(role)?;
             if !rights.user.has_role(role.id) {
                 require_member(&rights, &role)?;
             }

@@ -53,7 +53,7 @@ impl Ddl<'_> {
 
     /// ALTER LARGE OBJECT … OWNER TO.
     pub(super) async fn alter_large_object(&mut self, oid: u32, owner: &str) -> Result<()> {
-        let (owner, object) = (self.role(owner)?, self.owned_large_object(oid).await?);
+        let (owner, object) = (self.role_to_store(owner)?, self.owned_large_object(oid).await?);
         if owner.id != object.owner {
             require_member(&self.rights(), &owner)?;
         }

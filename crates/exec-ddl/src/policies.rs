@@ -59,7 +59,8 @@ impl Ddl<'_> {
             policy.name = name.clone();
         }
         if !change.roles.is_empty() {
-            policy.roles = change.roles.iter().map(|name| self.grantee(name)).collect::<Result<_>>()?;
+            policy.roles =
+                change.roles.iter().map(|name| self.grantee(name, false)).collect::<Result<_>>()?;
             if policy.roles.contains(&PUBLIC) {
                 policy.roles = vec![PUBLIC];
             }

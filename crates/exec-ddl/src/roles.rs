@@ -61,10 +61,18 @@ impl Ddl<'_> {
             "session_user" => self.shared.session_user(),
             name => name.to_owned(),
         };
-        if self.catalog().role(&name).is_none() {
-            return Err(undefined_role(&name));
-        }
+        self.role_to_store(&name)?;
         Ok(name)
+    }
+
+    /// A role that an object is going to name: as its owner, in its privileges or in a policy.
+    pub(super) fn role_to_store(&self, name: &str) -> Result<Arc<RoleDescriptor>> {
+        let role = self.role(name)?;
+        if system::ROLES_SINCE_16.contains(&role.id) {
+            // Version 0.3.0 does not know the role, and would dump its number.
+            self.node.require_version(Version::RELEASE_0_4, "this predefined role")?;
+        }
+        Ok(role)
     }
 
     fn put_role(&mut self, mut role: RoleDescriptor) -> Result<()> {
