@@ -499,7 +499,9 @@ impl Ddl<'_> {
             self.add_column(&mut table, spec).await?;
         }
         table.materialized = create.materialized.clone();
-        table.options.extend(create.options.iter().filter(|(name, _)| name == UNLOGGED).cloned());
+        let is_kept = |name: &str| [UNLOGGED, AUDIT_LOG].contains(&name) || is_storage_parameter(name);
+        table.options.extend(create.options.iter().filter(|(name, _)| is_kept(name)).cloned());
+        check_audit_option(&table)?;
         self.add_rowid(&mut table).await?;
         self.create_sharding(&mut table, &create.options, None)?;
         self.create_locality(&mut table, &create.options, None).await?;

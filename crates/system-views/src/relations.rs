@@ -278,7 +278,10 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
 /// Earlier releases have stored the options of row TTL and of shards without effect. They are left out, or a dump would
 /// activate them.
 fn table_options(table: &TableDescriptor) -> Vec<(String, String)> {
-    let is_inert = |name: &str| catalog::is_ttl_option(name) || catalog::is_sharding_option(name);
+    // PostgreSQL does not list these two here, and would refuse a dump with a quoted `toast.` name.
+    let is_unlisted = |name: &str| name == "oids" || name.starts_with("toast.");
+    let is_inert =
+        |name: &str| catalog::is_ttl_option(name) || catalog::is_sharding_option(name) || is_unlisted(name);
     let stored =
         table.options.iter().filter(|(name, _)| !is_inert(name) && name != catalog::UNLOGGED).cloned();
     let stored = stored.chain(table.sharding_options());

@@ -200,7 +200,7 @@ pub struct CreateTableAs {
     pub query: Query,
     /// The text of the query, for CREATE MATERIALIZED VIEW.
     pub materialized: Option<catalog::Materialized>,
-    /// WITH (…). Only those of row TTL have an effect.
+    /// WITH (…).
     pub options: Vec<(String, String)>,
     /// WITH NO DATA if false.
     pub with_data: bool,

@@ -239,6 +239,7 @@ impl Binder<'_> {
                 })?
             }
         };
+        self.note_functions_in(&using);
         let using = self.evaluated(using, known.iter().map(|column| column.1))?;
         known[i].1 = to;
         Ok(AlterAction::SetType { name: name.text.to_string(), ty: to, using })
@@ -317,12 +318,12 @@ impl Binder<'_> {
 fn set_options(table: &TableDescriptor, options: &[(String, Option<String>)]) -> Result<AlterAction> {
     let all = options.iter().map(|(name, value)| (name, value.as_ref()));
     let mut effective = super::view::security_options(all, table.kind != RelationKind::Table)?;
-    effective.extend(
-        options
-            .iter()
-            .filter(|(name, _)| catalog::is_ttl_option(name) || name == catalog::INFER_REGION)
-            .cloned(),
-    );
+    let is_kept = |name: &str| {
+        catalog::is_ttl_option(name)
+            || name == catalog::INFER_REGION
+            || table.kind == RelationKind::Table && catalog::is_storage_parameter(name)
+    };
+    effective.extend(options.iter().filter(|(name, _)| is_kept(name)).cloned());
     Ok(AlterAction::SetOptions(effective))
 }
 
