@@ -331,7 +331,7 @@ impl Parser<'_> {
             let mut item = OrderItem { expr: value, desc: false, nulls_first: None, using: None };
             if p.eat(K::USING) {
                 let op = p.operator()?;
-                item.desc = op.symbol.trim_start_matches('~').starts_with('>');
+                item.desc = op.symbol.trim_start_matches(['~', '*', '#']).starts_with('>');
                 item.using = Some(op);
             } else if p.eat(K::DESC) {
                 item.desc = true;

@@ -70,7 +70,9 @@ impl Parser<'_> {
             "finalfunc" => create.finish = Some(self.support_function()?),
             "stype" | "stype1" => create.state = Some(self.declared_type()?),
             "initcond" | "initcond1" => create.initial = Some(self.option_value()?),
-            "finalfunc_extra" => create.finish_extra = !has_value || self.option_value()? == "true",
+            "finalfunc_extra" => {
+                create.finish_extra = !has_value || catalog::option_flag(&self.option_value()?) == Some(true)
+            }
             "basetype" if create.params.is_none() => {
                 let is_any = self.text(self.peek()).trim_matches(['\'', '"']).eq_ignore_ascii_case("any");
                 create.params = Some(match is_any {
