@@ -67,6 +67,8 @@ pub struct Snapshot {
     reservations: OrdSet<DescriptorId>,
     /// Tables and views with the option `audit_log`.
     audited: OrdSet<DescriptorId>,
+    /// Built-in functions that have had a GRANT or REVOKE.
+    pub(crate) granted_built_ins: OrdSet<DescriptorId>,
     statistics: OrdMap<DescriptorId, Arc<TableStatistics>>,
 }
 
@@ -145,7 +147,11 @@ impl Snapshot {
             Descriptor::Reservation(_) => {
                 self.reservations.insert(id);
             }
-            Descriptor::Access(..) => {}
+            Descriptor::Access(of, _) => {
+                if crate::access::Object::function_oid(*of).is_some() {
+                    self.granted_built_ins.insert(*of);
+                }
+            }
         }
         self.index.insert(id, &descriptor);
         self.descriptors.insert(id, descriptor);
@@ -238,7 +244,9 @@ impl Snapshot {
             Descriptor::Reservation(_) => {
                 self.reservations.remove(&id);
             }
-            Descriptor::Access(..) => {}
+            Descriptor::Access(of, _) => {
+                self.granted_built_ins.remove(of);
+            }
         }
         Some(descriptor)
     }

@@ -8,6 +8,7 @@ use sql_eval::search::config::Config;
 use sql_eval::search::definitions;
 use sql_eval::search::dictionary::Dictionary;
 
+use crate::access::Privileges;
 use crate::descriptor::*;
 use crate::names::name_parts;
 use crate::{CatalogView, corrupt};
@@ -32,6 +33,17 @@ pub fn find(catalog: &dyn CatalogView, path: &[Arc<SchemaDescriptor>], ty: Type,
         _ => None,
     };
     found.map_or(built_in, |found| Ok(found.id.0))
+}
+
+/// Checks that the current user may look into the schema that the text of a regconfig or regdictionary names.
+///
+/// # Errors
+/// 42501.
+pub fn require_usage(catalog: &dyn CatalogView, text: &str) -> Result<()> {
+    let parts = name_parts(text);
+    let ([.., schema, _], Some(rights)) = (parts.as_slice(), catalog.rights()) else { return Ok(()) };
+    let schema = catalog.schema(schema).filter(|schema| schema.temporary.is_none());
+    schema.map_or(Ok(()), |schema| rights.require(schema.id, Privileges::USAGE))
 }
 
 /// The definitions of users' configurations or dictionaries, in the format of [`definitions`].

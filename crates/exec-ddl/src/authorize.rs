@@ -50,6 +50,14 @@ pub(super) fn require_member(rights: &Rights, role: &RoleDescriptor) -> Result<(
     }
 }
 
+/// Only a superuser chooses what is audited.
+fn refuse_audit_option<Value>(options: &[(String, Value)]) -> Result<()> {
+    match options.iter().any(|(name, _)| name == AUDIT_LOG) {
+        true => Err(denied("must be superuser to change the option audit_log")),
+        false => Ok(()),
+    }
+}
+
 struct Rules<'a> {
     rights: &'a Rights,
     catalog: &'a Snapshot,
@@ -64,11 +72,13 @@ impl Rules<'_> {
         match statement {
             S::CreateTable(create) => {
                 self.create_in(create.name.schema)?;
+                refuse_audit_option(&create.options)?;
                 self.use_types(create.columns.iter().map(|column| column.ty))?;
                 create.constraints.iter().try_for_each(|constraint| self.reference(constraint))
             }
             S::CreateTableAs(create) => {
                 self.create_in(create.name.schema)?;
+                refuse_audit_option(&create.options)?;
                 self.use_types(create.columns.iter().map(|column| column.ty))
             }
             S::CreateView(create) => {
@@ -78,6 +88,10 @@ impl Rules<'_> {
                 replaced
                     .filter(|_| create.or_replace)
                     .map_or(Ok(()), |view| rights.require_owner(view.id))?;
+                // An audited view keeps its option, whatever the statement says.
+                if replaced.is_none_or(|view| view.option(AUDIT_LOG).is_none()) {
+                    refuse_audit_option(&create.options)?;
+                }
                 self.use_types(create.columns.iter().map(|(_, ty)| *ty))
             }
             S::CreateType { name, kind, .. } => {
@@ -277,9 +291,7 @@ impl Rules<'_> {
             AlterAction::SetType { ty, .. } => self.use_types([*ty]),
             AlterAction::AddConstraint(constraint) => self.add_constraint(table, constraint),
             AlterAction::Name(change) => self.change_name(table.id, change),
-            AlterAction::SetOptions(options) if options.iter().any(|(name, _)| name == AUDIT_LOG) => {
-                Err(denied("must be superuser to change the option audit_log"))
-            }
+            AlterAction::SetOptions(options) => refuse_audit_option(options),
             _ => Ok(()),
         }
     }
@@ -339,8 +351,7 @@ impl Rules<'_> {
             _ => object.schema.into_iter().try_for_each(|schema| self.create_in(schema))?,
         }
         self.use_types(object.types().iter().filter_map(|ty| ty.declared()))?;
-        let routine = object.function().filter(|oid| *oid >= catalog::FIRST_USER_ID);
-        routine.map_or(Ok(()), |oid| self.rights.require(DescriptorId(oid), Privileges::EXECUTE))
+        object.function().map_or(Ok(()), |oid| self.rights.require_function(oid))
     }
 
     /// A cast belongs to the owners of its two types.

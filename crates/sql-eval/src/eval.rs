@@ -418,6 +418,7 @@ fn call(function: &'static Function, args: &[Expr], row: &[Datum], ctx: &EvalCon
     if let (Some(comparison), [left, right]) = (function.comparison, args) {
         return Ok(truth_value(compare_exprs(function, comparison, left, right, row, ctx)?));
     }
+    ctx.session.require_execute(function)?;
     // Most calls have one or two arguments. They need no loop and no SmallVec.
     match (args, function.typed) {
         ([arg], None) => {
@@ -466,6 +467,9 @@ fn any_all(
     let types = [left.ty(), array.ty().element().unwrap_or(items.element)];
     // Two values of one type determine how they compare, except for padding.
     let plain = function.comparison.filter(|_| types[0] == types[1] && types[0] != Type::Bpchar);
+    if plain.is_none() {
+        ctx.session.require_execute(function)?;
+    }
     let mut unknown = false;
     for item in &items.items {
         let one = match plain {

@@ -173,6 +173,11 @@ pub trait Session: Send + Sync {
     /// A function of session or catalog state by name (current_user, current_schema, nextval, currval, pg_get_indexdef,
     /// format_type, to_regclass, pg_table_is_visible, obj_description …): strict or not as its registry entry says.
     fn call(&self, name: &str, args: &[Datum]) -> Result<Datum>;
+    /// 42501 if the current user lacks EXECUTE on a built-in function. Evaluation asks before each call, so that no
+    /// place that evaluates an expression needs a check of its own.
+    fn require_execute(&self, _function: &Function) -> Result<()> {
+        Ok(())
+    }
     /// The rows of a user's function, one value for each. [`crate::routine`] describes the arguments.
     fn call_routine(&self, _args: &[Datum], _types: &[Type]) -> Result<Arc<[Datum]>> {
         Err(datum::Error::unsupported("a user-defined function in this place"))

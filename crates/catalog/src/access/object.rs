@@ -20,7 +20,7 @@ const SECRET_TABLES: [&str; 6] = [
 /// System tables from this OID on are views in PostgreSQL.
 const FIRST_SYSTEM_VIEW: u32 = 12_000;
 /// Functions that PUBLIC may not call.
-const OPERATOR_FUNCTIONS: [&str; 4] =
+pub(super) const OPERATOR_FUNCTIONS: [&str; 4] =
     ["pg_reload_conf", "pg_stat_reset", "pg_stat_reset_single_table_counters", "pg_stat_statements_reset"];
 
 /// The kinds of objects, as far as their privileges differ.

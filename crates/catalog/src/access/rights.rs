@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use datum::Result;
 
+use super::object::OPERATOR_FUNCTIONS;
 use super::{Access, Object, ObjectKind, PUBLIC, Policy, Privileges};
 use crate::{ColumnId, DescriptorId, RoleDescriptor, SECURITY_BARRIER, SECURITY_INVOKER, Snapshot, system};
 
@@ -222,6 +223,36 @@ impl Rights {
         match self.object(id) {
             Some(object) if !self.privileges(&self.user, &object).0.has_any(any) => Err(object.denied()),
             _ => Ok(()),
+        }
+    }
+
+    /// Checks that the current user has EXECUTE on a built-in function. It runs for each call, so a function that
+    /// nobody has restricted needs no list of privileges.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn require_built_in(&self, oid: u32, name: &str) -> Result<()> {
+        if self.user.unrestricted {
+            return Ok(());
+        }
+        let (function, granted) = (Object::function(oid, name), &self.present.granted_built_ins);
+        let is_open =
+            (granted.is_empty() || !granted.contains(&function.id)) && !OPERATOR_FUNCTIONS.contains(&name);
+        if is_open || self.privileges(&self.user, &function).0.has(Privileges::EXECUTE) {
+            Ok(())
+        } else {
+            Err(function.denied())
+        }
+    }
+
+    /// Checks that the current user has EXECUTE on a function, whether it is built in or a user's.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn require_function(&self, oid: u32) -> Result<()> {
+        match sql_eval::function::function_by_oid(oid) {
+            Some(function) => self.require_built_in(oid, function.name),
+            None => self.require(DescriptorId(oid), Privileges::EXECUTE),
         }
     }
 

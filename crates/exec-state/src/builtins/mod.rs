@@ -209,6 +209,10 @@ impl sql_eval::expr::Session for StatementSession {
         call(self, name, args)
     }
 
+    fn require_execute(&self, function: &sql_eval::function::Function) -> Result<()> {
+        self.rights.require_built_in(function.oid, function.name)
+    }
+
     fn call_routine(&self, args: &[Datum], types: &[Type]) -> Result<std::sync::Arc<[Datum]>> {
         self.routine(args, types)
     }

@@ -1,6 +1,6 @@
 //! The privileges that a statement needs before it starts. DDL has its own rules (`ddl::authorize`).
 
-use catalog::access::{Object, Privileges, Rights};
+use catalog::access::Rights;
 use catalog::{DescriptorId, system};
 use datum::Result;
 use exec_state::error::denied;
@@ -30,11 +30,8 @@ pub(super) fn check(statement: &Statement, uses: &Uses, rights: &Rights) -> Resu
         _ => {}
     }
     uses.tables.iter().try_for_each(|table| table.check(rights))?;
-    let mut functions = uses.functions.iter().map(|(oid, name)| Object::function(*oid, name));
-    match functions.find(|function| !rights.privileges(user, function).0.has(Privileges::EXECUTE)) {
-        Some(function) => Err(function.denied()),
-        None => Ok(()),
-    }
+    // Evaluation checks them too, but not at a leaseholder, and not without rows.
+    uses.functions.iter().try_for_each(|(oid, name)| rights.require_built_in(*oid, name))
 }
 
 /// The roles that a writer's privileges come from. They join its read set, so that it cannot commit after it has lost

@@ -527,6 +527,10 @@ impl Binder<'_> {
                 }
                 // As constants these can be used in indexes.
                 if matches!(object, Type::RegConfig | Type::RegDictionary) {
+                    // The names in stored text were checked when it was written.
+                    if self.path.is_none() && !self.stored_text {
+                        catalog::text_search::require_usage(self.catalog, text)?;
+                    }
                     let oid = catalog::text_search::find(self.catalog, &self.search_path(), object, text)?;
                     return Ok(Expr::Const(Datum::Oid(oid), object));
                 }

@@ -165,6 +165,7 @@ impl Binder<'_> {
                 let known: Vec<_> = table.columns.iter().map(|c| ((&*c.name).into(), c.ty)).collect();
                 let bound = self.over_row(&table.name, &known, e, Clause::CopyWhere)?;
                 let bound = self.coerce_bool(bound, e.pos, "WHERE")?;
+                self.note_functions_in(&bound);
                 Some(self.evaluated(bound, column_types(&table))?)
             }
             None => None,

@@ -147,6 +147,8 @@ impl Binder<'_> {
             let mut called =
                 routine.depends_on.iter().filter(|id| self.catalog.routine_by_id(**id).is_some());
             called.try_for_each(|id| rights.require(*id, Privileges::EXECUTE))?;
+            let mut steps = aggregate.finish.iter().chain([&aggregate.transition]);
+            steps.try_for_each(|step| rights.require_function(step.oid))?;
         }
         routine.aggregate = Some(aggregate);
         Ok(CreateRoutine { name, or_replace: create.or_replace, routine, notices })

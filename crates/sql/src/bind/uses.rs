@@ -38,7 +38,7 @@ pub const IDENTITY_NEXTVAL: &str = "nextval for identity";
 pub struct Uses {
     /// Tables, views and sequences, once for each place that names them.
     pub tables: Vec<TableUse>,
-    /// The OIDs and names of functions. Collected only for a user whose privileges are limited.
+    /// The OIDs and names of functions. Complete only for a user whose privileges are limited.
     pub functions: Vec<(u32, &'static str)>,
     /// Whether it reads the system column xmin.
     pub names_xmin: bool,
@@ -179,6 +179,7 @@ fn functions_of(rel: &Rel, out: &mut Vec<(u32, &'static str)>) {
         }
         Rel::Window { calls, .. } => out.extend(calls.iter().filter_map(|(_, call)| match &call.function {
             WindowFunctionKind::Aggregate(call) => Some((call.function.oid, call.function.name)),
+            // It was noted when it was chosen.
             WindowFunctionKind::Window(_) => None,
         })),
         _ => {}

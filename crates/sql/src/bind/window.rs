@@ -100,6 +100,7 @@ impl Binder<'_> {
             };
             let chosen = &functions[index];
             self.note_built_in(chosen.oid, chosen.name);
+            self.uses.functions.push((chosen.oid, chosen.name));
             let wanted = resolve_polymorphic(chosen.args, &types)
                 .ok_or_else(|| Error::internal("the chosen window function does not accept the arguments"))?;
             let mut bound = Vec::with_capacity(args.len());

@@ -161,9 +161,9 @@ fn database_version(call: &CatalogCall<'_>, id: DescriptorId) -> Datum {
 
 fn text_search_object(call: &CatalogCall<'_>, ty: Type) -> Result<Datum> {
     let [text] = call.args()?;
-    let found =
-        text.as_str().map(|text| catalog::text_search::find(call.catalog, &call.catalog.path, ty, text));
-    Ok(found.transpose()?.map_or(Datum::Null, Datum::Oid))
+    let Some(text) = text.as_str() else { return Ok(Datum::Null) };
+    catalog::text_search::require_usage(call.catalog, text)?;
+    catalog::text_search::find(call.catalog, &call.catalog.path, ty, text).map(Datum::Oid)
 }
 
 /// See [`sql_eval::search::definitions`].
