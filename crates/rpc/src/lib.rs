@@ -11,6 +11,7 @@
 
 mod admin;
 mod clock_offset;
+mod condition;
 mod greeting;
 mod last_clocks;
 mod link;
@@ -30,6 +31,7 @@ mod traffic;
 mod versions;
 
 pub use admin::{ANSWER_BYTES_MAX, Admin, AskError, GrpcRequest, GrpcResponse, ask, connect};
+pub use condition::{Condition, Trouble};
 pub use last_clocks::LastClock;
 pub use listener::serve;
 pub use network::{CallError, DiskHistory, Network, Parts, Service, Timing};

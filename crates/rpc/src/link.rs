@@ -21,12 +21,14 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
 use self::bulk::Bulk;
+use crate::condition::Condition;
 use crate::greeting::Greeting;
 use crate::network::{PREFACE, Shared};
 use crate::node_directory::NodeEntry;
 use crate::observed_clocks::ObservedClocks;
 use crate::outbox::Outbox;
 use crate::packet::{self, ASK_FOR_CALLERS, Kind, malformed};
+use crate::planted::{self, Bug};
 use crate::round_trip::RoundTrips;
 use crate::routes::Callers;
 use crate::versions::Versions;
@@ -44,9 +46,19 @@ type Opened = (Stream, Conn, Arc<AtomicU64>, u64);
 /// The link to one node.
 pub(crate) struct Link {
     node: NodeId,
+    /// The open connection, unless one of the two nodes has withdrawn.
     conn: RwLock<Option<Arc<Conn>>>,
-    /// When the last connection broke.
+    /// Since when there is none.
     down_since: Mutex<Instant>,
+    condition: Mutex<Reported>,
+}
+
+/// What the other node has said about itself.
+#[derive(Default)]
+struct Reported {
+    /// In its last pong. It outlasts a connection, so that a node that has withdrawn is not live on the next one.
+    last: Condition,
+    is_connected: bool,
 }
 
 /// An open connection.
@@ -62,6 +74,8 @@ pub(crate) struct Conn {
     /// The second connection of a main one.
     pub bulk: Bulk,
     is_bulk: bool,
+    /// This node has withdrawn, and sends only pings.
+    for_pings: bool,
     /// The run of the other node.
     process: ProcessId,
     outbox: Outbox,
@@ -110,6 +124,7 @@ impl Conn {
             round_trips,
             bulk,
             is_bulk: false,
+            for_pings: false,
             process,
             outbox,
             next,
@@ -175,10 +190,29 @@ impl Conn {
 
 impl Link {
     pub fn new(node: NodeId) -> Link {
-        Link { node, conn: RwLock::default(), down_since: Mutex::new(Instant::now()) }
+        let (conn, condition) = Default::default();
+        Link { node, conn, down_since: Mutex::new(Instant::now()), condition }
     }
 
-    /// The connection, if it is open.
+    /// The condition of the other node, while there is a connection of any kind.
+    pub fn condition(&self) -> Option<Condition> {
+        let reported = self.condition.lock();
+        reported.is_connected.then_some(reported.last)
+    }
+
+    /// Lets calls use an open connection, unless one of the two nodes has withdrawn (SN6).
+    fn offer(&self, shared: &Shared, conn: Option<&Arc<Conn>>) {
+        let has_withdrawn = self.condition.lock().last.is_withdrawn && !planted::on(Bug::WithdrawnNodeIsLive);
+        let usable = conn.filter(|conn| !conn.for_pings && !has_withdrawn);
+        if usable.is_some() == self.conn.read().is_some() {
+            return;
+        }
+        *self.down_since.lock() = Instant::now();
+        *self.conn.write() = usable.cloned();
+        shared.links.send_replace(());
+    }
+
+    /// The connection, if it is open and may carry calls.
     pub fn conn(&self) -> Option<Arc<Conn>> {
         self.conn.read().clone()
     }
@@ -307,9 +341,9 @@ impl Link {
         conn: Conn,
         latest: &AtomicU64,
     ) -> io::Error {
-        let conn = Arc::new(conn);
-        *self.conn.write() = Some(conn.clone());
-        shared.links.send_replace(());
+        let conn = Arc::new(Conn { for_pings: shared.is_withdrawn(), ..conn });
+        self.condition.lock().is_connected = true;
+        self.offer(shared, Some(&conn));
         let (from, to) = tokio::io::split(stream);
         let last_received = Mutex::new(Instant::now());
         // On a task of its own, so that compression does not hold up this connection. It is aborted with the set.
@@ -321,12 +355,12 @@ impl Link {
                 broken = self.receive(shared, &conn, from, &last_received, latest) => broken,
                 broken = send(shared, &conn.outbox, to) => broken,
                 broken = self.watch(shared, &conn, &last_received) => broken,
+                broken = shared.withdrawal_changed(conn.for_pings) => broken,
             }
         };
         let broken = shared.while_supported(conn.version, serving).await;
-        *self.down_since.lock() = Instant::now();
-        *self.conn.write() = None;
-        shared.links.send_replace(());
+        self.condition.lock().is_connected = false;
+        self.offer(shared, None);
         // First, so that it opens no connection afterwards.
         bulk.shutdown().await;
         conn.close();
@@ -336,15 +370,15 @@ impl Link {
     async fn receive(
         &self,
         shared: &Shared,
-        conn: &Conn,
+        conn: &Arc<Conn>,
         from: ReadHalf<Stream>,
         last_received: &Mutex<Instant>,
         latest: &AtomicU64,
     ) -> io::Result<()> {
         let mut from = BufReader::new(from);
-        let mut is_first = !conn.is_bulk;
+        let mut is_first = !conn.is_bulk && !conn.for_pings;
         loop {
-            let (clock, frames) = shared.receive(&mut from, latest).await?;
+            let (clock, frames) = shared.receive(&mut from, latest, conn.for_pings).await?;
             if std::mem::take(&mut is_first) {
                 shared.connections.fetch_add(1, Ordering::SeqCst);
             }
@@ -378,7 +412,10 @@ impl Link {
                             Duration::from_nanos(shared.clock.physical().saturating_sub(frame.id));
                         conn.round_trips.lock().record(round_trip);
                         shared.env.topology().set_round_trip(self.node, conn.round_trips.lock().shortest());
-                        shared.compare_clocks(self.node, frame.id, physical(&frame.body)?);
+                        let (condition, physical) = Condition::from_pong(&frame.body)?;
+                        shared.compare_clocks(self.node, frame.id, physical);
+                        self.condition.lock().last = condition;
+                        self.offer(shared, Some(conn));
                     }
                     Kind::NodeDirectory => shared.learn(decode(&frame.body).map_err(io::Error::other)?),
                     Kind::Versions => {
@@ -444,10 +481,6 @@ async fn dial<'a>(shared: &Shared, name: &'a str, route: Option<&'a str>) -> io:
             None => by_name.await,
         },
     }
-}
-
-pub(crate) fn physical(body: &[u8]) -> io::Result<u64> {
-    body.try_into().map(u64::from_be_bytes).map_err(|_| malformed("a clock reading must have eight bytes"))
 }
 
 /// Sends the frames of the outbox, in packets.

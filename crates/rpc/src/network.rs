@@ -11,7 +11,8 @@
 //! waiting when it is sent. A call on a link that is down fails immediately with "not sent", so the caller can try
 //! another node. So does a call to a node that cannot call back ([`crate::reachability`]).
 
-mod cuts;
+pub(crate) mod cuts;
+mod withdrawal;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -33,6 +34,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::clock_offset::ClockOffset;
+use crate::condition::Condition;
 use crate::greeting::{Greeting, Hello};
 use crate::last_clocks::{LastClock, LastClocks};
 use crate::link::bulk::BULK_CALL_BYTES;
@@ -41,6 +43,7 @@ use crate::node_directory::{EarlierRuns, NodeDirectory, NodeEntry};
 use crate::packet::{self, Frame, Kind};
 use crate::reachability::Cuts;
 use crate::routes::{Route, Routes};
+use crate::server_conn::Caller;
 use crate::traffic::Traffic;
 use crate::versions::Versions;
 
@@ -163,6 +166,8 @@ pub(crate) struct Shared {
     pub routes: Routes,
     /// The nodes with which calls do not work in both directions.
     cuts: watch::Sender<Cuts>,
+    /// See [`Network::set_condition`].
+    pub condition: watch::Sender<Condition>,
     pub clock_offset: ClockOffset,
     pub service: Arc<dyn Service>,
     pub timing: Timing,
@@ -322,15 +327,21 @@ impl Shared {
     }
 
     /// Receives the next packet. The sender's clock is checked before any frame is used (T12), and raises `latest`, the
-    /// greatest reading of that clock.
+    /// greatest reading of that clock. A connection `for_pings` uses no timestamp, so it does not wait for a disk to
+    /// store the clock's next bound.
     pub async fn receive(
         &self,
         from: &mut (impl AsyncRead + Unpin),
         latest: &AtomicU64,
+        for_pings: bool,
     ) -> io::Result<(Timestamp, Vec<Frame>)> {
         let (clock, frames) = packet::read(from).await?;
         self.traffic.received_bytes.add(packet::size(&frames) as u64);
-        self.clock.wait_update(clock).await.map_err(io::Error::other)?;
+        if !for_pings {
+            self.clock.wait_update(clock).await.map_err(io::Error::other)?;
+        } else if let Err(error @ hybrid_clock::Error::TooFarAhead { .. }) = self.clock.update(clock) {
+            return Err(io::Error::other(error));
+        }
         latest.fetch_max(clock.wall, Ordering::Relaxed);
         Ok((clock, packet::expand(frames)?))
     }
@@ -382,6 +393,7 @@ impl Network {
             history: parts.history,
             service: Arc::new(cuts::CallFilter { service: parts.service, cuts: cuts.subscribe() }),
             cuts,
+            condition: watch::Sender::default(),
             timing: parts.timing,
             traffic: Traffic::default(),
             fault: watch::Sender::new(None),
@@ -629,7 +641,7 @@ impl Network {
                 running.extend(conn.callers.lock().iter());
             }
         }
-        running.remove(&self.me().node);
+        running.retain(|node| *node != self.me().node && !self.has_withdrawn(*node));
         running
     }
 
@@ -731,7 +743,11 @@ impl Network {
         let greeting = tokio::time::timeout(shared.timing.silent_max, packet::read(&mut stream));
         let (_, frames) = greeting.await??;
         let greeting = Greeting::from_frames(&frames)?;
-        let (from, version) = match shared.check_greeting(greeting) {
+        let for_pings = shared.is_withdrawn();
+        let checked = shared.check_greeting(greeting).and_then(|(from, version)| {
+            shared.refusal_while_withdrawn(version).map_or(Ok((from, version)), Err)
+        });
+        let (from, version) = match checked {
             Ok(checked) => checked,
             Err(why) => {
                 stream.write_all(&packet::greeting(Kind::Refusal, &[why.as_bytes()], 0)).await?;
@@ -758,9 +774,11 @@ impl Network {
         let may_change = answer.versions.active < answer.versions.newest;
         let versions = (may_change && version > Version::INITIAL).then_some(versions);
         let _incoming = shared.routes.accept(from.node);
-        let serving = crate::server_conn::run(shared.clone(), &from, version, versions, latest, stream);
+        let caller = Caller { entry: &from, version, latest, for_pings };
+        let serving = crate::server_conn::run(shared.clone(), caller, versions, stream);
         tokio::select! {
             biased;
+            ended = shared.withdrawal_changed(for_pings) => ended,
             ended = shared.while_supported(version, serving) => ended,
             () = cuts::refused_and_unlisted(shared, from.node) => Err(io::Error::other("the node is not listed")),
         }

@@ -48,7 +48,7 @@ pub(crate) enum Kind {
     Cancel = 5,
     /// Asks for the physical clock. The id is the sender's physical clock.
     Ping = 6,
-    /// The answer to a ping: the physical clock of the other side.
+    /// The answer to a ping: the physical clock of the other side, and since version 8 its [`crate::Condition`].
     Pong = 7,
     /// Addresses of nodes.
     NodeDirectory = 8,

@@ -7,4 +7,6 @@ base::planted_bugs! {
     TrustMuteNode,
     /// Against CL1: a sample of another clock is dropped if its round trip was long.
     SlowClockSampleDropped,
+    /// Against SN6: a node that says that it has withdrawn counts as live.
+    WithdrawnNodeIsLive,
 }

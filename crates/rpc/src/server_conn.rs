@@ -19,6 +19,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::link::send;
 use crate::network::Shared;
+use crate::network::cuts::Refusal;
 use crate::node_directory::NodeEntry;
 use crate::outbox::Outbox;
 use crate::packet::{ASK_FOR_CALLERS, ASK_FOR_COMPRESSION, Kind, malformed, reassemble, split_frames};
@@ -62,17 +63,34 @@ impl Drop for PanicGuard {
     }
 }
 
+/// The other end of a connection.
+pub(crate) struct Caller<'c> {
+    pub entry: &'c NodeEntry,
+    /// The version on which both nodes have agreed.
+    pub version: Version,
+    /// The greatest reading of its clock.
+    pub latest: Arc<AtomicU64>,
+    /// This node has withdrawn, and answers only pings.
+    pub for_pings: bool,
+}
+
+impl Caller<'_> {
+    /// Begins to answer one of its messages.
+    fn call(&self, shared: &Shared, message: Bytes) -> BoxFuture<'static, Vec<u8>> {
+        let service = if self.for_pings { &Refusal } else { &*shared.service };
+        service.call(self.entry.node, message)
+    }
+}
+
 /// Answers calls until the connection breaks. `versions` are those of this node, if the other one is to be told.
 pub(crate) async fn run(
     shared: Arc<Shared>,
-    from: &NodeEntry,
-    version: Version,
+    from: Caller<'_>,
     versions: Option<watch::Receiver<Versions>>,
-    latest: Arc<AtomicU64>,
     stream: Stream,
 ) -> io::Result<()> {
     let (input, output) = tokio::io::split(stream);
-    let outbox = Arc::new(Outbox::new(version));
+    let outbox = Arc::new(Outbox::new(from.version));
     let mut changes = shared.directory.watch();
     let telling = async {
         // `shared` owns the sender, so this never fails.
@@ -85,7 +103,7 @@ pub(crate) async fn run(
     let callers = tell_callers(&shared, &asked, &outbox);
     let telling = async { tokio::join!(telling, tell_versions(versions, &outbox), callers).0 };
     tokio::select! {
-        ended = receive(&shared, from, &latest, input, &outbox, &asked) => ended,
+        ended = receive(&shared, &from, input, &outbox, &asked) => ended,
         ended = send(&shared, &outbox, output) => ended,
         ended = telling => ended,
     }
@@ -115,8 +133,7 @@ async fn tell_callers(shared: &Shared, asked: &Notify, outbox: &Outbox) {
 
 async fn receive(
     shared: &Arc<Shared>,
-    from: &NodeEntry,
-    latest: &AtomicU64,
+    from: &Caller<'_>,
     input: ReadHalf<Stream>,
     outbox: &Arc<Outbox>,
     asked_for_callers: &Notify,
@@ -131,13 +148,14 @@ async fn receive(
     // What has arrived of the calls that are not complete.
     let mut fragments: HashMap<u64, Vec<u8>> = HashMap::default();
     loop {
+        let receiving = shared.receive(&mut input, &from.latest, from.for_pings);
         let (_, frames) = tokio::select! {
-            received = tokio::time::timeout(silent_max, shared.receive(&mut input, latest)) => received??,
+            received = tokio::time::timeout(silent_max, receiving) => received??,
             () = panicked.notified() => return Err(io::Error::other("a call has panicked")),
         };
         // The caller sends nothing before it has checked its disk (`Shared::greeted_by`).
         if std::mem::take(&mut is_first) {
-            shared.directory.confirm(from);
+            shared.directory.confirm(from.entry);
         }
         for frame in frames {
             if matches!(frame.kind, Kind::Fragment | Kind::LastFragment) {
@@ -148,7 +166,7 @@ async fn receive(
                 Kind::FragmentAck => outbox.acknowledged(),
                 Kind::Call | Kind::LastFragment => {
                     let message = reassemble(fragments.remove(&frame.id).unwrap_or_default(), frame.body);
-                    let (answering, outbox) = (shared.service.call(from.node, message), outbox.clone());
+                    let (answering, outbox) = (from.call(shared, message), outbox.clone());
                     let (done, id) = (Arc::downgrade(&calls), frame.id);
                     // Locked until the task is inserted, so that the task cannot remove itself before.
                     let mut running = calls.lock();
@@ -184,7 +202,8 @@ async fn receive(
                     } else if frame.body == ASK_FOR_COMPRESSION {
                         outbox.compress();
                     }
-                    outbox.push(Kind::Pong, frame.id, &shared.clock.physical().to_be_bytes());
+                    let pong = shared.condition.borrow().to_pong(shared.clock.physical(), from.version);
+                    outbox.push(Kind::Pong, frame.id, &pong);
                 }
                 Kind::NodeDirectory => shared.learn(decode(&frame.body).map_err(io::Error::other)?),
                 _ => return Err(malformed("a frame of unexpected kind")),
@@ -196,7 +215,7 @@ async fn receive(
 /// The work for each message of a batch. A call is answered as soon as it ends, and can be cancelled alone (AP4).
 fn begin_batch(
     shared: &Shared,
-    from: &NodeEntry,
+    from: &Caller<'_>,
     body: Bytes,
     outbox: &Arc<Outbox>,
     calls: &Arc<Calls>,
@@ -205,12 +224,12 @@ fn begin_batch(
     for frame in split_frames(body)? {
         match frame.kind {
             Kind::Post => {
-                let handling = shared.service.call(from.node, frame.body);
+                let handling = from.call(shared, frame.body);
                 batch.push(Box::pin(async move { drop(handling.await) }));
             }
             Kind::Call => {
                 let id = frame.id;
-                let (answering, handle) = abortable(shared.service.call(from.node, frame.body));
+                let (answering, handle) = abortable(from.call(shared, frame.body));
                 calls.lock().insert(id, Running::InBatch(handle));
                 let outbox = outbox.clone();
                 let calls = calls.clone();

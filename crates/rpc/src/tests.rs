@@ -18,6 +18,8 @@ use crate::{
     Admin, CallError, DiskHistory, Network, NodeEntry, Parts, Service, Timing, Versions, ask, serve,
 };
 
+mod withdrawal;
+
 const MAX_OFFSET: Duration = Duration::from_millis(250);
 const WITHIN: Duration = Duration::from_secs(10);
 

@@ -49,7 +49,10 @@ fn contacts(network: &Network) -> Vec<Contact> {
             node: entry.node,
             process: entry.process,
             outgoing: conn.is_some(),
-            incoming: network.0.shared.routes.has_incoming(entry.node),
+            // A connection for pings alone is none.
+            incoming: network.0.shared.routes.has_incoming(entry.node)
+                && !network.has_withdrawn(me)
+                && (conn.is_some() || !network.has_withdrawn(entry.node)),
             is_refusing: conn.is_some_and(|conn| omits_me(conn.callers.lock().as_slice())),
         }
     };
@@ -68,6 +71,15 @@ pub(super) async fn refused_and_unlisted(shared: &Shared, node: NodeId) {
     }
 }
 
+/// Refuses each call. It answers on a connection for pings alone.
+pub(crate) struct Refusal;
+
+impl Service for Refusal {
+    fn call(&self, _: NodeId, _: Bytes) -> BoxFuture<'static, Vec<u8>> {
+        Box::pin(std::future::ready(Vec::new()))
+    }
+}
+
 /// RE1: keeps the calls of refused nodes from a service.
 pub(super) struct CallFilter {
     pub service: Arc<dyn Service>,
@@ -78,7 +90,7 @@ impl Service for CallFilter {
     fn call(&self, from: NodeId, message: Bytes) -> BoxFuture<'static, Vec<u8>> {
         if self.cuts.borrow().refused.contains(&from) {
             base::sometimes!("a node refused a caller that it cannot call back");
-            return Box::pin(std::future::ready(Vec::new()));
+            return Refusal.call(from, message);
         }
         self.service.call(from, message)
     }
