@@ -5,6 +5,8 @@ use std::time::Duration;
 use admission::Admission;
 use base::version::{ClusterVersion, Version};
 
+use crate::pending_writes::PendingWrites;
+
 /// The settings of replication.
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -43,6 +45,8 @@ pub struct Config {
     pub version: ClusterVersion,
     /// Snapshots are bulk work.
     pub admission: Admission,
+    /// Counts the writes of the log.
+    pub pending_writes: PendingWrites,
     /// How many keys have their newest version cached ([`storage::HeadCache`]).
     pub heads: usize,
     /// How long a request waits for this replica to become leaseholder before it fails.
@@ -89,6 +93,7 @@ impl Default for Config {
             snapshot_bytes_per_second: 0,
             version: ClusterVersion::new(Version::NEWEST),
             admission: Admission::default(),
+            pending_writes: PendingWrites::default(),
             heads: HEADS.get(),
             leaseholder_wait_max: Duration::from_secs(2),
             size_check_interval: Duration::from_secs(60),

@@ -15,7 +15,8 @@
 //! If the reserve is used up too (another process fills the disk), accepted writes wait for free space. Their clients
 //! do not: after a moment a write fails with "outcome unknown", and a read fails.
 //!
-//! *Not guaranteed*: free space on the disks of followers. What their leader accepts uses their reserve too.
+//! A leader also counts as having only its reserve if it has no quorum without a follower whose disk is full. It learns
+//! that from pings, so what it accepts until then uses the follower's reserve.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
@@ -133,9 +134,14 @@ impl DiskAdmission {
     }
 
     /// Accepts a request, or refuses it.
-    pub(crate) fn admit(&self, request: &Request) -> Result<Admitted, KvError> {
+    pub(crate) fn admit(
+        &self,
+        request: &Request,
+        needs_full_follower: impl FnOnce() -> bool,
+    ) -> Result<Admitted, KvError> {
         let need = Need::of(request);
-        if need > Need::Nothing && need as u8 >= self.refused() {
+        let is_refused_here = need > Need::Nothing && need as u8 >= self.refused();
+        if is_refused_here || (need == Need::Much && needs_full_follower()) {
             base::sometimes!("a write was refused because the disk was full");
             return Err(KvError::DiskFull);
         }
@@ -152,6 +158,11 @@ impl DiskAdmission {
             true => KvError::Unknown("the write waits for free space on a full disk".into()),
             false => KvError::DiskFull,
         }
+    }
+
+    /// Whether less than half of the reserve is left.
+    pub(crate) fn is_reserve_low(&self) -> bool {
+        self.refused() <= Need::Little as u8
     }
 
     fn refused(&self) -> u8 {

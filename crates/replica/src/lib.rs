@@ -32,6 +32,7 @@ mod metrics;
 mod missing_spans;
 mod node_heartbeat;
 mod pending_splits;
+mod pending_writes;
 mod planted;
 mod promise;
 mod proposer;
@@ -56,6 +57,7 @@ pub use config::Config;
 pub use evaluator::{Begin, Evaluator, Evaluators, Ranges};
 pub use load::{Activity, Indivisible, KeySample, RangeCpu};
 pub use node_heartbeat::{NodeHeartbeat, NodeHeartbeatReply};
+pub use pending_writes::{PendingWrite, PendingWrites};
 pub use planted::Bugs;
 #[cfg(any(test, debug_assertions))]
 pub use planted::{Bug, plant};
@@ -66,7 +68,7 @@ pub use raft_faults::misbehave;
 #[cfg(debug_assertions)]
 pub use replica::lease_checker;
 pub use store::{
-    Followers, LogSizes, Members, OpenError, Parts, RangeSelection, Store, bootstrap, damaged_engine,
-    descriptors, join, lost_quorum,
+    Disks, Followers, LogSizes, Members, OpenError, Parts, RangeSelection, Store, Voters, bootstrap,
+    damaged_engine, descriptors, join, lost_quorum,
 };
 pub use write_throttle::HIGH_BACKLOG;

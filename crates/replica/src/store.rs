@@ -64,6 +64,7 @@ mod members;
 mod merge;
 mod neighbours;
 mod quarantine;
+mod quorums;
 mod removal;
 mod replica_leases;
 
@@ -73,6 +74,7 @@ pub use idle_logs::LogSizes;
 pub use members::Members;
 pub(crate) use neighbours::{Neighbours, is_frozen_on};
 use quarantine::Quarantined;
+pub use quorums::{Disks, Voters};
 pub(crate) use removal::remove_state;
 
 /// The parameters of a store.
@@ -183,6 +185,7 @@ struct Inner {
     shared: Arc<Shared>,
     writer: Arc<LogWriter>,
     disk_admission: DiskAdmission,
+    disks: quorums::KnownDisks,
     replicas: RwLock<HashMap<RangeId, Arc<Replica>>>,
     /// The same replicas by key.
     index: RwLock<DescriptorIndex>,
@@ -326,7 +329,8 @@ impl Store {
         let failing = Arc::downgrade(&shared);
         let engine = shared.engines.log.clone();
         let (wait, metrics) = (shared.config.sync_wait_max, shared.metrics.clone());
-        let writer = LogWriter::start(&shared.env, engine, wait, metrics, move |why| {
+        let pending = shared.config.pending_writes.clone();
+        let writer = LogWriter::start(&shared.env, engine, wait, pending, metrics, move |why| {
             if let Some(shared) = failing.upgrade() {
                 shared.fail(&format!("cannot write the log: {why}"));
             }
@@ -352,6 +356,7 @@ impl Store {
             shared,
             writer,
             disk_admission,
+            disks: quorums::KnownDisks::default(),
             replicas,
             index: RwLock::default(),
             tasks,
@@ -588,7 +593,7 @@ impl Store {
             let upto = export.upto;
             return Box::pin(replica.export(gateway, request, upto)).await;
         }
-        let admitted = self.0.disk_admission.admit(&request)?;
+        let admitted = self.0.disk_admission.admit(&request, || self.needs_full_follower(&replica))?;
         if !admitted.delay.is_zero() {
             base::sometimes!("a write was delayed for compactions");
             Box::pin(tokio::time::sleep(admitted.delay)).await;

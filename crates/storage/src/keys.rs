@@ -402,6 +402,8 @@ pub enum NodeState {
     LostLog = 11,
     /// Earlier runs of other nodes, which those nodes have not compared with their disks yet.
     EarlierRuns = 12,
+    /// Never has a value. Its deletion is a write that shows whether the disk answers.
+    Probe = 255,
 }
 
 /// Raft state of a range besides its log entries, in [`Space::Log`](crate::Space::Log). The numbers are on disk and

@@ -27,7 +27,14 @@ impl StoreBuilder<Types, LogStore, StateMachine, Arc<LogWriter>> for Builder {
     async fn build(&self) -> Result<(Arc<LogWriter>, LogStore, StateMachine), StorageError<Types>> {
         let env = testing::env(self.0);
         let (data, log) = (Arc::new(MemEngine::new()), Arc::new(MemEngine::new()));
-        let writer = LogWriter::start(&env, log.clone(), Duration::ZERO, Metrics::default(), |_| {});
+        let writer = LogWriter::start(
+            &env,
+            log.clone(),
+            Duration::ZERO,
+            Default::default(),
+            Metrics::default(),
+            |_| {},
+        );
         // The suite purges logs without any applied entry. No range does that.
         let guard = None;
         let range = RangeId(1);

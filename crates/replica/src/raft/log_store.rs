@@ -732,7 +732,14 @@ mod tests {
         let env = crate::testing::env(Blocking::Pool);
         let engine = FaultEngine::new(Arc::new(MemEngine::new()));
         let log: Arc<dyn Engine> = Arc::new(engine.clone());
-        let writer = LogWriter::start(&env, log.clone(), Duration::ZERO, Metrics::default(), |_| {});
+        let writer = LogWriter::start(
+            &env,
+            log.clone(),
+            Duration::ZERO,
+            Default::default(),
+            Metrics::default(),
+            |_| {},
+        );
         let mut store = LogStore::open(RANGE, env, log, writer, None, Bugs::default()).unwrap();
         let entries =
             (0..10).map(|index| RaftEntry { log_id: log_id(index), payload: openraft::EntryPayload::Blank });

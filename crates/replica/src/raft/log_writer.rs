@@ -31,6 +31,7 @@ use tokio::time::Instant;
 
 use crate::disk_admission::{DISK_FULL_RETRY, Writers};
 use crate::metrics::Metrics;
+use crate::pending_writes::PendingWrites;
 
 /// Receives the result of a batch. Runs on the writer, so it must be quick and must not block.
 pub(crate) type Done = Box<dyn FnOnce(&Result<(), String>) + Send>;
@@ -54,6 +55,7 @@ struct Shared {
     /// How long a sync waits for announced entries at most.
     sync_wait_max: Duration,
     waiting_for_room: Writers,
+    pending: PendingWrites,
     metrics: Metrics,
     /// Called with the error after which nothing can be written any more.
     on_failure: Box<dyn Fn(&str) + Send + Sync>,
@@ -80,6 +82,7 @@ impl LogWriter {
         env: &Env,
         engine: Arc<dyn Engine>,
         sync_wait_max: Duration,
+        pending: PendingWrites,
         metrics: Metrics,
         on_failure: impl Fn(&str) + Send + Sync + 'static,
     ) -> Arc<LogWriter> {
@@ -92,6 +95,7 @@ impl LogWriter {
             arrived: AtomicU64::new(0),
             sync_wait_max,
             waiting_for_room: Writers::default(),
+            pending,
             metrics,
             on_failure: Box::new(on_failure),
         });
@@ -188,12 +192,13 @@ impl Shared {
                     None => return,
                 }
             };
-            let mut waiting = None;
+            let (write, mut waiting) = (self.pending.begin(), None);
             let mut result = self.write(&work);
             while self.waiting_for_room.must_wait(&result, &mut waiting) {
                 self.filled.wait_for(&mut self.queue.lock(), DISK_FULL_RETRY);
                 result = self.write(&work);
             }
+            write.end(result.is_ok());
             self.finish(work, result);
         }
     }
@@ -222,13 +227,14 @@ impl Shared {
                 self.notify.notified().await;
                 continue;
             };
-            let mut waiting = None;
+            let (write, mut waiting) = (self.pending.begin(), None);
             let mut result = self.write(&work);
             while self.waiting_for_room.must_wait(&result, &mut waiting) {
                 tokio::time::sleep(DISK_FULL_RETRY).await;
                 result = self.write(&work);
             }
             env.catch_up().await;
+            write.end(result.is_ok());
             self.finish(work, result);
             // Let the callers run first: their next writes fill the next batch.
             tokio::task::yield_now().await;
@@ -308,9 +314,16 @@ mod tests {
         let failures = Arc::new(AtomicU64::new(0));
         let seen = failures.clone();
         let env = testing::env(blocking);
-        let writer = LogWriter::start(&env, Arc::new(engine), sync_wait_max, Metrics::default(), move |_| {
-            seen.fetch_add(1, Ordering::SeqCst);
-        });
+        let writer = LogWriter::start(
+            &env,
+            Arc::new(engine),
+            sync_wait_max,
+            PendingWrites::default(),
+            Metrics::default(),
+            move |_| {
+                seen.fetch_add(1, Ordering::SeqCst);
+            },
+        );
         (writer, failures)
     }
 

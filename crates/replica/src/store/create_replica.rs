@@ -35,6 +35,9 @@ impl Store {
         if let Some(answer) = self.answer_in_quarantine(range, &message) {
             return answer;
         }
+        if self.saves_reserve(range, &message) {
+            return None;
+        }
         let replica = match self.0.get(range) {
             Some(replica) => replica,
             None => match message.from_leader() {

@@ -47,7 +47,14 @@ pub(crate) struct Replayed {
 
 impl Replayer {
     pub(crate) fn new(env: &Env, engines: &Engines) -> Replayer {
-        let writer = LogWriter::start(env, engines.log.clone(), Duration::ZERO, Metrics::default(), |_| {});
+        let writer = LogWriter::start(
+            env,
+            engines.log.clone(),
+            Duration::ZERO,
+            Default::default(),
+            Metrics::default(),
+            |_| {},
+        );
         Replayer { env: env.clone(), engines: engines.clone(), writer }
     }
 
