@@ -9,6 +9,7 @@
 //! As in PostgreSQL, answers are written at ReadyForQuery, Flush, an error and the start of COPY FROM, and when the buffer
 //! is full. Drivers rely on this: psycopg takes a result that arrives earlier for that of the pipeline's last query.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -41,6 +42,9 @@ const READ_AHEAD_BYTES: usize = 64 << 10;
 /// that arrives together with the last result for a notice, and the application would only see a closed connection.
 const DRAIN_PAUSE: Duration = Duration::from_millis(250);
 
+/// See [`hang_up_if_sick`].
+const HANG_UP_AFTER: Duration = Duration::from_secs(1);
+
 /// Opens the session of a client that has authenticated, and serves it to its end.
 pub async fn serve(gateway: &Gateway, client: Authenticated) {
     let Authenticated { stream, buf, startup } = client;
@@ -52,6 +56,11 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
     };
     if gateway.draining() {
         return refuse(&mut sink, &no_new_sessions()).await;
+    }
+    // In this order, a session is either refused or ended.
+    let terminate = gateway.terminate.lock().clone();
+    if let Err(error) = gateway.accepts_logins() {
+        return refuse(&mut sink, &error).await;
     }
     let replication = gateway.replication.clone().filter(|_| startup.is_replication);
     let session = Session::open(gateway.node.clone(), startup, entry.pid, entry.secret).await;
@@ -68,7 +77,7 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
     greet(&mut sink, &session, &entry);
     let framer = Framer::new(gateway.config.statement_bytes_max);
     let (cancel, shared, wire) = (session.cancel_handle(), session.shared().clone(), sink.wire.clone());
-    let (drain, terminate) = (Watched::new(&gateway.drain), Watched::new(&gateway.terminate));
+    let (drain, terminate) = (Watched::new(&gateway.drain), Watched::new(&terminate));
     let mut connection = Connection {
         gateway,
         reader,
@@ -91,6 +100,12 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
         Err(Closing::Quiet | Closing::Stuck) => connection.session.count_abnormal_end(None),
         Err(Closing::Fatal(error)) => {
             connection.session.count_abnormal_end(Some(&error));
+            let error = match gateway.refusal().filter(|_| error.code() == sqlstate::ADMIN_SHUTDOWN) {
+                Some(why) => {
+                    Error::new(sqlstate::ADMIN_SHUTDOWN, format!("terminating connection because {why}"))
+                }
+                None => error,
+            };
             connection.sink.out.error(ErrorSeverity::Fatal, &error);
         }
     }
@@ -98,9 +113,13 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
     // What the session holds must not wait for a slow client.
     drop(shared);
     // Roll back before the client sees the end of the connection, so that its next connection finds no locks of this
-    // one.
+    // one. On a sick node that may take for ever, and the other nodes free the locks.
+    let hangs_up_first = gateway.refusal().is_some();
+    if !is_stuck && hangs_up_first {
+        sink.shutdown().await;
+    }
     session.close().await;
-    if !is_stuck {
+    if !is_stuck && !hangs_up_first {
         sink.shutdown().await;
     }
     drop(entry);
@@ -138,6 +157,16 @@ fn greet<W: AsyncWrite + Unpin + Send>(sink: &mut ClientSink<W>, session: &Sessi
     sink.ready(session.status());
 }
 
+/// Closes the connection of a session that does not end, because it waits for the disk of a sick node. Its client would
+/// otherwise wait for longer than at a node that has crashed.
+async fn hang_up_if_sick<W: AsyncWrite + Unpin + Send>(gateway: &Gateway, wire: &Wire<W>) -> Infallible {
+    tokio::time::sleep(HANG_UP_AFTER).await;
+    if gateway.refusal().is_some() {
+        wire.shutdown().await;
+    }
+    std::future::pending().await
+}
+
 /// Why a connection ends.
 enum Closing {
     /// The client has sent Terminate.
@@ -168,7 +197,11 @@ macro_rules! watched {
             () = $self.terminate.cancelled() => {
                 cancel.terminate(exec::cancel::Reason::Shutdown);
                 // Its result still counts, because a commit in progress is not stopped. No further message is read.
-                call.await
+                tokio::select! {
+                    biased;
+                    done = call => done,
+                    never = Box::pin($crate::conn::hang_up_if_sick($self.gateway, wire)) => match never {},
+                }
             }
             () = async {
                 tokio::select! {

@@ -139,6 +139,8 @@ impl Wire {
                 (Opening::Closed | Opening::Tls, _) => return Err(Ended::Quiet),
             }
         };
+        // Before the authentication, which reads the catalog.
+        gateway.accepts_logins()?;
         startup.peer = peer;
         startup.tls = self.encrypted.clone();
         if let Some(unknown) = negotiate {

@@ -23,7 +23,9 @@ mod wire;
 use std::sync::Arc;
 
 use base::env::{Socket, Stream};
+use datum::error::sqlstate;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use security::{Pending, Security, Throttle};
 use tokio_util::sync::CancellationToken;
 
@@ -73,7 +75,10 @@ pub struct Gateway {
     /// Logins of the console hash one password at a time, so that they cannot occupy all processors.
     hashing: Arc<tokio::sync::Semaphore>,
     drain: CancellationToken,
-    terminate: CancellationToken,
+    /// Ends the sessions that have begun so far.
+    terminate: Mutex<CancellationToken>,
+    /// Why logins are refused for the time being.
+    refusal: Mutex<Option<String>>,
 }
 
 impl Gateway {
@@ -91,7 +96,8 @@ impl Gateway {
             throttle: Throttle::default(),
             hashing: Arc::new(tokio::sync::Semaphore::new(1)),
             drain: CancellationToken::new(),
-            terminate: CancellationToken::new(),
+            terminate: Mutex::default(),
+            refusal: Mutex::default(),
         }
     }
 
@@ -124,8 +130,18 @@ impl Gateway {
 
     /// Ends every session, even in the middle of a statement.
     pub fn terminate_all(&self) {
-        self.terminate.cancel();
+        self.terminate.lock().cancel();
         self.node.terminate_all();
+    }
+
+    /// Refuses logins with 57P03 and this message, or accepts them again.
+    pub fn refuse_logins(&self, why: Option<String>) {
+        *self.refusal.lock() = why;
+    }
+
+    /// Ends the present sessions of clients, as [`Gateway::terminate_all`] does, but not those that begin later.
+    pub fn end_sessions(&self) {
+        std::mem::take(&mut *self.terminate.lock()).cancel();
     }
 
     /// The open connections.
@@ -136,6 +152,15 @@ impl Gateway {
     /// The greatest number of connections.
     pub fn connections_max(&self) -> usize {
         self.config.connections_max
+    }
+
+    fn refusal(&self) -> Option<String> {
+        self.refusal.lock().clone()
+    }
+
+    /// Fails while logins are refused.
+    fn accepts_logins(&self) -> Result<(), datum::Error> {
+        self.refusal().map_or(Ok(()), |why| Err(datum::Error::new(sqlstate::CANNOT_CONNECT_NOW, why)))
     }
 
     fn draining(&self) -> bool {
