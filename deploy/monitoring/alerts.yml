@@ -27,6 +27,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready."
           runbook_url: docs/operate/runbooks/node-not-ready.md
+      - alert: HoldfastNodeSick
+        expr: holdfast_node_sick == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot write: {{ $labels.cause }}."
+          runbook_url: docs/operate/runbooks/sick-node.md
       - alert: HoldfastNodeRestarts
         expr: changes(process_start_time_seconds{job=~".*holdfast.*"}[30m]) >= 3
         labels:

@@ -1,4 +1,4 @@
-"""A disk that can stall, fail and lose power. `preload.c` is loaded into the node, and looks for flag files."""
+"""A disk that can stall, fail, fill and lose power. `preload.c` is loaded into the node, and looks for flag files."""
 
 import os
 import pathlib
@@ -15,6 +15,7 @@ class Disk:
     def __init__(self, directory: pathlib.Path) -> None:
         self._directory = directory
         self._synced = directory.with_suffix(".synced")
+        self.ballast = directory.with_suffix(".ballast")
         self.library = preload_library()
         self.env = {"CHAOS_DISK": str(directory)}
 
@@ -24,17 +25,24 @@ class Disk:
 
     def slow(self, ms: int) -> None:
         """Makes each sync take this long."""
-        # A sync may read the file at any moment, so it gets its name when it is complete.
+        self._publish(".slow", ms)
+
+    def fill(self, free_bytes: int = 200 << 20) -> None:
+        """Makes the volume report this much free space, less the size of `ballast`. The default is within a node's reserve."""
+        self._publish(".free", free_bytes)
+
+    def _publish(self, suffix: str, number: int) -> None:
+        # The node may read the file at any moment, so it gets its name when it is complete.
         partial = self._directory.with_suffix(".partial")
-        partial.write_text(str(ms))
-        partial.rename(partial.with_suffix(".slow"))
+        partial.write_text(str(number))
+        partial.rename(partial.with_suffix(suffix))
 
     def crash_at_sync(self, number: int, first: str) -> None:
         """Kills the node before this sync. Number 1 is the first sync of a file with `first` in its path."""
         self._directory.with_suffix(".crash").write_text(f"{number} {first}")
 
     def heal(self) -> None:
-        for suffix in (".stall", ".fail", ".slow", ".crash"):
+        for suffix in (".stall", ".fail", ".slow", ".free", ".crash"):
             self._directory.with_suffix(suffix).unlink(missing_ok=True)
 
     def settle(self) -> None:

@@ -2,6 +2,7 @@
 //
 //   CHAOS_DISK=PATH   while PATH.stall exists, syncs and writes of files wait; while PATH.fail exists, they fail (EIO);
 //                     while PATH.slow exists, each sync takes as many milliseconds as it says;
+//                     while PATH.free exists, the volume has as many free bytes as it says, less the size of PATH.ballast;
 //                     if PATH.crash says "N TEXT", the process is killed at its Nth sync, counted from the first one
 //                     of a file with TEXT in its path;
 //                     PATH.synced is told after each sync how long which file is now for certain
@@ -17,10 +18,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-static char stall[4096], fail[4096], slow[4096], crash[4096];
+static char stall[4096], fail[4096], slow[4096], crash[4096], space[4096], ballast[4096];
 static int from, synced = -1;
 
 __attribute__((constructor)) static void begin(void) {
@@ -30,6 +32,8 @@ __attribute__((constructor)) static void begin(void) {
         snprintf(fail, sizeof fail, "%s.fail", disk);
         snprintf(slow, sizeof slow, "%s.slow", disk);
         snprintf(crash, sizeof crash, "%s.crash", disk);
+        snprintf(space, sizeof space, "%s.free", disk);
+        snprintf(ballast, sizeof ballast, "%s.ballast", disk);
         char path[4096];
         snprintf(path, sizeof path, "%s.synced", disk);
         synced = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
@@ -110,6 +114,29 @@ ssize_t write(int fd, const void *bytes, size_t length) {
     }
     return real(fd, bytes, length);
 }
+
+// The free blocks of this size: those of the real volume, unless PATH.free exists.
+static uint64_t free_blocks(uint64_t real, uint64_t block) {
+    FILE *file = *space ? fopen(space, "re") : NULL;
+    long long bytes;
+    struct stat about;
+    if (!file) return real;
+    int known = fscanf(file, "%lld", &bytes) == 1;
+    fclose(file);
+    if (!known) return real;
+    if (stat(ballast, &about) == 0) bytes -= about.st_size;
+    return bytes > 0 ? bytes / block : 0;
+}
+
+#define WITH_SPACE(name) \
+    int name(const char *path, struct name *about) { \
+        REAL(name); \
+        int result = real(path, about); \
+        if (result == 0) about->f_bfree = about->f_bavail = free_blocks(about->f_bavail, about->f_frsize); \
+        return result; \
+    }
+WITH_SPACE(statvfs)
+WITH_SPACE(statvfs64)
 
 int connect(int fd, const struct sockaddr *to, socklen_t length) {
     REAL(connect);

@@ -137,6 +137,7 @@ CASES = [
     ("NodeDown", "up", "1x28 0 0", "1x20 0x9", {}),
     ("NodeSilent", 'holdfast_nodes{state="silent"}', "0x28 1 1", "1x30", {}),
     ("NodeNotReady", "holdfast_node_ready", "1x26 0x3", "0x30", {}),
+    ("NodeSick", 'holdfast_node_sick{cause="hung_disk"}', "0x29 1", "0x27 1x2", {}),
     ("NodeRestarts", "process_start_time_seconds", "1x10 2x19", "1x10 2x5 3x5 4x7", {}),
     ("RangesUnavailable", 'holdfast_ranges{mode="floor"}', "0x29 1", "0x27 1x2", {}),
     ("RangesUnderReplicated", 'holdfast_ranges{mode="degraded"}', "0x20 1x9", "1x30", {}),

@@ -3,7 +3,7 @@
 use base::NodeId;
 use base::version::Version;
 use proto::{RangeMode, RangeStatus};
-use rpc::Versions;
+use rpc::{Condition, Versions};
 use server::cluster::join_service::NodeStatus;
 use server::cluster::upgrade::VersionReport;
 use server::placement::overview::{NodeSummary, Summary};
@@ -28,13 +28,15 @@ impl pb::GetStatusResponse {
     }
 }
 
-pub(crate) fn node(status: NodeStatus) -> pb::Node {
-    let state = match (status.live, status.entry.process.0) {
+pub(crate) fn node(status: NodeStatus, condition_of: impl Fn(NodeId) -> Option<Condition>) -> pb::Node {
+    let condition = condition_of(status.entry.node).unwrap_or_default();
+    let state = match (status.live && !condition.is_withdrawn, status.entry.process.0) {
         (true, _) => pb::NodeState::Live,
         (false, 0) => pb::NodeState::New,
         (false, _) => pb::NodeState::Silent,
     };
-    pb::Node { node_id: status.entry.node.0, address: status.entry.addr, state: state.into() }
+    let sickness = condition.description().unwrap_or_default();
+    pb::Node { node_id: status.entry.node.0, address: status.entry.addr, state: state.into(), sickness }
 }
 
 pub(crate) fn status(

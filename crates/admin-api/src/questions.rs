@@ -32,8 +32,19 @@ pub(crate) enum Respondent {
 impl Respondent {
     pub async fn nodes(&self) -> Result<Vec<pb::Node>, Error> {
         match self.ask(Question::Nodes).await? {
-            Answer::Nodes(nodes) => Ok(nodes.into_iter().map(convert::node).collect()),
+            Answer::Nodes(nodes) => Ok(nodes
+                .into_iter()
+                .map(|status| convert::node(status, |node| self.condition_of(node)))
+                .collect()),
             other => Err(unexpected(&other)),
+        }
+    }
+
+    /// A node that is older than the API knows no conditions.
+    fn condition_of(&self, node: NodeId) -> Option<rpc::Condition> {
+        match self {
+            Respondent::Local(calls) => calls.condition_of(node),
+            Respondent::Remote { .. } => None,
         }
     }
 

@@ -52,6 +52,7 @@ fn state(node: &Node) -> &'static str {
     match node.state() {
         NodeState::Live => "live",
         NodeState::New => "new",
+        NodeState::Silent if !node.sickness.is_empty() => "sick",
         NodeState::Silent => "silent",
         NodeState::Unspecified => "?",
     }
@@ -92,6 +93,9 @@ fn show_placement(status: &GetStatusResponse) {
             known.replica_count, known.leader_count, known.locality
         );
         println!("{}", line.trim_end());
+    }
+    for node in status.nodes.iter().filter(|node| !node.sickness.is_empty()) {
+        println!("\nnode {} is sick: {}", node.node_id, node.sickness);
     }
 }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 use base::Timestamp;
 use base::env::Env;
 use hybrid_clock::{Bound, BoundError, Clock, NearBound, Options, UpperBound, Uptime};
+use replica::PendingWrites;
 use storage::keys::{NodeState, node_state_key};
 use storage::{Engine, Space, WriteBatch};
 use tokio_util::sync::CancellationToken;
@@ -144,12 +145,14 @@ pub fn open(
 
 /// Stores the clock's next bound well before the present one is reached, until `stop`. Tasks that need a timestamp do not
 /// wait for the disk.
-pub async fn keep_bound(env: Env, clock: Clock, stop: CancellationToken) {
+pub async fn keep_bound(env: Env, clock: Clock, writes: PendingWrites, stop: CancellationToken) {
     let keeping = async {
         loop {
             while let Some(extension) = clock.extension() {
-                let stored = env.run_blocking(move || extension.store()).await;
-                if let Err(error) = clock.extended(stored) {
+                let write = writes.begin();
+                let stored = clock.extended(env.run_blocking(move || extension.store()).await);
+                write.end(stored.is_ok());
+                if let Err(error) = stored {
                     tracing::error!(%error, "the clock's bound cannot be written");
                     break;
                 }

@@ -52,6 +52,7 @@ pub(crate) mod replica_leases;
 pub mod replication;
 mod sizes;
 mod slot_peers;
+pub(crate) mod successor;
 mod table_gates;
 mod traced_requests;
 pub mod txn_status;

@@ -29,6 +29,7 @@ mod recovery;
 mod reload;
 pub mod repair;
 mod settings;
+mod sickness;
 pub mod system_keys;
 pub mod telemetry;
 
@@ -38,3 +39,4 @@ pub use clock::{ClockConfig, ClockReading, stored_bound};
 pub use cluster::Identity;
 pub use config::Config;
 pub use node::{Identify, Listening, Node, StartError};
+pub use rpc::{Condition, Trouble};

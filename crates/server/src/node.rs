@@ -21,9 +21,9 @@ use storage::{Engines, Health};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::Identity;
 use crate::cluster::call_service::CallService;
 use crate::cluster::join_service::JoinService;
+use crate::cluster::{Identity, successor};
 use crate::config::Config;
 use crate::placement::overview::Overview;
 use crate::repair::Repair;
@@ -170,6 +170,11 @@ impl Node {
         self.network.watch_versions()
     }
 
+    /// What this node says about its disk.
+    pub fn condition(&self) -> rpc::Condition {
+        self.network.condition()
+    }
+
     /// The checks and repairs of this node.
     pub fn repair(&self) -> &Repair {
         &self.repair
@@ -304,18 +309,7 @@ impl Node {
     /// Transfers the leadership of all ranges to other nodes, so that clients need not wait for leases to expire. The
     /// node itself continues to run. Returns whether that was done in time.
     pub async fn transfer_leaderships(&self) -> bool {
-        let next_leader = |range: &RangeDescriptor| {
-            let live = |node: &NodeId| *node != self.identity.node && self.network.is_live(*node);
-            let mut live: Vec<NodeId> = range.voters().filter(live).collect();
-            // A leadership stays in its region if it can.
-            let is_near = |node: &NodeId| self.network.topology().is_near(*node);
-            if live.iter().any(is_near) {
-                live.retain(is_near);
-            }
-            // Depends on the range, so that the leaderships are distributed over the nodes.
-            let chosen = range.id.0 as usize % live.len().max(1);
-            (!live.is_empty()).then(|| live.swap_remove(chosen))
-        };
+        let next_leader = |range: &RangeDescriptor| successor::next_leader(&self.network, range);
         let is_done =
             tokio::time::timeout(END_TIMEOUT, self.store.transfer_leaderships(next_leader)).await.is_ok();
         if !is_done {

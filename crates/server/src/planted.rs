@@ -23,4 +23,14 @@ base::planted_bugs! {
     RepairLeavesRegion,
     /// Against DI1: a range that must survive a region gets most of its voters in one.
     QuorumInOneRegion,
+    /// Against SN1: a node whose disk hangs does not withdraw.
+    HungNodeStays,
+    /// Against SN2: a node whose disk is full keeps its leaderships, and does not withdraw.
+    FullNodeKeepsRanges,
+    /// Against SN3: a node whose disk is full withdraws although a range needs it.
+    SickNodeIgnoresQuorum,
+    /// Against SN4: a write that takes a second counts as hung.
+    SlowDiskIsSick,
+    /// Against SN5: a node that has withdrawn returns only if a range needs it.
+    SickNodeStaysOut,
 }

@@ -51,6 +51,11 @@ impl AdminCalls {
         })
     }
 
+    /// The condition of a node that answers pings.
+    pub fn condition_of(&self, node: NodeId) -> Option<rpc::Condition> {
+        self.join_service.network().ok()?.condition_of(node)
+    }
+
     /// Whether `/healthz` succeeds.
     pub fn is_alive(&self) -> bool {
         self.health.upgrade().is_some_and(|health| health.alive().is_ok())

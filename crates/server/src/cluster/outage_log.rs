@@ -8,7 +8,6 @@ use replica::Store;
 use tokio_util::sync::CancellationToken;
 
 use super::peers::Peers;
-use super::replica_gc::is_in_transit;
 use crate::placement::overview::Overview;
 
 /// A connection that is back within this time is not worth a warning.
@@ -27,16 +26,15 @@ pub async fn run(peers: Peers, store: Store, overview: Overview, stop: Cancellat
             let now = lost_nodes(&peers, &members, &overview);
             for entry in network.nodes() {
                 let (node, addr) = (entry.node, entry.addr);
-                if now.contains(&node) && !lost.contains(&node) {
+                if now.contains(&node) && !lost.contains(&node) && !network.has_withdrawn(node) {
                     tracing::warn!(%node, addr, "lost a peer: the node cannot be reached");
                 } else if lost.contains(&node) && !now.contains(&node) && network.is_live(node) {
                     tracing::info!(%node, addr, "the peer is back: the node can be reached again");
                 }
             }
-            // The descriptors are on disk, so they are read only if the answer may have changed.
-            if (now != lost || !has_quorum)
-                && let Some(ranges) = without_quorum(&store, &now)
-            {
+            // There may be thousands of ranges, so they are visited only if the answer may have changed.
+            if now != lost || !has_quorum {
+                let ranges = without_quorum(&store, &now);
                 match (has_quorum, ranges.first()) {
                     (true, Some(first)) => tracing::warn!(
                         ranges = ranges.len(),
@@ -66,6 +64,10 @@ pub async fn run(peers: Peers, store: Store, overview: Overview, stop: Cancellat
 
 /// The members that have been silent for too long. A decommissioned node is expected to stop.
 fn lost_nodes(peers: &Peers, members: &BTreeSet<NodeId>, overview: &Overview) -> BTreeSet<NodeId> {
+    if peers.network().condition().is_withdrawn {
+        // This node is the cause, and has logged that.
+        return BTreeSet::new();
+    }
     let summary = overview.summary();
     let has_left = |node: NodeId| {
         summary.left.contains(&node)
@@ -78,12 +80,10 @@ fn lost_nodes(peers: &Peers, members: &BTreeSet<NodeId>, overview: &Overview) ->
     members.iter().copied().filter(|node| is_silent(*node) && !has_left(*node)).collect()
 }
 
-/// The ranges with a replica here of whose voters at least half are lost. `None` if the engine cannot be read.
-fn without_quorum(store: &Store, lost: &BTreeSet<NodeId>) -> Option<Vec<RangeId>> {
-    let mut ranges = store.descriptors().ok()?;
-    ranges.retain(|range| {
-        let away = range.voters().filter(|node| lost.contains(node)).count();
-        away > 0 && away * 2 >= range.voters().count() && !is_in_transit(range, store.node())
-    });
-    Some(ranges.iter().map(|range| range.id).collect())
+/// The ranges with a replica here that have no quorum without the lost nodes.
+fn without_quorum(store: &Store, lost: &BTreeSet<NodeId>) -> Vec<RangeId> {
+    let all = store.all_voters().into_iter();
+    all.filter(|(_, voters)| !voters.has_quorum(|node| !lost.contains(&node)))
+        .map(|(range, _)| range)
+        .collect()
 }

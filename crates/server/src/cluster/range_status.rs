@@ -176,7 +176,10 @@ impl RangeStatuses {
         nodes: &[NodeCondition],
     ) -> RangeMode {
         let all = range.voters().count();
-        let live = range.voters().filter(|node| self.peers.is_live(*node) && !behind.contains(node)).count();
+        let serves = |node: NodeId| self.peers.is_live(node) && !behind.contains(&node);
+        let live = range.voters().filter(|node| serves(*node)).count();
+        // In the middle of a change of voters, the descriptor lacks one.
+        let has_quorum = || self.store.voters(range.id).is_some_and(|voters| voters.has_quorum(serves));
         let is_incomplete =
             || match self.overview.zones().filter(|zones| fit::has_roles(zones.at(&range.span))) {
                 Some(zones) => {
@@ -188,7 +191,7 @@ impl RangeStatuses {
                     all < fit::wanted(self.configured_replicas(range), live) || range.replicas.len() > all
                 }
             };
-        if !is_led || live < all / 2 + 1 {
+        if !is_led || (live < all / 2 + 1 && !has_quorum()) {
             RangeMode::Floor
         } else if live < all {
             RangeMode::Degraded

@@ -111,9 +111,3 @@ async fn delete_quarantined(store: &Store, peers: &Peers) {
 async fn led_without(peers: &Peers, store: &Store, leader: NodeId, ranges: Vec<RangeId>) -> Vec<RangeId> {
     peers.look_up(leader, &Call::Without(store.node(), ranges)).await.unwrap_or_default()
 }
-
-/// Whether the replica at `node` has seen only the first half of a change of voters, in which it comes or goes. Its
-/// descriptor then lacks a voter, and a replica that goes may never get a later one. So it says nothing about a quorum.
-pub(crate) fn is_in_transit(range: &RangeDescriptor, node: NodeId) -> bool {
-    !range.has_voter(node) && range.voters().count().is_multiple_of(2)
-}

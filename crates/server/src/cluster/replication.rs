@@ -97,13 +97,14 @@ pub(crate) fn look(
         let leaving = known.is_some_and(|known| known.leaving);
         // A node that leaves and does not respond will not come back.
         let dead_after = if leaving { GONE_AFTER } else { overview.dead_after() };
+        let is_sick = network.is_sick(entry.node);
         NodeCondition {
             node: entry.node,
             live: network.is_live(entry.node),
             lost: network.silent_for(entry.node).is_some_and(|silent| silent > dead_after)
                 || nodes.iter().any(|other| other.addr == entry.addr && other.node > entry.node),
-            unfit: unfit.get(&entry.node).is_some_and(Setback::is_unfit),
-            paused: unfit.get(&entry.node).is_some_and(Setback::is_paused),
+            unfit: is_sick || unfit.get(&entry.node).is_some_and(Setback::is_unfit),
+            paused: is_sick || unfit.get(&entry.node).is_some_and(Setback::is_paused),
             leaving,
             locality: Locality::greeted(network.topology(), entry.node)
                 .or_else(|| known.map(|known| known.locality.clone()))

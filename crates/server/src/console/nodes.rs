@@ -7,7 +7,7 @@ use proto::RangeMode;
 
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, optional, table, text};
-use super::layout::{note, tile};
+use super::layout::{note, tile, warning};
 use super::{Visit, ranges, regions, units};
 use crate::cluster::calls::Call;
 use crate::cluster::inspection::{Inspection, NodeFacts};
@@ -46,6 +46,8 @@ pub async fn page(visit: &Visit<'_>) -> Html {
 
     let (nodes, summary) = (network.nodes(), status.overview.summary());
     let is_live = |node| node == me || network.is_live(node) || facts.contains_key(&node);
+    let sickness = |node| Some((node, network.condition_of(node)?.description()?));
+    let sick: BTreeMap<NodeId, String> = nodes.iter().filter_map(|entry| sickness(entry.node)).collect();
     let live = nodes.iter().filter(|entry| is_live(entry.node)).count();
     let in_mode = |modes: &[RangeMode]| all.iter().filter(|range| modes.contains(&range.mode)).count() as u64;
     let (lacking, unavailable) = (
@@ -76,6 +78,7 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         let (node, facts, known) = (entry.node, facts.get(&entry.node), summary.node(entry.node));
         let share = listed.is_ok().then(|| shares.get(&node).copied().unwrap_or_default());
         let state = match network.silent_for(node) {
+            _ if sick.contains_key(&node) => Tone::Bad.badge("sick"),
             Some(silent) if !is_live(node) => {
                 Tone::Bad.badge(format!("silent for {}", units::millis(silent.as_secs_f64() * 1e3)))
             }
@@ -117,7 +120,8 @@ pub async fn page(visit: &Visit<'_>) -> Html {
         Number("Version"),
     ];
     html!(
-        r#"{}{}{}<div class="tiles">{}</div>{}{}{}"#,
+        r#"{}{}{}{}<div class="tiles">{}</div>{}{}{}"#,
+        sick.iter().map(|(node, why)| warning(format!("Node {} is sick: {why}.", node.0))).collect::<Html>(),
         ranges::warnings(&listed),
         conflicts,
         visit.missing(&others.missing, "Its load, sessions and memory are not known."),
@@ -139,5 +143,5 @@ async fn unasked_conflicts(visit: &Visit<'_>) -> Html {
     databases.extend(others.found.into_iter().flat_map(|(_, names)| names));
     databases.sort();
     databases.dedup();
-    databases.iter().map(|name| super::layout::warning(exec::unasked_conflicts::advice(name))).collect()
+    databases.iter().map(|name| warning(exec::unasked_conflicts::advice(name))).collect()
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use base::NodeId;
 use replica::Store;
+use rpc::Trouble;
 use tokio::sync::watch;
 
 use super::catch_up::Lag;
 use crate::cluster::peers::Peers;
-use crate::cluster::replica_gc::is_in_transit;
 
 /// The interval of [`Readiness::await_reached`].
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -56,6 +56,13 @@ impl Readiness {
 
     fn check_among(&self, voters: BTreeSet<NodeId>) -> Result<(), String> {
         let network = self.peers.network();
+        let condition = network.condition();
+        // A full node that has not withdrawn is needed, and serves reads.
+        if let Some(why) = condition.sickness()
+            && (condition.is_withdrawn || condition.trouble == Some(Trouble::Hung))
+        {
+            return Err(format!("the node is sick: {why}"));
+        }
         let state = State {
             clock_off_ms: network.is_clock_wrong().then(|| network.clock_ahead().unsigned_abs() / 1_000_000),
             is_rebuilding: !self.store.quarantined().is_empty(),
@@ -71,8 +78,12 @@ impl Readiness {
     /// A node without a replica of it counts all nodes.
     fn voters(&self) -> BTreeSet<NodeId> {
         let here = self.store.descriptor_of_key(&catalog::keys::catalog_version());
-        let here = here.filter(|range| !is_in_transit(range, self.store.node()));
-        here.map_or_else(|| self.peers.members(), |range| range.voters().collect())
+        let Some(voters) = here.and_then(|range| self.store.voters(range.id)) else {
+            return self.peers.members();
+        };
+        // While the voters change, either set can lack its majority.
+        let lacking = voters.without_majority(|node| self.peers.network().is_mutual(node));
+        lacking.or(voters.0.last()).cloned().unwrap_or_default()
     }
 }
 

@@ -8,8 +8,8 @@
 //!   serve          background tasks and the SQL port
 //! ```
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use admission::Admission;
@@ -23,7 +23,7 @@ use gateway::Gateway;
 use hybrid_clock::Clock;
 use proto::BoxFuture;
 use range::WaitGraph;
-use replica::{Ranges, Store};
+use replica::{PendingWrites, Ranges, Store};
 use router::Router;
 use rpc::{Network, NodeEntry};
 use security::Pending;
@@ -66,6 +66,7 @@ use crate::placement::{frozen, splitter};
 use crate::ranges::{FIRST_RANGE, Ranges as RangesOfCluster};
 use crate::recovery::{self, Recovery};
 use crate::repair::{self, Repair};
+use crate::sickness::{self, Watchdog};
 use crate::{audit_file, clock, console, gc, http, listen, memory_guard, reload};
 
 /// While a start waits for its ranges, it logs this often what it waits for. It waits without limit, because the other
@@ -198,6 +199,8 @@ impl Listening {
                 running,
                 reload: Arc::default(),
                 stopping: Arc::default(),
+                writes: PendingWrites::default(),
+                gateway: Arc::default(),
             };
             start.join_service.set_log_filter(start.config.telemetry.log_filter.clone());
             *start.join_service.bundle_source.lock() = BundleSource::new(&start.config, &start.health);
@@ -242,6 +245,9 @@ struct Start {
     reload: Arc<Notify>,
     /// Whether this node stops, or is about to.
     stopping: Arc<AtomicBool>,
+    writes: PendingWrites,
+    /// For the watchdog, which starts earlier.
+    gateway: Arc<OnceLock<Weak<Gateway>>>,
 }
 
 /// This node as a member of its cluster.
@@ -350,7 +356,8 @@ impl Start {
             health: &self.health,
         };
         check.run().await.map_err(StartError::Failed)?;
-        self.spawn("clock-bound", clock::keep_bound(env.clone(), clock.clone(), self.stop()));
+        let keeping = clock::keep_bound(env.clone(), clock.clone(), self.writes.clone(), self.stop());
+        self.spawn("clock-bound", keeping);
         self.health.set_stage("opening the replicas");
         // Replicas and transactions expect that the first bound is on disk.
         clock.wait_now().await.map_err(|e| StartError::Clock(e.to_string()))?;
@@ -439,6 +446,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             config: replica::Config {
                 leaseholder_wait_max: LEASEHOLDER_WAIT_MAX,
                 admission: self.admission.clone(),
+                pending_writes: self.writes.clone(),
                 log_bytes_max,
                 log_bytes_flush: log_bytes_max.saturating_mul(8),
                 log_bytes_kept: log_bytes_max.saturating_mul(64),
@@ -458,6 +466,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
             old_copy::quarantine(&store, network, history).await;
         }
         self.spawn("old-copy", old_copy::watch(store.clone(), network.clone(), history.clone(), self.stop()));
+        self.watch_disk(peers.clone(), store.clone());
         let pressure =
             write_pressure::run(self.admission.clone(), self.engines.clone(), store.clone(), peers.clone());
         self.spawn_until_stop("write-pressure", pressure);
@@ -728,6 +737,16 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         self.spawn_until_stop("jobs", node.durable_jobs.clone().work(kinds));
     }
 
+    /// Starts to watch the disk of this node.
+    fn watch_disk(&mut self, peers: Peers, store: Store) {
+        let (writes, is_full) = (self.writes.clone(), Arc::<AtomicBool>::default());
+        let (env, engines, network) = (self.env.clone(), self.engines.clone(), peers.network().clone());
+        let probing = sickness::probe::run(env, engines, network, writes.clone(), is_full.clone());
+        self.spawn_until_stop("disk-probe", probing);
+        let (gateway, metrics) = (self.gateway.clone(), self.metrics.clone());
+        self.spawn_until_stop("watchdog", Watchdog { peers, store, gateway, writes, is_full, metrics }.run());
+    }
+
     /// Starts the background tasks, and opens the SQL port for clients.
     fn serve(
         mut self,
@@ -755,6 +774,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let gateway = Gateway::new(node.clone(), limits, self.env.secret_rng().child());
         let gateway = Arc::new(gateway.with_replication(publisher.clone()));
         self.health.add_gauges(health::node_gauges(&status, &self.engines, &gateway, &memory, &self.metrics));
+        self.gateway.get_or_init(|| Arc::downgrade(&gateway));
         let pages = console::router(console::Parts {
             sql: node.clone(),
             gateway: gateway.clone(),

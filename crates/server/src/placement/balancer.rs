@@ -178,6 +178,10 @@ impl Balancer {
         let limits = self.limits.with_settings();
         let mut view =
             memory.survey.view(nodes.into_iter(), &known, &departures, &zones, &limits, &mut memory.history);
+        for (id, node) in &mut view.nodes {
+            // A node that stays in spite of its full disk gets neither replicas nor leaderships.
+            node.live &= !self.here.peers.network().is_sick(*id);
+        }
         view.moving = memory.queue.running().to_vec();
         view.queued_max = QUEUED_MAX.get();
         overview

@@ -1,0 +1,153 @@
+//! Keeps a node whose disk hangs or is full from holding up the others (docs/internals/sick-nodes.md).
+//!
+//! ```text
+//!   pending writes, free space ──► Judge ──► condition in the pings ──► withdrawn: cut off, as if it were dead
+//!   conditions of the peers ──────►  │
+//!                                    └─────► leaderships move, sessions end
+//! ```
+//!
+//! Only progress depends on this. Nothing here waits for the disk or for a timestamp, except the probe and the transfers
+//! of a node that is merely full.
+
+mod judge;
+pub mod probe;
+mod report;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use base::NodeId;
+use base::metrics::Registry;
+use gateway::Gateway;
+use replica::{Disks, PendingWrites, Store, Voters};
+use rpc::{Condition, Trouble};
+
+use self::judge::{Judge, Quorums, Signs, Verdict};
+use self::report::Report;
+use crate::cluster::peers::Peers;
+use crate::cluster::successor::next_leader;
+
+/// Time is counted in looks. So a process that was paused does not take the pause for a stall of its disk.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// How long a full node waits for its transfers before it withdraws all the same.
+const TRANSFERS_WITHIN: Duration = Duration::from_secs(2);
+
+/// Watches the disk of this node, and acts on what it finds.
+pub struct Watchdog {
+    /// The other nodes.
+    pub peers: Peers,
+    /// The replicas of this node.
+    pub store: Store,
+    /// The sessions of this node, once it has started.
+    pub gateway: Arc<OnceLock<Weak<Gateway>>>,
+    /// The writes to the disk.
+    pub writes: PendingWrites,
+    /// Set by the [`probe`].
+    pub is_full: Arc<AtomicBool>,
+    /// Where the metrics are registered.
+    pub metrics: Registry,
+}
+
+/// The other nodes at one look.
+struct Others<'w> {
+    watchdog: &'w Watchdog,
+    /// Of those that answer pings.
+    conditions: BTreeMap<NodeId, Condition>,
+}
+
+impl Watchdog {
+    /// Runs until it is dropped.
+    pub async fn run(self) {
+        let (network, me) = (self.peers.network(), self.store.node());
+        let (mut judge, mut report) = (Judge::default(), Report::new(me, &self.metrics));
+        let (mut stalled_for, mut waited_after) = (Duration::ZERO, None);
+        let mut before = Verdict::default();
+        loop {
+            tokio::time::sleep(LOOK_EVERY).await;
+            let waits_after = self.writes.waiting_after();
+            let is_stalled = waits_after.is_some() && waits_after == waited_after;
+            stalled_for = if is_stalled { stalled_for + LOOK_EVERY } else { Duration::ZERO };
+            waited_after = waits_after;
+            let signs = Signs {
+                stalled_for,
+                is_full: self.is_full.load(Ordering::Relaxed),
+                is_rebuilding: !self.store.quarantined().is_empty(),
+            };
+            let others = self.others();
+            self.store.set_disks(others.disks(signs.is_full));
+            let verdict = judge.look(LOOK_EVERY, signs, &others);
+            if verdict.sheds_ranges {
+                self.shed_ranges(&others).await;
+            }
+            network.set_condition(verdict.condition);
+            self.treat_sessions(before, verdict);
+            before = verdict;
+            // Last, because the log may be on the same disk.
+            report.note(me, verdict.condition);
+            others.conditions.iter().for_each(|(node, condition)| report.note(*node, *condition));
+        }
+    }
+
+    fn others(&self) -> Others<'_> {
+        let (network, me) = (self.peers.network(), self.store.node());
+        let nodes = network.nodes().into_iter().map(|entry| entry.node).filter(|node| *node != me);
+        let conditions = nodes.filter_map(|node| Some((node, network.condition_of(node)?))).collect();
+        Others { watchdog: self, conditions }
+    }
+
+    /// A full disk still has its reserve, so the clients of these ranges need not wait for elections.
+    async fn shed_ranges(&self, others: &Others<'_>) {
+        let transferring = self.store.transfer_leaderships(|range| {
+            self.store.voters(range.id).filter(|voters| voters.has_quorum(|node| others.can_write(node)))?;
+            next_leader(self.peers.network(), range).filter(|node| others.can_write(*node))
+        });
+        let _timeout = tokio::time::timeout(TRANSFERS_WITHIN, transferring).await;
+    }
+
+    fn treat_sessions(&self, before: Verdict, now: Verdict) {
+        let Some(gateway) = self.gateway.get().and_then(Weak::upgrade) else { return };
+        let why = now.condition.sickness().filter(|_| now.condition.is_withdrawn);
+        gateway.refuse_logins(why.map(|why| format!("node {} is sick: {why}", self.store.node().0)));
+        if now.ends_sessions && !before.ends_sessions {
+            base::sometimes!("a sick node left its ranges and its clients to the others");
+            gateway.end_sessions();
+        }
+    }
+}
+
+impl Others<'_> {
+    fn can_write(&self, node: NodeId) -> bool {
+        self.conditions.get(&node).is_some_and(|other| matches!(other.trouble, None | Some(Trouble::Slow)))
+    }
+
+    fn disks(&self, is_full_here: bool) -> Disks {
+        let nodes = self.conditions.keys().copied();
+        let full = nodes.clone().filter(|node| self.conditions[node].trouble == Some(Trouble::Full));
+        let full = full.chain(is_full_here.then(|| self.watchdog.store.node())).collect();
+        Disks { healthy: nodes.filter(|node| self.can_write(*node)).collect(), full }
+    }
+
+    /// The voters of the ranges that this node votes in. A node without any is judged by a majority of all nodes.
+    fn groups(&self) -> Vec<Voters> {
+        let Watchdog { store, peers, .. } = self.watchdog;
+        let all = store.all_voters().into_iter().map(|(_, voters)| voters);
+        let groups: Vec<Voters> = all.filter(|voters| voters.contains(store.node())).collect();
+        if groups.is_empty() { vec![Voters(vec![peers.members()])] } else { groups }
+    }
+}
+
+impl Quorums for Others<'_> {
+    fn can_any_go_on(&self) -> bool {
+        // A full node serves reads, and may be withdrawn only because it has not noticed yet that it is needed.
+        let answers = |other: &Condition| matches!(other.trouble, None | Some(Trouble::Full));
+        let prompt: BTreeSet<NodeId> =
+            self.conditions.iter().filter(|(_, other)| answers(other)).map(|(node, _)| *node).collect();
+        self.groups().iter().any(|voters| voters.has_quorum(|node| prompt.contains(&node)))
+    }
+
+    fn can_all_go_on(&self) -> bool {
+        self.groups().iter().all(|voters| voters.has_quorum(|node| self.can_write(node)))
+    }
+}
