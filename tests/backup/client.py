@@ -51,4 +51,13 @@ def dump(node, database=None):
     command = ["pg_dump", node.url(database)] if database else ["pg_dumpall", "--dbname", node.url(), "--database", "holdfast"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stderr
-    return [line for line in done.stdout.splitlines() if not re.match(r"\\(un)?restrict |SELECT pg_catalog.setval", line)]
+    return comparable(done.stdout)
+
+
+def comparable(dumped):
+    """The lines of a dump, without those that depend on the run or on the minor version of pg_dump.
+
+    Later minor versions print `\\restrict`, and an empty line with it.
+    """
+    left_out = r"$|\\(un)?restrict |-- Dumped |SELECT pg_catalog.setval"
+    return [line for line in dumped.splitlines() if not re.match(left_out, line)]
