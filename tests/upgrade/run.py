@@ -18,9 +18,10 @@ from .member import Member, wait
 from .migrations import Migrations
 from .transfers import ACCOUNTS, SCHEMA, SPLIT, Client, check_books
 
-# The cluster version of the new binary, and a statement that needs it.
-NEW_VERSION = 7
-NEW_FEATURE = "ALTER DATABASE holdfast SET tcp_user_timeout = 60000"
+# The cluster version of the new binary.
+NEW_VERSION = 8
+# Statements, by the cluster version that they need.
+FEATURES = {7: "ALTER DATABASE holdfast SET tcp_user_timeout = 60000"}
 # A new node that stops must get along with old leaders.
 KEEP_QUORUM = ("--drain-quorum-timeout", "1h")
 # The planner of placement calls all nodes once in this many seconds.
@@ -122,11 +123,13 @@ class Run:
             assert "needs cluster version" in node.command(self.new, "decommission", "1", status=1)
         node.query("SHOW RANGE LOG")
         node.query("SHOW HOT RANGES")
-        try:
-            node.query(NEW_FEATURE)
-        except psycopg.errors.ObjectNotInPrerequisiteState:
-            return
-        raise AssertionError(f"{NEW_FEATURE} was accepted")
+        for version, statement in FEATURES.items():
+            try:
+                node.query(statement)
+            except psycopg.errors.ObjectNotInPrerequisiteState:
+                assert version > self.old_version, f"{statement} was refused"
+            else:
+                assert version <= self.old_version, f"{statement} was accepted"
 
     def change_schema_through_both(self) -> None:
         """Schema changes and splits while the first node is new and the third is old."""
@@ -190,7 +193,8 @@ class Run:
             third.start(self.new)
             third.wait_until_ready()
             wait("the new version", self.has_new_version)
-            first.query(NEW_FEATURE)
+            for statement in FEATURES.values():
+                first.query(statement)
             self.serves(third, "the cluster has the new version")
 
     def old_binary_is_kept_out(self) -> None:

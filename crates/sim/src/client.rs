@@ -94,7 +94,7 @@ impl Shared {
             had_full_disk: cluster.had_full_disk.clone(),
             clocks_right_since: cluster.clocks_right_since.clone(),
             max_offset: cluster.settings.max_offset,
-            upgrades: cluster.settings.upgrades,
+            upgrades: cluster.settings.upgrades_from == Some(base::version::Version::OLDEST),
             has_regions: cluster.settings.has_regions,
             working: Cell::new(0),
             splits,

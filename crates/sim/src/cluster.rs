@@ -76,8 +76,8 @@ pub struct Settings {
     pub range_limits: Limits,
     /// The capacity of each node's [`ModelCpu`].
     pub cores: f64,
-    /// The cluster is created at the oldest version. The first node keeps it there until it is restarted.
-    pub upgrades: bool,
+    /// The cluster is created at this earlier version. The first node keeps it there until it is restarted.
+    pub upgrades_from: Option<Version>,
     /// Deadlines are so short that versions, transaction records and dropped data are removed during the run.
     pub collects: bool,
     /// See [`Config::slice_keys`].
@@ -262,8 +262,8 @@ impl Cluster {
         if self.settings.has_regions {
             config.locality = crate::regions::locality(node);
         }
-        if self.settings.upgrades && node == 0 && !machine.is_member.get() {
-            config.hold_version = Some(Version::OLDEST);
+        if node == 0 && !machine.is_member.get() {
+            config.hold_version = self.settings.upgrades_from;
         }
         let (is_member, transfer) = (machine.is_member.clone(), machine.transfer.clone());
         let (has_served, mut leaving) = (machine.has_served.clone(), machine.leaving.subscribe());

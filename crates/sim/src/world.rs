@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use base::env::Rng;
+use base::version::Version;
 use server::placement::Limits;
 
 use crate::bucket::Bucket;
@@ -53,9 +54,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     // In some of the other runs, a few requests fill a node.
     let cores = if options.seed % 8 == 2 { 0.002 } else { 1.0 };
     let range_limits = Limits { bytes, requests, merge_after: Duration::from_secs(1), ..Limits::default() };
-    // The oldest cluster version has no distribution columns.
-    let needs_shards = options.workloads.iter().any(|name| name == "shard-reads");
-    let upgrades = options.seed % 7 == 6 && !needs_shards && !has_regions && options.outage.is_none();
+    let upgrades_from = first_version(options, has_regions);
     // In most runs, replicas hibernate between two heartbeats, or between two writes.
     let hibernate_after = Duration::from_millis([5_000, 5, 5_000, 50, 20][(options.seed % 5) as usize]);
     // The other runs have the deadlines of a real node.
@@ -70,7 +69,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         hibernate_after,
         range_limits,
         cores,
-        upgrades,
+        upgrades_from,
         collects,
         has_regions,
         log_bytes_max: options.raft_log_bytes,
@@ -153,7 +152,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let mut plan = Plan::new(dice, options)?;
     journal.note("", format_args!("── workloads: {names}; faults: {}", plan.kinds()));
     let end = time::now() + FAULTS_FOR;
-    if upgrades {
+    if upgrades_from.is_some() {
         // The other nodes follow while the first faults happen.
         cluster.restart(0);
     }
@@ -246,4 +245,16 @@ pub fn step(cluster: &mut Cluster, clients: &mut Process) -> Result<(), String> 
         }
     }
     if now > LENGTH_MAX { Err("the run does not end".to_owned()) } else { Ok(()) }
+}
+
+/// The cluster version at which a run with an upgrade begins: the oldest one, or that of the last release.
+fn first_version(options: &Options, has_regions: bool) -> Option<Version> {
+    // The oldest cluster version has no distribution columns.
+    let needs_shards = has_regions || options.workloads.iter().any(|name| name == "shard-reads");
+    match options.seed {
+        _ if options.outage.is_some() => None,
+        seed if seed % 7 == 6 && !needs_shards => Some(Version::OLDEST),
+        seed if seed % 21 == 12 => Some(Version::RELEASE_0_4),
+        _ => None,
+    }
 }

@@ -1,9 +1,13 @@
 //! The calls between nodes and the admin calls of released versions: this version reads and writes the same bytes.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use base::trace::SpanRecord;
 use base::version::Version;
 use base::{RangeId, Timestamp};
 use bytes::Bytes;
+use exec::statement_stats::{MultiRangeCalls, StatementReport};
 use golden::messages::Recorded;
 use proto::wire::message::{decode, encode};
 use proto::{KvError, RangeDescriptor, RangeStatus, Response, SessionStatus};
@@ -90,7 +94,7 @@ fn calls_of_version_6_keep_their_bytes() {
     check::<server::cluster::write_pressure::WritePressure>(recorded, "write-pressure-answer");
     check::<advisory_locks::Usage>(recorded, "advisory-answer");
     check::<Option<txn::KnownRuns>>(recorded, "clocks-answer");
-    check::<exec::statement_stats::StatementReport>(recorded, "statements-answer");
+    check::<StatementReport>(recorded, "statements-answer");
     check::<Vec<exec::jobs::Job>>(recorded, "jobs-answer");
     check::<server::cluster::inspection::Work>(recorded, "work-answer");
     check::<server::cluster::inspection::NodeFacts>(recorded, "node-answer");
@@ -110,6 +114,40 @@ fn calls_of_version_6_keep_their_bytes() {
     recorded.has_variants::<KvError>(&[]);
     recorded.has_variants::<table_locks::Message>(&[]);
     recorded.has_variants::<table_locks::Answer>(&[]);
+}
+
+#[test]
+fn calls_of_version_7_keep_their_bytes() {
+    let recorded = &mut Recorded::read("testdata/calls-7.txt");
+    for call in check::<Call>(recorded, "call") {
+        assert!(call.since() <= Version::RELEASE_0_4);
+    }
+    check::<Result<Response, KvError>>(recorded, "range-answer");
+    check::<Vec<Option<(Result<Response, KvError>, Vec<SpanRecord>)>>>(recorded, "bundle-answer");
+    check::<Option<server::cluster::range_lookup::LookupAnswer>>(recorded, "lookup-answer");
+    check::<replica::NodeHeartbeatReply>(recorded, "heartbeat-answer");
+    check::<server::placement::survey::Report>(recorded, "changes-answer");
+    check::<Vec<replica::KeySample>>(recorded, "samples-answer");
+    check::<server::placement::overview::RangeCosts>(recorded, "costs-answer");
+    check::<Option<proto::RosterPage>>(recorded, "roll-answer");
+    check::<Vec<(RangeId, proto::replica_leases::LeaseAnswer)>>(recorded, "leases-answer");
+    check::<Result<server::placement::settle::Step, String>>(recorded, "settle-answer");
+    check::<BTreeMap<String, Duration>>(recorded, "distances-answer");
+    check::<Option<exec::index_check::PartSums>>(recorded, "sums-answer");
+    check::<(StatementReport, Vec<MultiRangeCalls>)>(recorded, "statements-answer");
+    check::<Vec<exec::CopyStatus>>(recorded, "copies-answer");
+    check::<exec::running_ids::IdReport>(recorded, "ids-answer");
+    check::<Option<exec::running_ids::IdStatus>>(recorded, "id-status-answer");
+    for question in check::<Question>(recorded, "question") {
+        assert_eq!(question.since(), Version::RELEASE_0_4);
+    }
+    check::<Answer>(recorded, "answer");
+
+    // The enums that are new in this version. A later variant is listed here once its sender checks the cluster version.
+    recorded.has_variants::<proto::ExistingKeys>(&[]);
+    recorded.has_variants::<server::cluster::range_lookup::Lookup>(&[]);
+    recorded.has_variants::<server::placement::settle::Step>(&[]);
+    recorded.has_variants::<exec::running_ids::IdStatus>(&[]);
 }
 
 #[test]
