@@ -169,4 +169,9 @@ def test_a_feed_may_repeat_but_not_lose_or_delay(messages, is_right):
         else:
             before = None if word == "1" else {"n": int(word) - 1}
             mirror.receive({"topic": "t", "key": [1], "updated": word, "before": before, "after": {"n": int(word)}})
-    assert (mirror.gaps + differences("t", [{"n": 3}], mirror.tables["t"].values()) == []) == is_right
+    assert (mirror.gaps + differences("t", {(1,): {"n": 3}}, mirror.tables["t"]) == []) == is_right
+
+
+@pytest.mark.parametrize("keys", [[2], [1, 2]])
+def test_a_feed_must_send_a_row_under_its_key_and_no_other(keys):
+    assert differences("t", {(1,): {"id": 1}}, {(key,): {"id": 1} for key in keys})

@@ -2,7 +2,7 @@
 
 import json
 from collections import OrderedDict, defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from decimal import Decimal
 from typing import Any
 
@@ -11,8 +11,9 @@ from chaos.verdict import some
 from .database import Database
 
 Row = dict[str, Any]
+Key = tuple[Any, ...]
 # The timestamp, topic and key of a message.
-Version = tuple[Decimal, str, tuple[Any, ...]]
+Version = tuple[Decimal, str, Key]
 # A feed repeats only what follows its last checkpoint, so older versions are forgotten.
 REMEMBERED_VERSIONS = 100_000
 
@@ -25,7 +26,7 @@ class Mirror:
 
     def __init__(self) -> None:
         self.resolved = Decimal(0)
-        self.tables: dict[str, dict[tuple[Any, ...], Row]] = defaultdict(dict)
+        self.tables: dict[str, dict[Key, Row]] = defaultdict(dict)
         self.gaps: list[str] = []
         self._pending: dict[Version, Row] = {}
         self._applied: OrderedDict[Version, None] = OrderedDict()
@@ -42,11 +43,13 @@ class Mirror:
             self.gaps.append(f"{value} has first come after the resolved timestamp {self.resolved}")
 
     def check(self, database: Database, tables: Iterable[str]) -> None:
-        """Fails for new gaps, and unless the tables had exactly these rows at the resolved timestamp."""
+        """Fails for new gaps, and unless the tables had exactly these rows with these keys at the resolved timestamp."""
         findings = some("versions are missing", self.gaps)
         for table in tables:
             stored = [row for (row,) in database.run(f"SELECT to_jsonb(t) FROM {table} t AS OF SYSTEM TIME {self.resolved}")]
-            findings += differences(table, stored, self.tables[table.rpartition(".")[2]].values())
+            columns = key_columns(database, table)
+            by_key = {tuple(row[column] for column in columns): row for row in stored}
+            findings += differences(table, by_key, self.tables[table.rpartition(".")[2]])
         self.gaps.clear()
         assert not findings, f"at {self.resolved}: {'; '.join(findings)}"
 
@@ -65,6 +68,13 @@ class Mirror:
                 self.tables[topic][key] = value["after"]
 
 
-def differences(table: str, stored: Iterable[Row], sent: Iterable[Row]) -> list[str]:
-    wanted, found = ({json.dumps(row, sort_keys=True) for row in rows} for rows in (stored, sent))
+def key_columns(database: Database, table: str) -> list[str]:
+    """The columns of the primary key, in its order."""
+    return [name for (name,) in database.run(f"""
+        SELECT attname FROM pg_constraint JOIN pg_attribute ON attrelid = conrelid AND attnum = ANY (conkey)
+        WHERE conrelid = '{table}'::regclass AND contype = 'p' ORDER BY array_position(conkey, attnum)""")]
+
+
+def differences(table: str, stored: Mapping[Key, Row], sent: Mapping[Key, Row]) -> list[str]:
+    wanted, found = ({json.dumps(pair, sort_keys=True) for pair in rows.items()} for rows in (stored, sent))
     return some(f"rows of {table} were not sent", wanted - found) + some(f"rows were sent that {table} lacks", found - wanted)

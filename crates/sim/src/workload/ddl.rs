@@ -13,6 +13,11 @@ use crate::session::{Failure, Outcome, Rows, Session};
 /// The number of different values in the indexed column.
 const VALUES: u64 = 8;
 
+/// A restored copy of the table keeps the name of its index, if that is free.
+const DROP_OWN_INDEX: &str = "DO $$ BEGIN \
+    IF EXISTS (SELECT FROM pg_indexes WHERE tablename = 'changing' AND indexname = 'by_a') THEN \
+    DROP INDEX IF EXISTS by_a; END IF; END $$";
+
 /// The workload that changes columns and indexes while rows are written and read.
 #[derive(Default)]
 pub struct Ddl {
@@ -43,7 +48,7 @@ impl Ddl {
         let rng = &session.rng;
         let sql = match rng.below(4) {
             0 => "CREATE INDEX IF NOT EXISTS by_a ON changing (a)",
-            1 => "DROP INDEX IF EXISTS by_a",
+            1 => DROP_OWN_INDEX,
             2 => "ALTER TABLE changing ADD COLUMN IF NOT EXISTS extra int NOT NULL DEFAULT 7",
             _ => "ALTER TABLE changing DROP COLUMN IF EXISTS extra",
         };

@@ -120,9 +120,7 @@ impl Restore {
         };
         self.compare_table(session, table, copy).await?;
         let (expected, found) = (indexes.get(table), record::indexes(session).await?);
-        // A restored index keeps its name if that is free. The workload `ddl` drops its index by that name.
-        let may_be_dropped = table == "changing" && (expected, found.get(copy)) == (Some(&2), Some(&1));
-        if found.get(copy) != expected && !may_be_dropped {
+        if found.get(copy) != expected {
             return Err(Failure::Wrong(format!(
                 "{table} had {expected:?} indexes, and {copy} has {:?}",
                 found.get(copy)
