@@ -7,7 +7,7 @@
 //!   DIR/LOCALITY   the last locality that Kubernetes gave
 //!   DIR/RELEASED   the node of a pod has left the cluster: the next start begins with an empty directory
 //!   DIR/engine     the engine's files
-//!   DIR/tmp        emptied at each start
+//!   DIR/tmp        emptied at each start. A first start refuses files in it
 //! ```
 //!
 //! The engine stores the same identity with the data. A start compares the two ([`DataDir::reconcile`]): it restores a
@@ -279,11 +279,14 @@ fn cause(e: &std::io::Error) -> String {
 
 /// Deletes the files of a node that has left its cluster. The mark goes last, so the next start finishes after a crash.
 fn empty_if_released(path: &Path) -> std::io::Result<()> {
-    if !path.join(RELEASED).try_exists()? {
-        return Ok(());
+    // A file with content, or a folder, is not the mark of a node.
+    match std::fs::metadata(path.join(RELEASED)) {
+        Ok(mark) if mark.is_file() && mark.len() == 0 => {}
+        Err(e) if e.kind() != ErrorKind::NotFound => return Err(e),
+        _ => return Ok(()),
     }
     tracing::info!("the node of this data directory has left its cluster; starting as a new node");
-    for name in ["engine", "IDENTITY", "DAMAGED", RELEASED] {
+    for name in ["engine", "tmp", "IDENTITY", "DAMAGED", RELEASED] {
         let entry = path.join(name);
         match if entry.is_dir() { std::fs::remove_dir_all(entry) } else { std::fs::remove_file(entry) } {
             Err(e) if e.kind() != ErrorKind::NotFound => return Err(e),
@@ -295,11 +298,16 @@ fn empty_if_released(path: &Path) -> std::io::Result<()> {
 
 /// Checks that a directory without `IDENTITY` contains only files that an interrupted first start may leave.
 fn check_no_foreign_files(path: &Path, guests: &[PathBuf]) -> Result<()> {
-    const OURS: &[&str] = &["LOCK", "IDENTITY.partial", "engine", "tmp", "DAMAGED", "LOCALITY", "lost+found"];
+    const OURS: &[&str] = &["LOCK", "IDENTITY.partial", "engine", "DAMAGED", "LOCALITY", "lost+found"];
     for entry in std::fs::read_dir(path).with_context(|| format!("cannot read {}", path.display()))? {
         let name = entry?.file_name();
         let is_guest = guests.iter().any(|guest| guest.file_name() == Some(&name));
-        if !is_guest && !OURS.iter().any(|ours| name == *ours) {
+        let is_foreign = match name == "tmp" {
+            // A node writes temporary files only after it has created its engines.
+            true => !has_engines(path) && holds_data(&path.join(&name)),
+            false => !is_guest && !OURS.iter().any(|ours| name == *ours),
+        };
+        if is_foreign {
             bail!(
                 "{} is not a data directory of Holdfast: it contains {}; choose an empty --data-dir",
                 path.display(),
@@ -308,6 +316,17 @@ fn check_no_foreign_files(path: &Path, guests: &[PathBuf]) -> Result<()> {
         }
     }
     Ok(())
+}
+
+fn has_engines(path: &Path) -> bool {
+    ["FORMAT", "log/CURRENT"].iter().any(|file| path.join("engine").join(file).exists())
+}
+
+/// Whether this is anything but a folder with empty folders, which a node may have left. An unreadable one counts too.
+fn holds_data(folder: &Path) -> bool {
+    let is_empty = |path: PathBuf| std::fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
+    !std::fs::read_dir(folder)
+        .is_ok_and(|mut entries| entries.all(|it| it.is_ok_and(|it| is_empty(it.path()))))
 }
 
 fn parse(text: &str) -> Result<(IdentityFile, Version)> {
@@ -406,6 +425,41 @@ mod tests {
         let file = dir.path().join("PG_VERSION");
         let not_a_dir = DataDir::open(&file).unwrap_err().to_string();
         assert!(not_a_dir.contains("not a directory"), "{not_a_dir}");
+    }
+
+    /// A first start has deleted these.
+    #[test]
+    fn a_users_files_with_the_names_of_a_node_are_refused_and_kept() {
+        for files in [
+            &["tmp"][..],
+            &["tmp/notes"],
+            &["tmp/backup/rows.csv"],
+            &["tmp/notes", "engine/drawing"],
+            &["RELEASED", "engine/drawing"],
+        ] {
+            let dir = tempfile::tempdir().unwrap();
+            for file in files.iter().map(|file| dir.path().join(file)) {
+                std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+                std::fs::write(file, "mine").unwrap();
+            }
+            let refused = DataDir::open(dir.path()).unwrap_err().to_string();
+            assert!(refused.contains("is not a data directory"), "{refused}");
+            assert!(files.iter().all(|file| dir.path().join(file).exists()), "{files:?}");
+        }
+    }
+
+    #[test]
+    fn what_a_node_leaves_in_tmp_is_accepted() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(dir.path().join("tmp/sql")).unwrap();
+        let data_dir = DataDir::open(dir.path()).unwrap();
+        std::fs::create_dir(data_dir.engine()).unwrap();
+        for file in ["engine/FORMAT", "tmp/sql/1"] {
+            std::fs::write(dir.path().join(file), "").unwrap();
+        }
+        drop(data_dir);
+        DataDir::open(dir.path()).unwrap().release();
+        assert!(DataDir::open(dir.path()).unwrap().is_empty());
     }
 
     #[test]

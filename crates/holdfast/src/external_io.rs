@@ -74,6 +74,18 @@ pub fn check_dir(dir: &Path, data_dir: &Path) -> Result<PathBuf> {
     Ok(dir)
 }
 
+/// Checks that the file or folder of an option is not in `tmp` of the data directory, which each start empties.
+pub fn check_not_temporary(option: &str, path: &Path, data_dir: &Path) -> Result<()> {
+    match (real_path(path), real_path(&data_dir.join("tmp"))) {
+        (Ok(real), Ok(temporary)) if real.starts_with(&temporary) => Err(WrongOption(format!(
+            "--{option} {}: it must not be in the folder tmp of the data directory, which each start empties",
+            path.display()
+        ))
+        .into()),
+        _ => Ok(()),
+    }
+}
+
 /// Creates `--external-io-dir`. The node serves without it, so that a lost backup volume is no outage.
 pub fn create_dir(dir: &Path) {
     if let Err(error) = std::fs::create_dir_all(dir) {

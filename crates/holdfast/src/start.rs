@@ -2,7 +2,7 @@
 
 use std::io::Write as _;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -104,6 +104,7 @@ impl NodeSettings {
     fn from(options: &StartOptions, descriptors_max: usize) -> Result<NodeSettings> {
         let wrong = |text: &str| -> anyhow::Error { WrongOption(text.to_owned()).into() };
         let data_dir = options.data_dir.clone().ok_or_else(|| wrong("--data-dir DIR is required"))?;
+        check_paths(options, &data_dir)?;
         let security = match (options.insecure, &options.certs_dir) {
             (false, None) => {
                 return Err(wrong(&format!("one of --insecure and --certs-dir DIR must be given; {HOW_TO}")));
@@ -204,6 +205,20 @@ impl NodeSettings {
             check_interval,
         })
     }
+}
+
+/// Checks that the start will not delete a file that an option names.
+fn check_paths(options: &StartOptions, data_dir: &Path) -> Result<()> {
+    let paths = [
+        ("audit-file", &options.audit_file),
+        ("certs-dir", &options.certs_dir),
+        ("config", &options.config),
+        ("encryption-key-file", &options.encryption_key_file),
+        ("hba-file", &options.hba_file),
+        ("old-encryption-key-file", &options.old_encryption_key_file),
+    ];
+    let mut given = paths.into_iter().filter_map(|(option, path)| Some((option, path.as_ref()?)));
+    given.try_for_each(|(option, path)| external_io::check_not_temporary(option, path, data_dir))
 }
 
 fn compatibility(name: Option<&str>) -> Result<server::Compatibility> {
