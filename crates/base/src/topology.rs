@@ -61,7 +61,7 @@ impl Topology {
         region_in(&self.0.here)
     }
 
-    /// The locality of a node that has a region. It stays known while the node is down.
+    /// The locality of a node, if it is known. It stays known while the node is down.
     pub fn locality_of(&self, node: NodeId) -> Option<Vec<(String, String)>> {
         self.0.nodes.read().get(&node).map(|peer| peer.locality.clone())
     }
@@ -83,7 +83,8 @@ impl Topology {
 
     /// Whether a node is known to be in the region of this one.
     pub fn is_near(&self, node: NodeId) -> bool {
-        self.region().is_some() && self.0.nodes.read().get(&node).is_some_and(|peer| !peer.is_far)
+        let is_near = |peer: &Peer| region_in(&peer.locality) == self.region();
+        self.region().is_some() && self.0.nodes.read().get(&node).is_some_and(is_near)
     }
 
     /// The last measured round trip to a node in another region, up to [`ROUND_TRIP_MAX`]. Zero for all other nodes.
@@ -120,16 +121,17 @@ impl Topology {
     /// Notes the locality of a node.
     pub fn set_locality(&self, node: NodeId, locality: &Tiers) {
         let mut nodes = self.0.nodes.write();
-        let Some(region) = region_in(locality) else {
-            nodes.remove(&node);
-            return;
-        };
         let peer = nodes.entry(node).or_default();
         if peer.locality != locality {
-            let is_far = self.region().is_some_and(|here| here != region);
+            let is_far = self.region().zip(region_in(locality)).is_some_and(|(here, there)| here != there);
             self.0.has_far_nodes.fetch_or(is_far, Ordering::Relaxed);
             *peer = Peer { locality: locality.to_vec(), is_far, round_trip: Duration::ZERO };
         }
+    }
+
+    /// Notes that the locality of a node is unknown.
+    pub fn forget_locality(&self, node: NodeId) {
+        self.0.nodes.write().remove(&node);
     }
 
     /// Notes the round trip to a node.
@@ -160,5 +162,16 @@ mod tests {
         assert!(!topology.has_far_quorum(NodeId(1), &[1, 2, 3].map(NodeId)));
         assert!(topology.has_far_quorum(NodeId(3), &[1, 2, 3].map(NodeId)));
         assert!(topology.is_distant() && !seen_from("zone").is_distant());
+    }
+
+    #[test]
+    fn a_node_without_a_region_is_known_but_neither_near_nor_far() {
+        let (topology, node) = (seen_from("region"), NodeId(3));
+        let zone = vec![("zone".to_owned(), "a".to_owned())];
+        topology.set_locality(node, &zone);
+        assert_eq!(topology.locality_of(node), Some(zone));
+        assert!(!topology.is_near(node) && !topology.is_far(node) && topology.is_near(NodeId(2)));
+        topology.forget_locality(node);
+        assert_eq!(topology.locality_of(node), None);
     }
 }

@@ -4,7 +4,8 @@
 //!   frame 1   Hello      all releases. `protocol` is the sender's minimum version
 //!   frame 2   Versions   absent from a node of the first release, which also ignores it
 //!   frame 3   max_offset absent from a node before version 6, which also ignores it
-//!   frame 4   locality   only from a node with a region, since version 7. Older nodes ignore it
+//!   frame 4   locality   since version 8, and from a node of version 7 with a region. Older nodes ignore it
+//!   frame 5   flags      since version 8. Older nodes ignore it
 //! ```
 //!
 //! Two nodes exchange it before they have agreed on a version, so these frames never change. A later release may
@@ -39,17 +40,20 @@ pub(crate) struct Greeting {
     pub versions: Versions,
     /// The sender's `--max-offset`, if it tells it.
     pub max_offset: Option<Duration>,
-    /// The sender's `--locality`, if that has a region.
-    pub locality: Vec<(String, String)>,
+    /// The sender's `--locality`, if it tells it.
+    pub locality: Option<Vec<(String, String)>>,
+    /// The sender's [`Parts::flags`](crate::Parts::flags), if it tells them.
+    pub flags: Vec<(String, String)>,
 }
 
 impl Greeting {
     /// The packet. For `remembered`, see [`packet::greeting`].
     pub fn to_packet(&self, remembered: u64) -> Vec<u8> {
-        let frames =
-            [encode(&self.hello), encode(&self.versions), encode(&self.max_offset), encode(&self.locality)];
-        let count = frames.len() - usize::from(self.locality.is_empty());
-        packet::greeting(Kind::Hello, &frames.each_ref().map(Vec::as_slice)[..count], remembered)
+        let mut frames = vec![encode(&self.hello), encode(&self.versions), encode(&self.max_offset)];
+        if let Some(locality) = &self.locality {
+            frames.extend([encode(locality), encode(&self.flags)]);
+        }
+        packet::greeting(Kind::Hello, &frames.iter().map(Vec::as_slice).collect::<Vec<_>>(), remembered)
     }
 
     /// Reads the frames of the first packet. A refusal is an error of the kind `PermissionDenied`.
@@ -65,11 +69,13 @@ impl Greeting {
                     Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
                     None => None,
                 };
-                let locality = match rest.get(2) {
+                let locality =
+                    rest.get(2).map(|frame| decode(&frame.body)).transpose().map_err(io::Error::other)?;
+                let flags = match rest.get(3) {
                     Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
                     None => Vec::new(),
                 };
-                Ok(Greeting { hello, versions, max_offset, locality })
+                Ok(Greeting { hello, versions, max_offset, locality, flags })
             }
             [Frame { kind: Kind::Refusal, body, .. }, ..] => {
                 let why = String::from_utf8_lossy(body).into_owned();
@@ -114,5 +120,28 @@ mod tests {
             let (_, ours) = packet::read(&mut &greeting.to_packet(0)[..]).await.expect("a packet");
             assert_eq!((&ours[0], ours[1].kind), (&frames[0], Kind::Hello));
         }
+    }
+
+    #[tokio::test]
+    async fn the_later_frames_of_a_greeting_keep_their_bytes() {
+        let me = NodeEntry { node: base::NodeId(1), addr: String::new(), process: base::ProcessId(1) };
+        let pairs = |key: &str, value: &str| vec![(key.to_owned(), value.to_owned())];
+        let greeting = Greeting {
+            hello: Hello { protocol: Version::INITIAL, cluster: 1, me, physical: 1, directory: Vec::new() },
+            versions: Versions::only(Version::INITIAL),
+            max_offset: Some(Duration::new(2, 3)),
+            locality: Some(pairs("z", "a")),
+            flags: pairs("f", "1"),
+        };
+        let (_, frames) = packet::read(&mut &greeting.to_packet(0)[..]).await.expect("a packet");
+        let later: Vec<&[u8]> = frames[2..].iter().map(|frame| &frame.body[..]).collect();
+        assert_eq!(later, [&[1, 2, 3][..], &[1, 1, b'z', 1, b'a'], &[1, 1, b'f', 1, b'1']]);
+        let told = |count: usize| {
+            let read = Greeting::from_frames(&frames[..count]).expect("a greeting");
+            (read.locality, read.flags)
+        };
+        assert_eq!(told(3), (None, Vec::new()));
+        assert_eq!(told(4), (Some(pairs("z", "a")), Vec::new()));
+        assert_eq!(told(5), (Some(pairs("z", "a")), pairs("f", "1")));
     }
 }

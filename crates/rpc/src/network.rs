@@ -95,6 +95,8 @@ pub struct Parts {
     pub me: NodeEntry,
     /// The versions of this node.
     pub versions: Versions,
+    /// The names and values of the flags in which all nodes should agree.
+    pub flags: Vec<(String, String)>,
     /// What the disk of this node contained when it was opened.
     pub history: Arc<dyn DiskHistory>,
     /// The nodes that were known when this node stopped, or that it was told of when it joined.
@@ -159,8 +161,9 @@ pub(crate) struct Shared {
     pub cluster_version: ClusterVersion,
     /// For each node, the last run of its process that was refused because of its version.
     pub refused: Mutex<BTreeMap<NodeId, ProcessId>>,
-    /// For each node, the last run of its process that had another `max_offset`.
-    other_offsets: Mutex<BTreeMap<NodeId, ProcessId>>,
+    flags: Vec<(String, String)>,
+    /// For each node, the last run of its process whose flags were compared.
+    compared: Mutex<BTreeMap<NodeId, ProcessId>>,
     pub history: Arc<dyn DiskHistory>,
     pub directory: NodeDirectory,
     pub routes: Routes,
@@ -203,15 +206,14 @@ impl Shared {
             physical: self.clock.physical(),
             directory: self.directory.all(),
         };
-        let topology = self.env.topology();
-        let locality = if topology.region().is_some() { topology.locality().to_vec() } else { Vec::new() };
-        Greeting { hello, versions, max_offset: Some(self.clock.max_offset()), locality }
+        let (locality, flags) = (Some(self.env.topology().locality().to_vec()), self.flags.clone());
+        Greeting { hello, versions, max_offset: Some(self.clock.max_offset()), locality, flags }
     }
 
     /// Checks a greeting. If it is valid, learns the addresses in it, and returns its sender and the version of the
     /// connection. Otherwise says what is wrong.
     pub fn check_greeting(&self, greeting: Greeting) -> Result<(NodeEntry, Version), String> {
-        let Greeting { hello, versions, max_offset, locality } = greeting;
+        let Greeting { hello, versions, max_offset, locality, flags } = greeting;
         let known = self.directory.get(hello.me.node);
         if hello.cluster != self.cluster {
             return Err(format!("the node at {} belongs to another cluster", hello.me.addr));
@@ -226,21 +228,32 @@ impl Shared {
         if self.directory.is_removed(hello.me.node) {
             return Err(removal(hello.me.node));
         }
-        self.env.topology().set_locality(hello.me.node, &locality);
+        match locality {
+            Some(locality) => self.env.topology().set_locality(hello.me.node, &locality),
+            None => self.env.topology().forget_locality(hello.me.node),
+        }
         self.learn(hello.directory);
         self.directory.met(hello.me.clone());
-        if let Some(there) = max_offset {
-            self.compare_max_offsets(&hello.me, there);
+        if self.compared.lock().insert(hello.me.node, hello.me.process) != Some(hello.me.process) {
+            self.compare_flags(&hello.me, max_offset, &flags);
         }
         Ok((hello.me, version))
     }
 
-    /// Warns of a node with another `max_offset`, once for each of its runs. It is not refused, because the value could
-    /// then not be changed node by node. Nor does the smaller value apply here: one mistyped flag would stop all nodes.
-    fn compare_max_offsets(&self, other: &NodeEntry, there: Duration) {
+    /// Warns of a node with other flags. It is not refused, because a value could then not be changed node by node. Nor
+    /// does the smaller `max_offset` apply here: one mistyped flag would stop all nodes.
+    fn compare_flags(&self, other: &NodeEntry, max_offset: Option<Duration>, flags: &[(String, String)]) {
+        for (name, here) in &self.flags {
+            if let Some((_, there)) = flags.iter().find(|(flag, there)| flag == name && there != here) {
+                tracing::warn!(
+                    "node {} at {} has --{name} {there}, and this node has {here}. Give all nodes the same value",
+                    other.node.0,
+                    other.addr
+                );
+            }
+        }
         let here = self.clock.max_offset();
-        if there != here && self.other_offsets.lock().insert(other.node, other.process) != Some(other.process)
-        {
+        if let Some(there) = max_offset.filter(|there| *there != here) {
             tracing::warn!(
                 "node {} at {} has --max-offset {there:?}, and this node has {here:?}. Give all nodes the same value. \
                  Until then reads can be stale if two clocks differ by more than {:?}",
@@ -389,7 +402,8 @@ impl Network {
             versions: watch::Sender::new(parts.versions),
             cluster_version: ClusterVersion::new(parts.versions.active),
             refused: Mutex::default(),
-            other_offsets: Mutex::default(),
+            flags: parts.flags,
+            compared: Mutex::default(),
             history: parts.history,
             service: Arc::new(cuts::CallFilter { service: parts.service, cuts: cuts.subscribe() }),
             cuts,

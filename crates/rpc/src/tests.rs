@@ -166,6 +166,7 @@ impl Node {
             cluster,
             me: NodeEntry { node: NodeId(node), addr: addr.clone(), process: ProcessId(runs.1) },
             versions,
+            flags: Vec::new(),
             history: Arc::new(Disk(ProcessId(runs.0))),
             known,
             earlier_runs: crate::EarlierRuns::new(),

@@ -108,6 +108,23 @@ pub struct Config {
 }
 
 impl Config {
+    /// The flags in which all nodes should agree, with their values. Otherwise the behaviour of the cluster depends on
+    /// the node that has a session or leads a range. Nodes of different releases compare these texts.
+    pub(crate) fn common_flags(&self) -> Vec<(String, String)> {
+        let Limits { bytes, requests, merge_after, .. } = self.range_limits;
+        let seconds = |duration: Duration| format!("{}s", duration.as_secs_f64());
+        let flags = [
+            ("compatibility", self.compatibility.name().to_owned()),
+            ("gc-ttl", seconds(self.gc_ttl)),
+            ("dead-after", seconds(self.dead_after)),
+            ("clock-lead", seconds(self.clock.lead.unwrap_or_default())),
+            ("range-max-bytes", bytes.to_string()),
+            ("range-max-requests", requests.map_or_else(|| "unset".to_owned(), |it| it.to_string())),
+            ("merge-after", seconds(merge_after)),
+        ];
+        flags.map(|(name, value)| (name.to_owned(), value)).into()
+    }
+
     /// The greatest number of SQL sessions.
     pub(crate) fn sessions_max(&self) -> usize {
         self.connections_max.min(self.descriptors.sessions)

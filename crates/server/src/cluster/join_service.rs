@@ -2,7 +2,6 @@
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::Duration;
 
 use base::NodeId;
 use base::version::{Inactive, Version};
@@ -24,8 +23,6 @@ use crate::repair::{Repair, RepairAnswer, RepairQuestion};
 use crate::telemetry::{LogChange, LogFilter};
 
 pub(crate) const NOT_RUNNING: &str = "the node is starting or stopping";
-/// Less than the time for which `holdfast node` waits for an answer.
-const LOCALITIES_WITHIN: Duration = Duration::from_secs(4);
 
 /// An admin call. New variants go to the end, here and in [`Answer`], and released ones never change ([`super::admin`]).
 #[derive(Debug, Serialize, Deserialize)]
@@ -375,10 +372,16 @@ impl JoinService {
         let (coordinator, (zones, overview)) = coordinator
             .zip(known)
             .ok_or_else(|| DepartureError::Unavailable("the cluster does not serve yet".to_owned()))?;
-        if leaving && zones.zones().any(departures::is_constrained) {
-            await_localities(network, &overview).await?;
-        }
         let summary = overview.summary();
+        // Only a node of an earlier release can be live before its locality is known.
+        let is_unknown = |entry: &NodeEntry| {
+            network.is_live(entry.node) && locality_of(entry.node, network, &summary).is_none()
+        };
+        if leaving && zones.zones().any(departures::is_constrained) && network.nodes().iter().any(is_unknown)
+        {
+            let why = "the locality of a node is not known yet. Try again in a few seconds";
+            return Err(DepartureError::Unavailable(why.to_owned()));
+        }
         let member = |NodeEntry { node, .. }| Member {
             node,
             live: network.is_live(node),
@@ -393,25 +396,6 @@ impl JoinService {
 
 fn locality_of(node: NodeId, network: &Network, summary: &Summary) -> Option<Locality> {
     Locality::greeted(network.topology(), node).or_else(|| Some(summary.node(node)?.locality.clone()))
-}
-
-/// Waits until the locality of each live node is known. The planner's summary has a node some seconds after its start.
-async fn await_localities(network: &Network, overview: &Overview) -> Result<(), DepartureError> {
-    let waiting = async {
-        loop {
-            let summary = overview.summary();
-            let is_unknown = |node| network.is_live(node) && locality_of(node, network, &summary).is_none();
-            if !network.nodes().iter().any(|entry| is_unknown(entry.node)) {
-                return;
-            }
-            tokio::time::sleep(LOCALITIES_WITHIN / 40).await;
-        }
-    };
-    tokio::time::timeout(LOCALITIES_WITHIN, waiting).await.map_err(|_| {
-        DepartureError::Unavailable(
-            "the locality of a node is not known yet. Try again in a few seconds".to_owned(),
-        )
-    })
 }
 
 /// An id that no node has ever had: from a counter in a system key, and above the ids of all known nodes.

@@ -369,6 +369,7 @@ impl Start {
             cluster: identity.cluster,
             me: NodeEntry { node: identity.node, addr, process: processes.1 },
             versions: identity::load_versions(&*log)?,
+            flags: self.config.common_flags(),
             history: Arc::new(history.clone()),
             known,
             earlier_runs: identity::load_earlier_runs(&*log)?,

@@ -36,7 +36,8 @@ impl Locality {
         region_in(&self.0)
     }
 
-    /// The locality of a node with a region, as its greeting has told it. The planner's summary comes seconds later.
+    /// The locality of a node, as its greeting has told it. The planner's summary comes seconds later. A node before
+    /// version 8 tells it only if it has a region.
     pub(crate) fn greeted(topology: &Topology, node: NodeId) -> Option<Locality> {
         topology.locality_of(node).map(Locality)
     }

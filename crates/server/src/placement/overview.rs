@@ -227,7 +227,7 @@ impl Overview {
     pub fn apply(&self, network: &Network, summary: &Summary) {
         // This run may never have been greeted by a node that is down.
         for known in summary.nodes.iter().filter(|known| !network.is_live(known.node)) {
-            if network.topology().region_of(known.node).is_none() {
+            if network.topology().region_of(known.node).is_none() && known.locality.region().is_some() {
                 network.topology().set_locality(known.node, known.locality.tiers());
             }
         }
