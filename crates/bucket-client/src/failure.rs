@@ -120,14 +120,49 @@ impl Failure {
         // S3 itself is never full, so each server has a code of its own, with any status.
         let is_full = ["Quota", "StorageFull", "InsufficientCapacity"].iter().any(|word| code.contains(word));
         match (status, code) {
+            // A quota of requests is no lack of space.
+            _ if status == 429 || is_passing(code) => Error::Failed,
             _ if is_full || status == 507 => Error::Full,
-            (_, "RequestTimeout" | "SlowDown" | "OperationAborted" | "IncompleteBody")
-            | (_, "BadDigest" | "XAmzContentSHA256Mismatch" | "ConditionalRequestConflict") => Error::Failed,
             (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken" | "InvalidAccessKeyId") => Error::Denied,
-            (408 | 429 | 500 | 502.., _) => Error::Failed,
+            (408 | 500 | 502.., _) => Error::Failed,
             _ => Error::Invalid,
         }
     }
+}
+
+/// Whether the code names a cause that passes by itself. Servers send these with any status, also with 400 and 403.
+fn is_passing(code: &str) -> bool {
+    /// Parts of codes in lower case. Servers add prefixes and suffixes, as in `RequestThrottledException`.
+    const PARTS: &[&str] = &[
+        // Too many requests.
+        "throttl",
+        "slowdown",
+        "toomanyrequests",
+        "ratelimit",
+        "requestlimit",
+        "bandwidthlimit",
+        "qpslimit",
+        "throughputexceeded",
+        "serverbusy",
+        // A fault of the server.
+        "internalerror",
+        "backenderror",
+        "serviceunavailable",
+        // A request that was cut off or damaged on its way.
+        "requesttimeout",
+        "operationtimedout",
+        "incompletebody",
+        "baddigest",
+        "sha256mismatch",
+        "md5mismatch",
+        "crc64mismatch",
+        // Another request for the same file.
+        "operationaborted",
+        "conditionalrequestconflict",
+        "priorrequestnotcomplete",
+    ];
+    let code = code.to_ascii_lowercase();
+    PARTS.iter().any(|part| code.contains(part))
 }
 
 fn is_missing_bucket(code: &str) -> bool {

@@ -164,6 +164,32 @@ async fn failures_are_retried_for_some_seconds() {
     assert!(matches!(store.get("a", None).await, Err(Error::Failed(why)) if why.contains("InternalError")));
 }
 
+/// The status alone made these look permanent, so one of them failed a backup.
+#[tokio::test]
+async fn a_throttled_request_is_sent_again() {
+    let (mock, url) = Mock::start().await;
+    let store = open(&url);
+    store.put("a", "x".into()).await.unwrap();
+    for answer in [
+        (400, "Throttling"),
+        (400, "ThrottlingException"),
+        (403, "RequestThrottled"),
+        (400, "TooManyRequestsException"),
+        (400, "RequestLimitExceeded"),
+        (403, "BandwidthLimitExceeded"),
+        (400, "PriorRequestNotComplete"),
+        (403, "userRateLimitExceeded"),
+        (429, "QuotaExceeded"),
+        (400, "Md5Mismatch"),
+    ] {
+        mock.errors.lock().push_back(answer);
+        assert_eq!(store.get("a", None).await, Ok("x".into()), "{answer:?}");
+    }
+    // After one such answer a write would succeed anyway, as the trial with a checksum.
+    mock.errors.lock().extend([(400, "Throttling"); 2]);
+    store.put("a", "y".into()).await.unwrap();
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_silent_server_is_given_up() {
     let (silent, begun) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Instant::now());
