@@ -167,6 +167,25 @@ def test_streams_send_a_move_as_one_update(shop, clients):
     assert messages() == [{"id": 1, "n": n} for n in range(4)]
 
 
+@pytest.mark.parametrize("rows, statements", [
+    (3, "DELETE FROM t; INSERT INTO t SELECT i, 1 FROM generate_series(1, 3) i"),
+    # More moves than a transaction notes.
+    pytest.param(10_050, "UPDATE t SET crdb_region = 'us', n = 1", marks=pytest.mark.long),
+])
+def test_a_changefeed_sends_a_row_that_changes_its_region_once(clients, rows, statements):
+    """A delete with the key and the timestamp of the new row made consumers lose that row."""
+    eu, us, _ = clients
+    eu(f"CREATE TABLE t (id int PRIMARY KEY, n int) {BY_ROW}")
+    eu(f"INSERT INTO t SELECT i, 0 FROM generate_series(1, {rows}) i")
+    [(cursor,)] = eu("SELECT cluster_logical_timestamp()")
+    us(statements)
+    [(end,)] = us("SELECT cluster_logical_timestamp()")
+    sent = [json.loads(value) for _, _, value in us(f"CREATE CHANGEFEED FOR t WITH diff, cursor = '{cursor}', end_time = '{end}'")]
+    assert len(sent) == rows
+    sent.sort(key=lambda message: message["after"]["id"])
+    assert sent == [{"before": {"id": id, "n": 0}, "after": {"id": id, "n": 1}} for id in range(1, rows + 1)]
+
+
 def test_a_subscription_finds_rows_in_all_regions(shop, clients):
     eu, source = clients[0], shop.nodes[0]
     source.sql("CREATE TABLE t (id int PRIMARY KEY, home text); INSERT INTO t VALUES (1, 'us'), (2, 'asia'); CREATE PUBLICATION p FOR TABLE t")

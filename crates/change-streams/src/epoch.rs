@@ -7,6 +7,7 @@ use base::{Key, Timestamp};
 use catalog::{DescriptorId, KeyOwner, Snapshot, TableDescriptor, TableSpans};
 use datum::Result;
 
+use crate::event::Row;
 use crate::table::Table;
 
 /// Chooses the tables of a stream. Positions count their changes, so the choice may depend on the catalog alone (N2).
@@ -18,6 +19,12 @@ pub trait Selection: Send + Sync + 'static {
     /// Whether a table is one of [`Selection::tables`].
     fn follows(&self, catalog: &Snapshot, table: &Arc<TableDescriptor>) -> bool {
         self.tables(catalog, table.database).iter().any(|followed| followed.id == table.id)
+    }
+
+    /// The key by which the consumer knows a row, if that need not be the stored one. A delete and an insert of one
+    /// transaction with the same key are then one change. The selection of a slot is not asked.
+    fn consumer_key(&self, _table: &Table, _row: &Row) -> Option<Vec<u8>> {
+        None
     }
 
     /// Learns that a commit has given an empty table a new storage only to load it, before it learns of that catalog.

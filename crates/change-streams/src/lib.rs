@@ -17,6 +17,7 @@ mod numbering;
 pub mod planted;
 mod reader;
 mod relocations;
+mod shared_keys;
 mod sorter;
 mod spans;
 mod stages;

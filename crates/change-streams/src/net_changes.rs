@@ -18,10 +18,11 @@ use datum::Result;
 use exec_state::unique_order::{self, KeyMoves, Order};
 use serde::{Deserialize, Serialize};
 
-use crate::epoch::Epoch;
-use crate::event::{Cause, Event};
+use crate::epoch::{Epoch, Selection};
+use crate::event::{Cause, Event, RowChange};
 use crate::history::History;
 use crate::relocations::Relocations;
+use crate::shared_keys::SharedKeys;
 use crate::sorter::Sorter;
 use crate::table::Table;
 use crate::window::{KeyChange, Window};
@@ -31,7 +32,7 @@ const MOVES_MAX: usize = 50_000;
 const MOVES_BYTES_MAX: usize = 16 << 20;
 
 /// Where a change stands in its transaction.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 enum Place {
     Delete(u32),
     Update(u32),
@@ -46,6 +47,8 @@ enum Item {
     Half(KeyChange),
     /// A row of this table before its rewrite.
     Replaced(u32, KeyChange),
+    /// The delete and the insert of a row that has moved to another region or partition.
+    Moved(KeyChange, KeyChange),
     Message(Bytes),
 }
 
@@ -70,6 +73,8 @@ pub(crate) struct NetChanges {
     pub is_loose_message: bool,
     moving: Moving,
     relocations: Relocations,
+    selection: Arc<dyn Selection>,
+    shared_keys: SharedKeys,
 }
 
 /// The updates of one table that move unique values.
@@ -101,6 +106,8 @@ impl NetChanges {
             is_loose_message: false,
             moving: Moving::default(),
             relocations: Relocations::default(),
+            selection: window.selection.clone(),
+            shared_keys: SharedKeys::new(history),
         }
     }
 
@@ -129,7 +136,48 @@ impl NetChanges {
                 Place::Update(member.rank)
             }
         };
+        if !self.orders_unique_keys && !matches!(place, Place::Update(_)) {
+            let table = epoch.table(member)?;
+            if table.has_mobile_rows() || self.rewritten.contains(&member.descriptor.id) {
+                return self.hold_back(place, &table, change, Item::Row);
+            }
+        }
         self.push(place, &Item::Row(change))
+    }
+
+    /// Keeps a delete or an insert until it is known whether another one has the same key for the consumer.
+    fn hold_back(
+        &mut self,
+        place: Place,
+        table: &Table,
+        change: KeyChange,
+        item: impl FnOnce(KeyChange) -> Item,
+    ) -> Result<()> {
+        let value = change.new.as_ref().or(change.old.as_ref()).filter(|_| !self.orders_unique_keys);
+        let row = value.map(|value| table.decode(&change.key, value)).transpose()?;
+        match row.and_then(|row| self.selection.consumer_key(table, &row)) {
+            Some(key) => {
+                self.shared_keys.push(&key, change.new.is_some(), jobs::encode(&(place, item(change))))
+            }
+            None => self.push(place, &item(change)),
+        }
+    }
+
+    async fn join_held_back(&mut self) -> Result<()> {
+        while let Some((first, insert)) = self.shared_keys.pop()? {
+            let first: (Place, Item) = jobs::decode(&first)?;
+            let (place, item) = match (first, insert.map(|insert| jobs::decode(&insert)).transpose()?) {
+                ((_, Item::Row(delete)), Some((Place::Insert(rank), Item::Row(insert)))) => {
+                    (Place::Update(rank), Item::Moved(delete, insert))
+                }
+                // The row before a rewrite has other columns, so it cannot be the old row of an update.
+                (_, Some(insert)) => insert,
+                (alone, None) => alone,
+            };
+            self.push(place, &item)?;
+            admission::yield_point().await;
+        }
+        Ok(())
     }
 
     fn add_note(&mut self, note: Note<'_>) -> Result<()> {
@@ -140,10 +188,7 @@ impl NetChanges {
                 }
                 self.message.get_or_insert_default().extend_from_slice(bytes);
             }
-            // A row that only changes its region keeps the key of its messages.
-            Note::Relocated { from, to }
-                if self.orders_unique_keys || datum::regions::are_twins(from, to) =>
-            {
+            Note::Relocated { from, to } if self.orders_unique_keys => {
                 self.relocations.note(Key::from(from), Key::from(to))
             }
             Note::Relocated { .. } | Note::Part { .. } | Note::Origin(_) => {}
@@ -231,6 +276,7 @@ impl NetChanges {
         for id in reloaded {
             self.delete_earlier_rows(id, history).await?;
         }
+        self.join_held_back().await?;
         Ok(self.count + u64::from(!self.truncated.is_empty()))
     }
 
@@ -258,12 +304,13 @@ impl NetChanges {
         else {
             return Ok(());
         };
-        self.replaced.insert(id.0, Arc::new(Table::new(old.clone(), catalog.clone())?));
+        let table = Arc::new(Table::new(old.clone(), catalog.clone())?);
+        self.replaced.insert(id.0, table.clone());
         let mut spans = VecDeque::from(old.row_spans().to_vec());
         while !spans.is_empty() {
             for (key, value) in history.first_rows(&mut spans, self.commit_ts.prev()).await? {
                 let change = KeyChange { key, moved_from: None, old: Some(value), new: None };
-                self.push(Place::Delete(rank), &Item::Replaced(id.0, change))?;
+                self.hold_back(Place::Delete(rank), &table, change, |change| Item::Replaced(id.0, change))?;
             }
         }
         Ok(())
@@ -281,17 +328,23 @@ impl NetChanges {
         let Some((_, record)) = self.items.pop()? else { return Ok(None) };
         let item: Item = jobs::decode(&record)?;
         let cause = if matches!(item, Item::Half(_)) { Cause::SplitUpdate } else { Cause::Statement };
+        let damaged = || corrupt("a temporary file of a change stream is damaged");
+        let table_of =
+            |change: &KeyChange| self.epoch.table(self.epoch.owner_of(&change.key).ok_or_else(damaged)?);
         let (table, change) = match item {
             Item::Message(bytes) => {
                 return Ok(Some((Event::Message { lsn, message: Message::decode(&bytes)? }, record.len())));
             }
-            Item::Replaced(id, change) => (self.replaced.get(&id).cloned(), change),
-            Item::Row(change) | Item::Half(change) => {
-                (self.epoch.owner_of(&change.key).map(|member| self.epoch.table(member)).transpose()?, change)
+            Item::Moved(delete, insert) => {
+                let (from, table) = (table_of(&delete)?, table_of(&insert)?);
+                let old = table.adopt(&from, &from.decode(&delete.key, &delete.old.ok_or_else(damaged)?)?);
+                let new = table.decode(&insert.key, &insert.new.ok_or_else(damaged)?)?;
+                let change = RowChange::Update { old, new };
+                return Ok(Some((Event::Row { lsn, table, change, cause }, record.len())));
             }
+            Item::Replaced(id, change) => (self.replaced.get(&id).cloned().ok_or_else(damaged)?, change),
+            Item::Row(change) | Item::Half(change) => (table_of(&change)?, change),
         };
-        let damaged = || corrupt("a temporary file of a change stream is damaged");
-        let table = table.ok_or_else(damaged)?;
         let change = table.decode_change(change)?.ok_or_else(damaged)?;
         let cause = if self.replaced.contains_key(&table.descriptor.id.0) { Cause::Rewrite } else { cause };
         Ok(Some((Event::Row { lsn, table, change, cause }, record.len())))

@@ -78,6 +78,7 @@ pub(crate) struct Window {
     /// The first one began before the window.
     epochs: Vec<Arc<Epoch>>,
     database: DescriptorId,
+    pub selection: Arc<dyn Selection>,
     pub is_for_slot: bool,
     /// For a slot: those of each transaction that has changed rows after DDL.
     stages: BTreeMap<(Timestamp, TxnId), Arc<Stages>>,
@@ -150,6 +151,7 @@ impl Frontier {
         let mut window = Window {
             epochs,
             database: self.database,
+            selection: self.selection.clone(),
             is_for_slot: self.is_for_slot,
             stages: BTreeMap::new(),
             loads: Vec::new(),

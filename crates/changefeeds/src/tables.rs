@@ -6,11 +6,12 @@ use std::sync::Arc;
 use base::Timestamp;
 use catalog::access::{Privileges, Rights};
 use catalog::{ColumnId, DescriptorId, IndexKeyKind, Snapshot, TableDescriptor};
-use change_streams::Selection;
+use change_streams::{Row, Selection, Table};
 use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::{Error, FormatSettings, Result};
 use parking_lot::Mutex;
 
+use crate::envelope::key_text;
 use crate::spec::{SinkKind, Spec};
 
 /// Tells a reader the tables of a feed, and keeps the catalogs that the reader has met until the feed reaches them.
@@ -41,6 +42,15 @@ impl FeedTables {
 impl Selection for FeedTables {
     fn tables(&self, catalog: &Snapshot, _: DescriptorId) -> Vec<Arc<TableDescriptor>> {
         self.named.iter().flat_map(|id| with_partitions(catalog, *id)).collect()
+    }
+
+    /// The topic and the key of its messages.
+    fn consumer_key(&self, table: &Table, row: &Row) -> Option<Vec<u8>> {
+        let stored = &table.descriptor;
+        let mut lineage = std::iter::once(stored).chain(table.catalog.partitioned_ancestors(stored));
+        let topic = lineage.find(|it| self.named.contains(&it.id))?.id;
+        let key = key_text(stored, &key_columns(stored), row, &FormatSettings::default());
+        Some([&topic.0.to_be_bytes()[..], &key].concat())
     }
 
     fn note_load(&self, commit_ts: Timestamp, table: DescriptorId) {
