@@ -29,7 +29,8 @@ use super::partner::Partner;
 use super::rounds::{Round, now};
 
 const MAX_PAUSE: &str = "schema_change_max_pause";
-/// The pause without that setting. It doubles after each second attempt that has failed.
+/// The pause without that setting, unless even the shortest round needs more. It doubles after each second attempt that
+/// has failed.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// With that setting, the change fails after so many attempts.
 const ATTEMPTS_MAX: u32 = 10;
@@ -62,6 +63,10 @@ pub(super) struct Pause {
     pub has_stepped_aside: bool,
     /// The number of rounds that have not shrunk. After a pause that was too short, the writers stay slowed down.
     stalled: u32,
+    /// The number of complete rounds, before all attempts so far.
+    rounds: u32,
+    /// The time of the quickest of them that had few changes.
+    quickest_round: Option<Duration>,
 }
 
 impl Pause {
@@ -69,6 +74,22 @@ impl Pause {
     pub fn spend(&mut self, waited: Duration) -> Result<()> {
         self.lock_timeout = self.lock_timeout.map(|left| left.saturating_sub(waited));
         if self.lock_timeout == Some(Duration::ZERO) { Err(lock_timeout()) } else { Ok(()) }
+    }
+
+    /// Returns whether further rounds would be no shorter. If their time is that of round trips between regions, a pause
+    /// of the usual length would hold up the writers in vain. So it is made long enough.
+    fn note_round(&mut self, changes: usize, took: Duration) -> bool {
+        self.rounds += 1;
+        if changes > FEW_CHANGES {
+            return false;
+        }
+        let quickest = *self.quickest_round.insert(self.quickest_round.map_or(took, |it| it.min(took)));
+        // The first two exports of a busy range scan it.
+        let is_minimal = self.rounds > 2;
+        if is_minimal && self.limit.is_none() {
+            self.length = self.length.max(quickest * 4);
+        }
+        is_minimal
     }
 
     /// Lets the writers run for this long, and then keeps them out for half a pause. It never ends.
@@ -144,6 +165,8 @@ impl Partner<'_> {
             insists: false,
             has_stepped_aside: false,
             stalled: 0,
+            rounds: 0,
+            quickest_round: None,
         })
     }
 
@@ -173,7 +196,6 @@ impl Partner<'_> {
     /// Runs rounds until the next one is likely to fit into a pause.
     async fn catch_up(&mut self, pause: &mut Pause) -> Result<()> {
         let mut previous = usize::MAX;
-        let mut rounds = 0;
         while self.shared.table_locks.has_suspendable() {
             let jobs = self.unsettled();
             if jobs.is_empty() {
@@ -202,10 +224,9 @@ impl Partner<'_> {
                 pause.stalled = 0;
                 continue;
             };
-            rounds += 1;
-            // The first two exports of a busy range scan it.
-            let is_minimal = rounds > 2 && round.changes <= FEW_CHANGES;
-            if began.elapsed() <= pause.length / 4 || is_minimal || slowdowns == SLOWDOWNS_MAX {
+            let took = began.elapsed();
+            let is_minimal = pause.note_round(round.changes, took);
+            if took <= pause.length / 4 || is_minimal || slowdowns == SLOWDOWNS_MAX {
                 break;
             }
             if round.changes > FEW_CHANGES && round.changes > previous / 4 * 3 {

@@ -184,7 +184,7 @@ struct JobRound<'c> {
 
 impl JobRound<'_> {
     async fn run(&mut self, published: Timestamp) -> Result<()> {
-        let context = self.context;
+        let (context, found) = (self.context, self.stored.clone());
         if let Some(open) = self.state.open.clone() {
             base::sometimes!("a round of a schema change was continued");
             self.apply(open).await?;
@@ -197,6 +197,10 @@ impl JobRound<'_> {
                 let (upto, resume) = (moment.of(step.derived.source), step.source.start.clone());
                 self.apply(OpenRound { step: at, upto, is_inserting: false, resume }).await?;
             }
+        }
+        if self.stored != found && self.stored == encode(&Checkpoint::Following(self.state.clone())) {
+            // The last write of this round has stored all of it.
+            return Ok(());
         }
         // Also without changes: that stops a write of an earlier round which is still under way.
         self.write(Delta::default(), None).await
