@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::Env;
-use base::map::{HashMap, HashSet};
+use base::map::HashMap;
 use bytes::Bytes;
-use catalog::{Descriptor, DescriptorId, SequenceDescriptor, Snapshot, keys};
+use catalog::{DescriptorId, SequenceDescriptor, Snapshot, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
 use parking_lot::Mutex;
@@ -80,9 +80,9 @@ pub struct Sequences {
     coordinator: Arc<Coordinator>,
     env: Env,
     blocks: Mutex<HashMap<DescriptorId, Stock>>,
-    /// A task holds the sequence's mutex while it fetches a block. The mutex contains the size and the time of the
-    /// last block.
-    last_blocks: Mutex<HashMap<DescriptorId, LastBlock>>,
+    /// With the id of each counter's descriptor. A task holds the sequence's mutex while it fetches a block. The mutex
+    /// contains the size and the time of the last block.
+    last_blocks: Mutex<HashMap<DescriptorId, (DescriptorId, LastBlock)>>,
     /// Which of the values need no check in other regions.
     pub fresh: FreshValues,
 }
@@ -127,7 +127,7 @@ impl Sequences {
 
     /// Drops the cached values, because the sequence was changed. Returns those that were next.
     async fn forget(&self, sequence: DescriptorId) -> Option<Block> {
-        let last_block = self.last_blocks.lock().get(&sequence).cloned()?;
+        let (_, last_block) = self.last_blocks.lock().get(&sequence).cloned()?;
         // A block that is being fetched may have been taken before the change.
         let _fetched = last_block.lock().await;
         self.blocks.lock().remove(&sequence).map(|stock| stock.block)
@@ -135,17 +135,12 @@ impl Sequences {
 
     /// Frees the blocks of the sequences that no longer exist.
     pub(crate) fn forget_dropped(&self, catalog: &Snapshot) {
-        let mut counters = HashSet::default();
-        for (_, descriptor) in catalog.descriptors() {
-            if let Descriptor::Sequence(sequence) = descriptor {
-                counters.insert(sequence.counter);
-            }
-        }
         let now = self.env.clock().monotonic();
-        self.last_blocks.lock().retain(|id, last_block| {
+        self.last_blocks.lock().retain(|id, (sequence, last_block)| {
             // A task that is fetching a block has a second reference.
             let last = Arc::get_mut(last_block).and_then(|last| *last.get_mut());
-            let stays = counters.contains(id) || last.is_none_or(|(_, at)| now < at + UNKNOWN_KEPT_FOR);
+            let exists = catalog.sequence_by_id(*sequence).is_some_and(|it| it.counter == *id);
+            let stays = exists || last.is_none_or(|(_, at)| now < at + UNKNOWN_KEPT_FOR);
             if !stays {
                 self.blocks.lock().remove(id);
             }
@@ -161,7 +156,8 @@ impl Sequences {
     /// Reserves the next block if `after` is still the last cached value.
     async fn refill(&self, sequence: &SequenceDescriptor, after: Option<i64>) -> Result<()> {
         let id = sequence.counter;
-        let last_block = self.last_blocks.lock().entry(id).or_default().clone();
+        let unused = || (sequence.id, LastBlock::default());
+        let (_, last_block) = self.last_blocks.lock().entry(id).or_insert_with(unused).clone();
         let mut last = last_block.lock().await;
         // Another task may have fetched a block meanwhile, or the sequence may have changed.
         if self.blocks.lock().get(&id).map(|stock| stock.next.unwrap_or(stock.block).last()) != after {
