@@ -526,7 +526,7 @@ impl Source {
             };
             if let Some((place, why)) = refusal.filter(|_| !self.skips_bad_rows) {
                 let message = format!(
-                    "{place}: {why}. Correct the file, or add --skip-bad-rows FILE. Nothing has been loaded"
+                    "{place}: {why}. Correct the file, or add --skip-bad-rows FILE. Nothing has been loaded by this run"
                 );
                 match &mut notes {
                     Some(notes) => notes.refuse(message),
