@@ -1,17 +1,19 @@
-//! [`Disk`]: the engines of a machine. They can lose unsynced writes, be slow, fail, and be full.
+//! [`Disk`]: the engines of a machine. They can lose unsynced writes, be slow, hang, fail, and be full.
 
 use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::env::{Lag, Rng};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use storage::fault::{Call, FaultEngine};
 use storage::keys::{self, RangeState};
 use storage::{Engine, EngineStats, Engines, Error, Health, MemEngine, Op, Snapshot, Space, WriteBatch};
+use tokio::sync::watch;
 
 use crate::time;
 
@@ -146,7 +148,18 @@ impl Disk {
     }
 }
 
+/// The calls of a disk that do not return.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hang {
+    /// Writes still reach the page cache.
+    Syncs,
+    /// As on a frozen file system.
+    WritesAndSyncs,
+}
+
 /// The greatest duration of calls, in milliseconds.
+///
+/// No call can block the only thread. So it takes effect at once, and its task waits afterwards ([`Lag`]).
 pub struct Pace {
     rng: Rng,
     /// Of a write to the data engine.
@@ -155,12 +168,26 @@ pub struct Pace {
     pub sync_ms: AtomicU64,
     /// The duration of calls for which the node has not waited yet.
     owed_us: AtomicU64,
+    hang: watch::Sender<Option<Hang>>,
+    /// One of these calls hangs.
+    owes_hang: AtomicBool,
 }
 
 impl Pace {
     fn new(rng: Rng) -> Pace {
-        let (apply_ms, sync_ms, owed_us) = Default::default();
-        Pace { rng, apply_ms, sync_ms, owed_us }
+        let (apply_ms, sync_ms, owed_us, hang, owes_hang) = Default::default();
+        Pace { rng, apply_ms, sync_ms, owed_us, hang, owes_hang }
+    }
+
+    /// Makes calls hang. With `None`, those that hang return.
+    pub fn set_hang(&self, hang: Option<Hang>) {
+        self.hang.send_replace(hang);
+    }
+
+    fn hang_if_due(&self, call: Call) {
+        if self.hang.borrow().is_some_and(|hang| call == Call::Sync || hang == Hang::WritesAndSyncs) {
+            self.owes_hang.store(true, Ordering::Relaxed);
+        }
     }
 
     /// Draws the duration of a call and adds it to `owed_us`.
@@ -178,6 +205,15 @@ impl Pace {
 impl Lag for Pace {
     fn take(&self) -> Duration {
         Duration::from_micros(self.owed_us.swap(0, Ordering::Relaxed))
+    }
+
+    fn take_hang(&self) -> Option<BoxFuture<'static, ()>> {
+        if !self.owes_hang.swap(false, Ordering::Relaxed) {
+            return None;
+        }
+        let mut hang = self.hang.subscribe();
+        // The node's environment owns the sender, so this never fails.
+        Some(Box::pin(async move { drop(hang.wait_for(Option::is_none).await) }))
     }
 }
 
@@ -201,6 +237,7 @@ const FLUSH_EVERY: u64 = 200;
 
 impl Slow {
     fn before_write(&self) -> storage::Result<()> {
+        self.pace.hang_if_due(Call::Write);
         if self.log.is_none() {
             self.pace.spend(&self.pace.apply_ms);
             if self.pace.rng.below(FLUSH_EVERY) == 0 {
@@ -240,12 +277,14 @@ impl Engine for Slow {
 
     fn ingest_ahead(&self, sorted: &storage::sorted::Sorted, span: &base::Span) -> storage::Result<()> {
         self.before_write()?;
+        self.pace.hang_if_due(Call::Sync);
         self.pace.spend(&self.pace.sync_ms);
         crate::invariants::note_block(sorted);
         self.inner.ingest_ahead(sorted, span)
     }
 
     fn sync(&self) -> storage::Result<()> {
+        self.pace.hang_if_due(Call::Sync);
         let took = self.pace.spend(&self.pace.sync_ms);
         let Some((log, syncing)) = self.log.as_ref().filter(|_| !took.is_zero()) else {
             return self.inner.sync();

@@ -4,6 +4,7 @@
 //! and a part can have one fault at a time: a disk may be slow while its node is isolated, but no process is killed
 //! twice.
 
+mod again;
 mod ambush;
 mod bad_clock;
 mod blackout;
@@ -19,6 +20,7 @@ mod firewall;
 mod frozen_machine;
 mod full_disk;
 mod held;
+mod hung_disk;
 mod isolation;
 mod kill;
 mod lone_learner;
@@ -56,6 +58,10 @@ use crate::time;
 pub trait Fault {
     /// The parts that it reserves.
     fn parts(&self) -> Vec<(Host, Part)>;
+    /// The node that it takes out of service, if any.
+    fn victim(&self) -> Host {
+        self.parts().first().map_or(0, |(node, _)| *node)
+    }
     /// Starts the fault.
     fn begin(&mut self, cluster: &mut Cluster);
     /// Called at each tick during the fault.
@@ -66,7 +72,8 @@ pub trait Fault {
     fn echoes(&self) -> Duration {
         Duration::ZERO
     }
-    /// How long the nodes put off their reaction on purpose. The check of progress goes on for that much longer.
+    /// How long its last step, or the intended reaction of the nodes, takes to come. The check of progress goes on for
+    /// that much longer.
     fn takes_effect_after(&self) -> Duration {
         Duration::ZERO
     }
@@ -141,10 +148,16 @@ const BESIDE: &[(&str, fn(u64) -> bool, Draw)] = &[
     ("turncoat", |seed| seed % 61 % 15 == 11, turncoat::draw),
     ("system-split", |seed| seed % 71 % 4 == 3, system_split::draw),
     ("lone-learner", |seed| seed % 67 % 16 == 13, lone_learner::draw),
+    ("hung-disk", |seed| seed % 73 % 5 == 0, hung_disk::draw),
     // Each run with regions has these.
     ("region-cut", |_| false, lost_region::draw_cut),
     ("region-kill", |_| false, lost_region::draw_kill),
 ];
+
+/// Each kind of fault, with the function that creates it.
+fn all_kinds() -> impl Iterator<Item = (&'static str, Draw)> {
+    KINDS.iter().copied().chain(BESIDE.iter().map(|(name, _, draw)| (*name, *draw)))
+}
 
 /// It needs a large `--max-offset` to do more than `kill`. So a run has it only if it is named.
 const FAST_LEADER: &str = "fast-leader";
@@ -200,11 +213,10 @@ impl Plan {
     pub fn new(dice: Dice, options: &Options) -> Result<Plan, String> {
         let only = &options.faults[..];
         let without = &options.without[..];
-        let all = || KINDS.iter().copied().chain(BESIDE.iter().map(|(name, _, draw)| (*name, *draw)));
         if let Some(unknown) =
-            only.iter().chain(without).find(|name| all().all(|(kind, _)| kind != name.as_str()))
+            only.iter().chain(without).find(|name| all_kinds().all(|(kind, _)| kind != name.as_str()))
         {
-            let known: Vec<&str> = all().map(|(name, _)| name).collect();
+            let known: Vec<&str> = all_kinds().map(|(name, _)| name).collect();
             return Err(format!("unknown fault `{unknown}`; the faults are {}", known.join(", ")));
         }
         let drawn = |name: &str| match only {
@@ -215,7 +227,7 @@ impl Plan {
             },
             _ => only.iter().any(|wanted| wanted == name),
         };
-        let there = all().filter(|(name, _)| without.iter().all(|other| other != name));
+        let there = all_kinds().filter(|(name, _)| without.iter().all(|other| other != name));
         let kinds = there.filter(|(name, _)| drawn(name)).collect();
         let gap_max = options.fault_gap.unwrap_or([400, 1500, 5000][dice.rng.below(3) as usize]);
         let length = options.fault_length.map(Duration::from_millis);

@@ -73,6 +73,12 @@ struct Options {
     /// Run only the check of progress, under this fault, such as `closed-port`.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["faults", "workloads"])]
     outage: Option<String>,
+    /// List the outages, each with its fate and the seconds within which the healthy nodes must serve.
+    #[arg(long)]
+    list_outages: bool,
+    /// Let the seed choose only among the first fourteen outages, so that an older seed keeps its meaning.
+    #[arg(long)]
+    outages_in_turn: bool,
     /// Run no faults, but count the calls of transactions in a cluster of this many nodes.
     #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u64).range(3..=200), requires = "default_thresholds")]
     scale: Option<u64>,
@@ -167,6 +173,18 @@ fn main() -> ExitCode {
         // A drawn threshold can turn off the path that has the bug.
         planted::all().for_each(|(name, options)| println!("{name} --default-thresholds {options}"));
         return ExitCode::SUCCESS;
+    }
+    if options.list_outages {
+        return match faults::Outage::list() {
+            Ok(lines) => {
+                println!("{}", lines.join("\n"));
+                ExitCode::SUCCESS
+            }
+            Err(why) => {
+                eprintln!("{why}");
+                ExitCode::FAILURE
+            }
+        };
     }
     if let Some(Err(why)) = options.plant.as_deref().map(planted::plant) {
         eprintln!("{why}");

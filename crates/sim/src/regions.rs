@@ -34,6 +34,10 @@ pub fn for_some_seeds(mut options: Options) -> Options {
 
 /// The number of nodes of a run with regions; `None` for other runs.
 pub fn node_count(options: &Options) -> Option<u64> {
+    if let Some(outage) = &options.outage {
+        // An outage has one victim.
+        return outage.starts_with("region").then_some(REGIONS.len() as u64);
+    }
     let is_implied = options.workloads.iter().chain(&options.faults).any(|name| name.starts_with("region"));
     // A restricted range survives the loss of a disk only with three nodes at home.
     let is_restricted = options.workloads.iter().any(|name| name == "region-residency");

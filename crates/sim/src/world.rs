@@ -196,7 +196,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     }
     // The clients of the workloads expect no more faults.
     drop(clients);
-    Ok(format!("{summary}; {}", check_progress(&mut cluster, Outage::of_seed(options.seed))?))
+    Ok(format!("{summary}; {}", check_progress(&mut cluster, Outage::of_run(options))?))
 }
 
 /// The first choice of a run. Like the others, it is drawn even if an option replaces it, so that the option changes no

@@ -26,6 +26,10 @@ impl Fault for BadClock {
         (0..self.nodes).map(|node| (node, Part::Clock)).collect()
     }
 
+    fn victim(&self) -> Host {
+        self.node
+    }
+
     // Nodes use clock samples of the last second.
     fn echoes(&self) -> Duration {
         Duration::from_millis(1500)

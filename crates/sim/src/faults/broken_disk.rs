@@ -14,6 +14,12 @@ struct BrokenDisk {
     calls: u64,
 }
 
+/// An outage: calls of one kind fail in both engines, also after each restart.
+struct DeadDisk {
+    node: Host,
+    call: Call,
+}
+
 /// Makes a write fail.
 pub fn draw(dice: &Dice) -> Box<dyn Fault> {
     draw_of(dice, Call::Write, 20)
@@ -24,6 +30,10 @@ pub fn draw_worn(dice: &Dice) -> Box<dyn Fault> {
     // There are far more reads than syncs.
     let (call, soon) = [(Call::Sync, 10), (Call::Read, 2_000)][dice.rng.below(2) as usize];
     draw_of(dice, call, soon)
+}
+
+pub fn draw_dead(call: Call, dice: &Dice) -> Box<dyn Fault> {
+    Box::new(DeadDisk { node: dice.node(), call })
 }
 
 fn draw_of(dice: &Dice, call: Call, soon: u64) -> Box<dyn Fault> {
@@ -47,6 +57,29 @@ impl Fault for BrokenDisk {
     }
 
     fn end(&mut self, cluster: &mut Cluster) {
+        cluster.disk(self.node).cancel_failures();
+        cluster.end_excuse(self.node);
+    }
+}
+
+impl Fault for DeadDisk {
+    fn parts(&self) -> Vec<(Host, Part)> {
+        vec![(self.node, Part::Disk), (self.node, Part::Process)]
+    }
+
+    fn begin(&mut self, cluster: &mut Cluster) {
+        cluster.note(self.node, format_args!("has a dead disk: {:?} fails from now on", self.call));
+        cluster.excuse(self.node);
+    }
+
+    fn tick(&mut self, cluster: &mut Cluster) {
+        for log in [true, false] {
+            cluster.disk(self.node).break_soon(log, self.call, 0);
+        }
+    }
+
+    fn end(&mut self, cluster: &mut Cluster) {
+        cluster.note(self.node, "has a working disk");
         cluster.disk(self.node).cancel_failures();
         cluster.end_excuse(self.node);
     }

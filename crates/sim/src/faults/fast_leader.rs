@@ -42,6 +42,10 @@ impl Fault for FastLeader {
         nodes.flat_map(|node| [Part::Process, Part::Network, Part::Clock].map(|part| (node, part))).collect()
     }
 
+    fn victim(&self) -> Host {
+        self.leader
+    }
+
     fn begin(&mut self, cluster: &mut Cluster) {
         cluster.set_clock(self.leader, self.ahead);
         self.others.iter().for_each(|node| cluster.set_clock(*node, -self.ahead));

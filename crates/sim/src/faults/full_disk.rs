@@ -6,34 +6,41 @@ use crate::cluster::Cluster;
 use crate::net::Host;
 
 struct FullDisk {
-    node: Host,
-    excused: bool,
+    nodes: Vec<Host>,
+    excused: Vec<Host>,
 }
 
 pub fn draw(dice: &Dice) -> Box<dyn Fault> {
-    Box::new(FullDisk { node: dice.node(), excused: false })
+    Box::new(FullDisk { nodes: vec![dice.node()], excused: Vec::new() })
+}
+
+/// An outage: all disks fill together.
+pub fn draw_all(dice: &Dice) -> Box<dyn Fault> {
+    Box::new(FullDisk { nodes: dice.nodes(), excused: Vec::new() })
 }
 
 impl Fault for FullDisk {
     fn parts(&self) -> Vec<(Host, Part)> {
-        vec![(self.node, Part::Disk)]
+        self.nodes.iter().map(|node| (*node, Part::Disk)).collect()
     }
 
     fn begin(&mut self, cluster: &mut Cluster) {
-        cluster.note(self.node, "has a full disk");
-        self.excused = !cluster.has_served(self.node);
-        if self.excused {
-            cluster.excuse(self.node);
-        }
         cluster.had_full_disk.set(true);
-        cluster.disk(self.node).set_full(true);
+        for &node in &self.nodes {
+            cluster.note(node, "has a full disk");
+            if !cluster.has_served(node) {
+                self.excused.push(node);
+                cluster.excuse(node);
+            }
+            cluster.disk(node).set_full(true);
+        }
     }
 
     fn end(&mut self, cluster: &mut Cluster) {
-        cluster.note(self.node, "has free disk space again");
-        cluster.disk(self.node).set_full(false);
-        if self.excused {
-            cluster.end_excuse(self.node);
+        for &node in &self.nodes {
+            cluster.note(node, "has free disk space again");
+            cluster.disk(node).set_full(false);
         }
+        self.excused.drain(..).for_each(|node| cluster.end_excuse(node));
     }
 }

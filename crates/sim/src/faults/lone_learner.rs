@@ -49,6 +49,10 @@ impl Fault for LoneLearner {
             .collect()
     }
 
+    fn victim(&self) -> Host {
+        self.leaving
+    }
+
     fn begin(&mut self, cluster: &mut Cluster) {
         cluster.set_leaving(self.leaving, true);
     }

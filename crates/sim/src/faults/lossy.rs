@@ -39,4 +39,9 @@ impl Fault for Lossy {
         cluster.note(self.from, format_args!("sends to n{} normally again", self.to + 1));
         cluster.network.change(self.from, self.to, |path| (path.lossy, path.slow) = (0, Duration::ZERO));
     }
+
+    /// A packet that is lost is sent again after 200 ms, and then after twice that each time.
+    fn round_trip(&self) -> Duration {
+        self.slow + Duration::from_millis(10 * self.percent)
+    }
 }

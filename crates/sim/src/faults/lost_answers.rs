@@ -25,6 +25,10 @@ impl Fault for LostAnswers {
         self.others.iter().chain([&self.node]).map(|node| (*node, Part::Network)).collect()
     }
 
+    fn victim(&self) -> Host {
+        self.node
+    }
+
     fn begin(&mut self, cluster: &mut Cluster) {
         cluster.note(self.node, "gets no answers");
         self.others.iter().for_each(|other| cluster.network.block(*other, self.node));

@@ -65,6 +65,10 @@ impl Fault for LostRegion {
         }
     }
 
+    fn round_trip(&self) -> Duration {
+        regions::round_trip(self.outside[0], self.outside[1])
+    }
+
     fn echoes(&self) -> Duration {
         Duration::from_secs(3)
     }

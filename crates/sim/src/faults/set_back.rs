@@ -31,6 +31,10 @@ impl Fault for SetBack {
         backups.chain(machine.into_iter().filter(|_| !self.is_over)).collect()
     }
 
+    fn victim(&self) -> Host {
+        self.node
+    }
+
     /// One node in each world: before it is rebuilt, what a second one has lost may be lost for good. The node itself
     /// may be stopped again, also before it has reached another node.
     fn echoes(&self) -> Duration {

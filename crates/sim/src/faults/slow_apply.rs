@@ -1,6 +1,7 @@
 //! A node applies log entries slowly and lags behind.
 
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use super::{Dice, Fault, Part};
 use crate::cluster::Cluster;
@@ -28,5 +29,10 @@ impl Fault for SlowApply {
     fn end(&mut self, cluster: &mut Cluster) {
         cluster.note(self.node, "applies entries at normal speed");
         cluster.disk(self.node).pace.apply_ms.store(0, Relaxed);
+    }
+
+    /// A leaseholder answers when it has applied the command.
+    fn round_trip(&self) -> Duration {
+        Duration::from_millis(self.ms)
     }
 }

@@ -35,6 +35,10 @@ impl Fault for Usurper {
         nodes.flat_map(|node| [(node, Part::Process), (node, Part::Network)]).collect()
     }
 
+    fn victim(&self) -> Host {
+        self.leader
+    }
+
     fn begin(&mut self, _: &mut Cluster) {}
 
     fn tick(&mut self, cluster: &mut Cluster) {

@@ -1,5 +1,6 @@
 //! Runs of the simulator.
 
+mod outages;
 mod planted;
 mod scale;
 mod seeds;

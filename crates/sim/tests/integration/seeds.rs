@@ -2,12 +2,12 @@
 
 use std::process::{Command, Output};
 
-fn simulate(seed: &str, rest: &[&str]) -> Output {
+pub(crate) fn simulate(seed: &str, rest: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_sim")).args(["--seed", seed]).args(rest).output().expect("the simulator")
 }
 
 /// Runs these seeds, each with further options.
-fn all_succeed<'a>(runs: impl Iterator<Item = (String, Vec<&'a str>)>) {
+pub(crate) fn all_succeed<'a>(runs: impl Iterator<Item = (String, Vec<&'a str>)>) {
     let mut failed = Vec::new();
     for (seed, rest) in runs {
         let done = simulate(&seed, &rest);

@@ -1,0 +1,156 @@
+//! [`Driver`]: advances simulated time for the cluster and the clients of the check of progress.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use base::{Key, RangeId, Span, Timestamp};
+use storage::{Engine as _, Reader};
+
+use super::prober::PAUSE;
+use crate::cluster::Cluster;
+use crate::faults::Fault;
+use crate::net::Host;
+use crate::process::Process;
+use crate::world::step;
+use crate::{invariants, time};
+
+/// How often the other nodes transfer their leaderships at most. They also transfer them to each other.
+const TRANSFERS_MAX: usize = 3;
+/// How long the start of a fault waits for a commit of the victim.
+const INTENT_WITHIN: Duration = Duration::from_secs(2);
+
+pub struct Driver<'c> {
+    pub cluster: &'c mut Cluster,
+    nodes: usize,
+    clients: Process,
+    leader_changes_max: Option<usize>,
+    /// While there is such a limit: the leaders that each range has had, in order.
+    leaders: BTreeMap<RangeId, Vec<Host>>,
+}
+
+impl<'c> Driver<'c> {
+    pub fn new(cluster: &'c mut Cluster, nodes: usize) -> Driver<'c> {
+        Driver { cluster, nodes, clients: Process::new(), leader_changes_max: None, leaders: BTreeMap::new() }
+    }
+
+    /// Starts a task of the clients that runs until the end of the check.
+    pub fn spawn(&self, task: impl Future<Output = ()> + 'static) {
+        self.clients.spawn(task);
+    }
+
+    /// Runs until a task of the clients has ended.
+    pub fn run<T: 'static>(
+        &mut self,
+        mut fault: Option<&mut Box<dyn Fault>>,
+        task: impl Future<Output = Result<T, String>> + 'static,
+    ) -> Result<T, String> {
+        let result: Rc<RefCell<Option<Result<T, String>>>> = Rc::default();
+        let slot = result.clone();
+        self.clients.spawn(async move {
+            let ended = task.await;
+            *slot.borrow_mut() = Some(ended);
+        });
+        loop {
+            if let Some(fault) = &mut fault {
+                fault.tick(self.cluster);
+            }
+            step(self.cluster, &mut self.clients)?;
+            self.count_leader_changes()?;
+            if let Some(ended) = result.take() {
+                return ended;
+            }
+        }
+    }
+
+    /// Makes [`Driver::run`] fail if the leader of a range changes more often.
+    pub fn limit_leader_changes(&mut self, changes_max: Option<usize>) {
+        self.leader_changes_max = changes_max;
+    }
+
+    /// Waits for the repairs after earlier faults. Until then, the victim could take the quorum of a range with it.
+    pub fn wait_until_whole(&mut self) -> Result<(), String> {
+        let until = time::now() + invariants::WHOLE_WITHIN;
+        while let Err(why) = invariants::stored_thrice(&self.cluster.disks()) {
+            if time::now() > until {
+                return Err(why);
+            }
+            self.wait(PAUSE)?;
+        }
+        Ok(())
+    }
+
+    /// Lets the victim lead some ranges, and mostly the first one.
+    pub fn gather_leaderships(&mut self, victim: Host) -> Result<(), String> {
+        for _ in 0..TRANSFERS_MAX {
+            for node in (0..self.nodes).filter(|node| *node != victim) {
+                self.cluster.transfer_leaderships(node);
+                self.wait(PAUSE)?;
+            }
+            let led = self.cluster.store(victim).and_then(|store| store.led().ok()).unwrap_or_default();
+            if led.first().is_some_and(|span| span.start == Key::MIN) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for the moment in which a commit of the victim has just been prepared.
+    pub fn wait_for_intent(&mut self, victim: Host) -> Result<(), String> {
+        let until = time::now() + INTENT_WITHIN;
+        let mut had_intent = true;
+        while time::now() < until {
+            let has_intent = self.has_intent(victim).unwrap_or(false);
+            if has_intent && !had_intent {
+                base::sometimes!("an outage began inside of a commit of its victim");
+                break;
+            }
+            had_intent = has_intent;
+            step(self.cluster, &mut self.clients)?;
+        }
+        Ok(())
+    }
+
+    pub fn wait(&mut self, length: Duration) -> Result<(), String> {
+        let until = time::now() + length;
+        while time::now() < until {
+            step(self.cluster, &mut self.clients)?;
+        }
+        Ok(())
+    }
+
+    /// Whether a node has an intent of its own on its disk.
+    fn has_intent(&self, node: Host) -> Option<bool> {
+        let id = self.cluster.store(node)?.node();
+        let mut reader = Reader::new(self.cluster.disk(node).data.snapshot().ok()?);
+        for key in reader.keys_with_intents(&Span::all(), usize::MAX).ok()? {
+            let intent = reader.history(key.as_bytes(), Timestamp::MAX).ok()?.intent;
+            if intent.is_some_and(|intent| intent.txn.coordinator == id) {
+                return Some(true);
+            }
+        }
+        Some(false)
+    }
+
+    fn count_leader_changes(&mut self) -> Result<(), String> {
+        let is_due = time::now().as_nanos().is_multiple_of(PAUSE.as_nanos());
+        let Some(changes_max) = self.leader_changes_max.filter(|_| is_due) else { return Ok(()) };
+        let mut now: BTreeMap<RangeId, Vec<Host>> = BTreeMap::new();
+        for node in 0..self.nodes {
+            let led = self.cluster.store(node).and_then(|store| store.led_ranges().ok()).unwrap_or_default();
+            led.iter().for_each(|range| now.entry(range.id).or_default().push(node));
+        }
+        for (range, nodes) in now {
+            let leaders = self.leaders.entry(range).or_default();
+            // For a moment the last leader may not know of the next one.
+            if leaders.last().is_none_or(|last| !nodes.contains(last)) {
+                leaders.push(nodes[0]);
+            }
+            if leaders.len() > changes_max + 1 {
+                return Err(format!("the leader of {range} has changed more than {changes_max} times"));
+            }
+        }
+        Ok(())
+    }
+}
