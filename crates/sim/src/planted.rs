@@ -323,6 +323,14 @@ const BUGS: &[(&str, &str, fn())] = &[
     }),
     ("serve-unreachable-caller", "--outage closed-port", || rpc(rpc::planted::Bug::ServeUnreachableCaller)),
     ("trust-mute-node", "--outage no-egress", || rpc(rpc::planted::Bug::TrustMuteNode)),
+    ("hung-node-stays", "--outage hung-disk", || server(server::planted::Bug::HungNodeStays)),
+    ("full-node-keeps-ranges", "--outage full-disk", || server(server::planted::Bug::FullNodeKeepsRanges)),
+    ("sick-node-ignores-quorum", "--outage all-disks-full", || {
+        server(server::planted::Bug::SickNodeIgnoresQuorum)
+    }),
+    ("slow-disk-is-sick", "--outage slow-disk", || server(server::planted::Bug::SlowDiskIsSick)),
+    ("sick-node-stays-out", "--outage hung-disk", || server(server::planted::Bug::SickNodeStaysOut)),
+    ("withdrawn-node-is-live", "--outage hung-disk", || rpc(rpc::planted::Bug::WithdrawnNodeIsLive)),
     ("slow-clock-sample-dropped", "--outage far-bad-clock --max-offset 250", || {
         rpc(rpc::planted::Bug::SlowClockSampleDropped)
     }),

@@ -73,6 +73,27 @@ fn locks_that_stay_with_a_node_that_cannot_call_out_are_found() {
     is_found("trust-mute-node", 3, &["--outage", "no-egress"]);
 }
 
+/// SN1, SN5 and SN6.
+#[test]
+fn wrong_reactions_to_a_hung_disk_are_found() {
+    for bug in ["hung-node-stays", "sick-node-stays-out", "withdrawn-node-is-live"] {
+        is_found(bug, 3, &["--outage", "hung-disk"]);
+    }
+}
+
+/// SN2 and SN3.
+#[test]
+fn wrong_reactions_to_a_full_disk_are_found() {
+    is_found("full-node-keeps-ranges", 3, &["--outage", "full-disk"]);
+    is_found("sick-node-ignores-quorum", 3, &["--outage", "all-disks-full"]);
+}
+
+/// SN4.
+#[test]
+fn a_slow_disk_that_counts_as_hung_is_found() {
+    is_found("slow-disk-is-sick", 3, &["--outage", "slow-disk"]);
+}
+
 /// CL1.
 #[test]
 fn a_clock_guard_that_ignores_far_nodes_is_found() {
