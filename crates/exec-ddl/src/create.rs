@@ -29,7 +29,8 @@ impl Ddl<'_> {
         }
         self.create_ttl(&mut table, &create.options)?;
         self.check_generated_columns(&table)?;
-        super::inheritance::describe_new(&mut table, &create.inheritance);
+        let ignores_padding = self.node.version.is_active(base::version::Version::RELEASE_0_5);
+        super::inheritance::describe_new(&mut table, &create.inheritance, ignores_padding);
         let is_storage_order =
             |c: &&ConstraintSpec| matches!(c.kind, ConstraintKind::PrimaryKey { .. }) && !c.deferrable;
         let keyed = create.constraints.iter().find(is_storage_order);

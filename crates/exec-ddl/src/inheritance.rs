@@ -29,17 +29,23 @@ pub(super) fn shared_checks(table: &TableDescriptor) -> impl Iterator<Item = &Ch
 }
 
 /// Sets the partition key of a new table, and notes the columns that it inherits.
-pub(super) fn describe_new(table: &mut TableDescriptor, new: &NewInheritance) {
+pub(super) fn describe_new(table: &mut TableDescriptor, new: &NewInheritance, ignores_padding: bool) {
     let id = |name: &String| table.columns.iter().find(|column| column.name == *name).map(|column| column.id);
     let part = |part: &IndexKeySpecKind| match part {
         IndexKeySpecKind::Column(name) => id(name).map(IndexKeyKind::Column),
         IndexKeySpecKind::Expression(expr, ty, _) => Some(IndexKeyKind::Expression(expr.text.clone(), *ty)),
     };
-    let key = new.key.as_ref().map(|(strategy, parts, collations)| PartitionKey {
+    let mut key = new.key.as_ref().map(|(strategy, parts, collations)| PartitionKey {
         collations: collations.clone(),
         strategy: *strategy,
         parts: parts.iter().filter_map(part).collect(),
+        unpadded: Vec::new(),
     });
+    if let Some(key) = key.as_mut().filter(|key| ignores_padding && key.strategy == PartitionStrategy::Range)
+    {
+        let types = (0..).zip(key.types(table));
+        key.unpadded = types.filter(|(_, ty)| ty.ty == datum::Type::Bpchar).map(|(at, _)| at).collect();
+    }
     table.inheritance.inherited_columns = new.inherited_columns.iter().filter_map(id).collect();
     table.inheritance.key = key;
 }

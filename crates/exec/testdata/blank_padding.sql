@@ -24,3 +24,21 @@ WITH RECURSIVE r (code) AS (SELECT 'a'::bpchar UNION SELECT 'a '::bpchar FROM r)
 SELECT n, id FROM long JOIN free USING (code) ORDER BY 1, 2;
 SELECT id FROM free WHERE code NOT IN (SELECT code FROM long WHERE n < 6) ORDER BY 1;
 SELECT n, (SELECT count(*) FROM free WHERE free.code = long.code) FROM long ORDER BY 1;
+-- A control character sorts before a blank, but after the end of a value.
+CREATE TABLE word (id int PRIMARY KEY, c char(4));
+INSERT INTO word VALUES (1, 'ab'), (2, E'a\n'), (3, 'a'), (4, E'a \t'), (5, 'a b'), (6, ''), (7, E'\t'), (8, 'a'), (9, NULL), (10, E'ab\n');
+CREATE VIEW orders AS SELECT ARRAY(SELECT id FROM word ORDER BY c, id) AS up, ARRAY(SELECT id FROM word ORDER BY c DESC, id DESC LIMIT 6) AS down, ARRAY(SELECT id FROM word WHERE c >= 'a' ORDER BY c, id LIMIT 3) AS page, (SELECT min(c) = '' FROM word) AS least, (SELECT max(c) = E'ab\n' FROM word) AS greatest, ARRAY(SELECT min(id) FROM word GROUP BY c ORDER BY c LIMIT 4) AS groups, ARRAY(SELECT length(c) FROM (SELECT DISTINCT c FROM word ORDER BY c LIMIT 4) s) AS lengths;
+SELECT * FROM orders;
+CREATE INDEX ON word (c, id);
+SET enable_sort = off;
+SELECT * FROM orders;
+SELECT id, rank() OVER (ORDER BY c), length(max(c) OVER (ORDER BY id)) FROM word ORDER BY id;
+RESET enable_sort;
+SELECT length(least(a.c, b.c)), length(greatest(a.c, b.c)) FROM word a, word b WHERE a.id = 2 AND b.id = 3;
+CREATE TABLE shelf (c char(4) PRIMARY KEY) PARTITION BY RANGE (c);
+CREATE TABLE low PARTITION OF shelf FOR VALUES FROM (MINVALUE) TO ('a');
+CREATE TABLE high PARTITION OF shelf FOR VALUES FROM ('a') TO (MAXVALUE);
+INSERT INTO shelf VALUES ('A'), ('a'), (E'a\n');
+SELECT tableoid::regclass, length(c) FROM shelf ORDER BY c;
+SELECT count(*) FROM shelf WHERE c = E'a\n';
+SELECT pg_get_expr(relpartbound, oid) FROM pg_class WHERE relname = 'high';

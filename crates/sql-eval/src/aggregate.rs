@@ -319,6 +319,8 @@ pub struct Accumulator {
     types: Option<Box<[Type; 2]>>,
     kept: Option<Box<KeptRows>>,
     bytes: usize,
+    /// Its result is a `character(n)`.
+    is_padded: bool,
 }
 
 impl Accumulator {
@@ -358,6 +360,7 @@ impl Accumulator {
             state,
             types: needs_types.then(|| Box::new([ty(0), ty(1)])),
             kept: call.keeps_rows().then(Box::default),
+            is_padded: call.ty == Type::Bpchar,
             bytes: 0,
         }
     }
@@ -468,7 +471,7 @@ impl Accumulator {
                 if value.is_null() {
                     return Ok(());
                 }
-                better(self.kind, best, value)
+                better(self.kind, self.is_padded, best, value)
             }
             _ => self.add_other(args, ctx),
         }
@@ -724,7 +727,7 @@ impl Accumulator {
             }
             (State::Best(best), [value]) => {
                 if !value.is_null() {
-                    better(self.kind, best, value)?;
+                    better(self.kind, self.is_padded, best, value)?;
                 }
             }
             (
@@ -857,9 +860,20 @@ fn to_i128(value: &Numeric) -> Option<i128> {
     }
 }
 
+/// The order in which the least or the greatest value is chosen. The padding of `character(n)` only breaks ties.
+#[inline]
+pub(crate) fn extreme_order(a: &Datum, b: &Datum, is_padded: bool) -> std::cmp::Ordering {
+    match (a, b) {
+        (Datum::Text(a), Datum::Text(b)) if is_padded => {
+            (a.trim_end_matches(' '), a.len()).cmp(&(b.trim_end_matches(' '), b.len()))
+        }
+        _ => a.compare(b),
+    }
+}
+
 /// Combines a value with the state of min, max, bool_* or bit_*.
 #[inline]
-fn better(kind: AggregateKind, best: &mut Datum, value: &Datum) -> Result<()> {
+fn better(kind: AggregateKind, is_padded: bool, best: &mut Datum, value: &Datum) -> Result<()> {
     use AggregateKind::*;
     if best.is_null() {
         *best = value.clone();
@@ -868,12 +882,12 @@ fn better(kind: AggregateKind, best: &mut Datum, value: &Datum) -> Result<()> {
     match kind {
         AnyValue => {}
         Min => {
-            if value.compare(best).is_lt() {
+            if extreme_order(value, best, is_padded).is_lt() {
                 *best = value.clone();
             }
         }
         Max => {
-            if value.compare(best).is_gt() {
+            if extreme_order(value, best, is_padded).is_gt() {
                 *best = value.clone();
             }
         }

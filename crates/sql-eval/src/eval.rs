@@ -219,7 +219,7 @@ impl Expr {
                 }
                 Ok(Datum::Null)
             }
-            Expr::MinMax { greatest, args, .. } => {
+            Expr::MinMax { greatest, args, ty } => {
                 let mut best = Datum::Null;
                 for arg in args {
                     let value = arg.eval(row, ctx)?;
@@ -227,7 +227,9 @@ impl Expr {
                         continue;
                     }
                     let wanted = if *greatest { Ordering::Greater } else { Ordering::Less };
-                    if matches!(best, Datum::Null) || value.compare(&best) == wanted {
+                    if matches!(best, Datum::Null)
+                        || crate::aggregate::extreme_order(&value, &best, *ty == Type::Bpchar) == wanted
+                    {
                         best = value;
                     }
                 }

@@ -18,6 +18,9 @@ pub struct PartitionKey {
     pub parts: Vec<IndexKeyKind>,
     /// Their collations.
     pub collations: super::KeyCollations,
+    /// The positions of the `character(n)` parts of a range that are compared without their padding. A table from
+    /// before cluster version 8 has none: its rows lie where the padded values have put them.
+    pub unpadded: Vec<u32>,
 }
 
 /// How the key of a row selects its partition.
@@ -45,6 +48,12 @@ impl PartitionStrategy {
 impl PartitionKey {
     /// The collation of a part, if bounds are compared with its [keys](datum::collation::key) in place of its values.
     pub fn order(&self, at: usize) -> Option<Collation> {
+        // A collation key has no padding, and `name` has the collation "C".
+        let bytewise = || Collation::of_type(Type::Name).filter(|_| self.unpadded.contains(&(at as u32)));
+        self.locale_order(at).or_else(bytewise)
+    }
+
+    fn locale_order(&self, at: usize) -> Option<Collation> {
         let is_ordered = self.strategy == PartitionStrategy::Range;
         self.collations.get(at).filter(|own| !own.is_deterministic() || (is_ordered && !own.is_bytewise()))
     }
@@ -59,7 +68,7 @@ impl PartitionKey {
 
     /// Whether rows were assigned to partitions with other sort keys than those of this program.
     pub fn is_outdated(&self) -> bool {
-        !self.collations.is_current() && (0..self.parts.len()).any(|at| self.order(at).is_some())
+        !self.collations.is_current() && (0..self.parts.len()).any(|at| self.locale_order(at).is_some())
     }
 
     /// The types of its parts, each with the collation of [`PartitionKey::order`].

@@ -72,6 +72,7 @@ impl Writer {
     fn partition_key(&mut self, key: &PartitionKey) {
         self.byte(PARTITION_KEY);
         self.byte(match key.strategy {
+            PartitionStrategy::Range if !key.unpadded.is_empty() => 3,
             PartitionStrategy::Range => 0,
             PartitionStrategy::List => 1,
             PartitionStrategy::Hash => 2,
@@ -87,6 +88,9 @@ impl Writer {
                 w.column_type(*ty);
             }
         });
+        if !key.unpadded.is_empty() {
+            self.list(&key.unpadded, |w, at| w.uint(u64::from(*at)));
+        }
     }
 
     fn partition_bound(&mut self, bound: &PartitionBound) -> Result<()> {
@@ -169,12 +173,15 @@ impl Reader<'_> {
             }
             PARTITION_KEY => {
                 use PartitionStrategy::{Hash, List, Range};
-                let strategy = self.choice(&[Range, List, Hash])?;
+                let (strategy, has_unpadded) =
+                    self.choice(&[(Range, false), (List, false), (Hash, false), (Range, true)])?;
                 let parts = self.list(|r| match r.flag()? {
                     false => Ok(IndexKeyKind::Column(r.small()?)),
                     true => Ok(IndexKeyKind::Expression(r.text()?, r.column_type()?)),
                 })?;
-                family.key = Some(PartitionKey { strategy, parts, collations: KeyCollations::default() });
+                let unpadded = if has_unpadded { self.list(|r| r.small())? } else { Vec::new() };
+                family.key =
+                    Some(PartitionKey { strategy, parts, collations: KeyCollations::default(), unpadded });
             }
             PARTITION_BOUND => family.bound = Some(self.partition_bound()?),
             _ => {

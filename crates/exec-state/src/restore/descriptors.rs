@@ -713,7 +713,8 @@ impl Mapper<'_> {
         Inheritance {
             parents: self.own(parents),
             children: self.own(children),
-            key: key.map(|PartitionKey { strategy, parts, collations }| PartitionKey {
+            key: key.map(|PartitionKey { strategy, parts, collations, unpadded }| PartitionKey {
+                unpadded,
                 strategy,
                 parts: parts.into_iter().map(|part| self.key(part, home)).collect(),
                 collations: self.collations(collations),

@@ -38,7 +38,7 @@ impl JsonOptions {
             (true, false) => (AggregateKind::JsonObjectAgg, text, "{  }"),
             (true, true) => (AggregateKind::JsonbObjectAgg, State::JsonFields(Vec::new()), "{}"),
         };
-        let mut plain = Accumulator { kind, state, types, kept: None, bytes: 0 };
+        let mut plain = Accumulator { kind, state, types, kept: None, bytes: 0, is_padded: false };
         for row in args.chunks(1 + usize::from(self.is_object)) {
             if !(self.is_strict && row.last().is_some_and(Datum::is_null)) {
                 plain.add(row, ctx)?;

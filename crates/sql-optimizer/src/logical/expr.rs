@@ -72,11 +72,11 @@ pub fn is_leakproof(expr: &Expr) -> bool {
                 && !matches!(function.name, "current_user" | "session_user" | "now" | "collation_key")
         }
         Expr::Cast { expr, to, .. } => {
-            use datum::Type::{Int2, Int4, Int8, Name, Numeric, Text};
+            use datum::Type::{Bpchar, Int2, Int4, Int8, Name, Numeric, Text};
             to.typmod != -1
                 || !matches!(
                     (expr.ty(), to.ty),
-                    (Int2, Int4) | (Int2 | Int4, Int8) | (Int2 | Int4 | Int8, Numeric) | (Name, Text)
+                    (Int2, Int4) | (Int2 | Int4, Int8) | (Int2 | Int4 | Int8, Numeric) | (Name | Bpchar, Text)
                 )
         }
         Expr::Subscript { .. } | Expr::Slice { .. } | Expr::Field(..) => true,

@@ -10,6 +10,7 @@ use sql_eval::Expr;
 use super::cost::penalty;
 use super::estimate::sort_cost;
 use super::key_ranges::{Ranges, Union};
+use super::padding::untrimmed;
 use super::sargs::{self, Sarg, Test, narrow};
 use super::special_indexes::SpecialIndexes;
 use super::{Planner, inverted};
@@ -32,6 +33,8 @@ pub(super) struct Path {
     pub(super) reverse: bool,
     /// The rows are sorted by so many keys of the requested order.
     pub(super) sorted: usize,
+    /// The first of these keys that the index has with its [padding](super::padding), so that runs must be sorted.
+    pub(super) padded: Option<usize>,
     /// Which of the conditions narrow the scan.
     pub(super) used: Vec<usize>,
     /// Which of the conditions the bounds enforce.
@@ -62,6 +65,7 @@ impl Path {
             bounds: vec![KeyBounds::default()],
             reverse: false,
             sorted: 0,
+            padded: None,
             used,
             enforced,
             is_one_row: false,
@@ -293,18 +297,20 @@ fn path(
 
     // Every bucket has its own order.
     let is_sorted = index.buckets.is_none() || (ranges.bounds.len() == 1 && is_complete(&ranges));
-    let (mut sorted, reverse) = if is_sorted { sorted(wanted, index, &keys, sargs) } else { (0, false) };
+    let IndexOrder { mut sorted, reverse, padded } =
+        if is_sorted { order_of(wanted, index, &keys, sargs) } else { IndexOrder::default() };
     if sorted < wanted.order.len() && (wanted.rows.is_none() || !planner.settings.incremental_sort) {
         sorted = 0;
     }
+    let padded = padded.filter(|at| *at < sorted);
     let rest = (0..wanted.conds.len()).filter(|i| !ranges.used.contains(i));
     let rest = planner.selectivity_of_all(rest.map(|i| &wanted.conds[i]));
     // A merge needs a row of each other shard before it returns its first one.
     let other_shards = if sorted > 0 { shards(&ranges) - 1.0 } else { 0.0 };
     let mut scanned = matched;
     if let Some(first) = wanted.rows.filter(|_| sorted > 0 || wanted.order.is_empty()) {
-        let ties =
-            if sorted < wanted.order.len() { planner.ties(matched, &wanted.order[..sorted]) } else { 0.0 };
+        let run = padded.map(|at| at + 1).or((sorted < wanted.order.len()).then_some(sorted));
+        let ties = run.map_or(0.0, |keys| planner.ties(matched, &wanted.order[..keys]));
         scanned = scanned.min((first + other_shards) / rest + ties).max(1.0);
     }
     let primary = layout::is_primary_index(wanted.table, index.id);
@@ -337,6 +343,7 @@ fn path(
         bounds,
         reverse: reverse && sorted > 0,
         sorted,
+        padded,
         used,
         enforced,
         is_one_row,
@@ -347,8 +354,15 @@ fn path(
     })
 }
 
-/// By how many keys of the wanted order the entries of an index are sorted, and whether it must be read backwards.
-fn sorted(wanted: &ScanRequest<'_>, index: &IndexDescriptor, keys: &[Key], sargs: &[Sarg]) -> (usize, bool) {
+/// How much of the wanted order the entries of an index have. [`Path`] describes the fields.
+#[derive(Default)]
+struct IndexOrder {
+    sorted: usize,
+    reverse: bool,
+    padded: Option<usize>,
+}
+
+fn order_of(wanted: &ScanRequest<'_>, index: &IndexDescriptor, keys: &[Key], sargs: &[Sarg]) -> IndexOrder {
     let tests = |column: usize| sargs.iter().filter(move |sarg| sarg.column == column).map(|sarg| &sarg.test);
     let is_constant = |column| tests(column).any(|test| matches!(test, Test::Equal(_) | Test::Null));
     let may_be_null =
@@ -356,20 +370,35 @@ fn sorted(wanted: &ScanRequest<'_>, index: &IndexDescriptor, keys: &[Key], sargs
     let declared = &keys[..index.keys.len()];
     let is_unique = index.unique && !declared.iter().any(|key| may_be_null(key.column));
     let mut keys = if is_unique { declared } else { keys }.iter().filter(|key| !is_constant(key.column));
-    let mut reverse = None;
+    let (mut reverse, mut padded) = (None, None);
     for (at, wish) in wanted.order.iter().enumerate() {
         let column = wanted.position(&wish.expr);
-        if column.is_some_and(is_constant) {
+        let with_padding = wanted.position(untrimmed(&wish.expr)).filter(|own| column != Some(*own));
+        if column.into_iter().chain(with_padding).any(is_constant) {
             continue;
         }
         // The keys so far identify a row, so further sort keys change nothing.
         let Some(key) = keys.next() else { break };
         let turned = key.desc != wish.desc;
         let nulls_fit = !may_be_null(key.column) || (key.nulls_first != wish.nulls_first) == turned;
-        if column != Some(key.column) || !nulls_fit || reverse.is_some_and(|r| r != turned) {
-            return reverse.map_or((0, false), |reverse| (at, reverse));
+        if ![column, with_padding].contains(&Some(key.column))
+            || !nulls_fit
+            || reverse.is_some_and(|r| r != turned)
+        {
+            return reverse.map_or_else(IndexOrder::default, |reverse| IndexOrder {
+                sorted: at,
+                reverse,
+                padded,
+            });
         }
         reverse = Some(turned);
+        if with_padding == Some(key.column) {
+            padded.get_or_insert(at);
+            // Values of several lengths can be equal without being the same key.
+            if wanted.ty(key.column).has_any_padding() {
+                return IndexOrder { sorted: at + 1, reverse: turned, padded };
+            }
+        }
     }
-    (wanted.order.len(), reverse.unwrap_or(false))
+    IndexOrder { sorted: wanted.order.len(), reverse: reverse.unwrap_or(false), padded }
 }

@@ -15,7 +15,7 @@ use sql_parser::stack::with_stack;
 use super::access::{self, ScanRequest};
 use super::lower_order::{Request, keys_below, one};
 use super::special_indexes::SpecialIndexes;
-use super::{Planner, early_subqueries, group_extremes, searches, subquery_bounds};
+use super::{Planner, early_subqueries, group_extremes, padding, searches, subquery_bounds};
 use crate::effects::has_effect;
 use crate::logical::{ApplyUse, ColId, LazyUse, LockSpec, Rel, conjuncts, expr_cols, varies};
 use crate::plan::{
@@ -475,6 +475,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         }
         let found = if *skips_locked { None } else { searches::choose(self.planner, &wanted, &path) };
         let (mut search, path) = found.map_or((None, path), |(search, path)| (Some(Box::new(search)), path));
+        let padded = path.padded.map(|at| (at, padding::with_stem(&wanted, &order[..path.sorted], at)));
         let (none, map) = (HashMap::default(), positions(cols));
         let mut bounds = path.bounds;
         for expr in bounds.iter_mut().flat_map(KeyBounds::exprs_mut) {
@@ -494,6 +495,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         };
         let out: Vec<ColId> = output.iter().map(|i| cols[*i]).collect();
         let rows = request.made((self.planner.table_rows(table) * kept).max(1.0), path.sorted);
+        let limit = self.optional(request.limit.filter(|_| path.sorted == order.len()), &none)?;
         let scan = Scan {
             table: table.clone(),
             index: path.index,
@@ -501,11 +503,10 @@ impl<'p, 'a> Lowering<'p, 'a> {
             reverse: path.reverse,
             filter,
             output,
-            limit: self.optional(request.limit.filter(|_| path.sorted == order.len()), &none)?,
-            first_rows: request
-                .rows
-                .filter(|_| request.is_served_by(path.sorted))
-                .map(|rows| rows.ceil() as u64),
+            limit: limit.clone().filter(|_| path.padded.is_none()),
+            first_rows: request.rows.filter(|_| request.is_served_by(path.sorted)).map(|rows| {
+                (rows.ceil() as u64).saturating_add(path.padded.map_or(0, |_| padding::ROWS_AHEAD))
+            }),
             ordered: path.sorted > 0,
             skips_locked: *skips_locked,
             search,
@@ -513,7 +514,13 @@ impl<'p, 'a> Lowering<'p, 'a> {
             early_end: path.early_end,
             pace: Pace::Pure,
         };
-        Ok(Subplan { sorted: path.sorted, ..self.done(PlanKind::Scan(Box::new(scan)), out, rows, path.cost) })
+        let mut found = self.done(PlanKind::Scan(Box::new(scan)), out, rows, path.cost);
+        if let Some((at, keys)) = padded {
+            let keys = self.keys(&keys, &positions(&found.cols))?;
+            let kind = PlanKind::Sort { keys, presorted: at + 1, limit, input: Box::new(found.plan) };
+            found = self.done(kind, found.cols, rows, path.cost);
+        }
+        Ok(Subplan { sorted: path.sorted, ..found })
     }
 
     fn apply(

@@ -8,6 +8,7 @@ use sql_eval::collation::calls::as_key;
 use super::filtered;
 use super::lower::{ColumnSet, Lowering, Subplan, positions};
 use super::lower_order::{Request, keys_below, one};
+use super::padding::{trimmed, untrimmed};
 use super::tree_scan::scan_and_filter;
 use crate::effects::has_effect;
 use crate::logical::{ColId, Rel, expr_cols, strip, volatile};
@@ -94,7 +95,10 @@ impl Lowering<'_, '_> {
         let any_order: Vec<SortKey> = parts.group.iter().map(|(id, _)| self.ascending(*id)).collect();
         let wished = if request.order.is_empty() { &any_order } else { request.order };
         let is_key = |key: &&SortKey| {
-            parts.group.iter().any(|(id, _)| matches!(key.expr, Expr::Column(own, _) if own == *id))
+            parts
+                .group
+                .iter()
+                .any(|(id, _)| matches!(untrimmed(&key.expr), Expr::Column(own, _) if own == id))
         };
         let order = keys_below(&wished[..wished.iter().take_while(is_key).count()], parts.group);
         if order.is_empty() {
@@ -178,7 +182,7 @@ impl Lowering<'_, '_> {
             let known = Expr::Not(Box::new(Expr::is_null_value(value.clone())));
             let known = filtered(scan.clone(), conds.iter().cloned().chain([known]).collect());
             // There are no NULLs, so their place in the order can be the one that the index has.
-            let order = [SortKey { expr: value.clone(), desc: name == "max", nulls_first: name == "max" }];
+            let order = [SortKey { expr: trimmed(value), desc: name == "max", nulls_first: name == "max" }];
             let found = self.lower_for(&known, &parts.below, Request::first(&order, &one))?;
             // If a filter keeps few rows, each call would search its whole index.
             if found.sorted == 0 || (parts.aggs.len() > 1 && found.plan.cost > FIRST_ENTRY * shards) {

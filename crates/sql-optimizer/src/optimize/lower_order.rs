@@ -10,6 +10,7 @@ use sql_eval::Expr;
 use super::cost::penalty;
 use super::estimate::sort_cost;
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
+use super::padding::untrimmed;
 use super::rewrite::Columns;
 use super::{Planner, stays_small};
 use crate::logical::{ColId, Rel, varies, volatile};
@@ -191,8 +192,9 @@ impl Lowering<'_, '_> {
         request: Request<'_>,
     ) -> Result<Option<Subplan>> {
         let cols = input.cols();
-        let column =
-            |key: &SortKey| cols.iter().find(|id| matches!(key.expr, Expr::Column(own, _) if own == **id));
+        let column = |key: &SortKey| {
+            cols.iter().find(|id| matches!(untrimmed(&key.expr), Expr::Column(own, _) if own == *id))
+        };
         let Some(keyed) = request.order.iter().map(column).collect::<Option<Vec<_>>>() else {
             return Ok(None);
         };
