@@ -281,3 +281,17 @@ def test_a_secure_cluster_takes_the_roles_with_their_passwords(postgres, start, 
     eventually(lambda: move.source.rows("orders") == [(1, 7)])
     move.run("back")
     assert "hush" not in node.log.read_text()
+
+
+@pytest.mark.long
+def test_the_sequence_of_a_renamed_table_moves_and_a_missing_one_is_found_before_the_pause(move):
+    move.source.run("""CREATE TABLE bill (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY); ALTER TABLE bill RENAME TO invoice;
+        INSERT INTO invoice DEFAULT VALUES""")
+    move.run("start")
+    move.target.run("ALTER SEQUENCE bill_id_seq RENAME TO other")
+    said = move.run("finish", 1)
+    assert "lacks these sequences: public.bill_id_seq" in said and "waiting for the last change" not in said
+    move.target.run("ALTER SEQUENCE other RENAME TO bill_id_seq")
+    move.run("finish")
+    move.target.run("INSERT INTO invoice DEFAULT VALUES")
+    assert move.target.rows("invoice") == [(1,), (2,)]

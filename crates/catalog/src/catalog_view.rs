@@ -40,6 +40,10 @@ pub trait CatalogView: Send + Sync {
     fn table_by_id(&self, id: DescriptorId) -> Option<Arc<TableDescriptor>>;
     /// A sequence.
     fn sequence(&self, schema: DescriptorId, name: &str) -> Option<Arc<SequenceDescriptor>>;
+    /// The same by id.
+    fn sequence_by_id(&self, _id: DescriptorId) -> Option<Arc<SequenceDescriptor>> {
+        None
+    }
     /// The functions and procedures of this name that users have created.
     fn routines(&self, _schema: DescriptorId, _name: &str) -> Vec<Arc<crate::RoutineDescriptor>> {
         Vec::new()

@@ -178,6 +178,10 @@ impl CatalogView for SessionCatalog {
         self.snapshot.table_by_id(id).cloned()
     }
 
+    fn sequence_by_id(&self, id: DescriptorId) -> Option<Arc<SequenceDescriptor>> {
+        self.snapshot.sequence_by_id(id).cloned()
+    }
+
     fn sequence(&self, schema: DescriptorId, name: &str) -> Option<Arc<SequenceDescriptor>> {
         match self.snapshot.relation(schema, name)? {
             Relation::Sequence(id) => self.snapshot.sequence_by_id(id).cloned(),

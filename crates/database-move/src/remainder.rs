@@ -1,6 +1,8 @@
 //! Copies what no stream carries: unlogged tables, large objects, sequences, and the rows of materialized views.
 //! Each part replaces what the receiver has, so it can be repeated.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context as _, Result, ensure};
 
 use crate::large_objects;
@@ -8,6 +10,7 @@ use crate::report::{counted, say, warn};
 use crate::server::{Server, literal, sqlstate};
 use crate::tables::{self, Table};
 
+const IS_SEQUENCE: &str = "c.relkind = 'S'";
 const SEQUENCES_FOR_EACH_QUERY: usize = 100;
 
 pub(crate) async fn copy(from: &Server, to: &Server) -> Result<()> {
@@ -33,8 +36,22 @@ async fn copy_table(from: &Server, to: &Server, table: &Table) -> Result<()> {
     Ok(())
 }
 
+/// Fails if the receiver lacks a sequence. That should be known before the writers are locked out.
+pub(crate) async fn require_sequences(from: &Server, to: &Server) -> Result<()> {
+    let present: BTreeSet<String> = tables::names(to, IS_SEQUENCE).await?.into_iter().collect();
+    let mut missing = tables::names(from, IS_SEQUENCE).await?;
+    missing.retain(|name| !present.contains(name));
+    ensure!(
+        missing.is_empty(),
+        "the {} lacks these sequences: {}. Create them there, or give them these names with ALTER SEQUENCE",
+        to.address.side,
+        missing.join(", ")
+    );
+    Ok(())
+}
+
 async fn copy_sequences(from: &Server, to: &Server) -> Result<()> {
-    let all = tables::names(from, "c.relkind = 'S'").await?;
+    let all = tables::names(from, IS_SEQUENCE).await?;
     for names in all.chunks(SEQUENCES_FOR_EACH_QUERY) {
         let queries: Vec<String> =
             names.iter().map(|name| format!("SELECT last_value, is_called FROM {name}")).collect();

@@ -115,6 +115,7 @@ async fn prepare_way_back(moving: &Move, options: &FinishOptions) -> Result<()> 
 async fn drain(stream: &Stream<'_>, state: &State) -> Result<Fence> {
     stream.enable().await?;
     stream.require_all_tables().await?;
+    remainder::require_sequences(stream.from, stream.to).await?;
     say("waiting for the last change");
     let fence = Fence::raise(stream.from).await?;
     let copying = async {

@@ -2,7 +2,7 @@
 
 use catalog::{Generated, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{Error, Result, Type};
+use datum::{Error, Result};
 use sql::statement::SequenceOptions;
 
 use super::Ddl;
@@ -39,12 +39,7 @@ impl Ddl<'_> {
                 format!("column \"{name}\" of relation \"{}\" {what}", old.name),
             ));
         }
-        let mut options = options.clone();
-        let ty = if column.ty.ty == Type::Numeric { Type::Int8 } else { column.ty.ty };
-        options.ty.get_or_insert(ty);
-        options.owned_by = Some(Some((old.id, column.id)));
-        let sequence = self.free_sequence_name(old, name);
-        let sequence = self.new_sequence(old.schema, &sequence, &options).await?;
+        let sequence = self.column_sequence(old, (column.id, name), column.ty.ty, options).await?;
         self.change_column(old, name, |column| {
             column.generated = Generated::Identity { always, sequence };
             column.owned_sequence = Some(sequence);

@@ -11,7 +11,7 @@ use sql::statement::*;
 
 use super::Ddl;
 use super::collations::{check_view_collation, type_before_correction};
-use super::names::{choose, joined};
+use super::names::joined;
 
 impl Ddl<'_> {
     /// CREATE TABLE.
@@ -145,13 +145,13 @@ impl Ddl<'_> {
             GeneratedSpec::No => {}
             GeneratedSpec::Serial => {
                 let options = SequenceOptions::default();
-                let sequence = self.column_sequence(table, spec, id, &options).await?;
+                let sequence = self.column_sequence(table, (id, &spec.name), spec.ty.ty, &options).await?;
                 default = Some(serial_default(sequence));
                 owned_sequence = Some(sequence);
                 nullable = false;
             }
             GeneratedSpec::Identity { always, options } => {
-                let sequence = self.column_sequence(table, spec, id, options).await?;
+                let sequence = self.column_sequence(table, (id, &spec.name), spec.ty.ty, options).await?;
                 generated = Generated::Identity { always: *always, sequence };
                 owned_sequence = Some(sequence);
                 nullable = false;
@@ -187,20 +187,24 @@ impl Ddl<'_> {
     pub(super) async fn column_sequence(
         &mut self,
         table: &TableDescriptor,
-        spec: &ColumnSpec,
-        column: ColumnId,
+        (column, column_name): (ColumnId, &str),
+        ty: Type,
         options: &SequenceOptions,
     ) -> Result<DescriptorId> {
+        if matches!(options.name, Some((Some(schema), _)) if schema != table.schema) {
+            let message = "sequence must be in same schema as table it is linked to";
+            return Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+        }
         let name = self.relation_name(
             table.schema,
-            options.name.as_deref(),
+            options.name.as_ref().map(|(_, name)| name.as_str()),
             &table.name,
-            Some(&spec.name),
+            Some(column_name),
             "seq",
             &[&table.name],
         )?;
         let mut options = options.clone();
-        options.ty.get_or_insert(match spec.ty.ty {
+        options.ty.get_or_insert(match ty {
             Type::Int2 => Type::Int2,
             Type::Int8 => Type::Int8,
             _ => Type::Int4,
@@ -554,8 +558,10 @@ impl Ddl<'_> {
                     check_view_collation(self.catalog(), column, *ty)?;
                     // Earlier versions gave some expressions no modifier, and others one too many.
                     let is_same_view = matches!(&old.kind, RelationKind::View { query, .. } if Compatibility::unmarked(query) == Compatibility::unmarked(&create.query));
-                    let is_known_better =
-                        ty.ty == column.ty.ty && (column.ty.typmod == -1 && ty.typmod >= 0 || is_same_view);
+                    // They also kept a domain in a cast to its base type.
+                    let was_cast = column.ty.named_domain().is_some() && ty.typmod == -1;
+                    let is_known_better = ty.ty == column.ty.ty
+                        && (column.ty.typmod == -1 && ty.typmod >= 0 || is_same_view || was_cast);
                     if ty.collated(None) != column.ty.collated(None) && !is_known_better {
                         return Err(Error::new(
                             sqlstate::INVALID_TABLE_DEFINITION,
@@ -638,13 +644,12 @@ impl Ddl<'_> {
             counter: id,
         };
         let sequence = super::sequence::apply_sequence_options(fresh, options, true)?;
+        if let Some(Some(first)) = options.restart {
+            super::sequence::require_within_bounds(&sequence, first)?;
+            self.begin_sequence_at(id, first).await?;
+        }
         self.put(id, Descriptor::Sequence(Arc::new(sequence)))?;
         Ok(id)
-    }
-
-    /// An unused name for the sequence of an existing table's column.
-    pub(super) fn free_sequence_name(&self, table: &TableDescriptor, column: &str) -> String {
-        choose(&table.name, Some(column), "seq", |name| self.catalog().relation(table.schema, name).is_some())
     }
 }
 

@@ -163,6 +163,9 @@ impl Ddl<'_> {
         if exec_state::settings::is_unknown_to_release_0_3(name, value) {
             self.node.require_version(Version::RELEASE_0_4, "a default for this setting")?;
         }
+        if exec_state::settings::is_obsolete(name) {
+            self.node.require_version(Version::RELEASE_0_5, "a default for this setting")?;
+        }
         let has_zone_rules = name.eq_ignore_ascii_case("timezone") && value.contains(',');
         if has_zone_rules || NEW.iter().any(|new| name.eq_ignore_ascii_case(new)) {
             self.node.require_version(Version::RELEASE_0_3, "a default for this setting")?;

@@ -103,7 +103,7 @@ pub(super) fn apply_sequence_options(
 }
 
 /// Returns 22023 if a sequence cannot continue from this value.
-fn require_within_bounds(sequence: &SequenceDescriptor, last: i64) -> Result<()> {
+pub(super) fn require_within_bounds(sequence: &SequenceDescriptor, last: i64) -> Result<()> {
     let (which, side, bound) = match last {
         _ if last < sequence.min => ("less", "MINVALUE", sequence.min),
         _ if last > sequence.max => ("greater", "MAXVALUE", sequence.max),
@@ -160,13 +160,20 @@ impl Ddl<'_> {
             sequence.counter = self.next_id_for(&format!("{next} {sequence:?}")).await?;
         }
         // A sequence without a state begins at its start.
-        let recorded = self.state.session.recorded.clone();
-        let needs_state = sequence.counter == sequence.id || next != sequence.start;
-        if needs_state && !recorded.was_restarted(sequence.counter, next) {
-            self.node.sequences.set(sequence.counter, SequenceState { last: next, called: false }).await?;
-            recorded.note_restarted(sequence.counter, next);
+        if sequence.counter == sequence.id || next != sequence.start {
+            self.begin_sequence_at(sequence.counter, next).await?;
         }
         self.put(sequence.id, Descriptor::Sequence(Arc::new(sequence)))
+    }
+
+    /// Stores the next value of a sequence's counter. A replay of the transaction does not do it again.
+    pub(super) async fn begin_sequence_at(&mut self, counter: DescriptorId, next: i64) -> Result<()> {
+        let recorded = self.state.session.recorded.clone();
+        if !recorded.was_restarted(counter, next) {
+            self.node.sequences.set(counter, SequenceState { last: next, called: false }).await?;
+            recorded.note_restarted(counter, next);
+        }
+        Ok(())
     }
 
     pub(super) fn change_sequence(

@@ -26,6 +26,7 @@ use crate::audit::Classes;
 use crate::time::{from_decimal, to_decimal};
 pub use connection::is_unknown_to_release_0_3;
 pub use identity::{Identity, Role};
+pub use without_effect::is_obsolete;
 
 /// The valid values of a setting.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -309,7 +310,11 @@ static DEFINITIONS: &[Definition] = &[
 
 /// The definition of a setting. The name is not case-sensitive.
 pub fn definition(name: &str) -> Option<&'static Definition> {
-    DEFINITIONS.iter().chain(without_effect::DEFINITIONS).find(|d| d.name.eq_ignore_ascii_case(name))
+    DEFINITIONS
+        .iter()
+        .chain(without_effect::DEFINITIONS)
+        .chain(without_effect::OBSOLETE)
+        .find(|d| d.name.eq_ignore_ascii_case(name))
 }
 
 /// All settings, by name.
@@ -908,6 +913,14 @@ fn special(d: &'static Definition, value: &str) -> Result<String> {
             if is_valid { Ok(lower) } else { Err(invalid(d, value)) }
         }
         "DateStyle" => date_style(d, d.default, value),
+        "default_with_oids" => match parse_bool(value) {
+            Some(false) => Ok("off".to_owned()),
+            Some(true) => Err(Error::new(
+                sqlstate::FEATURE_NOT_SUPPORTED,
+                "tables declared WITH OIDS are not supported",
+            )),
+            None => Err(invalid(d, value)),
+        },
         READ_AFTER if value.trim().is_empty() => Ok(String::new()),
         READ_AFTER => from_decimal(value.trim()).map(to_decimal).ok_or_else(|| {
             invalid(d, value).hint("Give a value of last_commit_timestamp or cluster_logical_timestamp().")

@@ -220,7 +220,8 @@ fn classify(statement: &split::Statement) -> StatementClass {
         // Some versions of pg_dump create the schema that each database has.
         ["CREATE", "SCHEMA", "PUBLIC"] => StatementClass::Statement(Kind::Optional),
         ["CREATE", "SCHEMA" | "SEQUENCE" | "DOMAIN", ..]
-        | ["SELECT", "LO_CREATE" | "LO_PUT" | "LO_FROM_BYTEA", ..]
+        // Without its position, a sequence would give the keys of the imported rows again.
+        | ["SELECT", "SETVAL" | "LO_CREATE" | "LO_PUT" | "LO_FROM_BYTEA", ..]
         | ["INSERT" | "UPDATE" | "DELETE", ..] => StatementClass::Statement(Kind::Needed),
         _ => StatementClass::Statement(Kind::Optional),
     }

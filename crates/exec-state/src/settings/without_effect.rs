@@ -14,6 +14,17 @@ const fn shown(name: &'static str, value: &'static str) -> Definition {
     s(name, value, Kind::Fixed, "Shown for compatibility.")
 }
 
+/// Old dumps and drivers switch these off. As in PostgreSQL, no list of settings has them.
+pub(super) static OBSOLETE: &[Definition] = &[
+    ignored("default_with_oids", "off", Kind::Special),
+    ignored("ssl_renegotiation_limit", "0", Kind::Int(0, 0)),
+];
+
+/// Whether it is one of the settings that exist only to be switched off. Version 0.4.0 does not know them.
+pub fn is_obsolete(name: &str) -> bool {
+    OBSOLETE.iter().any(|d| d.name.eq_ignore_ascii_case(name))
+}
+
 #[rustfmt::skip]
 pub(super) static DEFINITIONS: &[Definition] = &[
     ignored("commit_siblings", "5", Kind::Int(0, 1000)),

@@ -28,8 +28,8 @@ pub struct SequenceOptions {
     pub restart: Option<Option<i64>>,
     /// OWNED BY; `Some(None)` = NONE.
     pub owned_by: Option<Option<(DescriptorId, ColumnId)>>,
-    /// SEQUENCE NAME (identity columns).
-    pub name: Option<String>,
+    /// SEQUENCE NAME of an identity column: the schema, if it is written, and the name.
+    pub name: Option<(Option<DescriptorId>, String)>,
 }
 
 /// CREATE VIEW.

@@ -17,7 +17,7 @@ use crate::bind::{Binder, Bound};
 use crate::parse::ast::{self, TableElement};
 use crate::statement::{
     BoundText, ColumnSpec, ConstraintKind, ConstraintSpec, CreateTable, CreateTableAs, GeneratedSpec,
-    IndexKeySpec, IndexKeySpecKind, IndexSpec, SequenceOptions, Statement,
+    IndexKeySpec, IndexKeySpecKind, IndexSpec, Statement,
 };
 
 impl Binder<'_> {
@@ -167,9 +167,9 @@ impl Binder<'_> {
                 spec.default = Some(BoundText { text: text.clone(), expr });
             }
             match &column.generated {
-                Generated::Identity { always, .. } if wanted("identity") => {
+                Generated::Identity { always, sequence } if wanted("identity") => {
                     spec.generated =
-                        GeneratedSpec::Identity { always: *always, options: SequenceOptions::default() };
+                        GeneratedSpec::Identity { always: *always, options: self.options_like(*sequence) };
                 }
                 Generated::Stored { expr } if wanted("generated") => {
                     let parsed = crate::parse::parse_expr(expr).map_err(without_position)?;

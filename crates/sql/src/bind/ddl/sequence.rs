@@ -1,9 +1,10 @@
 //! CREATE SEQUENCE and ALTER SEQUENCE; options of sequences and identity columns.
 
+use catalog::DescriptorId;
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
 
-use super::names::{full, no_column};
+use super::names::no_column;
 use crate::bind::Binder;
 use crate::parse::ast::{Name, SeqOption};
 use crate::statement::{SequenceOptions, Statement};
@@ -91,7 +92,7 @@ impl Binder<'_> {
                     };
                     put(&mut out.owned_by, owner)
                 }
-                SeqOption::Name(name) => put(&mut out.name, full(name)),
+                SeqOption::Name(name) => put(&mut out.name, self.sequence_name(name)?),
                 SeqOption::Other => false,
             };
             if again {
@@ -99,6 +100,39 @@ impl Binder<'_> {
             }
         }
         Ok(out)
+    }
+
+    fn sequence_name(&self, name: &[Name]) -> Result<(Option<DescriptorId>, String)> {
+        let (last, path) =
+            name.split_last().ok_or_else(|| Error::internal("a sequence has an empty name"))?;
+        let schema = path.last().map(|schema| {
+            let found = if schema.text == "pg_temp" {
+                self.catalog.temporary_schema()
+            } else {
+                self.catalog.schema(schema)
+            };
+            found.map(|found| found.id).ok_or_else(|| {
+                Error::new(
+                    sqlstate::INVALID_SCHEMA_NAME,
+                    format!("schema \"{}\" does not exist", schema.text),
+                )
+            })
+        });
+        Ok((schema.transpose()?, last.text.to_string()))
+    }
+
+    /// The options of a new sequence like this one, for LIKE … INCLUDING IDENTITY.
+    pub(super) fn options_like(&self, sequence: DescriptorId) -> SequenceOptions {
+        self.catalog.sequence_by_id(sequence).map_or_else(SequenceOptions::default, |like| SequenceOptions {
+            start: Some(like.start),
+            increment: Some(like.increment),
+            min: Some(Some(like.min)),
+            max: Some(Some(like.max)),
+            cycle: Some(like.cycle),
+            cache: Some(like.cache),
+            ty: Some(like.ty),
+            ..SequenceOptions::default()
+        })
     }
 
     fn new_sequence_options(&mut self, options: &[SeqOption]) -> Result<SequenceOptions> {
