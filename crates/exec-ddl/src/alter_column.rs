@@ -156,6 +156,12 @@ impl Ddl<'_> {
         check_expressions(&new, at, &catalog)?;
         retype_index_keys(&mut new, &catalog)?;
         check_exclusion_operators(&new, column, ty.ty)?;
+        for (at, index) in old.indexes.iter().enumerate() {
+            let (before, after) = (index.key_types(old), new.indexes[at].key_types(&new));
+            if let Some((before, after)) = before.zip(after).filter(|(before, after)| before != after) {
+                sql::retype_index(&mut new.indexes[at].method, &before, &after, &catalog)?;
+            }
+        }
         let mut columns = Self::same_columns(old);
         // An earlier action of this statement may have dropped columns before it.
         let present = |i: u32| {

@@ -213,12 +213,16 @@ impl IndexMethod {
 impl IndexDescriptor {
     /// See [`IndexMethod::has_new_terms`]. Below cluster version 6 such an index stores nothing.
     pub fn has_new_terms(&self, table: &TableDescriptor) -> bool {
+        self.key_types(table).is_some_and(|types| self.method.has_new_terms(&types))
+    }
+
+    /// The types of its keys. `None` if the table lacks one of its columns.
+    pub fn key_types(&self, table: &TableDescriptor) -> Option<Vec<Type>> {
         let ty = |what: &IndexKeyKind| match what {
             IndexKeyKind::Column(id) => table.column_ordinal(*id).map(|at| table.columns[at].ty.ty),
             IndexKeyKind::Expression(_, ty) => Some(ty.ty),
         };
-        let types: Option<Vec<Type>> = self.keys.iter().map(|key| ty(&key.what)).collect();
-        types.is_some_and(|types| self.method.has_new_terms(&types))
+        self.keys.iter().map(|key| ty(&key.what)).collect()
     }
 
     /// Whether it has one entry for each row, in the order of its keys.

@@ -1,13 +1,16 @@
 //! USING and the operator classes of CREATE INDEX.
 
 use base::version::Version;
-use catalog::{INDEX_METHODS, IndexEntries, IndexMethod, OperatorClass, is_scalar_key, is_vector_method};
+use catalog::{
+    CatalogView, INDEX_METHODS, IndexEntries, IndexMethod, OperatorClass, is_scalar_key, is_vector_method,
+};
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
 use datum::{Error, Result, Type};
 use sql_eval::inverted::TermClass;
 
 use crate::bind::Binder;
+use crate::bind::table::alone;
 use crate::parse::ast;
 
 impl Binder<'_> {
@@ -38,20 +41,9 @@ impl Binder<'_> {
         if is_vector_method(name) {
             method.parameters = super::vector_index::parameters(name, &create.parameters)?;
         }
-        let terms: Option<Vec<TermClass>> =
-            types.iter().enumerate().map(|(at, ty)| method.terms(at, *ty)).collect();
-        method.entries = match terms {
-            // Nodes of version 0.2.0 cannot write these terms.
-            _ if self.stored_semantics == Semantics::Legacy && method.has_new_terms(types) => {
-                IndexEntries::None
-            }
-            Some(terms) if name == "gin" || terms.iter().any(|class| *class != TermClass::Scalar) => {
-                IndexEntries::Inverted
-            }
-            // A B-tree cannot hold long values, which these methods accept.
-            Some(_) if types.iter().all(|ty| ty.len() > 0) => IndexEntries::Ordered,
-            _ => IndexEntries::None,
-        };
+        // Nodes of version 0.2.0 cannot write these terms.
+        let is_too_new = self.stored_semantics == Semantics::Legacy && method.has_new_terms(types);
+        method.entries = if is_too_new { IndexEntries::None } else { entries(&method, types) };
         Ok(method)
     }
 
@@ -78,8 +70,7 @@ impl Binder<'_> {
         };
         if let Some(class) = OperatorClass::find(method, written, ty).filter(applies) {
             if !class.accepts(ty) {
-                let message = format!("operator class \"{written}\" does not accept data type {ty}");
-                return Err(Error::new(sqlstate::DATATYPE_MISMATCH, message));
+                return Err(not_accepted(written, ty));
             }
             return Ok(if class.is_default { "" } else { class.name });
         }
@@ -125,6 +116,57 @@ impl Binder<'_> {
     fn has_classes(&self, extension: Option<&str>) -> bool {
         extension.is_none_or(|name| self.catalog.extension(name).is_some())
     }
+}
+
+/// What an index with another method than `btree` stores for keys of these types.
+fn entries(method: &IndexMethod, types: &[Type]) -> IndexEntries {
+    let terms: Option<Vec<TermClass>> =
+        types.iter().enumerate().map(|(at, ty)| method.terms(at, *ty)).collect();
+    match terms {
+        Some(terms) if method.name == "gin" || terms.iter().any(|class| *class != TermClass::Scalar) => {
+            IndexEntries::Inverted
+        }
+        // A B-tree cannot hold long values, which these methods accept.
+        Some(_) if types.iter().all(|ty| ty.len() > 0) => IndexEntries::Ordered,
+        _ => IndexEntries::None,
+    }
+}
+
+/// Makes the method of an index what CREATE INDEX would give for the new types of its keys.
+///
+/// # Errors
+/// 42804 if the class of a key does not accept its new type, 42704 if that type has no default class.
+pub fn retype_index(
+    method: &mut IndexMethod,
+    old: &[Type],
+    new: &[Type],
+    catalog: &dyn CatalogView,
+) -> Result<()> {
+    let name = if method.name == "hash" { "btree" } else { method.shown() }.to_owned();
+    let mut classes = Vec::with_capacity(new.len());
+    for (at, (old, new)) in old.iter().zip(new).enumerate() {
+        let written = method.class(at);
+        // The names of BRIN's classes begin with their type.
+        let is_for_old = || written.starts_with(&*old.pg_name()) && *new != Type::Varchar;
+        classes.push(match old == new {
+            true => written.to_owned(),
+            false if name == "brin" && is_for_old() => return Err(not_accepted(written, *new)),
+            false => alone(catalog, |binder| binder.operator_class(&name, written, *new))?.to_owned(),
+        });
+    }
+    method.classes = if classes.iter().all(String::is_empty) { Vec::new() } else { classes };
+    let has_entries = matches!(method.entries, IndexEntries::Ordered | IndexEntries::Inverted);
+    if name != "btree" && has_entries {
+        method.entries = entries(method, new);
+    }
+    Ok(())
+}
+
+fn not_accepted(class: &str, ty: Type) -> Error {
+    Error::new(
+        sqlstate::DATATYPE_MISMATCH,
+        format!("operator class \"{class}\" does not accept data type {ty}"),
+    )
 }
 
 /// Returns 0A000 for a clause that only B-trees support.

@@ -45,6 +45,7 @@ mod view;
 pub use constraint::comparable;
 pub use exclusion::exclusion_operator;
 pub use index::index_key_name;
+pub use index_method::retype_index;
 pub(crate) use names::full;
 pub(crate) use routine::invalid_definition;
 
