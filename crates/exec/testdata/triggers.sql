@@ -182,3 +182,11 @@ CREATE TRIGGER changed AFTER INSERT ON t EXECUTE FUNCTION tell();
 DROP TRIGGER missing ON t;
 DROP TRIGGER IF EXISTS missing ON t;
 DROP TRIGGER IF EXISTS missing ON missing;
+-- A WITH query over a transition table, before each kind of statement.
+CREATE TABLE bin (id int PRIMARY KEY, filled int DEFAULT 0);
+CREATE TABLE drop_off (bin int);
+INSERT INTO bin VALUES (1), (2), (3);
+CREATE FUNCTION fill_bins() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN WITH hit AS (SELECT id FROM bin WHERE id IN (SELECT bin FROM fresh) FOR UPDATE) UPDATE bin SET filled = filled + 1 FROM hit WHERE hit.id = bin.id; WITH hit AS MATERIALIZED (SELECT bin + 10 AS id FROM fresh) INSERT INTO bin SELECT id FROM hit; WITH hit AS (SELECT bin FROM fresh WHERE random() < 2), gone AS (DELETE FROM bin USING hit WHERE id = hit.bin + 1 RETURNING id) INSERT INTO bin SELECT -id FROM gone; RETURN NULL; END $$;
+CREATE TRIGGER fill_bins AFTER INSERT ON drop_off REFERENCING NEW TABLE AS fresh FOR EACH STATEMENT EXECUTE FUNCTION fill_bins();
+INSERT INTO drop_off VALUES (2);
+SELECT * FROM bin ORDER BY id;

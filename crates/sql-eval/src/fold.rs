@@ -46,6 +46,8 @@ fn known(expr: &Expr) -> Option<&Datum> {
 fn fold_node(expr: Expr, most: Volatility, ctx: &EvalContext<'_>) -> Expr {
     match expr {
         Expr::Const(..) | Expr::Column(..) | Expr::Param(..) | Expr::Register(..) => expr,
+        // A cast from a domain to its base type. Only the binder needs it.
+        Expr::Cast { expr, to, explicit: true } if to == expr.ty().into() => *expr,
         Expr::And(parts) => junction(parts, false),
         Expr::Or(parts) => junction(parts, true),
         Expr::Case { whens, otherwise, ty } => {

@@ -51,6 +51,7 @@ pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id
 pub use crate::bind::replication::{
     CURRENT_LSN, PUBLISHER_CALL, REPLICATION_FUNCTIONS, REPLICATION_SET_FUNCTIONS,
 };
+pub use crate::bind::retype_index;
 pub use crate::bind::routine_body::{
     BodyColumns, ExpectedResult, RoutineParameters, bind_result, columns_in_body, parse_body, result_columns,
 };

@@ -274,29 +274,18 @@ impl Binder<'_> {
             {
                 return self.field(row.clone(), field, pos);
             }
-            // `int4(x)`: a cast in the form of a call.
-            if let ([(_, at)], Some(ty)) = (args.as_slice(), Type::from_name(name))
-                && let at = *at
-                && let Some((arg, _)) = args.into_iter().next()
-            {
-                let from = arg.ty();
-                let allowed = from == Type::Unknown
-                    || from == ty
-                    || datum::cast::find(from, ty).is_some_and(|i| !i.through_text || ty.category() == 'S');
-                if allowed
-                    && let Some(found) =
-                        self.try_coerce(arg, at, ColumnType::plain(ty), Coercion::Explicit)?
-                {
-                    return Ok(found);
-                }
+            if let Some(found) = self.cast_by_call(call, &args)? {
+                return Ok(found);
             }
             return Err(no_function(&signature(&full_name(call), &types)).at(pos as usize));
         }
-        let mut types = Vec::new();
+        let mut args = Vec::new();
         for arg in &call.args {
-            types.push(self.expr(&arg.value)?.ty());
+            args.push((self.expr(&arg.value)?, arg.value.pos));
         }
-        Err(no_function(&signature(&full_name(call), &types)).at(pos as usize))
+        let types: Vec<Type> = args.iter().map(|(arg, _)| arg.ty()).collect();
+        self.cast_by_call(call, &args)?
+            .ok_or_else(|| no_function(&signature(&full_name(call), &types)).at(pos as usize))
     }
 
     /// The set-returning function for these types, and the types it takes.

@@ -88,32 +88,32 @@ fn category(param: ArgType) -> char {
     }
 }
 
-fn preferred(param: ArgType) -> bool {
-    matches!(param, ArgType::Exact(ty) if ty.is_preferred())
-}
-
 /// Chooses among overloads for these argument types, as PostgreSQL's documentation says (10.2, 10.3). For operators,
 /// an unknown operand is first taken to have the type of the other operand.
 pub(crate) fn choose(candidates: &[Candidate<'_>], types: &[Type], operator: bool) -> Choice {
-    choose_with(candidates, types, operator, &|_, _| false)
+    choose_with(candidates, types, operator, &|_, _| false, &|_, _| false)
 }
 
-/// The same, where `has_cast` tells of further implicit casts.
+/// The same, where `has_cast` tells of further implicit casts. `is_domain` tells for the index of a candidate and a
+/// position whether the parameter is a domain. Such a parameter accepts its base type, but is no match for it.
 pub(super) fn choose_with(
     candidates: &[Candidate<'_>],
     types: &[Type],
     operator: bool,
     has_cast: &dyn Fn(Type, Type) -> bool,
+    is_domain: &dyn Fn(usize, usize) -> bool,
 ) -> Choice {
+    let is_exact =
+        |c: &Candidate<'_>, i: usize, ty: Type| c.param(i) == ArgType::Exact(ty) && !is_domain(c.index, i);
+    let preferred = |c: &Candidate<'_>, i: usize| {
+        matches!(c.param(i), ArgType::Exact(ty) if ty.is_preferred()) && !is_domain(c.index, i)
+    };
     let accepts = |param: ArgType, arg: Type| {
         accepts(param, arg) || matches!(param, ArgType::Exact(ty) if has_cast(arg, ty))
     };
     let fitting: Vec<Candidate<'_>> = candidates.iter().copied().filter(|c| c.takes(types.len())).collect();
     let exact = |types: &[Type]| {
-        fitting
-            .iter()
-            .find(|c| types.iter().enumerate().all(|(i, ty)| c.param(i) == ArgType::Exact(*ty)))
-            .map(|c| c.index)
+        fitting.iter().find(|c| types.iter().enumerate().all(|(i, ty)| is_exact(c, i, *ty))).map(|c| c.index)
     };
     if let Some(index) = exact(types) {
         return Choice::One(index);
@@ -163,9 +163,7 @@ pub(super) fn choose_with(
         left.retain(|c| score(c) == best);
     };
     // Keep the overloads with the most exact matches.
-    keep_best(&mut left, &|c| {
-        types.iter().enumerate().filter(|(i, ty)| c.param(*i) == ArgType::Exact(**ty)).count()
-    });
+    keep_best(&mut left, &|c| types.iter().enumerate().filter(|(i, ty)| is_exact(c, *i, **ty)).count());
     if let [one] = left.as_slice() {
         return Choice::One(one.index);
     }
@@ -176,8 +174,7 @@ pub(super) fn choose_with(
             .enumerate()
             .filter(|(i, ty)| {
                 **ty != Type::Unknown
-                    && (c.param(*i) == ArgType::Exact(**ty)
-                        || (preferred(c.param(*i)) && category(c.param(*i)) == ty.category()))
+                    && (is_exact(c, *i, **ty) || (preferred(c, *i) && category(c.param(*i)) == ty.category()))
             })
             .count()
     });
@@ -200,12 +197,12 @@ pub(super) fn choose_with(
                 match chosen {
                     None => {
                         chosen = Some(cat);
-                        has_preferred = preferred(c.param(i));
+                        has_preferred = preferred(c, i);
                     }
-                    Some(x) if x == cat => has_preferred |= preferred(c.param(i)),
+                    Some(x) if x == cat => has_preferred |= preferred(c, i),
                     Some(_) if cat == 'S' => {
                         chosen = Some('S');
-                        has_preferred = preferred(c.param(i));
+                        has_preferred = preferred(c, i);
                     }
                     Some('S') => {}
                     Some(_) => conflict = true,
@@ -227,9 +224,7 @@ pub(super) fn choose_with(
                 .filter(|c| {
                     wanted.iter().enumerate().all(|(i, w)| match w {
                         None => true,
-                        Some((cat, pref)) => {
-                            category(c.param(i)) == *cat && (!*pref || preferred(c.param(i)))
-                        }
+                        Some((cat, pref)) => category(c.param(i)) == *cat && (!*pref || preferred(c, i)),
                     })
                 })
                 .collect();
@@ -262,7 +257,7 @@ pub(super) fn choose_with(
     if left.is_empty() || left.len() == before {
         Choice::Several
     } else {
-        choose_with(&left, types, operator, has_cast)
+        choose_with(&left, types, operator, has_cast, is_domain)
     }
 }
 
@@ -384,6 +379,10 @@ impl Binder<'_> {
         match expr {
             Expr::Column(id, _) => self.cols.get(*id as usize).map_or(-1, |c| c.ty.typmod),
             Expr::Cast { to, .. } => to.typmod,
+            Expr::Param(at, _) => {
+                let declared = self.routine.variables.and_then(|variables| variables.declared(*at));
+                declared.map_or(-1, |ty| ty.without_modifier().typmod)
+            }
             Expr::Coalesce(items, ty) => self.same_typmod(items.iter(), *ty),
             Expr::MinMax { args, ty, .. } => self.same_typmod(args.iter(), *ty),
             Expr::Case { whens, otherwise, ty } => match (whens.as_slice(), otherwise) {
@@ -494,6 +493,10 @@ impl Binder<'_> {
         }
         if from == to.ty {
             catalog::system_rows::require_same_version(from, to.ty)?;
+            if explicit && to.typmod == -1 && self.domain_oid(&expr).is_some() {
+                // The value no longer has its domain.
+                return Ok(Some(Expr::Cast { expr: Box::new(expr), to, explicit }));
+            }
             return Ok(Some(self.with_typmod(expr, to, explicit, how)));
         }
         if let Some(cast) = self.user_cast(from, to.ty, how) {

@@ -170,11 +170,14 @@ impl Binder<'_> {
 
     /// The OID of an expression's type, if that is a domain or an array of one.
     pub(super) fn domain_oid(&self, value: &Expr) -> Option<u32> {
-        let declared = match (value, self.routine.variables) {
-            (Expr::Param(at, _), Some(variables)) => variables.declared(*at),
-            _ => None,
-        };
-        let ty = declared.unwrap_or_else(|| self.column_type(value));
+        let callee = sql_eval::routine::called(value)
+            .and_then(|id| self.catalog.routine_by_id(catalog::DescriptorId(id)));
+        let declared = callee.and_then(|callee| callee.returns.declared());
+        self.oid_of_domain(declared.unwrap_or_else(|| self.column_type(value)))
+    }
+
+    /// The same for a type.
+    pub(super) fn oid_of_domain(&self, ty: ColumnType) -> Option<u32> {
         let domain = self.catalog.type_by_id(catalog::DescriptorId(ty.named_domain()?))?;
         Some(if ty.domain().is_some() { domain.id.0 } else { domain.array_id.0 })
     }

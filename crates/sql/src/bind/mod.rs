@@ -12,6 +12,7 @@ mod assign;
 mod bound;
 mod by_row;
 mod call;
+mod cast_call;
 mod cluster_settings;
 mod coerce;
 pub(crate) mod collation;
@@ -23,6 +24,7 @@ mod ctid;
 pub(crate) mod current_of;
 mod ddl;
 mod dml;
+mod domain_overloads;
 mod errors;
 pub(crate) mod exactly_once;
 mod explain;
@@ -76,10 +78,10 @@ mod xmin;
 
 pub(crate) use bound::Bound;
 pub use ddl::comparable as keys_comparable;
-pub use ddl::exclusion_operator;
 pub(crate) use ddl::expression_name;
 pub use ddl::index_key_name;
 pub use ddl::routine_names::routine_of_text;
+pub use ddl::{exclusion_operator, retype_index};
 pub use types::type_of_text;
 pub use view_text::{PolicyText, Renaming, ViewText, rename as rename_in_view};
 

@@ -257,9 +257,13 @@ impl Binder<'_> {
             return Ok(Some(built_in));
         }
         let (noun, shown) = (kind.noun(), written_signature(call, &types));
-        let overload = match self.choose(&own, &types, false) {
+        let overload = match self.choose_overload(&own, &overloads, &args) {
             Choice::One(index) if !overloads[index].is_ambiguous => overloads.swap_remove(index),
-            Choice::None if kind == RoutineKind::Function => return Err(no_function(&shown).at(pos as usize)),
+            Choice::None if kind == RoutineKind::Function => {
+                let cast =
+                    self.cast_by_call(call, &args)?.ok_or_else(|| no_function(&shown).at(pos as usize))?;
+                return Ok(Some(Callee::BuiltIn(cast)));
+            }
             Choice::None if matches!(call.name.as_slice(), [name] if is_built_in(name)) => {
                 return Err(not_a_procedure(&shown).at(pos as usize));
             }
@@ -283,6 +287,16 @@ impl Binder<'_> {
         check_form(call, &overload.routine, kind, &shown).map_err(|error| error.at(pos as usize))?;
         self.note_routine(&overload.routine, call)?;
         self.apply(overload, args).map(|applied| Some(Callee::Routine(applied)))
+    }
+
+    fn choose_overload(
+        &self,
+        candidates: &[Candidate<'_>],
+        overloads: &[Overload],
+        args: &Arguments,
+    ) -> Choice {
+        let args: Vec<&Expr> = args.iter().map(|(arg, _)| arg).collect();
+        self.choose_declared(candidates, &|index| Some(&overloads.get(index)?.declared[..]), &args, false)
     }
 
     /// The call of a built-in function of the same name, if that fits better than the user's.
@@ -316,6 +330,10 @@ impl Binder<'_> {
         let place = |schema: DescriptorId| path.iter().position(|other| other.id == schema);
         let mut all = Vec::new();
         for (candidate, overload) in own.iter().zip(overloads) {
+            if super::domain_overloads::has_domain(&overload.declared) {
+                all.push(*candidate);
+                continue;
+            }
             if place(overload.routine.schema) < place(system::PG_CATALOG)
                 || self
                     .member_schema(name, candidate.args)
@@ -326,7 +344,7 @@ impl Binder<'_> {
             all.extend(built_in.iter().all(|other| other.args != candidate.args).then_some(*candidate));
         }
         all.extend(built_in);
-        if matches!(self.choose(&all, &types, false), Choice::One(index) if index != usize::MAX) {
+        if matches!(self.choose_overload(&all, overloads, args), Choice::One(index) if index != usize::MAX) {
             return Ok(None);
         }
         if let Some(value) = self.scalar_call(name, args.clone(), call.variadic, pos)? {

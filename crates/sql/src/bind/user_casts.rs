@@ -10,7 +10,7 @@ use datum::{ColumnType, Datum, Result, Type};
 use sql_eval::{Expr, function};
 
 use super::Binder;
-use super::coerce::{Candidate, Choice, Coercion, choose, choose_with, common};
+use super::coerce::{Candidate, Choice, Coercion, choose_with, common};
 use crate::BindContext;
 
 use crate::parse::ast::NO_POS;
@@ -34,10 +34,20 @@ impl Binder<'_> {
     /// Chooses an overload. The implicit casts of users count only if none fits without them, so that a new cast does
     /// not make the query of a view ambiguous.
     pub(crate) fn choose(&self, candidates: &[Candidate<'_>], types: &[Type], operator: bool) -> Choice {
-        match choose(candidates, types, operator) {
-            Choice::None => choose_with(candidates, types, operator, &|from, to| {
-                self.user_cast(from, to, Coercion::Implicit).is_some()
-            }),
+        self.choose_with_casts(candidates, types, operator, &|_, _| false)
+    }
+
+    /// The same where some parameters are domains: see [`choose_with`].
+    pub(super) fn choose_with_casts(
+        &self,
+        candidates: &[Candidate<'_>],
+        types: &[Type],
+        operator: bool,
+        is_domain: &dyn Fn(usize, usize) -> bool,
+    ) -> Choice {
+        let has_cast = |from, to| self.user_cast(from, to, Coercion::Implicit).is_some();
+        match choose_with(candidates, types, operator, &|_, _| false, is_domain) {
+            Choice::None => choose_with(candidates, types, operator, &has_cast, is_domain),
             found => found,
         }
     }

@@ -14,6 +14,7 @@ use sql_eval::function::{self, ArgType};
 
 use super::Binder;
 use super::coerce::{Candidate, Choice};
+use super::domain_overloads::has_domain;
 use super::routine_overloads::PolymorphicTypes;
 use super::scope::PendingSubquery;
 use crate::deparse::quote_identifier;
@@ -182,20 +183,6 @@ impl Binder<'_> {
                 && PolymorphicTypes::of(it.types().iter().copied().zip(types.iter().copied())).is_some()
         });
         own.sort_by_key(|it| place(it.schema));
-        // The choice below sees only base types.
-        if operands.iter().any(|operand| self.domain_oid(operand).is_some()) {
-            let oid_of = |operand: &&Expr| {
-                (operand.ty() != Type::Unknown)
-                    .then(|| self.domain_oid(operand).unwrap_or(operand.ty().oid()))
-            };
-            let known = operands.iter().find_map(oid_of);
-            let oids: Vec<u32> = operands.iter().filter_map(|operand| oid_of(operand).or(known)).collect();
-            if let Some(exact) =
-                own.iter().find(|it| it.types().iter().map(|ty| ty.oid()).eq(oids.iter().copied()))
-            {
-                return Ok(Some(Arc::clone(exact)));
-            }
-        }
         let param = |ty: &RoutineType| ty.exact().map_or(ArgType::Any, ArgType::Exact);
         let params: Vec<Vec<ArgType>> = own.iter().map(|it| it.types().iter().map(param).collect()).collect();
         let built_in = function::operators(&op.symbol)
@@ -206,14 +193,18 @@ impl Binder<'_> {
             .collect();
         // Of two operators with the same operands, the first in the path counts.
         for (index, args) in params.iter().map(Vec::as_slice).enumerate() {
+            let is_same = |other: &Candidate<'_>| match own.get(other.index) {
+                Some(earlier) => earlier.types() == own[index].types(),
+                None => other.args == args && !has_domain(own[index].types()),
+            };
             if place(own[index].schema) < place(Some(system::PG_CATALOG)) {
-                all.retain(|other| other.index != BUILT_IN || other.args != args);
+                all.retain(|other| other.index != BUILT_IN || !is_same(other));
             }
-            if all.iter().all(|other| other.args != args) {
+            if !all.iter().any(is_same) {
                 all.push(Candidate { args, variadic: false, index });
             }
         }
-        match self.choose(&all, &types, true) {
+        match self.choose_declared(&all, &|index| Some(own.get(index)?.types()), operands, true) {
             Choice::One(index) => Ok(own.get(index).map(|it| Arc::clone(it))),
             Choice::Several if !own.is_empty() => Err(super::call::ambiguous_operator(op, &types)),
             _ => Ok(None),

@@ -118,7 +118,8 @@ impl Binder<'_> {
     fn reads_outside(&self, rel: &Rel, own: &mut Vec<CteKind>) -> bool {
         let before = own.len();
         let reads = match rel {
-            Rel::WorkScan { id, .. } => !own.contains(&CteKind::Work(*id, 0)),
+            // A transition table has a higher id, and the same rows in the whole statement.
+            Rel::WorkScan { id, .. } => *id < self.next_work && !own.contains(&CteKind::Work(*id, 0)),
             Rel::CteScan { index, .. } => {
                 self.ctes[*index].dependent && !own.contains(&CteKind::Scan(*index))
             }

@@ -485,9 +485,8 @@ impl Binder<'_> {
         let id = self.xmin.row_of(id).unwrap_or(id);
         self.scans.iter().find_map(|(first, table)| {
             let range = *first..*first + table.columns.len() as u32;
-            // The first index of a tree is not one of the table.
-            let first_index = table.indexes.get(usize::from(table.is_tree()));
-            let key = first_index.filter(|i| i.primary && range.contains(&id))?;
+            let key =
+                table.indexes.iter().find(|i| i.primary && !i.rules.deferrable && range.contains(&id))?;
             catalog::layout::key_columns(key)
                 .into_iter()
                 .filter_map(|id| table.column_ordinal(id))
