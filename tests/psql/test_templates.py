@@ -70,3 +70,32 @@ def test_is_template_lets_others_copy_and_prevents_a_drop(start):
             runner.execute("CREATE DATABASE refused TEMPLATE seed")
     node.sql("DROP DATABASE seed")
     assert psql(node.url("marked"), "-c", "TABLE t") == "1\n"
+
+
+def test_stored_oids_name_the_objects_of_the_copy(node, database):
+    psql(database, "-c", """CREATE TEXT SEARCH CONFIGURATION bare (COPY = simple); CREATE SCHEMA side; CREATE TYPE link AS (target regclass);
+        CREATE TABLE kinds (about regclass PRIMARY KEY, ty regtype UNIQUE, many regclass[], inside link, place regnamespace, who regrole);
+        CREATE TABLE doc (about regclass REFERENCES kinds, body text);
+        INSERT INTO kinds VALUES ('doc', 'link[]', '{kinds_pkey,pg_class}', '(doc)', 'side', 'root'), ('pg_class', 'kinds', NULL, NULL, 'public', NULL);
+        INSERT INTO doc VALUES ('doc', 'Cats'); ALTER TABLE doc ADD language regconfig DEFAULT 'bare';
+        CREATE INDEX ON doc USING gin (to_tsvector(language, body)); CREATE INDEX ON doc (language) INCLUDE (about)""")
+    queries = ["-c", "SELECT * FROM kinds ORDER BY about::text", "-c", "SET enable_seqscan = off",
+               "-c", "SELECT about FROM kinds WHERE about = 'doc'::regclass", "-c", "SELECT about FROM kinds WHERE ty = 'kinds'::regtype",
+               "-c", "SELECT language, about FROM doc WHERE language = 'bare'::regconfig",
+               "-c", "SELECT body FROM doc WHERE to_tsvector(language, body) @@ 'cats'"]
+    expected = psql(database, *queries)
+    copy = copy_of(node, database)
+    name = database.rpartition("/")[2]
+    psql(node.url(), "-c", f"DROP DATABASE {name}", "-c", f"CREATE DATABASE {name}")
+    assert psql(copy, *queries) == expected
+    assert "kinds_pkey" in psql(copy, "-c", "INSERT INTO kinds VALUES ('doc')", check=False)
+    assert psql(copy, "-c", "DELETE FROM doc RETURNING language", "-c", "SET enable_seqscan = off",
+                "-c", "SELECT count(*) FROM doc WHERE language = 'bare'::regconfig") == "bare\n0\n"
+
+
+def test_oids_that_have_chosen_a_partition_stay_and_cause_a_warning(node, database):
+    psql(database, "-c", """CREATE TABLE t (about regclass) PARTITION BY RANGE (about); CREATE TABLE rest PARTITION OF t DEFAULT;
+        INSERT INTO t VALUES ('t')""")
+    name = database.rpartition("/")[2]
+    assert "holds the OIDs" in psql(node.url(), "-c", f"CREATE DATABASE {name}_copy TEMPLATE {name}", check=False)
+    assert psql(f"{database}_copy", "-c", "SELECT about::oid FROM t") == psql(database, "-c", "SELECT about::oid FROM t")

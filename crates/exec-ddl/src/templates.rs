@@ -59,7 +59,7 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Copies rows, index entries and large objects as they are stored.
+    /// Copies rows, index entries and large objects as they are stored, except for the OIDs of copied objects.
     async fn copy_rows(&mut self, copy: &DatabaseCopy) -> Result<()> {
         let rewriter = copy.plan.rewriter(&copy.source)?;
         let moves = &copy.plan.moves;
@@ -73,6 +73,7 @@ impl Ddl<'_> {
             for (key, value) in rows {
                 let at = moves.partition_point(|moved| moved.from.end <= key);
                 let (key, value) = rewriter.rewrite(at, key.as_bytes(), value)?;
+                let (key, value) = copy.oids.rewrite(key, value)?;
                 cx.txn.put(key, value)?;
             }
             cx.yield_point().await?;

@@ -280,7 +280,7 @@ fn paused_ttl(catalog: &Snapshot, id: DescriptorId) -> Option<Error> {
 }
 
 /// A warning if the rows of a table hold the OIDs of objects.
-fn stored_oids(catalog: &Snapshot, id: DescriptorId) -> Option<Error> {
+pub(super) fn stored_oids(catalog: &Snapshot, id: DescriptorId) -> Option<Error> {
     fn has_oids(ty: Type, seen: &mut BTreeMap<u32, bool>) -> bool {
         use Type::{RegClass, RegCollation, RegNamespace, RegProc, RegProcedure, RegRole, RegType};
         let Some(row) = ty.innermost().composite() else {

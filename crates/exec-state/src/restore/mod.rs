@@ -25,6 +25,7 @@ mod selection;
 mod shards;
 mod soundness;
 mod steps;
+mod stored_oids;
 mod streams;
 mod template;
 mod texts;

@@ -11,8 +11,9 @@ use catalog::{DatabaseDescriptor, Descriptor, Snapshot, encoding, keys};
 use datum::{Error, Result};
 use proto::BoxFuture;
 
-use super::draft::Draft;
+use super::draft::{Draft, stored_oids};
 use super::selection::Selection;
+use super::stored_oids::StoredOids;
 use super::{Options, Plan, Request, Restore, Source, contents, idempotency_keys};
 use crate::node::Node;
 use crate::sequence;
@@ -24,6 +25,8 @@ pub struct DatabaseCopy {
     pub source: Source,
     /// Where its rows go.
     pub plan: Plan,
+    /// What changes in them.
+    pub oids: StoredOids,
     options: Options,
     selection: Selection,
     live: Arc<Snapshot>,
@@ -61,16 +64,23 @@ impl DatabaseCopy {
             let first = node.catalog.take_ids(of_plan + of_draft + 1).await?;
             let search = live.search(template.id);
             let plan = Plan::new(&restore, first, u32::MAX);
-            let draft = Draft::new(&restore, &plan, first + of_plan)?;
+            let mut draft = Draft::new(&restore, &plan, first + of_plan)?;
+            let oids = StoredOids::new(&draft);
+            if oids.is_some() {
+                let outdated = draft.tables().filter_map(|table| stored_oids(&draft.catalog, table.id));
+                let outdated: Vec<String> =
+                    outdated.map(|warning| warning.fields().message.clone()).collect();
+                draft.warnings.retain(|warning| !outdated.contains(&warning.fields().message));
+            }
             drop(search);
-            Ok(DatabaseCopy { source, plan, options, selection, live, draft })
+            Ok(DatabaseCopy { source, plan, oids: oids.unwrap_or_default(), options, selection, live, draft })
         })
     }
 
     /// Writes the descriptors, sequences and statistics. Returns the warnings for the client.
     pub fn publish<'a>(self, node: &'a Node, tx: &'a mut Tx) -> BoxFuture<'a, Result<Vec<Error>>> {
         Box::pin(async move {
-            let DatabaseCopy { mut source, plan, options, selection, live, mut draft } = self;
+            let DatabaseCopy { mut source, plan, options, selection, live, mut draft, .. } = self;
             // Sequences are read after the rows, so they are not behind them.
             for id in &selection.objects {
                 if let Some(found) = source.catalog.sequence_by_id(*id).cloned() {
