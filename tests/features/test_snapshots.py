@@ -113,3 +113,13 @@ def test_a_poller_passes_a_silent_node_whose_writer_then_fails(cluster):
         with far.connect(autocommit=False) as restarted:
             restarted.execute("INSERT INTO outbox VALUES (4) RETURNING writer")
         eventually(lambda: value(poller, POLL) == [2, 3, 4])
+
+
+def test_a_new_table_or_view_can_store_the_snapshot(database):
+    with psycopg.connect(database, autocommit=True) as session, session.transaction():
+        session.execute("CREATE TABLE seen AS SELECT pg_current_snapshot()::text AS s")
+        session.execute("CREATE MATERIALIZED VIEW kept AS SELECT txid_current_snapshot()::text AS s")
+        session.execute("REFRESH MATERIALIZED VIEW kept")
+        session.execute("ALTER TABLE seen ADD n serial, ADD later text DEFAULT pg_current_snapshot()")
+        valid = "SELECT count(*) FROM seen, kept WHERE pg_snapshot_xmin(seen.s::pg_snapshot) <= pg_snapshot_xmax(later::pg_snapshot) AND kept.s <> ''"
+        assert session.execute(valid).fetchall() == [(1,)]

@@ -254,7 +254,7 @@ impl Ddl<'_> {
         let catalog = SessionCatalog::new(self.tx.catalog.clone(), database, &old.user, &path, temporary)
             .with_compatibility(old.catalog.compatibility);
         let rights = Arc::new(old.rights.with(&self.tx.catalog));
-        let next = StatementSession::new(
+        let mut next = StatementSession::new(
             self.node,
             self.shared,
             catalog.with_rights(rights.clone()),
@@ -266,6 +266,7 @@ impl Ddl<'_> {
             old.guard,
             old.recorded.clone(),
         );
+        next.join_transaction_of(old);
         self.state.session = Arc::new(next);
     }
 

@@ -60,10 +60,7 @@ impl StatementSession {
         rights.user = self.rights.of(owner.id);
         let mut copy = self.for_dry_run();
         copy.is_dry_run = self.is_dry_run;
-        copy.is_in_block = self.is_in_block;
-        copy.shares_snapshot = self.shares_snapshot;
-        copy.has_written = self.has_written;
-        copy.snapshot = self.snapshot.clone();
+        copy.join_transaction_of(self);
         copy.recorded = self.recorded.clone();
         copy.user = owner.name.clone();
         copy.rights = Arc::new(rights);

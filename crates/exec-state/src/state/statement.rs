@@ -186,6 +186,14 @@ impl StatementSession {
         StatementSession { semantics: self.semantics, is_as_of: self.is_as_of, is_dry_run: true, ..copy }
     }
 
+    /// Takes over what another session of the same statement knows about the transaction.
+    pub fn join_transaction_of(&mut self, other: &StatementSession) {
+        self.is_in_block = other.is_in_block;
+        self.shares_snapshot = other.shares_snapshot;
+        self.has_written = other.has_written;
+        self.snapshot.clone_from(&other.snapshot);
+    }
+
     /// The context for binding statements and expressions. `params`: the parameter types that are known.
     pub fn bind_context<'a>(&'a self, params: &'a [Option<Type>]) -> BindContext<'a> {
         BindContext { params, settings: &self.format, session: self, user: &self.user }
