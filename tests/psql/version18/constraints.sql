@@ -107,3 +107,15 @@ SELECT upper('äß' COLLATE plain), upper('äß' COLLATE pg_c_utf8), upper('äß
 -- Rows of system tables as values.
 DO $$ DECLARE r pg_attribute%ROWTYPE; s pg_class; BEGIN SELECT * INTO r FROM pg_attribute WHERE attname = 'net'; SELECT * INTO s FROM pg_class WHERE oid = r.attrelid; ASSERT r.attnum = 1 AND s.relkind = 'r'; END $$;
 SELECT host(client_addr) = host(inet_client_addr()) FROM pg_stat_activity WHERE pid = pg_backend_pid();
+CREATE TABLE rate (room int4range, days daterange, cents int, PRIMARY KEY (room, days WITHOUT OVERLAPS))
+SELECT cents FROM rate GROUP BY room, days
+SELECT cents FROM rate GROUP BY room
+CREATE VIEW rates AS SELECT cents FROM rate GROUP BY days, room
+ALTER TABLE rate DROP CONSTRAINT rate_pkey
+CREATE TABLE late_key (id int PRIMARY KEY DEFERRABLE, n int)
+SELECT n FROM late_key GROUP BY id
+CREATE TABLE held (id int PRIMARY KEY); INSERT INTO held VALUES (1), (2)
+CREATE TABLE holder (strict int REFERENCES held ON DELETE RESTRICT ON UPDATE RESTRICT, plain int REFERENCES held); INSERT INTO holder VALUES (1, 2)
+DELETE FROM held WHERE id = 1
+UPDATE held SET id = 3 WHERE id = 1
+DELETE FROM held WHERE id = 2

@@ -649,7 +649,7 @@ async fn act(
             }
             ReferentialAction::Restrict => {
                 if !referencing(&old, here, (&child, &key.columns), 1, cx).await?.is_empty() {
-                    return Err(violation::foreign_key_referenced(
+                    return Err(violation::foreign_key_restricts(
                         &gone.table,
                         &key.target_columns,
                         &old,

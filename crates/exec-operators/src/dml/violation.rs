@@ -182,6 +182,33 @@ pub(crate) fn foreign_key_referenced(
     constraint: &str,
     cx: &Cx<'_>,
 ) -> Error {
+    still_referenced((target, columns, values), table, constraint, false, cx)
+}
+
+/// The same for ON DELETE RESTRICT and ON UPDATE RESTRICT. In PostgreSQL 18 that is 23001.
+pub(crate) fn foreign_key_restricts(
+    target: &TableDescriptor,
+    columns: &[ColumnId],
+    values: &[Datum],
+    table: &TableDescriptor,
+    constraint: &str,
+    cx: &Cx<'_>,
+) -> Error {
+    let has_own_code = cx.session().catalog.compatibility.is_18();
+    still_referenced((target, columns, values), table, constraint, has_own_code, cx)
+}
+
+fn still_referenced(
+    (target, columns, values): (&TableDescriptor, &[ColumnId], &[Datum]),
+    table: &TableDescriptor,
+    constraint: &str,
+    is_restrict: bool,
+    cx: &Cx<'_>,
+) -> Error {
+    let (code, rule, still) = match is_restrict {
+        true => (sqlstate::RESTRICT_VIOLATION, "RESTRICT setting of ", ""),
+        false => (sqlstate::FOREIGN_KEY_VIOLATION, "", "still "),
+    };
     let key = columns_key(target, columns, values, cx.session());
     // The foreign key of a partition is named by the table that it was added to.
     let above = cx.session().catalog.snapshot.partitioned_ancestors(table);
@@ -190,13 +217,13 @@ pub(crate) fn foreign_key_referenced(
         .last()
         .map_or(table, |top| &**top);
     Error::new(
-        sqlstate::FOREIGN_KEY_VIOLATION,
+        code,
         format!(
-            "update or delete on table \"{}\" violates foreign key constraint \"{constraint}\" on table \"{}\"",
+            "update or delete on table \"{}\" violates {rule}foreign key constraint \"{constraint}\" on table \"{}\"",
             target.name, table.name
         ),
     )
-    .detail(format!("{key} is still referenced from table \"{}\".", table.name))
+    .detail(format!("{key} is {still}referenced from table \"{}\".", table.name))
     .table(schema_name(table, cx.session()), &table.name)
     .constraint(constraint)
 }
