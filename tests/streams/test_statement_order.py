@@ -241,3 +241,20 @@ def test_a_large_row_changes_several_times(holdfast, key_bytes, value_bytes):
     key, value = f"k[text]:'{'k' * key_bytes}'", "abcde" * (value_bytes // 5)
     expected = [f"t: INSERT: {key} v[text]:'{value}'", f"t: UPDATE: {key} v[text]:''", f"t: DELETE: {key}"]
     assert list(map(hash, rows_of(holdfast)[1:-1])) == list(map(hash, expected))
+
+
+def test_rows_keep_their_order_across_partitions(holdfast):
+    record(holdfast, """CREATE TABLE t (side int, k int, PRIMARY KEY (side, k)) PARTITION BY LIST (side);
+        CREATE TABLE a PARTITION OF t FOR VALUES IN (1); CREATE TABLE b PARTITION OF t FOR VALUES IN (2)""",
+           "INSERT INTO t VALUES (2, 1), (1, 2), (2, 3), (1, 4)", TEXT)
+    holdfast.run("UPDATE t SET side = 3 - side")
+    assert rows_of(holdfast) == [
+        "BEGIN", "b: INSERT: side:2 k:1", "a: INSERT: side:1 k:2", "b: INSERT: side:2 k:3", "a: INSERT: side:1 k:4", "COMMIT",
+        "BEGIN", "a: DELETE: side:1 k:2", "b: INSERT: side:2 k:2", "a: DELETE: side:1 k:4", "b: INSERT: side:2 k:4",
+        "b: DELETE: side:2 k:1", "a: INSERT: side:1 k:1", "b: DELETE: side:2 k:3", "a: INSERT: side:1 k:3", "COMMIT"]
+
+
+def test_rows_that_exchange_their_partitions_leave_before_they_arrive(holdfast):
+    record(holdfast, """CREATE TABLE t (side int PRIMARY KEY) PARTITION BY LIST (side); CREATE TABLE a PARTITION OF t FOR VALUES IN (1);
+        CREATE TABLE b PARTITION OF t FOR VALUES IN (2); INSERT INTO t VALUES (1), (2)""", "UPDATE t SET side = 3 - side", TEXT)
+    assert rows_of(holdfast) == ["BEGIN", "a: DELETE: side:1", "b: DELETE: side:2", "b: INSERT: side:2", "a: INSERT: side:1", "COMMIT"]

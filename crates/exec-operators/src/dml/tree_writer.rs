@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use base::Key;
-use base::map::HashMap;
+use base::map::{HashMap, HashSet};
 use catalog::{DescriptorId, IndexId, TREE_COLUMNS, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
@@ -41,6 +41,20 @@ pub(super) struct Member {
     checks: Vec<(String, Expr)>,
     /// The generated columns that the parent does not compute.
     generated: Vec<(usize, Expr)>,
+}
+
+/// A stored row before and after an update, each with its table.
+struct Update<'r> {
+    from: Arc<Member>,
+    old: &'r [Datum],
+    to: Arc<Member>,
+    new: Vec<Datum>,
+}
+
+impl Update<'_> {
+    fn moves(&self) -> bool {
+        !Arc::ptr_eq(&self.from, &self.to)
+    }
 }
 
 /// Changes for several tables, in the order in which the tables appeared.
@@ -195,9 +209,12 @@ impl TreeWriter {
         let mut inserted = ChangesByTable(Vec::new());
         for row in rows {
             let member = self.destination(row, cx)?;
-            inserted.push(&member, cx.waiting(|cx| self.stored(&member, row, cx)).await?);
+            let stored = cx.waiting(|cx| self.stored(&member, row, cx)).await?;
+            // A slot gets the rows in this order, although each table writes its own in one batch.
+            member.writer.note_insert(&stored, cx)?;
+            inserted.push(&member, stored);
         }
-        insert_all(inserted, cx).await
+        insert_all(inserted, true, cx).await
     }
 
     pub fn delete(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
@@ -207,25 +224,34 @@ impl TreeWriter {
 
     /// A row whose new key belongs to another partition is deleted, and inserted there.
     pub async fn update(&self, pairs: &[(&[Datum], &[Datum])], cx: &mut Cx<'_>) -> Result<()> {
-        let (mut updated, mut moved) = (ChangesByTable(Vec::new()), ChangesByTable(Vec::new()));
+        let mut changes = Vec::with_capacity(pairs.len());
         for (old, new) in pairs {
             let ((from, old), to) = (self.source(old, cx)?, self.destination(new, cx)?);
             let new = cx.waiting(|cx| self.stored(&to, new, cx)).await?;
-            if Arc::ptr_eq(&from, &to) {
+            changes.push(Update { from, old, to, new });
+        }
+        let keeps_order = changes.iter().any(|it| it.moves() && cx.txn.tx().orders_changes(it.from.table()))
+            && are_independent(&changes)?;
+        let (mut updated, mut moved) = (ChangesByTable(Vec::new()), ChangesByTable(Vec::new()));
+        for change in changes {
+            let moves = change.moves();
+            let Update { from, old, to, new } = change;
+            if !moves {
                 updated.push(&to, (old, new));
-            } else {
-                cx.waiting(|cx| from.delete(old, Some((to.table(), &new)), cx)).await?;
-                cx.txn.note_moved(&from.writer.layout.row_key(old)?)?;
-                moved.push(&to, new);
+                continue;
             }
+            if keeps_order {
+                update_all(ChangesByTable(std::mem::take(&mut updated.0)), cx).await?;
+            }
+            cx.waiting(|cx| from.delete(old, Some((to.table(), &new)), cx)).await?;
+            cx.txn.note_moved(&from.writer.layout.row_key(old)?)?;
+            if keeps_order {
+                to.writer.note_insert(&new, cx)?;
+            }
+            moved.push(&to, new);
         }
-        for (member, pairs) in updated.0 {
-            let pairs: Vec<(&[Datum], &[Datum])> =
-                pairs.iter().map(|(old, new)| (*old, new.as_slice())).collect();
-            member.writer.update(&pairs, cx).await?;
-            foreign_keys::updated(member.table(), &pairs, cx).await?;
-        }
-        insert_all(moved, cx).await
+        update_all(updated, cx).await?;
+        insert_all(moved, keeps_order, cx).await
     }
 
     /// The row of a partition that a proposed row conflicts with: see [`super::insert::conflicting_row`].
@@ -321,10 +347,36 @@ impl Member {
     }
 }
 
-async fn insert_all(rows: ChangesByTable<Vec<Datum>>, cx: &mut Cx<'_>) -> Result<()> {
+/// Whether no row can take a unique value that another one gives up. Otherwise a slot must get the deletes first (N5).
+fn are_independent(changes: &[Update<'_>]) -> Result<bool> {
+    let sources: HashSet<DescriptorId> = changes.iter().map(|it| it.from.table().id).collect();
+    let old_keys = changes.iter().map(|it| it.from.writer.layout.row_key(it.old));
+    let old_keys: Vec<Key> = old_keys.collect::<Result<_>>()?;
+    let given_up: HashSet<&Key> = old_keys.iter().collect();
+    for (change, old_key) in changes.iter().zip(&old_keys) {
+        let (table, key) = (change.to.table(), change.to.writer.layout.row_key(&change.new)?);
+        let has_other_keys = table.indexes.iter().skip(1).any(|index| index.unique || index.is_exclusion());
+        if (key != *old_key && given_up.contains(&key)) || (has_other_keys && sources.contains(&table.id)) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+async fn update_all(rows: ChangesByTable<(&[Datum], Vec<Datum>)>, cx: &mut Cx<'_>) -> Result<()> {
+    for (member, pairs) in rows.0 {
+        let pairs: Vec<(&[Datum], &[Datum])> =
+            pairs.iter().map(|(old, new)| (*old, new.as_slice())).collect();
+        member.writer.update(&pairs, cx).await?;
+        foreign_keys::updated(member.table(), &pairs, cx).await?;
+    }
+    Ok(())
+}
+
+async fn insert_all(rows: ChangesByTable<Vec<Datum>>, are_noted: bool, cx: &mut Cx<'_>) -> Result<()> {
     for (member, rows) in rows.0 {
         let rows: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
-        member.writer.insert(&rows, cx).await?;
+        member.writer.insert_rows(&rows, are_noted, cx).await?;
         foreign_keys::inserted(member.table(), &rows, cx).await?;
     }
     Ok(())

@@ -229,7 +229,25 @@ impl RowWriter {
 
     /// Inserts rows. Unique keys are checked for all of them at once. The caller has called [`RowWriter::complete`]
     /// and [`RowWriter::check`] for each row.
-    pub async fn insert(&self, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
+    pub fn insert(&self, rows: &[&[Datum]], cx: &mut Cx<'_>) -> impl Future<Output = Result<()>> {
+        self.insert_rows(rows, false, cx)
+    }
+
+    /// Gives a new row its place among the changes that a replication slot gets, if there is a slot.
+    pub(super) fn note_insert(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
+        if !cx.txn.tx().orders_changes(&self.layout.table) {
+            return Ok(());
+        }
+        cx.txn.tx().note_row(&self.layout.table, RowWrite::Insert(&self.layout.row_key(row)?))
+    }
+
+    /// `are_noted`: the caller has called [`RowWriter::note_insert`] for each row.
+    pub(super) async fn insert_rows(
+        &self,
+        rows: &[&[Datum]],
+        are_noted: bool,
+        cx: &mut Cx<'_>,
+    ) -> Result<()> {
         if let Some(tree) = &self.tree {
             return Box::pin(tree.insert(rows, cx)).await;
         }
@@ -305,10 +323,8 @@ impl RowWriter {
             super::inverted::write_waiting(&self.layout, changes, cx).await?;
         }
         let is_filling = self.is_filling();
-        if !is_filling && cx.txn.tx().orders_changes(&self.layout.table) {
-            for row in rows {
-                cx.txn.tx().note_row(&self.layout.table, RowWrite::Insert(&self.layout.row_key(row)?))?;
-            }
+        if !is_filling && !are_noted && cx.txn.tx().orders_changes(&self.layout.table) {
+            rows.iter().try_for_each(|row| self.note_insert(row, cx))?;
         }
         for (key, value) in puts {
             cx.txn.put(key, value)?;
