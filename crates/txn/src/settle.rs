@@ -21,8 +21,11 @@ use crate::export::ExportOptions;
 use crate::planted::{self, Bug};
 use crate::push::Verdict;
 
-/// The time for [`Coordinator::close_lost_sends`], without far round trips. It waits for the end of a read lease, and
-/// perhaps for an intent whose transaction waits for this one.
+/// How far the first attempt of a command without a read lease may write above its least timestamp. Without such a limit
+/// its lost sends could not be closed. A command that has waited so long for another writer runs again without one.
+pub(crate) const FIRST_ATTEMPT_SPAN: Duration = Duration::from_secs(1);
+/// The time for [`Coordinator::close_lost_sends`], without far round trips. It waits for such a limit to pass,
+/// and perhaps for an intent whose transaction waits for this one.
 const CLOSE_WITHIN: Duration = Duration::from_secs(2);
 
 /// What is needed to find the outcome of a commit whose commands may have been sent.

@@ -14,7 +14,7 @@ use crate::coordinator::Coordinator;
 use crate::error::Error;
 use crate::leased::{CommitLease, LeasedKey};
 use crate::push::Waiter;
-use crate::settle::{LostSends, SentCommit};
+use crate::settle::{FIRST_ATTEMPT_SPAN, LostSends, SentCommit};
 
 /// What an update depends on besides its row.
 #[derive(Clone, Default)]
@@ -116,6 +116,7 @@ impl Coordinator {
         let mut range_changes = 0;
         // No send whose answer was lost may write above this.
         let mut lost_max_ts = Timestamp::ZERO;
+        let mut is_first_attempt = true;
         let mut elsewhere = lease.is_none() && self.reads_elsewhere(&request, false).await;
         loop {
             let now = match self.clock.wait_now().await {
@@ -160,6 +161,8 @@ impl Coordinator {
                     }
                     Err(error) => return Err(fail(error)),
                 }
+            } else if is_first_attempt {
+                sent.max_ts = now.add(FIRST_ATTEMPT_SPAN);
             }
             once.sent(now);
             let max_ts = sent.max_ts;
@@ -207,10 +210,11 @@ impl Coordinator {
                 elsewhere && matches!(error, KvError::DeadlinePassed { .. }) && now <= request.deadline;
             match once.judge(now, &error) {
                 Judgement::Final
-                    if lease.is_some()
+                    if (lease.is_some() || (is_first_attempt && !elsewhere))
                         && matches!(error, KvError::DeadlinePassed { .. })
                         && now <= request.deadline =>
                 {
+                    is_first_attempt = false;
                     lease.take().iter().for_each(CommitLease::settle);
                     elsewhere = self.reads_elsewhere(&request, false).await;
                     continue;

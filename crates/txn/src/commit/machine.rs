@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::intent_resolver::Cleanup;
 use crate::planted::{self, Bug};
 use crate::push::PushError;
-use crate::settle::SentCommit;
+use crate::settle::{FIRST_ATTEMPT_SPAN, SentCommit};
 
 /// How often a commit at an exact timestamp is moved before it writes intents instead.
 const EXACT_MOVES_MAX: u32 = 2;
@@ -219,6 +219,7 @@ pub struct Machine {
     answered: bool,
     may_forward: bool,
     extends_deadline: bool,
+    is_first_attempt: bool,
     clean: Option<Cleanup>,
     actions: Vec<Action>,
 }
@@ -252,6 +253,7 @@ impl Machine {
             answered: false,
             may_forward: false,
             extends_deadline: false,
+            is_first_attempt: false,
             clean: None,
             actions: Vec::new(),
         }
@@ -261,6 +263,17 @@ impl Machine {
     /// assume that each commit ends within one deadline.
     pub fn allow_extensions(&mut self) {
         self.extends_deadline = self.plan.form == Form::Open;
+    }
+
+    /// This is the first plan of its commit, so [`Machine::unleased_max_ts`] may cost it a second one.
+    pub(crate) fn note_first_attempt(&mut self) {
+        self.is_first_attempt = true;
+    }
+
+    /// The greatest timestamp of a one-range command that no read lease limits.
+    pub(crate) fn unleased_max_ts(&self) -> Timestamp {
+        let is_limited = self.is_first_attempt && self.plan.form == Form::OneRange;
+        if is_limited { self.commit_ts.add(FIRST_ATTEMPT_SPAN) } else { Timestamp::MAX }
     }
 
     /// The HLC at COMMIT.
@@ -461,7 +474,7 @@ impl Machine {
             (Judgement::Final, KvError::LockNotAvailable { .. }) if self.has_intents() => {
                 self.replan(|fresh_id| Replan::Ranges { fresh_id });
             }
-            // The commit took longer than the read lease that it depends on.
+            // The commit took longer than the read lease that it depends on, or than a first attempt may.
             (Judgement::Final, KvError::DeadlinePassed { .. }) if self.now <= self.deadline => {
                 self.replan(|fresh_id| Replan::Ranges { fresh_id });
             }

@@ -116,7 +116,7 @@ async fn run(mut txn: Transaction, answer: Answer) {
             Err(error) => return tell(&mut answer, Err(error)),
         };
         let Some(replan) =
-            drive(&coordinator, &mut txn, (start_ts, begins_at), plan, lease, &mut answer).await
+            drive(&coordinator, &mut txn, (start_ts, begins_at), attempt, plan, lease, &mut answer).await
         else {
             return;
         };
@@ -150,6 +150,7 @@ async fn drive(
     coordinator: &Arc<Coordinator>,
     txn: &mut Transaction,
     (start_ts, begins_at): (Timestamp, Option<Timestamp>),
+    attempt: u32,
     plan: Plan,
     lease: Option<Arc<CommitLease>>,
     answer: &mut Option<Answer>,
@@ -174,6 +175,9 @@ async fn drive(
     let mut machine = Machine::new(setup, plan);
     if super::forward::pays(coordinator, machine.plan()) {
         machine.allow_forwarding();
+    }
+    if attempt == 0 {
+        machine.note_first_attempt();
     }
     if settings.version.is_active(Version::RELEASE_0_4) {
         machine.allow_extensions();
@@ -396,10 +400,11 @@ fn close_or_send(
         _ => None,
     };
     // All sends since the last final answer have the same c, and are all exact or none is.
-    let max_ts = match command.filter(|command| command.exact) {
-        Some(command) => command.min_ts,
-        None => lease.as_ref().map_or(Timestamp::MAX, |lease| lease.promised_ts()),
-    };
+    let max_ts = command.map_or(Timestamp::MAX, |command| match &lease {
+        _ if command.exact => command.min_ts,
+        Some(lease) => lease.promised_ts(),
+        None => command.max_ts,
+    });
     Box::pin(async move {
         match coordinator.close_lost_sends(&commit, max_ts).await {
             LostSends::Committed(at) => Event::Answer(Sent::Commit, Err(KvError::AlreadyCommitted(at))),
@@ -483,6 +488,7 @@ fn request(
         }
         Command::Commit { at, exact, deadline } => {
             let (reads, writes) = part(machine.anchored_part().unwrap_or(0))?;
+            let max_ts = if lease.is_some() || exact { max_ts } else { machine.unleased_max_ts() };
             let commit =
                 CommitRequest { txn: txn_ref, start_ts, reads, writes, min_ts: at, exact, max_ts, deadline };
             deferred::commit_request(txn, machine, commit)

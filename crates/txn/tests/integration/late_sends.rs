@@ -40,12 +40,16 @@ impl KvSender for Holding {
     }
 }
 
-/// What limits the timestamp of a command. The row lies in another range than the key `table`, on which it depends.
+/// What limits the timestamp of a command. It depends on the key `table`, which lies in another range than the row.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Limit {
     ReadLease,
     Validation,
+    /// It depends on nothing else.
+    FirstAttempt,
 }
+
+const LIMITS: [Limit; 3] = [Limit::ReadLease, Limit::Validation, Limit::FirstAttempt];
 
 struct World {
     network: Arc<Holding>,
@@ -86,7 +90,7 @@ impl World {
         if limit == Limit::ReadLease {
             self.version.read_at(txn.read_ts().expect("a snapshot")).await.expect("a lease");
             txn.add_read_with(Span::point(key("table")), &self.version);
-        } else {
+        } else if limit == Limit::Validation {
             txn.get(&[key("table")], None).await.expect("a read");
         }
         txn
@@ -104,7 +108,7 @@ impl World {
 
 #[tokio::test(start_paused = true)]
 async fn t9_a_conflict_after_a_lost_send_is_final_before_the_deadline() {
-    for limit in [Limit::ReadLease, Limit::Validation] {
+    for limit in LIMITS {
         let world = World::new().await;
         let mut txn = world.begin(limit).await;
         txn.get(std::slice::from_ref(&world.row), None).await.expect("a read");
@@ -121,14 +125,15 @@ async fn t9_a_conflict_after_a_lost_send_is_final_before_the_deadline() {
 /// The lock is free again when the first send arrives, so only its timestamp keeps it from writing.
 #[tokio::test(start_paused = true)]
 async fn t9_a_lost_update_has_no_effect_after_its_refusal() {
-    for limit in [Limit::ReadLease, Limit::Validation] {
+    for limit in LIMITS {
         let world = World::new().await;
         let mut holder = begin(&world.other);
         let lock = LockOptions::new(LockStrength::Update, LockWait::NoWait);
         holder.lock(std::slice::from_ref(&world.row), lock).await.expect("a lock");
         let read_ts = world.begin(limit).await.read_ts().expect("a snapshot");
         let with = (limit == Limit::ReadLease).then(|| world.version.clone());
-        let options = UpdateOptions { reads: vec![Span::point(key("table"))], read_ts, with, age: None };
+        let reads = Vec::from_iter((limit != Limit::FirstAttempt).then(|| Span::point(key("table"))));
+        let options = UpdateOptions { reads, read_ts, with, age: None };
         let began = Instant::now();
         let outcome = world.cut_off.update_row(world.row.clone(), increment(vec![]), options).await;
         assert!(matches!(outcome, Err(Error::Locked { .. })), "{limit:?}: {outcome:?}");
