@@ -10,7 +10,8 @@ use proto::wire::Durable;
 use proto::wire::replication::{Applied, Entry, EntryPayload, LogId, Vote};
 use proto::{Intent, RangeDescriptor, TxnRecord};
 use storage::keys::{self, RaftState, RangeState};
-use storage::{CursorOptions, Engine, Op, Space, WriteBatch};
+use storage::mvcc::packed;
+use storage::{CursorOptions, Engine, MemEngine, Op, Space, WriteBatch};
 use tempfile::TempDir;
 use tokio_postgres::{NoTls, SimpleQueryMessage};
 
@@ -76,6 +77,8 @@ async fn directories_of_released_versions_keep_all_data() {
 struct Records {
     counts: BTreeMap<&'static str, usize>,
     changed: Vec<String>,
+    /// What the log has written so far. A packed batch may refer to its intents.
+    written: MemEngine,
 }
 
 impl Records {
@@ -95,7 +98,12 @@ impl Records {
     }
 
     fn batch(&mut self, stored: &[u8]) {
-        let batch = WriteBatch::from_bytes(stored).map_err(|e| e.to_string());
+        let batch = match packed::is_packed(stored) {
+            true => packed::unpack(stored, &*self.written.snapshot().expect("a snapshot"))
+                .map_err(|e| e.to_string())
+                .and_then(|batch| batch.ok_or_else(|| "the log lacks its intents".to_owned())),
+            false => WriteBatch::from_bytes(stored).map_err(|e| e.to_string()),
+        };
         let mut again = WriteBatch::new();
         for op in batch.iter().flat_map(WriteBatch::iter) {
             match op {
@@ -107,7 +115,12 @@ impl Records {
                 Op::DeleteRange { space, start, end } => again.delete_range(space, start, end),
             }
         }
-        self.note("write batch", stored, batch.map(|_| again.into_bytes()));
+        self.written.write(&again).expect("an engine in memory");
+        let again = match packed::is_packed(stored) {
+            true => packed::pack(&again, packed::needs_intents(stored)),
+            false => again.into_bytes(),
+        };
+        self.note("write batch", stored, batch.map(|_| again));
     }
 
     fn record(&mut self, space: Space, key: &[u8], value: &[u8]) {
@@ -132,6 +145,10 @@ impl Records {
                     self.durable::<RangeDescriptor>(value);
                 }
                 Ok((_, state)) if state == RangeState::Applied as u8 => drop(self.durable::<Applied>(value)),
+                // A test in crates/range checks its bytes.
+                Ok((_, state)) if state == RangeState::Garbage as u8 => {
+                    self.note("estimate of garbage", value, Ok(value.to_vec()));
+                }
                 Ok(_) => {
                     let again = range::decode_threshold(value).map(|at| range::encode_threshold(at).to_vec());
                     self.note("threshold", value, again.map_err(|e| e.to_string()));
