@@ -200,6 +200,9 @@ impl Ddl<'_> {
                 }
                 if *schema != new.schema {
                     self.is_taken(*schema, &new.name, false)?;
+                    new.indexes
+                        .iter()
+                        .try_for_each(|index| self.is_taken(*schema, &index.name, false).map(drop))?;
                 }
                 new.schema = *schema;
             }
@@ -210,8 +213,15 @@ impl Ddl<'_> {
             return Ok(());
         }
         let views = self.move_in_views(old.id, new.schema, &new.name)?;
-        self.put_table(new)?;
-        self.put_views(views)
+        let schema = self.put_table(new)?.schema;
+        self.put_views(views)?;
+        if schema != old.schema {
+            for id in self.catalog().owned_sequences(old, None) {
+                let Some(sequence) = self.catalog().sequence_by_id(id).cloned() else { continue };
+                self.change_sequence(&sequence, change)?;
+            }
+        }
+        Ok(())
     }
 
     /// SET (…) and RESET (…).

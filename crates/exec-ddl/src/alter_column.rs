@@ -47,41 +47,8 @@ impl Ddl<'_> {
         let at = ordinal(old, name)?;
         let mut new = (**old).clone();
         new.columns[at].name = new_name.to_owned();
-        let catalog = self.state.session.catalog.clone();
         // Bound expressions refer to columns by position, so deparsing them yields the new names.
-        let rewrite = |text: &str| -> Result<String> {
-            let expr = exec_state::expressions::over_table(text, old, &catalog)?;
-            Ok(exec_state::expressions::rewritten(text, &expr, &new))
-        };
-        let mut checks = new.checks.clone();
-        for check in &mut checks {
-            check.expr = rewrite(&check.expr)?;
-        }
-        let mut indexes = new.indexes.clone();
-        for index in &mut indexes {
-            if let Some(predicate) = &mut index.predicate {
-                *predicate = rewrite(predicate)?;
-            }
-            for key in &mut index.keys {
-                if let IndexKeyKind::Expression(text, _) = &mut key.what {
-                    *text = rewrite(text)?;
-                }
-            }
-        }
-        let mut columns = new.columns.clone();
-        for column in &mut columns {
-            if let Generated::Stored { expr } = &mut column.generated {
-                *expr = rewrite(expr)?;
-            }
-        }
-        let mut ttl = new.ttl.clone();
-        if let Some(text) = ttl.expression_mut() {
-            *text = rewrite(text)?;
-        }
-        new.ttl = ttl;
-        new.checks = checks;
-        new.indexes = indexes;
-        new.columns = columns;
+        print_expressions(&mut new, old, &|_| true, &self.state.session.catalog)?;
         self.rename_in_conditions(old, &mut new)?;
         self.put_table(new)?;
         Ok(())
@@ -154,6 +121,9 @@ impl Ddl<'_> {
         new.columns[at].ty = ty;
         let catalog = self.state.session.catalog.clone();
         check_expressions(&new, at, &catalog)?;
+        // The new type may need other casts.
+        let retyped = new.clone();
+        print_expressions(&mut new, &retyped, &|expr| expr.columns().contains(&(at as u32)), &catalog)?;
         retype_index_keys(&mut new, &catalog)?;
         check_exclusion_operators(&new, column, ty.ty)?;
         for (at, index) in old.indexes.iter().enumerate() {
@@ -276,6 +246,29 @@ impl Ddl<'_> {
         self.put_table(new)?;
         Ok(())
     }
+}
+
+/// Binds the stored expressions of a table over the columns of `bound`, and prints the chosen ones with its own.
+fn print_expressions(
+    table: &mut TableDescriptor,
+    bound: &TableDescriptor,
+    is_chosen: &dyn Fn(&Expr) -> bool,
+    catalog: &SessionCatalog,
+) -> Result<()> {
+    let printed = table.clone();
+    let checks = table.checks.iter_mut().map(|check| &mut check.expr);
+    let indexes = table.indexes.iter_mut().flat_map(IndexDescriptor::texts_mut);
+    let generated = table.columns.iter_mut().filter_map(|column| match &mut column.generated {
+        Generated::Stored { expr } => Some(expr),
+        _ => None,
+    });
+    for text in checks.chain(indexes).chain(generated).chain(table.ttl.expression_mut()) {
+        let expr = exec_state::expressions::over_table(text, bound, catalog)?;
+        if is_chosen(&expr) {
+            *text = exec_state::expressions::rewritten(text, &expr, &printed);
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the expressions that use a column are still valid with its new type.

@@ -48,7 +48,8 @@ impl Ddl<'_> {
         let below = if alter.only { Vec::new() } else { self.descendants(table.id) };
         let skips = alter.only && !family.children.is_empty();
         let change = Change { bound: &alter.table, action, table, below, skips };
-        Box::pin(self.apply_change(&change, alter.only)).await
+        Box::pin(self.apply_change(&change, alter.only)).await?;
+        change.below.iter().try_for_each(|before| self.name_inherited_not_nulls(before))
     }
 
     async fn apply_change(&mut self, change: &Change<'_>, only: bool) -> Result<()> {
@@ -94,6 +95,34 @@ impl Ddl<'_> {
                 self.alter_action(change.bound, change.action).await?;
                 self.drop_orphans(change, *cascade).await
             }
+            A::SetNotNull { name, not_null } if self.state.session.catalog.compatibility.is_18() => {
+                self.alter_action(change.bound, change.action).await?;
+                if *not_null && !change.table.is_partition() {
+                    let column = change.table.column_named(name).map(|at| change.table.columns[at].id);
+                    self.change_table(change.table.id, |table| {
+                        column
+                            .into_iter()
+                            .for_each(|id| table.change_not_null(id, &|own| own.is_local = true))
+                    })?;
+                }
+                for table in &change.below {
+                    if *not_null || !self.keeps_not_null(table, name) {
+                        self.alter_action(table, change.action).await?;
+                    }
+                }
+                Ok(())
+            }
+            A::RenameConstraint { name, new_name } if change.table.not_null_named(name).is_some() => {
+                self.alter_action(change.bound, change.action).await?;
+                for table in change
+                    .below
+                    .iter()
+                    .filter(|it| it.not_null_named(name).is_some() && !it.has_constraint(new_name))
+                {
+                    self.alter_action(table, change.action).await?;
+                }
+                Ok(())
+            }
             A::RenameConstraint { name, .. }
                 if !shared_checks(&change.table).any(|check| check.name == *name) =>
             {
@@ -130,7 +159,9 @@ impl Ddl<'_> {
             }
             A::AddColumn { .. } if *skips => Err(invalid("column must be added to child tables too")),
             A::AddColumn { column, .. }
-                if matches!(column.generated, GeneratedSpec::Identity { .. }) && !change.below.is_empty() =>
+                if matches!(column.generated, GeneratedSpec::Identity { .. })
+                    && !change.below.is_empty()
+                    && !(table.is_partitioned() && self.state.session.catalog.compatibility.is_18()) =>
             {
                 Err(invalid("cannot recursively add identity column to table that has child tables"))
             }
@@ -279,15 +310,12 @@ impl Ddl<'_> {
         self.alter_add_column(&change.table, column).await?;
         self.refresh();
         let (mut inherited, name) = (column.clone(), &column.name);
-        if matches!(column.generated, GeneratedSpec::Serial) {
+        let is_identity = matches!(column.generated, GeneratedSpec::Identity { .. });
+        if is_identity || matches!(column.generated, GeneratedSpec::Serial) {
             // All tables use the sequence of the parent.
             let parent = self.table(change.table.id)?;
-            let text = parent
-                .columns
-                .iter()
-                .find(|c| c.name == *name)
-                .and_then(|c| c.default.clone())
-                .unwrap_or_default();
+            let sequence = parent.columns.iter().find(|c| c.name == *name).and_then(|c| c.owned_sequence);
+            let text = sequence.map(serial_default).unwrap_or_default();
             let expr = default_value(&text, column.ty, &self.state.session.catalog)?;
             (inherited.generated, inherited.default) = (GeneratedSpec::No, Some(BoundText { text, expr }));
         }
@@ -309,6 +337,10 @@ impl Ddl<'_> {
                         let added = table.columns.iter().filter(|c| c.name == *name && !c.hidden);
                         table.inheritance.inherited_columns.extend(added.map(|column| column.id));
                     })?;
+                    if is_identity {
+                        // The default has numbered the rows. New ones use the identity of the partitioned table.
+                        self.set_column_default(&*self.table(table.id)?, name, None)?;
+                    }
                 }
             }
         }

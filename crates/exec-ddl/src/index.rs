@@ -17,7 +17,7 @@ use sql::statement::*;
 
 use super::Ddl;
 use super::create::{not_indexable, undefined_key_column};
-use super::names::joined;
+use super::names::joined_keys;
 
 impl Ddl<'_> {
     /// CREATE INDEX.
@@ -108,7 +108,7 @@ impl Ddl<'_> {
         let taken: Vec<String> = table.indexes.iter().map(|index| index.name.clone()).collect();
         let mut also: Vec<&str> = taken.iter().map(String::as_str).collect();
         also.push(&table.name);
-        let second = joined(&names);
+        let second = joined_keys(&names);
         let name = self.relation_name(
             table.schema,
             spec.name.as_deref(),

@@ -26,6 +26,18 @@ pub(super) fn joined(columns: &[String]) -> Option<String> {
     Some(out)
 }
 
+/// The same, with a number behind each name that is repeated.
+pub(super) fn joined_keys(columns: &[String]) -> Option<String> {
+    let mut distinct: Vec<String> = Vec::with_capacity(columns.len());
+    for column in columns {
+        let mut names = std::iter::once(column.clone())
+            .chain((1..=columns.len()).map(|number| format!("{column}{number}")));
+        let free = names.find(|name| !distinct.contains(name));
+        distinct.extend(free);
+    }
+    joined(&distinct)
+}
+
 impl Ddl<'_> {
     /// The name for an index or sequence in a schema: the given one, or a free one. Returns 42P07 if the given one is
     /// taken.

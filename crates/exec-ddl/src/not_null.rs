@@ -77,6 +77,36 @@ impl Ddl<'_> {
         self.change_table(descendant, |below| inherit(below, table, &|name| name != column))
     }
 
+    /// After a change of a descendant: the columns that it has made NOT NULL get the constraints of the parent.
+    pub(super) fn name_inherited_not_nulls(&mut self, before: &TableDescriptor) -> Result<()> {
+        let mut table = (*self.table(before.id)?).clone();
+        let is_new = |column: &catalog::ColumnDescriptor| {
+            !column.nullable
+                && !column.hidden
+                && before.columns.iter().all(|old| old.id != column.id || old.nullable)
+        };
+        let added: Vec<String> =
+            table.columns.iter().filter(|column| is_new(column)).map(|it| it.name.clone()).collect();
+        if added.is_empty() {
+            return Ok(());
+        }
+        for parent in table.inheritance.parents.clone().iter().rev() {
+            inherit(&mut table, &*self.table(*parent)?, &|name| !added.iter().any(|it| it == name));
+        }
+        self.put_table(table).map(drop)
+    }
+
+    /// Whether a child's column stays NOT NULL after a parent has dropped that: it has declared it, or has it from another.
+    pub(super) fn keeps_not_null(&self, child: &TableDescriptor, name: &str) -> bool {
+        let Some(column) = child.column_named(name).map(|at| child.columns[at].id) else { return false };
+        let is_declared = child.not_null_constraints().iter().any(|it| it.column == column && it.is_local);
+        let passes_on = |parent: &TableDescriptor| {
+            parent.column_named(name).is_some_and(|at| parent.passes_on_not_null(&parent.columns[at]))
+        };
+        (is_declared && !child.is_partition())
+            || self.catalog().parents(child).any(|parent| passes_on(parent))
+    }
+
     /// Before a descriptor is written.
     pub(super) fn settle_not_nulls(&self, table: &mut TableDescriptor) -> Result<()> {
         if !self.node.version.is_active(Version::RELEASE_0_4) {

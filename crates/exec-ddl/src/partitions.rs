@@ -13,7 +13,7 @@ use exec_state::state::builds::records::Work;
 
 use super::Ddl;
 use super::inheritance::{check_fits, mismatch, shared_checks, wrong_type};
-use super::names::joined;
+use super::names::{joined, joined_keys};
 use super::rewrite::TableScan;
 
 /// The OIDs of the indexes and foreign keys that a partitioned table passes on.
@@ -256,8 +256,8 @@ impl Ddl<'_> {
         let names: Vec<String> = keys.chain(index.include.iter().map(column)).collect();
         let (second, label) = match (index.primary, index.constraint) {
             (true, _) => (None, "pkey"),
-            _ if index.is_exclusion() => (joined(&names), "excl"),
-            (_, constraint) => (joined(&names), if constraint { "key" } else { "idx" }),
+            _ if index.is_exclusion() => (joined_keys(&names), "excl"),
+            (_, constraint) => (joined_keys(&names), if constraint { "key" } else { "idx" }),
         };
         index.name = self.relation_name(table.schema, None, &table.name, second.as_deref(), label, &[])?;
         (index.id, index.oid) = (table.next_index_id, self.next_id().await?);

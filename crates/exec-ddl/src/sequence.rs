@@ -187,6 +187,7 @@ impl Ddl<'_> {
                 self.is_taken(next.schema, name, false)?;
                 next.name = name.clone();
             }
+            NameChange::Schema(schema) if *schema == next.schema => return Ok(()),
             NameChange::Schema(schema) => {
                 self.is_taken(*schema, &next.name, false)?;
                 next.schema = *schema;

@@ -220,7 +220,11 @@ pub fn index(table: &TableDescriptor, index: &IndexDescriptor, on: &str, style: 
 
 /// The storage parameters of an index, with their values. `pg_dump` writes them back.
 pub fn index_options(index: &IndexDescriptor) -> Vec<(String, String)> {
-    let buckets = index.buckets.map(|count| (BUCKET_COUNT.to_owned(), count.to_string()));
+    // `USING hash` alone stands for the default number.
+    let buckets = index
+        .buckets
+        .filter(|_| index.method.name != "hash")
+        .map(|count| (BUCKET_COUNT.to_owned(), count.to_string()));
     buckets.into_iter().chain(index.method.parameters.iter().cloned()).collect()
 }
 

@@ -412,7 +412,7 @@ impl Edges<'_> {
         let Some((table, column)) = sequence.owned_by else { return };
         let owner = self.ctx.catalog.snapshot.table_by_id(table);
         let owner = owner.and_then(|table| table.columns.iter().find(|c| c.id == column));
-        let identity = owner.is_some_and(|c| matches!(c.generated, Generated::Identity { .. }));
+        let identity = owner.is_some_and(|c| c.identity_sequence() == Some(sequence.id));
         self.push(from, Object(CLASS, table, column), if identity { INTERNAL } else { AUTO });
     }
 }

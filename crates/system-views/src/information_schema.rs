@@ -522,7 +522,7 @@ fn sequences(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let identity = s.owned_by.is_some_and(|(table, column)| {
             ctx.catalog.snapshot.table_by_id(table).is_some_and(|t| {
                 let owner = t.columns.iter().find(|c| c.id == column);
-                owner.is_some_and(|c| matches!(c.generated, Generated::Identity { .. }))
+                owner.is_some_and(|c| c.identity_sequence() == Some(s.id))
             })
         });
         if identity {

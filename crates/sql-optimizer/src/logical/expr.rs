@@ -118,7 +118,9 @@ pub(crate) fn strip(expr: &Expr) -> &Expr {
     use datum::Type::{Text, Varchar};
     match expr {
         Expr::Cast { expr: inner, to, .. }
-            if to.typmod == -1 && matches!(to.ty, Text | Varchar) && matches!(inner.ty(), Text | Varchar) =>
+            if to.typmod == -1
+                && (to.ty == inner.ty()
+                    || matches!((to.ty, inner.ty()), (Text | Varchar, Text | Varchar))) =>
         {
             strip(inner)
         }

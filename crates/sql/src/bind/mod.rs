@@ -9,6 +9,7 @@
 
 mod aggregate;
 mod assign;
+mod base_casts;
 mod bound;
 mod by_row;
 mod call;

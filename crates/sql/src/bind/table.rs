@@ -311,8 +311,9 @@ impl Binder<'_> {
     }
 
     pub(crate) fn bound_text(&self, bound: Expr, columns: &[(SmolStr, ColumnType)]) -> BoundText {
+        let domain = |at: u32| Some(columns.get(at as usize)?.1).filter(|ty| ty.domain().is_some());
         let text = crate::deparse::expression(
-            &bound,
+            &super::base_casts::with_base_casts(&bound, &domain, self.catalog),
             crate::deparse::Names {
                 column: &|i| {
                     columns
@@ -369,6 +370,12 @@ impl Binder<'_> {
             // With its type, a row can follow changes of the type's fields.
             _ if ty.ty.innermost().is_row() => expr.clone(),
             _ if self.user_cast(from, ty.ty, super::coerce::Coercion::Assignment).is_some() => expr.clone(),
+            // The length or precision of the column applies later, and may change.
+            Expr::Const(Datum::Text(text), Type::Unknown)
+                if ty.typmod >= 0 && ty.ty.innermost() != Type::Interval =>
+            {
+                self.literal(&text, ty.ty.into(), false)?
+            }
             Expr::Const(..) if from == Type::Unknown => match &expr {
                 Expr::Cast { expr, .. } => (**expr).clone(),
                 other => other.clone(),

@@ -185,6 +185,17 @@ impl Binder<'_> {
             }
             out.columns.push(spec);
         }
+        // As in PostgreSQL 18, the names are copied. Otherwise they are hidden, and follow the new table.
+        for constraint in source.not_null_constraints().into_iter().filter(|_| self.compatibility().is_18()) {
+            let column = source.columns.iter().find(|c| c.id == constraint.column && !c.hidden);
+            out.constraints.extend(column.map(|column| {
+                let kind = ConstraintKind::NotNull {
+                    column: column.name.clone(),
+                    no_inherit: constraint.no_inherit,
+                };
+                ConstraintSpec::plain(Some(constraint.name), kind)
+            }));
+        }
         let table = out.name.name.clone();
         if wanted("constraints") {
             for check in &source.checks {

@@ -90,6 +90,8 @@ impl Binder<'_> {
         if hashed.is_some() && self.stores_hashes(create, &types, &method) {
             (method.name, method.entries, hashed) =
                 ("hash".to_owned(), catalog::IndexEntries::Inverted, None);
+        } else if hashed.is_some() && self.is_shown_as_hash(create) {
+            method.name = "hash".to_owned();
         }
         Ok(Statement::CreateIndex(Box::new(CreateIndex {
             table,

@@ -62,6 +62,14 @@ impl Binder<'_> {
             && self.ctx.session.require_version(Version::RELEASE_0_4, "an index of hashes").is_ok()
     }
 
+    /// Whether a B-tree with buckets keeps the name `hash`, so that PostgreSQL accepts its definition in a dump.
+    pub(super) fn is_shown_as_hash(&self, create: &ast::CreateIndex) -> bool {
+        create.keys.len() == 1
+            && create.include.is_empty()
+            && check_features("hash", create).is_ok()
+            && self.ctx.session.require_version(Version::RELEASE_0_5, "an index of hashes").is_ok()
+    }
+
     /// The class to store for a key: as it is written, or empty for the default.
     pub(super) fn operator_class<'n>(&self, method: &str, written: &'n str, ty: Type) -> Result<&'n str> {
         // All B-tree classes of a type have the same order here, so one that does not fit is ignored.
