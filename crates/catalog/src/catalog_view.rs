@@ -120,6 +120,14 @@ pub trait CatalogView: Send + Sync {
     fn extension(&self, _name: &str) -> Option<Arc<crate::ExtensionDescriptor>> {
         None
     }
+    /// A role by name.
+    fn role(&self, _name: &str) -> Option<Arc<crate::RoleDescriptor>> {
+        None
+    }
+    /// The value that ALTER ROLE or ALTER DATABASE gives a setting for this role in the current database.
+    fn default_setting(&self, _role: &str, _name: &str) -> Option<String> {
+        None
+    }
     /// What the session may do; `None` if the system itself binds a text.
     fn rights(&self) -> Option<&Rights> {
         None

@@ -57,13 +57,15 @@ impl Compatibility {
         if self.is_18() { format!("{MARK_18}{query}") } else { query.to_owned() }
     }
 
-    /// The inverse of [`Compatibility::mark`].
+    /// The inverse of [`Compatibility::mark`], and of [`crate::Choices::mark`] after it.
     pub fn unmarked(query: &str) -> &str {
+        let query = crate::Choices::unmarked(query);
         query.strip_prefix(MARK_18).unwrap_or(query)
     }
 
     /// Which system tables the stored query of a view reads.
     pub fn of_query(query: &str) -> Compatibility {
+        let query = crate::Choices::unmarked(query);
         if query.starts_with(MARK_18) { Compatibility::Postgresql18 } else { Compatibility::Holdfast }
     }
 }

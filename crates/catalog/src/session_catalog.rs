@@ -242,6 +242,19 @@ impl CatalogView for SessionCatalog {
         (!own.is_bytewise() || !(case.is_ascii() || case.is_simple())).then_some(own)
     }
 
+    fn role(&self, name: &str) -> Option<Arc<RoleDescriptor>> {
+        self.snapshot.role(name).cloned()
+    }
+
+    fn default_setting(&self, role: &str, name: &str) -> Option<String> {
+        let (database, role) = (Some(self.database), self.snapshot.role(role).map(|role| role.id));
+        let scopes = [(database, role), (None, role), (database, None), (None, None)];
+        let stored =
+            scopes.into_iter().filter_map(|(database, role)| self.snapshot.settings_of(database, role));
+        let mut values = stored.flat_map(|settings| &settings.values);
+        values.find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value.clone())
+    }
+
     fn rights(&self) -> Option<&Rights> {
         self.rights.as_deref()
     }

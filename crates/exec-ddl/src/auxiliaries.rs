@@ -98,19 +98,15 @@ impl Ddl<'_> {
             return self.put(old.id, Descriptor::Auxiliary(Arc::new(new)));
         }
         self.require_free(&new)?;
-        let is_used = || {
-            !(self.views_over(old.id).is_empty()
-                && self.policies_over(old.id, None).is_empty()
-                && self.routines_over(old.id).is_empty())
-        };
-        if new.kind() == AuxiliaryKind::Operator && is_used() {
-            return Err(Error::unsupported("moving an operator that a view, a policy or a routine uses"));
-        }
         // The new name gets its schema, because a built-in object of that name would hide it.
         let schema = new.schema.and_then(|id| self.catalog().schema_by_id(id));
-        let name = sql::deparse::qualified(schema.map_or("", |schema| &schema.name), &new.name);
-        let views =
-            self.rename_in_views(self.views_over(old.id), sql::Renaming::Object { id: old.id, name: &name })?;
+        let schema = schema.map_or("", |schema| &schema.name);
+        let name = sql::deparse::qualified(schema, &new.name);
+        let change = match new.kind() {
+            AuxiliaryKind::Operator => sql::Renaming::Home { id: old.id, schema },
+            _ => sql::Renaming::Object { id: old.id, name: &name },
+        };
+        let views = self.rename_in_views(self.views_over(old.id), change)?;
         self.put(old.id, Descriptor::Auxiliary(Arc::new(new)))?;
         self.put_views(views)
     }

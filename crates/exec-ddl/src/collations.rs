@@ -362,7 +362,9 @@ pub(super) fn type_before_correction(
     if old.ty == new.ty || !query.to_ascii_lowercase().contains("nullif") {
         return None;
     }
-    if *query == create.query && *path == create.search_path {
+    if catalog::Choices::unmarked(query) == catalog::Choices::unmarked(&create.query)
+        && *path == create.search_path
+    {
         return Some(old.collated(new.collation));
     }
     // Another query may give other values, which must not be cut or rounded.

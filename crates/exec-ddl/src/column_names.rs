@@ -61,15 +61,16 @@ impl Ddl<'_> {
                 self.put_access(id, access)?;
             }
         }
+        self.pin_in_bodies(table, names)?;
         self.meanings(table.id)
     }
 
     /// Hides the columns that a view does not read from its USING and NATURAL joins, if these names could change them.
     fn pin_joins(&mut self, id: DescriptorId, table: &TableDescriptor, names: &[&str]) -> Result<()> {
         let mut view = (*self.table(id)?).clone();
-        let Some((query, path)) = view.query() else { return Ok(()) };
+        let Some((_, path)) = view.query() else { return Ok(()) };
         let catalog = self.view_catalog(&view, path);
-        let text = ViewText::new(query, &catalog, &self.state.session.bind_context(&[]));
+        let text = ViewText::new(&view, &catalog, &self.state.session.bind_context(&[]));
         let Ok(text) = text else { return Ok(()) };
         if !text.may_join_by(names, &catalog)? {
             return Ok(());
@@ -147,9 +148,8 @@ impl Ddl<'_> {
         view: &TableDescriptor,
         read: impl FnOnce(&ViewText<'_>) -> T,
     ) -> Option<T> {
-        let (query, path) = view.query()?;
-        let text =
-            ViewText::new(query, &self.view_catalog(view, path), &self.state.session.bind_context(&[]));
+        let (_, path) = view.query()?;
+        let text = ViewText::new(view, &self.view_catalog(view, path), &self.state.session.bind_context(&[]));
         text.ok().map(|text| read(&text))
     }
 }

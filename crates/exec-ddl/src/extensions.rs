@@ -191,15 +191,11 @@ impl Ddl<'_> {
             return Ok(());
         }
         self.check_type_is_free(name, schema)?;
-        // Only these are stored with the names that the user wrote.
-        let policies = self.policies_over(old.id, None).into_iter().map(|(table, _)| table);
-        if let Some(user) =
-            self.views_over(old.id).into_iter().chain(policies).chain(self.routines_over(old.id)).next()
-        {
-            return Err(Error::unsupported("moving an extension that a view, a policy or a routine uses")
-                .detail(format!("It is used by {}.", self.describe(user))));
-        }
-        self.put(old.id, Descriptor::Extension(Arc::new(ExtensionDescriptor { schema, ..(*old).clone() })))
+        let new_home = self.catalog().schema_by_id(schema).map_or("", |schema| &schema.name);
+        let change = sql::Renaming::Home { id: old.id, schema: new_home };
+        let views = self.rename_in_views(self.views_over(old.id), change)?;
+        self.put(old.id, Descriptor::Extension(Arc::new(ExtensionDescriptor { schema, ..(*old).clone() })))?;
+        self.put_views(views)
     }
 
     /// Removes an extension. With `cascade`, also the objects that use it.

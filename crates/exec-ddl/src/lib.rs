@@ -53,6 +53,7 @@ mod routines;
 mod schema;
 mod sequence;
 mod sharding;
+mod standard_bodies;
 mod subscriptions;
 mod table_options;
 mod templates;

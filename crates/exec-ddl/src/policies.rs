@@ -156,7 +156,6 @@ impl Ddl<'_> {
     /// The policies with the new name of an object. Call it before the name changes.
     pub(super) fn rename_in_policies(&self, change: Renaming<'_>) -> Result<RenamedPolicies> {
         let _search = self.search_for(change);
-        self.check_standard_bodies(change)?;
         let mut out = Vec::new();
         let all = self.catalog().accesses().filter(|(_, access)| !access.policies.is_empty());
         let all = self.catalog().subset(self.database(), all.map(|(id, _)| id).collect());

@@ -205,9 +205,9 @@ impl Ddl<'_> {
         let catalog = SessionCatalog::new(self.tx.catalog.clone(), database, "", "public", None);
         let context = session.bind_context(&[]);
         for table in catalog.snapshot.tables(database) {
-            if let Some((query, path)) = table.query() {
+            if let Some((_, path)) = table.query() {
                 let names = catalog.of_view(table, path, &session.user);
-                require_labels(sql::ViewText::new(query, &names, &context), "view", &table.name)?;
+                require_labels(sql::ViewText::new(table, &names, &context), "view", &table.name)?;
             }
             let policies = catalog.snapshot.access(table.id).map(|access| access.policies.as_slice());
             for policy in policies.unwrap_or_default() {

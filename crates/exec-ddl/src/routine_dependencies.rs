@@ -4,7 +4,6 @@ use catalog::{
     ColumnId, DescriptorId, Generated, IndexId, IndexKeyKind, RoutineDescriptor, Subset, TableDescriptor,
 };
 use datum::{Error, Result};
-use sql::Renaming;
 
 use super::Ddl;
 
@@ -102,14 +101,8 @@ impl Ddl<'_> {
 
     /// The columns in the standard body of a routine. `None` if it cannot be bound.
     pub(super) fn columns_of_routine(&self, id: DescriptorId) -> Option<sql::BodyColumns> {
-        let session = &self.state.session;
-        let catalog = catalog::SessionCatalog {
-            snapshot: self.tx.catalog.clone(),
-            rights: None,
-            ..session.catalog.clone()
-        };
         let routine = self.catalog().present_routine(id)?;
-        sql::columns_in_body(&routine, &catalog, &session.bind_context(&[])).ok()
+        sql::columns_in_body(&routine, &self.body_catalog(), &self.state.session.bind_context(&[])).ok()
     }
 
     /// The name of a routine in messages about dependencies.
@@ -198,36 +191,6 @@ impl Ddl<'_> {
                 along.push(self.describe_caller(table, &caller));
                 let table = self.table(table)?;
                 self.alter_drop_column(&table, column, true).await?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns 0A000 if a default or a body that is not a string names what is renamed: such text is not rewritten.
-    pub(super) fn check_standard_bodies(&self, change: Renaming<'_>) -> Result<()> {
-        let catalog = self.catalog();
-        for routine in catalog.routines(self.database()) {
-            let defaults = routine.params.iter().filter_map(|param| param.default.as_deref());
-            let texts: Vec<&str> =
-                defaults.chain(routine.has_standard_body.then_some(&*routine.body)).collect();
-            let has =
-                |word: &str| texts.iter().any(|text| text.to_lowercase().contains(&word.to_lowercase()));
-            let needs = |id| routine.depends_on.contains(&id);
-            let names_it = match change {
-                Renaming::Object { id, .. } => needs(id) && catalog.object(id).is_some_and(|o| has(o.name)),
-                Renaming::Column { table, column, .. } => {
-                    let columns = catalog.table_by_id(table).map_or(&[][..], |table| &table.columns);
-                    needs(table) && columns.iter().any(|c| c.id == column && has(&c.name))
-                }
-                Renaming::Schema { old, .. } => has(&format!("{}.", catalog::names::quote(old))),
-                Renaming::Label { ty, old, .. } => needs(ty) && has(old),
-            };
-            if names_it {
-                let what = format!(
-                    "renaming an object that the definition of {} names",
-                    self.describe_routine(&routine)
-                );
-                return Err(Error::unsupported(what).hint("Drop the function, rename, and create it again."));
             }
         }
         Ok(())

@@ -3,13 +3,14 @@
 //! This only changes the table's descriptor. The schedule follows at the commit ([`exec_state::row_ttl`]).
 
 use base::version::Version;
+use catalog::backup::{Mention, Named, mentions};
 use catalog::*;
 use datum::error::sqlstate;
 use datum::semantics::Semantics;
 use datum::volatility::Volatility;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use exec_state::api::Severity;
-use exec_state::expressions::{default_value, over_table, rewritten};
+use exec_state::expressions::{default_value, rewritten};
 use jobs::Recurrence;
 use sql::deparse::quote_string;
 use sql_eval::{EvalContext, Expr};
@@ -162,7 +163,8 @@ impl Ddl<'_> {
         }
         let is_new = changes.iter().any(|(name, _)| *name == TTL_EXPRESSION);
         if let Some(text) = table.ttl.get(TTL_EXPRESSION).filter(|_| is_new) {
-            let text = rewritten(text, &bind_expression(text, table, &session.catalog)?, table);
+            let settings = session.bind_context(&[]).settings;
+            let text = rewritten(text, &bind_expression(text, table, &session.catalog, settings)?, table);
             table.ttl.set(TTL_EXPRESSION, Some(text));
         }
         Ok(())
@@ -197,14 +199,35 @@ pub(super) fn check_table(table: &TableDescriptor) -> Result<()> {
 
 /// Checks that the expression is still valid, after a column has got another type.
 pub(super) fn check_expression(table: &TableDescriptor, catalog: &SessionCatalog) -> Result<()> {
-    table.ttl.get(TTL_EXPRESSION).map_or(Ok(()), |text| bind_expression(text, table, catalog).map(drop))
+    let check = |text| bind_expression(text, table, catalog, datum::settings::default_settings()).map(drop);
+    table.ttl.get(TTL_EXPRESSION).map_or(Ok(()), check)
 }
 
 /// Binds the expression. It may depend only on the row and on the time zone, so it can be evaluated without a session,
 /// and needs no object that its columns do not need.
-fn bind_expression(text: &str, table: &TableDescriptor, catalog: &SessionCatalog) -> Result<Expr> {
-    let expr = over_table(text, table, catalog)
-        .map_err(|error| error.within(format!("{TTL_EXPRESSION} of table \"{}\"", table.name)))?;
+fn bind_expression(
+    text: &str,
+    table: &TableDescriptor,
+    catalog: &SessionCatalog,
+    settings: &datum::FormatSettings,
+) -> Result<Expr> {
+    let of_user = || {
+        Error::unsupported(format!("a user-defined function or type in {TTL_EXPRESSION}"))
+            .hint("Compute the time in a generated column, and name that column.")
+    };
+    let names_routine = |mention: Mention| match mention.named {
+        Named::Call(name) => {
+            catalog.snapshot.routines(catalog.database).any(|it| name.last() == Some(&it.name))
+        }
+        _ => false,
+    };
+    let expr = sql::bind_new_table_expr(text, table, catalog, settings).map_err(|error| {
+        // The binder finds no routine by its name here.
+        match error.code() == sqlstate::UNDEFINED_FUNCTION && mentions(text).into_iter().any(names_routine) {
+            true => of_user(),
+            false => error.within(format!("{TTL_EXPRESSION} of table \"{}\"", table.name)),
+        }
+    })?;
     if expr.ty() != Type::TimestampTz {
         let message = format!("{TTL_EXPRESSION} must be of type timestamp with time zone, not {}", expr.ty());
         return Err(Error::new(sqlstate::DATATYPE_MISMATCH, message)
@@ -216,8 +239,7 @@ fn bind_expression(text: &str, table: &TableDescriptor, catalog: &SessionCatalog
         .filter_map(user_type_id)
         .collect();
     if expr.calls_routine() || expr.any(&|part| type_id(part).is_some_and(|id| !types.contains(&id))) {
-        return Err(Error::unsupported(format!("a user-defined function or type in {TTL_EXPRESSION}"))
-            .hint("Compute the time in a generated column, and name that column."));
+        return Err(of_user());
     }
     let needs_session = |part: &Expr| match part {
         Expr::Call { function, args, .. } => {

@@ -213,6 +213,7 @@ impl Ddl<'_> {
         let users = users.union(old.mentioning(before.database, name));
         let tables: Vec<_> = users.tables().filter(is_concerned).collect();
         let types: Vec<_> = users.types().collect();
+        let routines: Vec<DescriptorId> = users.routines().map(|routine| routine.id).collect();
         drop(searches);
         for table in tables.into_iter().filter(|table| table.id != id) {
             // Its text may mean a type of the same name in another schema.
@@ -263,7 +264,33 @@ impl Ddl<'_> {
                 self.put_type(new)?;
             }
         }
-        Ok(())
+        routines.into_iter().try_for_each(|routine| self.renew_defaults(before, routine, &renewal))
+    }
+
+    /// The same for the defaults of a routine's parameters.
+    fn renew_defaults(
+        &mut self,
+        before: &SessionCatalog,
+        id: DescriptorId,
+        renewal: &Renewal<'_>,
+    ) -> Result<()> {
+        let (Some(old), Some(current)) =
+            (before.snapshot.routine_by_id(id), self.catalog().routine_by_id(id))
+        else {
+            return Ok(());
+        };
+        let (mut new, mut is_new) = ((**current).clone(), false);
+        // The statement may have renewed a text already, because of another type.
+        for (param, _) in new.params.iter_mut().zip(&old.params).filter(|(is, was)| is.default == was.default)
+        {
+            let Some(text) = &mut param.default else { continue };
+            let Ok(bound) = sql::bind_domain_expr(text, Type::Text.into(), before) else { continue };
+            if let Some(expr) = renewal.of(&bound)? {
+                let names = sql::deparse::Names { column: &|_| String::new(), object: &|_, _| None };
+                (*text, is_new) = (sql::deparse::expression(&expr, names), true);
+            }
+        }
+        if is_new { self.put(id, Descriptor::Routine(Arc::new(new))) } else { Ok(()) }
     }
 }
 

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use catalog::*;
+use datum::composite::Field;
 use datum::enums::{first_ranks, rank_between};
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
@@ -135,7 +136,18 @@ impl Ddl<'_> {
                     .iter()
                     .for_each(|message| self.notice(sqlstate::SUCCESSFUL_COMPLETION, message.clone()));
                 new.kind = TypeKind::Composite(result.clone());
+                let fields = old.composite().map_or(&[][..], |composite| &composite.fields);
+                let is_renamed =
+                    |is: &&Field| fields.iter().any(|was| was.id == is.id && was.name != is.name);
+                if let Some(field) = result.fields.iter().find(is_renamed) {
+                    let change = Renaming::Column { table: old.id, column: field.id, name: &field.name };
+                    views = Some(self.rename_in_views(self.views_with(old), change)?);
+                }
                 self.put_type(new)?;
+                if let Some(views) = views {
+                    self.renew_users(&before, old.id)?;
+                    self.put_views(views)?;
+                }
                 return self.follow_fields(&before, old.id);
             }
             AlterType::Domain(change) => {

@@ -9,9 +9,10 @@ use sql::Renaming;
 
 use super::Ddl;
 use super::policies::RenamedPolicies;
+use super::standard_bodies::RenamedBody;
 
-/// Views with their new queries, and policies, to be written after the name has changed.
-pub(super) struct RenamedViews(Vec<(DescriptorId, String)>, RenamedPolicies);
+/// Views with their new queries, policies and standard bodies, to be written after the name has changed.
+pub(super) struct RenamedViews(Vec<(DescriptorId, String)>, RenamedPolicies, Vec<RenamedBody>);
 
 impl Ddl<'_> {
     /// The catalog for a view's query, which uses the search path of the time when the view was made.
@@ -24,13 +25,8 @@ impl Ddl<'_> {
 
     /// Binds a view's query. `None` if it is not a view, or cannot be bound.
     pub(super) fn view_query(&self, view: &TableDescriptor) -> Option<Box<sql::plan::Query>> {
-        let (query, search_path) = view.query()?;
-        let catalog = self.view_catalog(view, search_path);
-        let parsed = sql::parse(query).ok()?.into_iter().next()?;
-        match sql::bind(&parsed, &catalog, &self.state.session.bind_context(&[])).ok()? {
-            sql::Statement::Query(query) => Some(query),
-            _ => None,
-        }
+        let catalog = self.view_catalog(view, view.query()?.1);
+        sql::bind_view(view, &catalog, &self.state.session.bind_context(&[])).ok()
     }
 
     /// The first table or view that a view reads.
@@ -46,19 +42,24 @@ impl Ddl<'_> {
 
     /// Views that name a sequence, in FROM or in a literal such as that of `nextval('s')`.
     pub(super) fn views_naming(&self, sequence: &SequenceDescriptor) -> Vec<DescriptorId> {
-        let _search = self.catalog().search(sequence.id);
+        self.views_with_name(sequence.id, &sequence.name, |text| text.objects().contains(&sequence.id))
+    }
+
+    /// Of the views whose text may have the name of an object, those that pass a test.
+    fn views_with_name(
+        &self,
+        id: DescriptorId,
+        name: &str,
+        test: impl Fn(&sql::ViewText<'_>) -> bool,
+    ) -> Vec<DescriptorId> {
+        let _search = self.catalog().search(id);
         // Quotes in the name are doubled in the text.
-        let start = sequence.name.split(['"', '\'']).next().unwrap_or_default().to_lowercase();
-        let context = self.state.session.bind_context(&[]);
+        let start = name.split(['"', '\'']).next().unwrap_or_default().to_lowercase();
         let names = |view: &&Arc<TableDescriptor>| {
-            view.query().filter(|(query, _)| query.to_lowercase().contains(&start)).is_some_and(
-                |(query, path)| {
-                    sql::ViewText::new(query, &self.view_catalog(view, path), &context)
-                        .is_ok_and(|text| text.objects().contains(&sequence.id))
-                },
-            )
+            view.query().is_some_and(|(query, _)| query.to_lowercase().contains(&start))
+                && self.with_view_text(view, &test) == Some(true)
         };
-        self.users_of(sequence.id).tables().filter(names).map(|view| view.id).collect()
+        self.users_of(id).tables().filter(names).map(|view| view.id).collect()
     }
 
     /// Views that read a column of a table or view.
@@ -83,6 +84,7 @@ impl Ddl<'_> {
     pub(super) fn renamed_object(&self, change: Renaming<'_>) -> Option<DescriptorId> {
         match change {
             Renaming::Object { id, .. }
+            | Renaming::Home { id, .. }
             | Renaming::Column { table: id, .. }
             | Renaming::Label { ty: id, .. } => Some(id),
             Renaming::Schema { old, .. } => {
@@ -97,7 +99,8 @@ impl Ddl<'_> {
         views: Vec<DescriptorId>,
         change: Renaming<'_>,
     ) -> Result<RenamedViews> {
-        Ok(RenamedViews(self.renamed_queries(views, change)?, self.rename_in_policies(change)?))
+        let queries = self.renamed_queries(views, change)?;
+        Ok(RenamedViews(queries, self.rename_in_policies(change)?, self.rename_in_bodies(change)?))
     }
 
     fn renamed_queries(
@@ -108,10 +111,10 @@ impl Ddl<'_> {
         let mut out = Vec::new();
         for id in views {
             let view = self.table(id)?;
-            let Some((query, search_path)) = view.query() else { continue };
-            let catalog = self.view_catalog(&view, search_path);
-            let text = sql::rename_in_view(query, &catalog, &self.state.session.bind_context(&[]), change);
-            out.push((id, text.map_err(|_| cannot_rename(&view))?));
+            if view.query().is_some() {
+                let text = self.with_view_text(&view, |text| text.renamed(&[change]).ok()).flatten();
+                out.push((id, text.ok_or_else(|| cannot_rename(&view))?));
+            }
         }
         Ok(out)
     }
@@ -126,12 +129,16 @@ impl Ddl<'_> {
         let qualified =
             self.catalog().schema_by_id(schema).map(|s| format!("{}.{}", quote(&s.name), quote(name)));
         let qualified = qualified.unwrap_or_else(|| quote(name));
-        let mut out =
-            RenamedViews(Vec::new(), self.rename_in_policies(Renaming::Object { id, name: &qualified })?);
-        let views = match self.catalog().sequence_by_id(id) {
+        let mut out = self.rename_in_views(Vec::new(), Renaming::Object { id, name: &qualified })?;
+        let mut views = match self.catalog().sequence_by_id(id) {
             Some(sequence) => self.views_naming(sequence),
             None => self.views_over(id),
         };
+        if let Some(table) = self.catalog().table_by_id(id) {
+            views.extend(self.views_with_name(id, &table.name, |text| text.literal_tables().contains(&id)));
+            views.sort_unstable();
+            views.dedup();
+        }
         for view in views {
             let descriptor = self.table(view)?;
             let Some((_, search_path)) = descriptor.query() else { continue };
@@ -167,7 +174,8 @@ impl Ddl<'_> {
                 return Err(cannot_rename(&view));
             }
         }
-        self.put_policies(views.1)
+        self.put_policies(views.1)?;
+        self.put_bodies(views.2)
     }
 
     /// The queries of views that name a schema, with its new name. Call it before the name changes.

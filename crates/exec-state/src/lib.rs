@@ -47,6 +47,7 @@ pub mod node;
 mod node_catalog;
 pub mod notify;
 mod observer;
+mod older_definitions;
 mod open_writers;
 pub mod planted;
 pub mod private_load;

@@ -164,6 +164,8 @@ pub struct Node {
     pub(crate) handle_secret: OnceLock<security::sealing::Secret>,
     pub(crate) idempotency: crate::idempotency::Databases,
     pub garbage: tokio::sync::Notify,
+    /// Wakes [`Node::store_choices_in_background`].
+    pub(crate) older_definitions: tokio::sync::Notify,
     /// Which tables need new statistics.
     pub changes: crate::auto_analyze::Changes,
     /// When [`Node::follow_catalog`] reads the catalog again, by the monotonic clock.
@@ -304,6 +306,7 @@ impl Node {
             handle_secret: OnceLock::new(),
             idempotency: Default::default(),
             garbage: tokio::sync::Notify::new(),
+            older_definitions: tokio::sync::Notify::new(),
             changes: Default::default(),
             catalog_due: Mutex::default(),
             rowids: AtomicU64::new(0),

@@ -16,6 +16,7 @@ DROP SCHEMA tools;
 DROP EXTENSION citext;
 DROP EXTENSION pgcrypto;
 ALTER EXTENSION pgcrypto SET SCHEMA tools;
+ALTER EXTENSION pgcrypto SET SCHEMA public;
 SELECT crypt('a', gen_salt('bf', 20));
 SELECT gen_salt('des');
 SELECT pgp_pub_encrypt('a', 'b');

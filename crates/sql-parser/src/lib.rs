@@ -227,17 +227,22 @@ fn parse_bytes(text: &str) -> Result<Vec<Parsed>> {
     }
 }
 
-/// For each operator in these statements that has another precedence than `OPERATOR(…)`: its position, and the bytes
-/// that it covers with its operands.
+/// For each operator that is written as `OPERATOR(…)` or has another precedence than that: its position, and the bytes
+/// that it covers with its operands. The text has statements, a standard body or an expression.
 pub fn operator_spans(text: &str) -> Result<Vec<(ast::Pos, std::ops::Range<usize>)>> {
-    let mut parser = Parser::new(text)?;
-    parser.operator_spans = Some(Vec::new());
-    while parser.peek().tok != Tok::End {
-        if !parser.eat_punct(b';') {
-            parser.statement()?;
+    let spans = |parse: fn(&mut Parser<'_>) -> Result<()>| {
+        let mut parser = Parser::new(text)?;
+        parser.operator_spans = Some(Vec::new());
+        while parser.peek().tok != Tok::End {
+            if !parser.eat_punct(b';') {
+                parse(&mut parser)?;
+            }
         }
-    }
-    Ok(parser.operator_spans.unwrap_or_default())
+        Ok(parser.operator_spans.unwrap_or_default())
+    };
+    spans(|parser| parser.statement().map(drop))
+        .or_else(|_: Error| spans(|parser| parser.standard_body().map(drop)))
+        .or_else(|_| spans(|parser| parser.expr().map(drop)))
 }
 
 /// Parses an expression that stands alone: a default, a CHECK condition.

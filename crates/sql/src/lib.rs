@@ -53,16 +53,19 @@ pub use crate::bind::replication::{
 };
 pub use crate::bind::retype_index;
 pub use crate::bind::routine_body::{
-    BodyColumns, ExpectedResult, RoutineParameters, bind_result, columns_in_body, parse_body, result_columns,
+    BodyColumns, ExpectedResult, RoutineParameters, bind_result, body_text, columns_in_body, parse_body,
+    result_columns,
 };
 pub use crate::bind::routine_call::stored_routine_name;
 pub use crate::bind::routine_of_text;
 pub use crate::bind::semantics::renew_index;
 pub use crate::bind::set_functions::{SET_FUNCTIONS, declared_set_function};
 pub use crate::bind::statistics::COUNTER_FUNCTIONS;
+pub use crate::bind::stored::{StoredDefinition, bind_view};
 pub use crate::bind::system_time::{SystemTime, TimeBound};
 pub use crate::bind::table::{
-    DOMAIN_VALUE, bind_column_default, bind_default, bind_domain_expr, bind_index, bind_table_expr,
+    DOMAIN_VALUE, bind_column_default, bind_default, bind_domain_expr, bind_index, bind_new_table_expr,
+    bind_table_expr,
 };
 pub use crate::bind::trigger::{BUILT_IN_TRIGGERS, bind_generated, bind_when, when_text};
 pub use crate::bind::type_of_text;
@@ -71,7 +74,7 @@ pub use crate::bind::user_casts::bind_user_cast;
 pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses};
 pub use crate::bind::variables::{VariableConflict, Variables};
 pub use crate::bind::writable::{updatable_columns, view_writes};
-pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable, rename_in_view};
+pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable};
 pub use crate::logical::{is_leakproof, same_expr};
 pub use crate::stack::with_stack;
 pub use crate::statement::{Statement, StatementKind};

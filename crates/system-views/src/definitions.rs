@@ -106,15 +106,29 @@ impl<'a> Reader<'a> {
         let (query, _) = table.query()?;
         let columns: Vec<&str> =
             table.columns.iter().filter(|c| !c.hidden).map(|c| c.name.as_str()).collect();
-        let shown = self.view_text(table).and_then(|text| text.explained(&|id| self.object(id)).ok());
+        let zone = &self.session.format_settings().timezone;
+        let explained =
+            |text: ViewText<'_>| text.explained(&|id| self.object(id), &|name| self.visible(name), zone);
+        let shown = self.view_text(table).and_then(|text| explained(text).ok());
         Some(deparse::view(shown.as_ref().unwrap_or(query), &columns, Style::of(pretty)))
     }
 
     /// The parsed query of a view with the objects that it names; `None` if it cannot be bound.
     pub fn view_text(&self, view: &'a TableDescriptor) -> Option<ViewText<'a>> {
-        let (query, search_path) = view.query()?;
+        let (_, search_path) = view.query()?;
         let catalog = self.catalog.of_view(view, search_path, self.user);
-        ViewText::new(query, &catalog, &self.bind_context()).ok()
+        ViewText::new(view, &catalog, &self.bind_context()).ok()
+    }
+
+    /// The condition of a policy, or the standard body of a routine.
+    pub fn definition(&self, stored: sql::StoredDefinition<'_>) -> String {
+        let catalog = SessionCatalog { rights: None, ..self.catalog.clone() };
+        stored.shown(&catalog, &self.bind_context(), &|name| self.visible(name))
+    }
+
+    /// The number of the users' routines that a name without a schema finds.
+    fn visible(&self, name: &str) -> usize {
+        self.catalog.path.iter().map(|schema| self.catalog.routines(schema.id, name).len()).sum()
     }
 
     /// The context in which this session binds a stored text.

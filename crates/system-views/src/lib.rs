@@ -39,6 +39,7 @@ mod procs;
 mod publications;
 mod range_types;
 mod relations;
+mod review;
 mod routine_text;
 mod routines;
 mod rows;
@@ -81,6 +82,7 @@ pub use index_builds::IndexBuild;
 pub use key_values::KeyValues;
 pub use legacy_objects::{LegacyObject, legacy_objects};
 pub use procs::{function_name, functions_named};
+pub use review::is_review_view;
 pub use routine_text::{name as routine_name, signature as routine_signature};
 pub use scan_keys::{ScanKeys, best_key};
 pub use state::{
@@ -189,6 +191,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     publications::TABLES,
     range_types::TABLES,
     relations::TABLES,
+    review::TABLES,
     shared_depend::TABLES,
     slots::TABLES,
     statements::TABLES,

@@ -30,9 +30,17 @@ fn command(policy: &Policy) -> (char, &'static str) {
     one.map_or(('*', "ALL"), |(_, letter, name)| (letter, name))
 }
 
+/// The texts of USING and WITH CHECK.
+fn conditions(ctx: &VirtualContext<'_>, table: &TableDescriptor, policy: &Policy) -> [Option<String>; 2] {
+    let shown =
+        |text: &String| ctx.reader().definition(sql::StoredDefinition::Policy(text, policy.id, table));
+    [&policy.using, &policy.check].map(|text| text.as_ref().map(shown))
+}
+
 fn policy(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_POLICY);
     for (table, policy) in all(ctx) {
+        let [using, check] = conditions(ctx, table, policy);
         rows.push([
             ("oid", oid(policy.id)),
             ("polname", text(&policy.name)),
@@ -40,8 +48,8 @@ fn policy(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("polcmd", text(command(policy).0.to_string())),
             ("polpermissive", Datum::Bool(policy.permissive)),
             ("polroles", Datum::array(Type::Oid, policy.roles.iter().copied().map(oid).collect())),
-            ("polqual", optional(policy.using.as_deref())),
-            ("polwithcheck", optional(policy.check.as_deref())),
+            ("polqual", optional(using)),
+            ("polwithcheck", optional(check)),
         ]);
     }
     Ok(rows.done())
@@ -50,13 +58,15 @@ fn policy(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn policies(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_POLICIES);
     let reader = ctx.reader();
-    let shown =
-        |stored: Option<&str>| optional(stored.map(|stored| deparse::reprint(stored, reader.style(false))));
+    let shown = |stored: Option<String>| {
+        optional(stored.map(|stored| deparse::reprint(&stored, reader.style(false))))
+    };
     for (table, policy) in all(ctx) {
         let name = |id| ctx.catalog.snapshot.role_by_id(id).map_or("public", |role| role.name.as_str());
         let mut roles: Vec<&str> = policy.roles.iter().copied().map(name).collect();
         roles.sort_unstable();
         roles.dedup();
+        let [using, check] = conditions(ctx, table, policy);
         rows.push([
             ("schemaname", ctx.schema_name(table.schema)),
             ("tablename", text(&table.name)),
@@ -64,8 +74,8 @@ fn policies(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("permissive", text(if policy.permissive { "PERMISSIVE" } else { "RESTRICTIVE" })),
             ("roles", Datum::array(Type::Name, roles.into_iter().map(text).collect())),
             ("cmd", text(command(policy).1)),
-            ("qual", shown(policy.using.as_deref())),
-            ("with_check", shown(policy.check.as_deref())),
+            ("qual", shown(using)),
+            ("with_check", shown(check)),
         ]);
     }
     Ok(rows.done())

@@ -129,7 +129,7 @@ pub(super) fn definition(reader: &Reader<'_>, routine: &RoutineDescriptor) -> St
         let _ = writeln!(out, " SET {} TO {values}", quote(name));
     }
     if routine.has_standard_body {
-        return format!("{out}{}\n", routine.body);
+        return format!("{out}{}\n", reader.definition(sql::StoredDefinition::Body(routine)));
     }
     let mut tag = format!("${noun}");
     while routine.body.contains(&tag) {

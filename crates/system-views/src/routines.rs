@@ -79,7 +79,10 @@ pub(super) fn pg_proc(ctx: &VirtualContext<'_>, rows: &mut Rows) {
             ("proargnames", array_if(has_names, Type::Text, params.iter().map(|p| text(&p.name)))),
             ("proargdefaults", optional((!defaults.is_empty()).then(|| defaults.join(", ")))),
             ("prosrc", text(source)),
-            ("prosqlbody", optional(routine.has_standard_body.then_some(&routine.body))),
+            (
+                "prosqlbody",
+                optional(routine.has_standard_body.then(|| catalog::Choices::unmarked(&routine.body))),
+            ),
             ("proconfig", array_if(!routine.settings.is_empty(), Type::Text, settings)),
             ("proacl", super::acl::of_object(&ctx.catalog.snapshot, routine.id)),
         ]);

@@ -8,6 +8,9 @@ use crate::streams::Lsn;
 use crate::system_ids::PG_CATALOG;
 
 system_tables! { PG_CATALOG:
+    HOLDFAST_DEFINITIONS_TO_REVIEW = holdfast_definitions_to_review(12940) {
+        kind Text, objid Oid, name Text, owner Name, reason Text, detail Text, choices_stored Bool,
+    }
     HOLDFAST_JOBS = holdfast_jobs(12903) {
         kind Text, description Text, state Text, progress Text, node_id Int8, pid Int4, usename Name,
         started TimestampTz, ended TimestampTz, job_id Int8, status Text, fraction_completed Float8,

@@ -47,7 +47,7 @@ pub(super) fn computes_the_same(old: &RoutineDescriptor, own: &RoutineDescriptor
     let body = if old.has_standard_body { ids.text(&old.body) } else { old.body.clone() };
     let old_defaults = old.params.iter().map(|param| param.default.as_deref().map(|text| ids.text(text)));
     (old.language, old.strict, &old.settings) == (own.language, own.strict, &own.settings)
-        && body == own.body
+        && catalog::Choices::unmarked(&body) == catalog::Choices::unmarked(&own.body)
         && old_defaults.eq(own.params.iter().map(|param| param.default.clone()))
 }
 

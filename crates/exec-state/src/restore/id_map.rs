@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use catalog::backup::{Named, is_system_object, mentions};
 use catalog::{
-    Auxiliary, AuxiliaryDescriptor, CastDefinition, CastMethod, DescriptorId, FIRST_USER_ID, RoutineType,
-    constraint_of,
+    Auxiliary, AuxiliaryDescriptor, CastDefinition, CastMethod, Choices, DescriptorId, FIRST_USER_ID,
+    RoutineType, constraint_of,
 };
 use datum::builtin::range::user::{RangeDefinition, TypeIdentity};
 use datum::collation::Collation;
@@ -61,12 +61,17 @@ impl IdMap {
         DescriptorId(self.oid(id.0))
     }
 
-    /// A stored text.
+    /// A stored text. It loses its choices if one of them has no counterpart here, and is then bound like an older text.
     pub fn text(&self, text: &str) -> String {
-        edited(text, |named| match named {
+        let new = edited(Choices::unmarked(text), |named| match named {
             Named::Id(id) if id.0 >= FIRST_USER_ID => Some(self.oid(id.0).to_string()),
             _ => None,
-        })
+        });
+        let marked = Choices::of_text(text).and_then(|Choices { objects, doubts }| {
+            let objects = objects.into_iter().map(|id| self.get(id)).collect::<Option<_>>()?;
+            Some(Choices { objects, doubts }.mark(&new))
+        });
+        marked.unwrap_or(new)
     }
 
     pub fn collation(&self, collation: Collation) -> Collation {

@@ -42,12 +42,9 @@ pub(super) fn rename(
     for descriptor in restored.values_mut() {
         match descriptor {
             Descriptor::Table(view) => {
-                let Some((query, path)) = view.query() else { continue };
-                let bound = ViewText::new(
-                    query,
-                    &session(catalog, view.database).of_view(view, path, ""),
-                    &context(),
-                );
+                let Some((_, path)) = view.query() else { continue };
+                let bound =
+                    ViewText::new(view, &session(catalog, view.database).of_view(view, path, ""), &context());
                 if let Ok(new) = bound.and_then(|text| text.renamed(&changes(&text, None)))
                     && let Some((query, _)) = Arc::make_mut(view).query_mut()
                 {
@@ -107,14 +104,7 @@ pub(super) fn check(
 fn bind(id: DescriptorId, catalog: &SessionCatalog) -> Result<()> {
     let snapshot = &catalog.snapshot;
     if let Some(routine) = snapshot.present_routine(id) {
-        // A standard body names routines and types as the session of its author found them.
-        let home = snapshot
-            .schema_by_id(routine.schema)
-            .map(|schema| names::quote(&schema.name))
-            .unwrap_or_default();
-        let catalog =
-            SessionCatalog::new(snapshot.clone(), routine.database, "", &format!("public, {home}"), None);
-        sql::columns_in_body(&routine, &catalog, &context())?;
+        sql::columns_in_body(&routine, catalog, &context())?;
     }
     if let Some((ty, domain)) = snapshot.type_by_id(id).and_then(|ty| Some((ty, ty.domain()?))) {
         let base = datum::ColumnType { ty: snapshot.type_of(ty), ..domain.base };
@@ -136,12 +126,10 @@ fn bind(id: DescriptorId, catalog: &SessionCatalog) -> Result<()> {
     if table.kind == RelationKind::Table {
         TableLayout::new(table, |index| sql::bind_index(table, index, catalog))?;
     }
-    let Some((query, path)) = table.query() else { return Ok(()) };
+    let Some((_, path)) = table.query() else { return Ok(()) };
     let own = table.columns.iter().filter(|column| !column.hidden).map(|column| column.ty.ty);
-    match sql::compile(query, &catalog.of_view(table, path, ""), &context())? {
-        sql::Statement::Query(query) if query.root.columns.iter().map(|column| column.ty.ty).eq(own) => {
-            Ok(())
-        }
+    match sql::bind_view(table, &catalog.of_view(table, path, ""), &context())? {
+        query if query.root.columns.iter().map(|column| column.ty.ty).eq(own) => Ok(()),
         _ => Err(Error::new(
             sqlstate::DATATYPE_MISMATCH,
             "the query of the view has other columns in this cluster",

@@ -365,9 +365,11 @@ impl Tx {
         for (key, value) in crate::dropped_data::notes(node, &self.discarded) {
             self.txn.put(key, value).map_err(|error| (error, None))?;
         }
-        let mut has_schedules = false;
+        let (mut has_schedules, mut lacks_choices) = (false, false);
         if self.has_ddl() {
             self.check_cluster_version(node).map_err(|error| (error, None))?;
+            let lacks = |descriptor| crate::older_definitions::lacks_choices(&self.catalog, descriptor);
+            lacks_choices = self.changed().filter_map(|id| self.catalog.get(id)).any(lacks);
             match Box::pin(self.publish(node)).await {
                 Ok(catalog) => published = Some(catalog),
                 Err(error) => {
@@ -401,6 +403,9 @@ impl Tx {
         if let Some(catalog) = published {
             node.catalog.keep(&catalog);
             node.garbage.notify_one();
+            if lacks_choices {
+                node.older_definitions.notify_one();
+            }
             // Sessions may have logged in since DROP DATABASE looked for them.
             for database in dropped_databases {
                 node.terminate(&node.sessions_in(database).await).await;

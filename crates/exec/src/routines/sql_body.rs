@@ -132,7 +132,9 @@ fn check(routine: &RoutineDescriptor, session: &StatementSession) -> Result<()> 
         if !matches!(parsed.kind(), Select | Insert | Update | Delete | Merge) {
             continue;
         }
-        let (statement, _) = sql::bind_with_variables(parsed, &session.catalog, &context, Some(&parameters))?;
+        let standard_body = routine.has_standard_body.then_some(routine);
+        let names = sql::RoutineNames { variables: Some(&parameters), standard_body, ..Default::default() };
+        let (statement, _) = sql::bind_in_routine(parsed, &session.catalog, &context, &names)?;
         if let Statement::Query(query) = statement
             && (parsed.kind() == Select || !query.root.columns.is_empty())
         {

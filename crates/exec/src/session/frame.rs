@@ -146,7 +146,7 @@ impl<'a> Frame<'a> {
         let (caller, savepoints) = (Some(tx.txn.mark_statement()), tx.savepoints.len());
         let nesting = Nesting {
             depth: session.nesting.depth + 1,
-            is_qualified: routine.has_standard_body,
+            standard_body: routine.has_standard_body.then(|| routine.clone()),
             tables: call.trigger.map(|trigger| trigger.tables.clone()).unwrap_or_default(),
             may_commit: session.nesting.may_commit && saved.is_none(),
             shares_snapshot: routine.volatility != Volatility::Volatile,

@@ -23,8 +23,8 @@ pub(super) struct Nesting {
     pub depth: u32,
     /// The transition tables of a trigger function.
     pub tables: Vec<TransitionTable>,
-    /// The routine has a standard body, whose names have their schemas.
-    pub is_qualified: bool,
+    /// The routine, if it has a standard body.
+    pub standard_body: Option<std::sync::Arc<catalog::RoutineDescriptor>>,
     /// A procedure or DO block that starts now may commit and roll back.
     pub may_commit: bool,
     /// The routine is not volatile: its statements see what its caller sees.

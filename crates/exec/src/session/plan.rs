@@ -164,7 +164,9 @@ impl Session {
             let names = sql::RoutineNames {
                 variables,
                 tables: tables.collect(),
-                is_qualified: self.nesting.is_qualified,
+                is_qualified: false,
+                standard_body: self.nesting.standard_body.as_deref(),
+                stores_choices: self.node.version.is_active(Version::RELEASE_0_5),
                 inlines: true,
             };
             sql::bind_in_routine(parsed, &session.catalog, &context, &names)?
@@ -197,6 +199,10 @@ impl Session {
                     Version::RELEASE_0_4,
                     "a stored query of holdfast_multi_range_statements",
                 )?;
+            }
+            if uses.tables.iter().any(|used| system_views::is_review_view(used.table)) {
+                let what = "a stored query of holdfast_definitions_to_review";
+                self.node.require_version(Version::RELEASE_0_5, what)?;
             }
             if uses.tables.iter().any(names_new_column) {
                 sql_eval::expr::Session::note_new_feature(

@@ -37,7 +37,7 @@ pub(super) fn bind_as_owner(
     let mode = if refresh.concurrently { "CONCURRENTLY " } else { "" };
     let text = format!("REFRESH MATERIALIZED VIEW {mode}{}", sql::deparse::qualified(schema, &view.name));
     let parsed = sql::parse(&text)?.pop().ok_or_else(|| Error::internal("a REFRESH has no text"))?;
-    let names = sql::RoutineNames { variables: None, tables: Vec::new(), is_qualified: true, inlines: true };
+    let names = sql::RoutineNames { is_qualified: true, inlines: true, ..Default::default() };
     let (statement, uses) = sql::bind_in_routine(&parsed, &owner.catalog, &owner.bind_context(&[]), &names)?;
     Ok(Some((statement, uses, owner.rights.clone())))
 }

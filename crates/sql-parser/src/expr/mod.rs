@@ -180,7 +180,7 @@ impl Parser<'_> {
                         let right = self.expr_above(prec + 1)?;
                         left = expr(ExprKind::Binary(op, Box::new(left), Box::new(right)), t.pos);
                     }
-                    if prec != OTHER {
+                    if prec != OTHER || t.kw == K::OPERATOR {
                         self.note_operator_span(t.pos, start);
                     }
                     if prec == COMPARE {
@@ -401,6 +401,9 @@ impl Parser<'_> {
                 _ => {
                     let op = self.operator()?;
                     let inner = self.expr_above(OTHER + 1)?;
+                    if t.kw == K::OPERATOR {
+                        self.note_operator_span(t.pos, t.pos);
+                    }
                     return Ok(expr(ExprKind::Unary(op, Box::new(inner)), t.pos));
                 }
             }

@@ -7,6 +7,7 @@ use sql_eval::Expr;
 
 use super::Binder;
 use super::coerce::Coercion;
+use super::definition::Definition;
 use crate::parse::ast::{FunctionCall, NO_POS, Pos, TypeName};
 
 impl Binder<'_> {
@@ -26,7 +27,7 @@ impl Binder<'_> {
         let Some(to) = self.called_type(call)?.filter(|to| needs_no_function(from, to.ty)) else {
             return Ok(None);
         };
-        if self.mentions.is_some() {
+        if self.mentions.is_some() && self.definition.is_none() {
             // Nodes of version 0.4.0 could not bind the stored text.
             self.ctx
                 .session
@@ -37,7 +38,8 @@ impl Binder<'_> {
     }
 
     fn called_type(&mut self, call: &FunctionCall) -> Result<Option<ColumnType>> {
-        if !call.is_plain() {
+        // No older definition has such a call, so a later type must not take the place of a routine there.
+        if !call.is_plain() || self.own_definition().is_some_and(Definition::prefers_trusted) {
             return Ok(None);
         }
         let pos = call.name.first().map_or(NO_POS, |first| first.pos);

@@ -470,6 +470,7 @@ impl Binder<'_> {
                 if how == Coercion::Implicit {
                     self.note_cast(pos, to.ty, true);
                 }
+                let text = self.literal_text(text, to, pos);
                 // As in PostgreSQL, a value that only exceeds its modifier has no position.
                 let is_valid = || to.typmod >= 0 && self.literal(&text, to.ty.into(), explicit).is_ok();
                 let literal = self

@@ -26,6 +26,7 @@ impl Binder<'_> {
             && let Some((at, (_, ty))) = fields.iter().enumerate().find(|(_, field)| field.0 == name.text)
         {
             self.depend_on_type_of(whole.ty().into());
+            self.note_field(whole.ty(), at, name);
             return Ok(Expr::Field(Box::new(whole), at as u32, *ty));
         }
         let message = match ty.ty {

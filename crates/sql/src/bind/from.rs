@@ -10,6 +10,7 @@ use smol_str::SmolStr;
 use sql_eval::Expr;
 
 use super::coerce::result_type;
+use super::definition::Definition;
 use super::join::join;
 use super::scope::{Clause, Level, ScopeCol, ScopeItem};
 use super::set_functions::set_functions;
@@ -265,7 +266,7 @@ impl Binder<'_> {
         let mut wall = Level::new();
         wall.opaque = true;
         self.levels.push(wall);
-        let bound = self.query_of_view(&query);
+        let bound = self.in_definition(Definition::new(text, &table.owner), |b| b.query_of_view(&query));
         self.levels.pop();
         self.views.depth -= 1;
         self.views.levels -= levels;
@@ -338,9 +339,14 @@ impl Binder<'_> {
     ) -> Result<(Rel, Vec<ScopeItem>)> {
         // Arguments see the items to the left.
         let before = std::mem::replace(&mut self.lateral, true);
-        let out = self.in_clause(Clause::FromFunction, |b| b.function_list(calls, pos));
+        let out = self.in_clause(Clause::FromFunction, |b| b.preferred_functions(calls, pos));
         self.lateral = before;
         let (bound, names) = out?;
+        if let ([only], None, false) = (calls, alias, ordinality || rows_from)
+            && let (ast::ExprKind::Function(call), true) = (&only.call.kind, only.columns.is_empty())
+        {
+            self.note_naming_call(call);
+        }
         let pending = std::mem::take(&mut self.level().pending);
         let mut cols = Vec::new();
         let only_scalar =
@@ -392,6 +398,28 @@ impl Binder<'_> {
             self.note_function_columns(alias.name.pos, &item.cols);
         }
         Ok((rel, vec![item]))
+    }
+
+    /// [`Binder::function_list`] under [`Binder::preferring`].
+    #[allow(clippy::type_complexity)]
+    fn preferred_functions(
+        &mut self,
+        calls: &[ast::TableFunction],
+        pos: Pos,
+    ) -> Result<(Vec<(&'static str, Vec<Expr>, Vec<Type>)>, Vec<Vec<String>>)> {
+        let (mut bound, mut names) = (Vec::new(), Vec::new());
+        for function in calls {
+            let bind = |b: &mut Self| b.function_list(std::slice::from_ref(function), pos);
+            let own = match &function.call.kind {
+                ast::ExprKind::Function(call) => {
+                    self.preferring(&call.name, function.call.pos, bind).inspect(|_| self.note_call(call))?
+                }
+                _ => bind(self)?,
+            };
+            bound.extend(own.0);
+            names.extend(own.1);
+        }
+        Ok((bound, names))
     }
 
     #[allow(clippy::type_complexity)]

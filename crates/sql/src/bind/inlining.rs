@@ -157,7 +157,7 @@ impl Binder<'_> {
         let mut inner = Binder::new(self.catalog, &context, parsed.source.clone());
         inner.routine.variables = Some(&parameters);
         if function.has_standard_body {
-            inner.path = Some(inner.policy_path());
+            inner.enter_body(function);
         }
         let known = (self.cols.len(), self.ctes.len());
         (inner.cols, inner.ctes) = (std::mem::take(&mut self.cols), std::mem::take(&mut self.ctes));

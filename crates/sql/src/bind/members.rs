@@ -25,7 +25,8 @@ impl Binder<'_> {
         // The names in stored text were checked when it was written.
         let is_stored = self.stored_text || self.path.is_some();
         let is_reached = match schema {
-            None => is_stored || self.search_path().iter().any(|schema| schema.id == found.schema),
+            None if is_stored => self.finds_extension(found.id),
+            None => self.search_path().iter().any(|schema| schema.id == found.schema),
             Some(name) => match self.catalog.schema(name) {
                 Some(schema) => schema.id == found.schema,
                 None => {
@@ -80,8 +81,9 @@ impl Binder<'_> {
 
     /// The same for an operator.
     pub(super) fn use_operator(&mut self, operator: &Operator, op: &OpName) {
-        if extensions::of_member(operator.oid).is_none() {
-            return;
+        let Some(extension) = extensions::of_member(operator.oid) else { return };
+        if let Some(found) = op.schema.as_ref().and_then(|_| self.catalog.extension(extension.name)) {
+            self.note_home(found.id, op.pos);
         }
         // A dump has `OPERATOR(schema.=)` in place of `=`, with the precedence of `||`. That would change the meaning of
         // `a = b || c` and `a || b - c` on hstore or vectors. No operator returns citext.

@@ -42,6 +42,7 @@ impl Binder<'_> {
         };
         self.views.merge_events = merge.steps.iter().filter_map(event).collect();
         let target = self.target_table(&merge.table, "merge into", merge.only)?;
+        self.note_target_alias(merge.alias.as_ref());
         let table = target.table.clone();
         let (joined, join) = self.merge_join(merge, &target)?;
         let available = joined.cols();

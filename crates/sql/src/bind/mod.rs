@@ -24,6 +24,8 @@ mod copy;
 mod ctid;
 pub(crate) mod current_of;
 mod ddl;
+mod definition;
+mod definition_literals;
 mod dml;
 mod domain_overloads;
 mod errors;
@@ -62,6 +64,7 @@ pub(crate) mod set_functions;
 mod sql_json;
 mod statement;
 pub(crate) mod statistics;
+pub(crate) mod stored;
 pub(crate) mod system_time;
 pub(crate) mod table;
 mod text_search;
@@ -84,7 +87,7 @@ pub use ddl::index_key_name;
 pub use ddl::routine_names::routine_of_text;
 pub use ddl::{exclusion_operator, retype_index};
 pub use types::type_of_text;
-pub use view_text::{PolicyText, Renaming, ViewText, rename as rename_in_view};
+pub use view_text::{PolicyText, Renaming, ViewText};
 
 use std::sync::Arc;
 
@@ -157,6 +160,10 @@ pub(crate) struct Binder<'a> {
     pub(crate) exists_query: usize,
     /// What is bound is kept in the catalog as text: see [`Binder::find_type`].
     pub(crate) stored_text: bool,
+    /// The stored view, policy or standard body whose text is being bound.
+    definition: Option<Box<definition::Definition>>,
+    /// See [`nested::RoutineNames::stores_choices`].
+    stores_choices: bool,
     /// The meaning of what is bound now.
     pub(crate) semantics: Semantics,
     /// The meaning of the checks, index expressions, generated columns and partition keys that the statement creates.
@@ -242,6 +249,8 @@ impl<'a> Binder<'a> {
             allow_into: false,
             exists_query: 0,
             stored_text: false,
+            definition: None,
+            stores_choices: false,
             semantics: ctx.session.semantics(),
             stored_semantics: ctx.session.stored_semantics(),
             mentions: None,

@@ -1,6 +1,6 @@
 //! Binds a statement that is a part of a routine.
 
-use catalog::CatalogView;
+use catalog::{CatalogView, RoutineDescriptor};
 use datum::{ColumnType, Result};
 
 use super::uses::Uses;
@@ -18,6 +18,10 @@ pub struct RoutineNames<'a> {
     pub tables: Vec<(&'a str, &'a [(String, ColumnType)])>,
     /// The text names users' objects with their schemas, so the search path of the session must not matter.
     pub is_qualified: bool,
+    /// The routine whose standard body has the statement.
+    pub standard_body: Option<&'a RoutineDescriptor>,
+    /// The cluster version allows [`catalog::Choices`] in the definitions that the statement creates.
+    pub stores_choices: bool,
     /// The statement is bound to be run, so the bodies of SQL functions may take the place of their calls.
     pub inlines: bool,
 }
@@ -47,6 +51,10 @@ pub fn bind_in_routine(
     if names.is_qualified {
         binder.path = Some(binder.policy_path());
     }
+    if let Some(routine) = names.standard_body {
+        binder.enter_body(routine);
+    }
+    binder.stores_choices = names.stores_choices;
     for (at, (name, columns)) in names.tables.iter().enumerate() {
         let kind = CteKind::Work(transition_table_id(at), 0);
         binder.cte_scope.push(CteEntry { name: (*name).into(), columns: columns.to_vec(), kind });

@@ -19,6 +19,12 @@ impl Binder<'_> {
 
     /// A call as written.
     pub(crate) fn call(&mut self, call: &FunctionCall, pos: Pos) -> Result<Expr> {
+        let bound = self.preferring(&call.name, pos, |binder| binder.any_call(call, pos))?;
+        self.note_call(call);
+        Ok(bound)
+    }
+
+    fn any_call(&mut self, call: &FunctionCall, pos: Pos) -> Result<Expr> {
         if let Some(syntax) = &call.json {
             return self.json_call(call, syntax, pos);
         }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use catalog::{CatalogView, RoutineDescriptor, RoutineKind};
+use catalog::{CatalogView, ColumnId, DescriptorId, RoutineDescriptor, RoutineKind};
 use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
@@ -13,9 +13,10 @@ use sql_eval::collation::calls;
 use super::Binder;
 use super::coerce::Coercion;
 use super::ddl::invalid_definition;
+use super::definition::Definition;
 use super::variables::{VariableConflict, Variables};
+use super::view_text::{Mentions, ViewText};
 use crate::BindContext;
-use crate::deparse::qualified;
 use crate::parse::Parsed;
 use crate::parse::ast::NO_POS;
 use crate::parse::parser::Parser;
@@ -36,11 +37,11 @@ pub fn parse_body(routine: &RoutineDescriptor) -> Result<Vec<Parsed>> {
 #[derive(Default)]
 pub struct BodyColumns {
     /// Those that it reads or writes, also as parts of whole rows.
-    pub used: Vec<(catalog::DescriptorId, catalog::ColumnId)>,
+    pub used: Vec<(DescriptorId, ColumnId)>,
     /// What each name of a column means, as in [`crate::ViewText::meanings`].
-    pub meanings: Vec<Option<(catalog::DescriptorId, catalog::ColumnId)>>,
+    pub meanings: Vec<Option<(DescriptorId, ColumnId)>>,
     /// The constraints that it relies on, as in [`crate::ViewText::constraints`].
-    pub constraints: std::collections::BTreeSet<catalog::DescriptorId>,
+    pub constraints: std::collections::BTreeSet<DescriptorId>,
 }
 
 /// Binds a standard body to find its columns.
@@ -52,27 +53,93 @@ pub fn columns_in_body(
     catalog: &dyn CatalogView,
     context: &BindContext<'_>,
 ) -> Result<BodyColumns> {
+    if !routine.has_standard_body {
+        return Ok(BodyColumns::default());
+    }
+    let (text, used) =
+        bind_stored_body(routine, Definition::new(&routine.body, &routine.owner), catalog, context)?;
+    Ok(BodyColumns { used, meanings: text.meanings(), constraints: text.constraints().clone() })
+}
+
+/// Binds a standard body to find its names.
+///
+/// # Errors
+/// Those of parsing and binding.
+pub fn body_text<'t>(
+    routine: &'t RoutineDescriptor,
+    catalog: &dyn CatalogView,
+    context: &BindContext<'_>,
+) -> Result<ViewText<'t>> {
+    bind_stored_body(routine, Definition::new(&routine.body, &routine.owner), catalog, context).map(|it| it.0)
+}
+
+/// The names in a standard body of the catalog, and the columns that it uses.
+pub(super) fn bind_stored_body<'t>(
+    routine: &'t RoutineDescriptor,
+    definition: Definition,
+    catalog: &dyn CatalogView,
+    context: &BindContext<'_>,
+) -> Result<(ViewText<'t>, Vec<(DescriptorId, ColumnId)>)> {
+    let body = bind_body(routine, &parse_body(routine)?, Some(Box::new(definition)), catalog, context)?;
+    Ok((ViewText { text: &routine.body, mentions: body.mentions }, body.used))
+}
+
+/// What the statements of a standard body name and need.
+#[derive(Default)]
+struct BoundBody {
+    mentions: Box<Mentions>,
+    used: Vec<(DescriptorId, ColumnId)>,
+    depends_on: Vec<DescriptorId>,
+}
+
+/// Without a definition, the body is new.
+fn bind_body(
+    routine: &RoutineDescriptor,
+    statements: &[Parsed],
+    mut definition: Option<Box<Definition>>,
+    catalog: &dyn CatalogView,
+    context: &BindContext<'_>,
+) -> Result<BoundBody> {
     let types: Option<Vec<Type>> = routine.params.iter().map(|param| param.ty.exact()).collect();
-    let Some(types) = types.filter(|_| routine.has_standard_body) else { return Ok(BodyColumns::default()) };
+    let polymorphic = "SQL function with unquoted function body cannot have polymorphic arguments";
+    let types = types.ok_or_else(|| invalid_definition(polymorphic))?;
     let parameters = RoutineParameters::new(routine, &types);
     let hints = parameters.types();
     let context = BindContext { params: &hints, ..*context };
-    let mut found = BodyColumns::default();
-    for parsed in &parse_body(routine)? {
-        let mut binder = Binder::new(catalog, &context, Arc::from(routine.body.as_str()));
-        binder.routine.variables = Some(&parameters);
-        binder.mentions = Some(Box::default());
-        if let super::Bound::Query(query, _) = binder.bind_statement(&parsed.statement, parsed)? {
-            found.used.extend(query.reads.iter().copied());
+    let (mut body, mut cols) = (BoundBody::default(), Vec::new());
+    body.mentions.routine = Some(routine.id);
+    for (at, parsed) in statements.iter().enumerate() {
+        use StatementKind::{Delete, Insert, Merge, Select, Update};
+        if !matches!(parsed.kind(), Select | Insert | Update | Delete | Merge) {
+            let tag = parsed.kind().command_tag();
+            let message = format!("{tag} is not yet supported in unquoted SQL function body");
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
         }
+        let mut binder = Binder::new(catalog, &context, parsed.source.clone());
+        binder.routine.variables = Some(&parameters);
+        binder.path = definition.is_some().then(|| binder.policy_path());
+        // The statements share one record of names, so their columns need different ids.
+        (binder.mentions, binder.definition, binder.cols) = (Some(body.mentions), definition, cols);
+        let super::Bound::Query(query, _) = binder.bind_statement(&parsed.statement, parsed)? else {
+            return Err(Error::internal("a statement of a standard body has no query"));
+        };
+        if let Some(ty) = routine.returns.exact().filter(|_| at + 1 == statements.len()) {
+            // The result may need a user's cast. Its errors are reported when the routine is checked or called.
+            let column = |id| query.cols.get(id as usize).map(|col| (col.name.clone(), col.ty.ty));
+            let actual: Vec<_> = query.rel.cols().into_iter().filter_map(column).collect();
+            let columns = binder.result_columns(routine, &types, ty);
+            drop(binder.result(ExpectedResult { routine, ty, columns: columns.as_deref() }, Some(&actual)));
+        }
+        body.depends_on.extend(query.depends.iter().chain(&binder.depends).map(|(id, _)| *id));
+        body.used.extend(query.reads.iter().copied());
         for used in &binder.uses.tables {
             let columns = used.on_columns.iter().flat_map(|(_, columns)| columns);
-            found.used.extend(columns.map(|column| (used.table, *column)));
+            body.used.extend(columns.map(|column| (used.table, *column)));
         }
-        found.meanings.extend(binder.mentions.iter().flat_map(|mentions| mentions.meanings()));
-        found.constraints.extend(binder.mentions.iter().flat_map(|mentions| &mentions.constraints));
+        (body.mentions, definition, cols) =
+            (binder.mentions.unwrap_or_default(), binder.definition, query.cols);
     }
-    Ok(found)
+    Ok(body)
 }
 
 /// The input parameters of a routine, as the parameters of its statements.
@@ -184,51 +251,20 @@ pub fn bind_result(
     catalog: &dyn CatalogView,
     context: &BindContext<'_>,
 ) -> Result<Expr> {
-    let ExpectedResult { routine, ty, columns } = expected;
-    if ty == Type::Void {
-        return Ok(Expr::Const(Datum::Null, ty));
-    }
-    let mismatch = |detail: String| {
-        invalid_definition(format!("return type mismatch in function declared to return {ty}")).detail(detail)
-    };
-    let no_rows = "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.";
-    let actual = actual.ok_or_else(|| mismatch(no_rows.to_owned()))?;
     let mut binder = Binder::new(catalog, context, Arc::from(""));
-    let mut coerce = |value: Expr, to: ColumnType| binder.try_coerce(value, NO_POS, to, Coercion::Assignment);
-    let mut values: Vec<Expr> = actual.iter().zip(0..).map(|((_, ty), at)| Expr::Param(at, *ty)).collect();
-    if columns.is_none() && ty != Type::Record {
-        let (Some(value), true) = (values.pop(), values.is_empty()) else {
-            return Err(mismatch("Final statement must return exactly one column.".to_owned()));
-        };
-        let from = value.ty();
-        return coerce(value, ty.into())?.ok_or_else(|| mismatch(format!("Actual return type is {from}.")));
+    if expected.routine.has_standard_body {
+        binder.enter_body(expected.routine);
     }
-    // One column that is the whole row.
-    if let ([only], RoutineKind::Function) = (values.as_slice(), routine.kind)
-        && only.ty().is_row()
-        && let Some(whole) = coerce(only.clone(), ty.into())?
-    {
-        return Ok(whole);
-    }
-    let Some(columns) = columns else {
-        return Ok(Expr::Row(values, Some(actual.iter().map(|(name, _)| name.into()).collect())));
-    };
-    let mut fields = Vec::with_capacity(columns.len());
-    for (at, value) in values.into_iter().enumerate() {
-        let too_many = || mismatch("Final statement returns too many columns.".to_owned());
-        let (from, to) = (value.ty(), columns.get(at).ok_or_else(too_many)?.1);
-        let wrong =
-            || mismatch(format!("Final statement returns {from} instead of {} at column {}.", to.ty, at + 1));
-        fields.push(coerce(value, to)?.ok_or_else(wrong)?);
-    }
-    if fields.len() < columns.len() {
-        return Err(mismatch("Final statement returns too few columns.".to_owned()));
-    }
-    let row = Expr::Row(fields, Some(columns.iter().map(|(name, _)| name.into()).collect()));
-    coerce(row, ty.into())?.ok_or_else(|| mismatch("Actual return type is record.".to_owned()))
+    binder.result(expected, actual)
 }
 
 impl Binder<'_> {
+    /// Makes this the binder for a statement of a standard body.
+    pub(super) fn enter_body(&mut self, routine: &RoutineDescriptor) {
+        self.path = Some(self.policy_path());
+        self.definition = Some(Box::new(Definition::new(&routine.body, &routine.owner)));
+    }
+
     /// Binds a body that is not a string, and gives the routine its text and its dependencies. The text names every
     /// object with its schema and has no `*`, so its meaning depends neither on the search path nor on new columns.
     pub(crate) fn standard_body(
@@ -237,37 +273,61 @@ impl Binder<'_> {
         bytes: Range<usize>,
         statements: &[Parsed],
     ) -> Result<()> {
-        let types: Option<Vec<Type>> = routine.params.iter().map(|param| param.ty.exact()).collect();
-        let polymorphic = "SQL function with unquoted function body cannot have polymorphic arguments";
-        let types = types.ok_or_else(|| invalid_definition(polymorphic))?;
-        let parameters = RoutineParameters::new(routine, &types);
-        let hints = parameters.types();
-        let context = BindContext { params: &hints, ..*self.ctx };
-        let with_schema = |id| {
-            let object = self.catalog.rights()?.object(id).filter(|object| object.database.is_some())?;
-            Some(qualified(&self.catalog.schema_by_id(object.schema?)?.name, object.name))
-        };
-        let (mut text, mut done, mut depends_on) = (String::new(), bytes.start, Vec::new());
-        for parsed in statements {
-            use StatementKind::{Delete, Insert, Merge, Select, Update};
-            if !matches!(parsed.kind(), Select | Insert | Update | Delete | Merge) {
-                let tag = parsed.kind().command_tag();
-                let message = format!("{tag} is not yet supported in unquoted SQL function body");
-                return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
-            }
-            let mut binder = Binder::new(self.catalog, &context, self.source.clone());
-            binder.routine.variables = Some(&parameters);
-            binder.mentions = Some(Box::default());
-            if let super::Bound::Query(query, _) = binder.bind_statement(&parsed.statement, parsed)? {
-                depends_on.extend(query.depends.iter().map(|(id, _)| *id));
-            }
-            text.push_str(self.source.get(done..parsed.start).unwrap_or_default());
-            let mentions = binder.mentions.take().unwrap_or_default();
-            text.push_str(&mentions.qualified(&self.source, parsed.start..parsed.end, &with_schema)?);
-            done = parsed.end;
-        }
-        text.push_str(self.source.get(done..bytes.end).unwrap_or_default());
-        (routine.body, routine.has_standard_body, routine.depends_on) = (text, true, depends_on);
+        let BoundBody { mentions, depends_on, .. } =
+            bind_body(routine, statements, None, self.catalog, self.ctx)?;
+        let text = mentions.qualified(&self.source, bytes, &|id| self.name_to_store(id, &[]))?;
+        routine.body = self.with_choices(text, &mentions.choices());
+        (routine.has_standard_body, routine.depends_on) = (true, depends_on);
         Ok(())
+    }
+
+    /// See [`bind_result`].
+    fn result(&mut self, expected: ExpectedResult<'_>, actual: Option<&[(String, Type)]>) -> Result<Expr> {
+        let ExpectedResult { routine, ty, columns } = expected;
+        if ty == Type::Void {
+            return Ok(Expr::Const(Datum::Null, ty));
+        }
+        let mismatch = |detail: String| {
+            invalid_definition(format!("return type mismatch in function declared to return {ty}"))
+                .detail(detail)
+        };
+        let no_rows = "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.";
+        let actual = actual.ok_or_else(|| mismatch(no_rows.to_owned()))?;
+        let mut coerce =
+            |value: Expr, to: ColumnType| self.try_coerce(value, NO_POS, to, Coercion::Assignment);
+        let mut values: Vec<Expr> =
+            actual.iter().zip(0..).map(|((_, ty), at)| Expr::Param(at, *ty)).collect();
+        if columns.is_none() && ty != Type::Record {
+            let (Some(value), true) = (values.pop(), values.is_empty()) else {
+                return Err(mismatch("Final statement must return exactly one column.".to_owned()));
+            };
+            let from = value.ty();
+            return coerce(value, ty.into())?
+                .ok_or_else(|| mismatch(format!("Actual return type is {from}.")));
+        }
+        // One column that is the whole row.
+        if let ([only], RoutineKind::Function) = (values.as_slice(), routine.kind)
+            && only.ty().is_row()
+            && let Some(whole) = coerce(only.clone(), ty.into())?
+        {
+            return Ok(whole);
+        }
+        let Some(columns) = columns else {
+            return Ok(Expr::Row(values, Some(actual.iter().map(|(name, _)| name.into()).collect())));
+        };
+        let mut fields = Vec::with_capacity(columns.len());
+        for (at, value) in values.into_iter().enumerate() {
+            let too_many = || mismatch("Final statement returns too many columns.".to_owned());
+            let (from, to) = (value.ty(), columns.get(at).ok_or_else(too_many)?.1);
+            let wrong = || {
+                mismatch(format!("Final statement returns {from} instead of {} at column {}.", to.ty, at + 1))
+            };
+            fields.push(coerce(value, to)?.ok_or_else(wrong)?);
+        }
+        if fields.len() < columns.len() {
+            return Err(mismatch("Final statement returns too few columns.".to_owned()));
+        }
+        let row = Expr::Row(fields, Some(columns.iter().map(|(name, _)| name.into()).collect()));
+        coerce(row, ty.into())?.ok_or_else(|| mismatch("Actual return type is record.".to_owned()))
     }
 }

@@ -286,6 +286,7 @@ impl Binder<'_> {
         };
         check_form(call, &overload.routine, kind, &shown).map_err(|error| error.at(pos as usize))?;
         self.note_routine(&overload.routine, call)?;
+        self.note_routine_call(call, overload.routine.id, &overload.declared, &types);
         self.apply(overload, args).map(|applied| Some(Callee::Routine(applied)))
     }
 

@@ -18,6 +18,7 @@ use datum::{Datum, Error, Result, Type};
 use sql_eval::Expr;
 use sql_eval::function::{ArgType, Function, ReturnType};
 
+use super::definition::Definition;
 use super::from::without_position;
 use super::scope::{Clause, Level, PendingSubquery};
 use super::{Binder, attach_all};
@@ -240,7 +241,8 @@ impl Binder<'_> {
         let (parsed, outer) = (parse_expr(text)?, (self.path.take(), self.policies.view_owner));
         (self.path, self.policies.view_owner) = (Some(self.policy_path()), policies.role);
         self.policies.tables.push(table.id);
-        let bound = self.over_policy_row(table, &parsed);
+        let definition = Definition::of_policy(text, &table.owner);
+        let bound = self.in_definition(definition, |binder| binder.over_policy_row(table, &parsed));
         self.policies.tables.pop();
         (self.path, self.policies.view_owner) = outer;
         let OverRow { first, condition, subqueries: own } = bound?;

@@ -48,6 +48,22 @@ pub fn bind_table_expr(text: &str, table: &TableDescriptor, catalog: &dyn Catalo
     })
 }
 
+/// The same for a text that a user has just written, whose literals are read with the settings of the session.
+///
+/// # Errors
+/// Those of binding.
+pub fn bind_new_table_expr(
+    text: &str,
+    table: &TableDescriptor,
+    catalog: &dyn CatalogView,
+    settings: &datum::FormatSettings,
+) -> Result<Expr> {
+    let ctx = BindContext { params: &[], settings, session: &NoSession, user: "" };
+    let mut binder = Binder::new(catalog, &ctx, Arc::from(""));
+    let bound = binder.stored(text, table)?;
+    binder.evaluated(bound, column_types(table))
+}
+
 /// Binds a DEFAULT as a value of the column's type.
 ///
 /// # Errors

@@ -80,9 +80,8 @@ impl Binder<'_> {
     /// Binds a call if it fits the constructor of a user's range or multirange type.
     pub(super) fn range_constructor(&mut self, call: &FunctionCall) -> Result<Option<Expr>> {
         let found = if call.is_plain() { self.find_type(&call.name)? } else { None };
-        let Some(ty @ Type::Range(range)) =
-            found.filter(|ty| ty.range().is_some()).map(|ty| self.catalog.type_of(&ty))
-        else {
+        let found = found.filter(|ty| ty.range().is_some() && self.finds_constructor(ty, &call.name));
+        let Some((id, ty @ Type::Range(range))) = found.map(|ty| (ty.id, self.catalog.type_of(&ty))) else {
             return Ok(None);
         };
         let Some(wanted) = constructor_parameters(range, call.args.len()) else { return Ok(None) };
@@ -95,6 +94,7 @@ impl Binder<'_> {
         }
         // Records the use of the type.
         self.user_type(&call.name)?;
+        self.note_chosen(id);
         let coerced = args.into_iter().zip(wanted).map(|((arg, pos), to)| self.coerce(arg, pos, to));
         Ok(constructor_call(ty, coerced.collect::<Result<_>>()?))
     }

@@ -247,6 +247,7 @@ impl Binder<'_> {
         };
         let Overload { routine: callee, declared, .. } = &overloads[index];
         self.note_routine(callee, call)?;
+        self.note_routine_call(call, callee.id, declared, &types);
         let resolved =
             PolymorphicTypes::of(declared.iter().copied().zip(types.iter().copied())).ok_or_else(unknown)?;
         // The first arguments only carry the types.

@@ -24,7 +24,9 @@ impl Binder<'_> {
         self.catalog.auxiliaries(AuxiliaryKind::Cast, None).into_iter().find(|object| {
             match &object.definition {
                 Auxiliary::Cast(cast) => {
-                    cast.context >= how.context() && cast.types.map(|ty| ty.oid()) == [from.oid(), to.oid()]
+                    cast.context >= how.context()
+                        && cast.types.map(|ty| ty.oid()) == [from.oid(), to.oid()]
+                        && self.finds_cast(object, from, to, how)
                 }
                 _ => false,
             }

@@ -57,7 +57,8 @@ impl Binder<'_> {
         if named.is_empty() {
             return Ok(None);
         }
-        self.best_operator(op, &named, &operands.into_iter().collect::<Vec<_>>())
+        let operands: Vec<&Expr> = operands.into_iter().collect();
+        self.best_operator(op, &self.operators_in_definition(named, op, &operands), &operands)
     }
 
     /// `left op ANY (array)` as a subquery over the elements. `None` if the operator is not a user's.
@@ -140,6 +141,7 @@ impl Binder<'_> {
         args: Vec<(Expr, Pos)>,
     ) -> Result<Expr> {
         self.depend_on_type(operator.id);
+        self.note_operands(operator, op.pos, &args);
         if let Some(schema) = operator.schema.and_then(|id| self.catalog.schema_by_id(id)) {
             self.note_operator(
                 operator.id,
@@ -167,7 +169,7 @@ impl Binder<'_> {
         Ok(vec![schema.id])
     }
 
-    fn best_operator(
+    pub(super) fn best_operator(
         &self,
         op: &OpName,
         named: &[Arc<AuxiliaryDescriptor>],

@@ -10,10 +10,14 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use catalog::{CatalogView, ColumnId, DescriptorId, FIRST_USER_ID, TableDescriptor};
+use datum::datetime::TimeZone;
 use datum::{ColumnType, Error, Result, Type};
 use smol_str::SmolStr;
 
+use self::bodies::is_returned;
+use self::calls::CallSite;
 use super::Binder;
+use super::definition::Definition;
 use super::from::without_position;
 use super::scope::{Clause, ScopeCol, ScopeItem};
 use crate::BindContext;
@@ -23,14 +27,17 @@ use crate::parse::ast::{ExprKind, NO_POS, Name, Pos, SetExpr};
 use crate::parse::lexer::{Tok, Token, tokens};
 
 mod auxiliaries;
+mod bodies;
+mod calls;
 mod joins;
+pub(super) mod literals;
 
 /// What is renamed.
 #[derive(Clone, Copy, Debug)]
 pub enum Renaming<'a> {
-    /// A column of a table or view.
+    /// A column of a table or view, or an attribute of a composite type.
     Column {
-        /// Its table.
+        /// Its table or type.
         table: DescriptorId,
         /// The column.
         column: ColumnId,
@@ -43,6 +50,13 @@ pub enum Renaming<'a> {
         id: DescriptorId,
         /// Its new name as SQL, with the schema if that is needed.
         name: &'a str,
+    },
+    /// An operator or an extension that moves.
+    Home {
+        /// Which.
+        id: DescriptorId,
+        /// The name of its new schema.
+        schema: &'a str,
     },
     /// A schema.
     Schema {
@@ -89,6 +103,8 @@ pub(crate) struct Mentions {
     unnamed: Vec<DescriptorId>,
     /// Users' operators, each as `OPERATOR(schema.symbol)`.
     operators: BTreeMap<Pos, String>,
+    /// Those of them that have overloads, with the conversions of their operands.
+    operands: BTreeMap<Pos, Vec<Option<calls::ArgumentCast>>>,
     /// Literals that name a user's text search configuration or dictionary.
     search_objects: Vec<(DescriptorId, Pos)>,
     /// For each column of the result: the column of a table or view that it shows unchanged.
@@ -103,12 +119,35 @@ pub(crate) struct Mentions {
     function_columns: BTreeMap<Pos, String>,
     /// Calls without a schema of built-in functions that a user's later routine would replace.
     recent_calls: BTreeSet<Pos>,
+    /// Calls, by the last parts of their names.
+    calls: BTreeMap<Pos, CallSite>,
+    /// Those of them whose names are also those of columns or of items in FROM.
+    naming_calls: BTreeSet<Pos>,
+    /// Range types whose constructors it calls, and routines that literals name.
+    chosen: Vec<DescriptorId>,
+    /// All quoted literals.
+    readings: Vec<literals::Reading>,
+    /// Items of select lists that have no type yet.
+    untyped_items: BTreeMap<ColId, Pos>,
+    /// Literals that name a user's type or routine.
+    literal_objects: Vec<(DescriptorId, Pos)>,
+    /// Fields of rows, and the columns that INSERT and SET list.
+    fields: Vec<(DescriptorId, ColumnId, Pos)>,
+    /// Operators and extensions, where a name or `OPERATOR(…)` begins that has their schema.
+    homes: Vec<(DescriptorId, Pos)>,
+    /// The routine whose body it is.
+    pub(super) routine: Option<DescriptorId>,
+    /// The name of that routine before the name of a parameter.
+    own_names: Vec<Pos>,
+    /// Parameters without that name, each with its index.
+    parameters: BTreeMap<Pos, (SmolStr, u32)>,
 }
 
 type Edit = (Range<usize>, String);
 
 impl Mentions {
-    /// The part of a text with every `*` written out, and with the name that `name` gives for a table or type.
+    /// The part of a text as it is stored: with every `*` written out, with the name that `name` gives for an object,
+    /// and with literals that no setting changes.
     pub(crate) fn qualified(
         &self,
         text: &str,
@@ -116,10 +155,16 @@ impl Mentions {
         name: &dyn Fn(DescriptorId) -> Option<String>,
     ) -> Result<String> {
         let tokens = tokens(text)?;
-        let mut edits = self.operator_edits(text, &tokens)?;
+        let ([mut edits, last], _) = self.exact_calls(text, &tokens, &|call| self.is_contested(call), name);
+        edits.extend(self.operator_edits(text, &tokens)?);
         edits.extend(self.star_edits(text)?);
-        edits.extend(self.object_edits(&tokens, name));
-        edits.extend(self.literal_edits(&self.search_objects, &tokens, name));
+        edits.extend(self.object_edits(text, &tokens, name));
+        edits.extend(self.value_edits(text, &tokens, None));
+        for (range, new) in self.name_edits(text, &tokens, name) {
+            let cast = self.casts.get(&(range.start as Pos));
+            edits.push((range, cast.map_or_else(|| new.clone(), |(ty, _)| format!("{new}::{ty}"))));
+        }
+        edits.extend(last);
         edits.extend(
             self.recent_calls.iter().map(|pos| (*pos as usize..*pos as usize, "pg_catalog.".to_owned())),
         );
@@ -132,26 +177,18 @@ impl Mentions {
         named.map(|id| self.known.get(id).copied()).collect()
     }
 
-    fn object_edits(&self, tokens: &[Token], name: &dyn Fn(DescriptorId) -> Option<String>) -> Vec<Edit> {
-        let edit = |(id, first, last, _): &(DescriptorId, Pos, Pos, bool)| {
-            Some((*first as usize..tokens.iter().find(|token| token.pos == *last)?.end as usize, name(*id)?))
-        };
-        self.objects.iter().filter_map(edit).collect()
-    }
-
-    /// `'shop.orders'` for the literal `'orders'`: a dump is restored without a search path.
-    fn literal_edits(
+    fn object_edits(
         &self,
-        literals: &[(DescriptorId, Pos)],
+        text: &str,
         tokens: &[Token],
         name: &dyn Fn(DescriptorId) -> Option<String>,
     ) -> Vec<Edit> {
-        let edit = |(id, pos): &(DescriptorId, Pos)| {
-            let token = tokens.iter().find(|token| token.pos == *pos && token.tok == Tok::String)?;
-            let cast = self.casts.get(pos).map_or_else(String::new, |(ty, _)| format!("::{ty}"));
-            Some((*pos as usize..token.end as usize, quote_string(&name(*id)?) + &cast))
+        let edit = |(id, first, last, _): &(DescriptorId, Pos, Pos, bool)| {
+            let end = tokens.iter().find(|token| token.pos == *last)?.end as usize;
+            // In `t.f`, the function cannot have a schema.
+            (!follows_dot(text, tokens, *first)).then(|| Some((*first as usize..end, name(*id)?)))?
         };
-        literals.iter().filter_map(edit).collect()
+        self.objects.iter().filter_map(edit).collect()
     }
 
     fn star_edits(&self, text: &str) -> Result<Vec<Edit>> {
@@ -178,34 +215,48 @@ impl Mentions {
             let found = tokens.binary_search_by_key(&pos, |token| token.pos);
             found.map(|i| tokens[i]).map_err(|_| Error::internal("no name at the recorded position"))
         };
-        let mut out = self.star_edits(text)?;
+        let (mut out, mut exact) = (self.star_edits(text)?, [Vec::new(), Vec::new()]);
         match change {
             Renaming::Column { table, column, name } => {
                 let is_it = |id: &ColId| self.known.get(id) == Some(&(table, column));
                 if self.merged.iter().any(is_it) {
                     return Err(Error::unsupported("renaming a column that a view joins by name"));
                 }
-                for (_, pos) in self.columns.iter().filter(|(id, _)| is_it(id)) {
+                let fields = self.fields.iter().filter(|it| (it.0, it.1) == (table, column)).map(|it| &it.2);
+                for pos in self.columns.iter().filter(|(id, _)| is_it(id)).map(|it| &it.1).chain(fields) {
                     let token = at(*pos)?;
                     let mut new = quote_identifier(name);
-                    if self.outputs.contains(pos) {
+                    if self.outputs.contains(pos) && !is_returned(&tokens, *pos) {
                         new = format!("{new} AS {}", source(text, &token));
                     }
                     out.push((token.pos as usize..token.end as usize, new));
                 }
             }
             Renaming::Object { id, name } => {
+                let own = last_part(name)?;
                 for (_, first, last, bare) in self.objects.iter().filter(|object| object.0 == id) {
                     let token = at(*last)?;
                     let alias = if *bare { format!(" AS {}", source(text, &token)) } else { String::new() };
-                    out.push((*first as usize..token.end as usize, format!("{name}{alias}")));
+                    let name = if follows_dot(text, &tokens, *first) { own } else { name };
+                    // A policy without a subquery has the ids of its functions.
+                    if source(text, &token) != crate::stored_routine_name(id) {
+                        out.push((*first as usize..token.end as usize, format!("{name}{alias}")));
+                    }
                 }
-                for (_, pos) in
-                    self.sequences.iter().chain(&self.search_objects).filter(|(own, _)| *own == id)
+                out.extend(self.name_edits(text, &tokens, &|it| (it == id).then(|| name.to_owned())));
+                out.extend(self.call_aliases(text, &tokens, id));
+                for pos in self.own_names.iter().filter(|_| self.routine == Some(id)) {
+                    out.push((*pos as usize..at(*pos)?.end as usize, own.to_owned()));
+                }
+                // A routine can get the name of another one that the text calls.
+                let is_it = |call: &CallSite| call.routine == Some(id);
+                let has_name = |call: &CallSite| quote_identifier(&call.name) == own;
+                if self.calls.values().any(is_it) && self.calls.values().any(|it| !is_it(it) && has_name(it))
                 {
-                    out.push((*pos as usize..at(*pos)?.end as usize, quote_string(name)));
+                    exact = self.exact_calls(text, &tokens, &|it| is_it(it) || has_name(it), &|_| None).0;
                 }
             }
+            Renaming::Home { id, schema } => out.extend(self.home_edits(text, &tokens, id, schema)),
             Renaming::Schema { old, name } => {
                 out.extend(self.schema_edits(text, &tokens, old, name));
                 for (_, first, ..) in self.objects.iter().filter(|(_, first, last, _)| first != last) {
@@ -228,7 +279,8 @@ impl Mentions {
         // Text that is bound twice is recorded twice.
         out.sort_by_key(|(range, _)| (range.start, range.end));
         out.dedup();
-        Ok(out)
+        let [first, last] = exact;
+        Ok([first, out, last].concat())
     }
 }
 
@@ -236,8 +288,19 @@ fn source<'t>(text: &'t str, token: &Token) -> &'t str {
     text.get(token.pos as usize..token.end as usize).unwrap_or_default()
 }
 
+fn follows_dot(text: &str, tokens: &[Token], pos: Pos) -> bool {
+    let before = &tokens[..tokens.partition_point(|token| token.pos < pos)];
+    before.last().is_some_and(|token| source(text, token) == ".")
+}
+
+/// `t` of `s.t`.
+fn last_part(name: &str) -> Result<&str> {
+    Ok(tokens(name)?.iter().rfind(|token| token.tok != Tok::End).map_or(name, |token| source(name, token)))
+}
+
+/// Insertions at one place keep their order, and precede a replacement that begins there.
 fn splice(text: &str, part: Range<usize>, mut edits: Vec<Edit>) -> String {
-    edits.sort_by_key(|(range, _)| range.start);
+    edits.sort_by_key(|(range, _)| (range.start, !range.is_empty()));
     let mut out = String::new();
     let mut at = part.start;
     for (range, new) in edits {
@@ -252,35 +315,35 @@ fn splice(text: &str, part: Range<usize>, mut edits: Vec<Edit>) -> String {
     out
 }
 
-/// A view's text after a rename. It is bound in the catalog as it was before the rename.
-///
-/// # Errors
-/// 0A000 where the name cannot be replaced; those of binding.
-pub fn rename(
-    text: &str,
-    catalog: &dyn CatalogView,
-    context: &BindContext<'_>,
-    change: Renaming<'_>,
-) -> Result<String> {
-    ViewText::new(text, catalog, context)?.renamed(&[change])
-}
-
 /// A view's text, and the objects that it names itself. Objects that only the views in it name are left out.
 pub struct ViewText<'t> {
-    text: &'t str,
-    mentions: Box<Mentions>,
+    pub(super) text: &'t str,
+    pub(super) mentions: Box<Mentions>,
 }
 
 impl<'t> ViewText<'t> {
-    /// Binds the text in the catalog as the view sees it.
+    /// Binds the query of a view in the catalog as the view sees it.
     ///
     /// # Errors
     /// Those of binding.
-    pub fn new(text: &'t str, catalog: &dyn CatalogView, context: &BindContext<'_>) -> Result<ViewText<'t>> {
+    pub fn new(
+        view: &'t TableDescriptor,
+        catalog: &dyn CatalogView,
+        context: &BindContext<'_>,
+    ) -> Result<ViewText<'t>> {
+        let text = crate::StoredDefinition::View(view).text();
+        ViewText::bind(text, Definition::of_view(view), catalog, context)
+    }
+
+    pub(super) fn bind(
+        text: &'t str,
+        definition: Definition,
+        catalog: &dyn CatalogView,
+        context: &BindContext<'_>,
+    ) -> Result<ViewText<'t>> {
         let query = crate::parse::parse_query(text).map_err(without_position)?;
-        let mut binder = Binder::new(catalog, context, Arc::from(text));
+        let mut binder = Binder::for_view(text, definition, catalog, context);
         binder.mentions = Some(Box::default());
-        binder.views.compatibility = Some(catalog::Compatibility::of_query(text));
         let result = binder.query(&query).map_err(without_position)?.cols();
         if let Some(mentions) = &mut binder.mentions {
             mentions.origins = result.iter().map(|id| binder.cols[*id as usize].origin).collect();
@@ -292,6 +355,10 @@ impl<'t> ViewText<'t> {
             }
         }
         Ok(ViewText { text, mentions: binder.mentions.take().unwrap_or_default() })
+    }
+
+    pub(super) fn calls(&self) -> impl Iterator<Item = &CallSite> {
+        self.mentions.calls.values()
     }
 
     /// The text after several renames at once.
@@ -315,6 +382,7 @@ impl<'t> ViewText<'t> {
             .map(|object| object.0)
             .chain(literals)
             .chain(self.mentions.sequences.iter().chain(&self.mentions.search_objects).map(|(id, _)| *id))
+            .chain(self.mentions.literal_objects.iter().map(|(id, _)| *id))
             .chain(self.mentions.unnamed.clone())
             .collect()
     }
@@ -357,7 +425,9 @@ impl<'t> ViewText<'t> {
                 edits.push((*pos as usize..*pos as usize, format!("{}.", quote_identifier(owner))));
             }
         }
-        for token in tokens(self.text)? {
+        let tokens = tokens(self.text)?;
+        edits.extend(self.mentions.parameter_edits(&tokens, names));
+        for token in tokens {
             if let Some((name, number)) = self.mentions.grouped_outputs.get(&token.pos)
                 && names.contains(&name.as_str())
             {
@@ -368,32 +438,49 @@ impl<'t> ViewText<'t> {
     }
 
     /// The text as PostgreSQL shows it, with the tables and casts that binding has found. `names` gives the name to
-    /// show for an object. It ends with the object's own name: `shop.orders` for `orders`.
+    /// show for an object. It ends with the object's own name: `shop.orders` for `orders`. `visible` counts the routines
+    /// of a name in the reader's search path, and `zone` is the reader's.
     ///
     /// # Errors
     /// Those of reading the text, which has been read before.
-    pub fn explained(&self, name: &dyn Fn(DescriptorId) -> Option<String>) -> Result<String> {
-        let tokens = tokens(self.text)?;
-        let mut edits = self.mentions.object_edits(&tokens, name);
-        for literals in
-            [&self.mentions.sequences, &self.mentions.literal_tables, &self.mentions.search_objects]
-        {
-            edits.extend(self.mentions.literal_edits(literals, &tokens, name));
-        }
+    pub fn explained(
+        &self,
+        name: &dyn Fn(DescriptorId) -> Option<String>,
+        visible: &dyn Fn(&str) -> usize,
+        zone: &TimeZone,
+    ) -> Result<String> {
+        let (text, mentions, tokens) = (self.text, &self.mentions, tokens(self.text)?);
+        let ([mut edits, last], cast) = mentions.unclear_edits(text, &tokens, visible, name)?;
+        edits.extend(mentions.object_edits(text, &tokens, name));
+        edits.extend(mentions.name_edits(text, &tokens, name));
+        edits.extend(mentions.value_edits(text, &tokens, Some(zone)));
         let all = 0..self.text.len();
-        let named = splice(self.text, all.clone(), edits.clone());
-        edits.extend(self.column_edits(&tokens, name));
+        let named = splice(self.text, all.clone(), [edits.clone(), last.clone()].concat());
+        edits.extend(self.column_edits(&tokens, &cast, name));
+        edits.extend(last);
         let explained = splice(self.text, all, edits);
         // A column of USING may have neither table nor cast.
         Ok(if crate::parse::parse_query(&explained).is_ok() { explained } else { named })
     }
 
-    /// `t.a` for `a`, `(t.a)::numeric` where it is compared with a numeric, `'x'::text` for `'x'`.
-    fn column_edits(&self, tokens: &[Token], name: &dyn Fn(DescriptorId) -> Option<String>) -> Vec<Edit> {
+    /// The text in which the calls fit exactly that are unclear to a reader.
+    pub(super) fn with_exact_calls(&self, visible: &dyn Fn(&str) -> usize) -> Result<String> {
+        let (edits, _) = self.mentions.unclear_edits(self.text, &tokens(self.text)?, visible, &|_| None)?;
+        Ok(splice(self.text, 0..self.text.len(), edits.concat()))
+    }
+
+    /// `t.a` for `a`, `(t.a)::numeric` where it is compared with a numeric, `'x'::text` for `'x'`. The operands at
+    /// `cast` have their casts already.
+    fn column_edits(
+        &self,
+        tokens: &[Token],
+        cast: &BTreeSet<Pos>,
+        name: &dyn Fn(DescriptorId) -> Option<String>,
+    ) -> Vec<Edit> {
         let mut out = Vec::new();
         let mentions = &self.mentions;
         let mut bare = mentions.bare.clone();
-        for (pos, (ty, literal)) in &mentions.casts {
+        for (pos, (ty, literal)) in mentions.casts.iter().filter(|(pos, _)| !cast.contains(pos)) {
             let Ok(first) = tokens.binary_search_by_key(pos, |token| token.pos) else { continue };
             let Some(end) = self.operand_end(&tokens[first..], *literal) else { continue };
             // The casts that give both sides of a UNION one type have the position of the UNION.
@@ -407,12 +494,12 @@ impl<'t> ViewText<'t> {
                 .filter(|id| id.0 >= FIRST_USER_ID || datum::extensions::of_member(id.0).is_some())
                 .and_then(name);
             let ty = users.unwrap_or_else(|| ColumnType::plain(*ty).to_string());
-            let new = match bare.remove(pos) {
-                Some((owner, _)) => format!("({}.{operand})::{ty}", quote_identifier(&owner)),
-                None if operand.ends_with('\'') => format!("{operand}::{ty}"),
-                None => format!("({operand})::{ty}"),
-            };
-            out.push((range, new));
+            out.push(match bare.remove(pos) {
+                Some((owner, _)) => (range, format!("({}.{operand})::{ty}", quote_identifier(&owner))),
+                // Another edit may replace the string itself.
+                None if operand.ends_with('\'') => (range.end..range.end, format!("::{ty}")),
+                None => (range, format!("({operand})::{ty}")),
+            });
         }
         let prefix = |(pos, (owner, _)): (Pos, (SmolStr, SmolStr))| {
             (pos as usize..pos as usize, format!("{}.", quote_identifier(&owner)))
@@ -463,7 +550,18 @@ impl<'t> PolicyText<'t> {
         catalog: &dyn CatalogView,
         context: &BindContext<'_>,
     ) -> Result<PolicyText<'t>> {
+        PolicyText::bind(text, table, Definition::of_policy(text, &table.owner), catalog, context)
+    }
+
+    pub(super) fn bind(
+        text: &'t str,
+        table: &TableDescriptor,
+        definition: Definition,
+        catalog: &dyn CatalogView,
+        context: &BindContext<'_>,
+    ) -> Result<PolicyText<'t>> {
         let mut binder = Binder::new(catalog, context, Arc::from(text));
+        binder.definition = Some(Box::new(definition));
         (binder.mentions, binder.path) = (Some(Box::default()), Some(binder.policy_path()));
         let bound = crate::parse::parse_expr(text).and_then(|expr| binder.over_policy_row(table, &expr));
         let first = bound.map_err(without_position)?.first;
@@ -493,10 +591,7 @@ impl<'t> PolicyText<'t> {
             let qualifiers =
                 tokens[..column].rchunks_exact(2).take_while(|pair| source(text, &pair[1]) == ".");
             let new = match change {
-                Renaming::Object { id, name } if id == self.table => crate::parse::lexer::tokens(name)?
-                    .iter()
-                    .rfind(|token| token.tok != Tok::End)
-                    .map(|token| source(name, token)),
+                Renaming::Object { id, name } if id == self.table => Some(last_part(name)?),
                 Renaming::Schema { .. } => column.checked_sub(2).map(|table| source(text, &tokens[table])),
                 _ => None,
             };
@@ -511,13 +606,28 @@ impl<'t> PolicyText<'t> {
 impl Binder<'_> {
     /// The record of names. `None` while a view in the text is bound.
     fn noted(&mut self) -> Option<&mut Mentions> {
-        if self.views.depth > 0 || self.stored_text { None } else { self.mentions.as_deref_mut() }
+        if self.is_noting() { self.mentions.as_deref_mut() } else { None }
+    }
+
+    /// Whether the names of the text that is being bound are recorded.
+    pub(super) fn is_noting(&self) -> bool {
+        self.mentions.is_some() && self.views.depth == 0 && !self.stored_text
+    }
+
+    /// The field of a row at this index.
+    pub(super) fn note_field(&mut self, row: Type, at: usize, name: &Name) {
+        if let Some(mentions) = self.noted().filter(|_| name.pos != NO_POS)
+            && let Some(field) = row.composite().and_then(|row| row.fields().get(at))
+        {
+            mentions.fields.extend(catalog::user_type_id(row.into()).map(|ty| (ty, field.id, name.pos)));
+        }
     }
 
     /// A member of an extension, and the first and last part of its name.
     pub(super) fn note_member(&mut self, extension: DescriptorId, oid: u32, name: Option<(Pos, Pos)>) {
         if let Some(mentions) = self.noted() {
             mentions.unnamed.push(extension);
+            mentions.homes.extend(name.filter(|(first, last)| first != last).map(|it| (extension, it.0)));
             mentions.objects.extend(name.map(|(first, last)| (DescriptorId(oid), first, last, false)));
         }
     }
@@ -530,7 +640,9 @@ impl Binder<'_> {
 
     /// A column without its table: PostgreSQL shows it with that.
     pub(super) fn note_bare(&mut self, id: ColId, column: &Name) {
-        if self.noted().is_some()
+        // The columns of ON CONFLICT cannot have a table.
+        if self.is_noting()
+            && self.level().clause != Clause::IndexExpr
             && let Some(owner) = self.owner_of(id, &column.text)
             && let Some(mentions) = self.noted()
         {

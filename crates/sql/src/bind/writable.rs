@@ -16,6 +16,7 @@ use datum::{Datum, Error, Result, Type};
 use smol_str::SmolStr;
 use sql_eval::Expr;
 
+use super::definition::Definition;
 use super::errors::system_catalog;
 use super::row_security::Policies;
 use super::scope::{Clause, Level, PendingSubquery, ScopeCol, ScopeItem};
@@ -347,6 +348,10 @@ impl Binder<'_> {
             let why = "Views that have no updatable columns are not automatically updatable.";
             return Err(not_updatable(&column.view, column.event, why));
         }
+        if let Some((_, columns)) = target.uses.last() {
+            let own = all.iter().zip(columns).filter_map(|(id, column)| Some((*id, (*column)?)));
+            self.note_written_columns(target.shown.id, own);
+        }
         for (at, columns) in &target.uses {
             let readable = all.iter().zip(columns).filter_map(|(id, column)| Some((*id, (*column)?)));
             self.uses.tables[*at].readable.extend(readable);
@@ -446,7 +451,7 @@ impl Binder<'_> {
         let named = self.seen.len();
         self.views.depth += 1;
         self.levels.push(Level { clause, opaque: true, items: vec![item], ..Level::new() });
-        let bound = self.expr(&of.expr);
+        let bound = self.in_definition(Definition::of_view(&of.view), |b| b.expr(&of.expr));
         let level = self.levels.pop().unwrap_or_else(Level::new);
         self.views.depth -= 1;
         self.policies.view_owner = before_owner;

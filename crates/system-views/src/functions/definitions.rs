@@ -117,7 +117,7 @@ fn pg_get_function_result(call: &CatalogCall<'_>) -> Result<Datum> {
 
 fn pg_get_function_sqlbody(call: &CatalogCall<'_>) -> Result<Datum> {
     let routine = user_routine(call).filter(|routine| routine.has_standard_body);
-    Ok(optional(routine.as_ref().map(|routine| &routine.body)))
+    Ok(optional(routine.map(|routine| call.reader().definition(sql::StoredDefinition::Body(&routine)))))
 }
 
 fn pg_get_functiondef(call: &CatalogCall<'_>) -> Result<Datum> {

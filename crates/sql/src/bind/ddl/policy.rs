@@ -10,7 +10,6 @@ use super::names::full;
 use crate::bind::errors::system_catalog;
 use crate::bind::from::without_position;
 use crate::bind::{Binder, missing_relation};
-use crate::deparse::qualified;
 use crate::parse::ast;
 use crate::statement::{Drop, PolicyAction, PolicyChange, Statement};
 
@@ -75,12 +74,7 @@ impl Binder<'_> {
         if !is_temporary(table.id) && self.depends.iter().any(|(id, _)| is_temporary(*id)) {
             return Err(Error::unsupported("a policy that reads a temporary table"));
         }
-        let schema_of =
-            |id| self.catalog.rights()?.object(id).and_then(|object| Some((object.schema?, object.name)));
-        let name = |id| {
-            schema_of(id)
-                .and_then(|(schema, name)| Some(qualified(&self.catalog.schema_by_id(schema)?.name, name)))
-        };
-        mentions.qualified(&self.source, place, &name)
+        let text = mentions.qualified(&self.source, place, &|id| self.name_to_store(id, &[]))?;
+        Ok(self.with_choices(text, &mentions.choices()))
     }
 }

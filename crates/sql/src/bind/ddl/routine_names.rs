@@ -15,8 +15,8 @@ use crate::parse::ast::{DeclaredType, Name, QName, RoutineName, RoutineParameter
 use crate::statement::GrantObjects;
 
 impl Binder<'_> {
-    /// The routines that a name can mean, in the order of the search path. Temporary ones need their schema.
-    pub(crate) fn routines_named(&self, name: &[Name]) -> Result<Vec<Arc<RoutineDescriptor>>> {
+    /// The routines of a name, in the order of the search path. Temporary ones need their schema.
+    pub(crate) fn routines_in_path(&self, name: &[Name]) -> Result<Vec<Arc<RoutineDescriptor>>> {
         if !self.catalog.has_routines() {
             return Ok(Vec::new());
         }

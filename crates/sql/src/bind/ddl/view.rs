@@ -2,14 +2,13 @@
 
 use catalog::{
     AUDIT_LOG, CHECK_OPTION, DescriptorId, SECURITY_BARRIER, SECURITY_INVOKER, SESSION_SCHEMA, option_flag,
-    system,
 };
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result};
 
 use crate::bind::Binder;
 use crate::bind::errors::duplicate_column;
-use crate::deparse::{qualified, quote_identifier};
+use crate::deparse::quote_identifier;
 use crate::parse::ast::{self, NO_POS, Name};
 use crate::statement::{CreateView, Statement};
 
@@ -81,23 +80,19 @@ impl Binder<'_> {
         // The search path of a permanent view has no temporary schema: a temporary table of the same name must not
         // replace a table that the view reads.
         let path = self.search_path();
-        let kept = path.iter().filter(|s| temporary || s.temporary.is_none());
-        let search_path = kept.clone().map(|s| s.name.clone()).collect();
+        let kept: Vec<_> = path.into_iter().filter(|s| temporary || s.temporary.is_none()).collect();
+        let search_path = kept.iter().map(|s| s.name.clone()).collect();
         // An object that is created later in an earlier schema of the path must not replace one either.
-        let first = kept.map(|s| s.id).find(|id| *id != system::PG_CATALOG);
-        let with_schema = |id| {
-            let object = self.catalog.rights()?.object(id).filter(|object| object.database.is_some())?;
-            let schema = self.catalog.schema_by_id(object.schema.filter(|id| Some(*id) != first)?)?;
-            Some(qualified(&schema.name, object.name))
-        };
+        let with_schema = |id| self.name_to_store(id, &kept);
         let text = mentions.qualified(&self.source, start.min(end)..end, &with_schema)?.trim().to_owned();
+        let text = self.compatibility().mark(&recursive.map(|view| view.text(&text)).unwrap_or(text));
         let depends_on = self.depends.iter().map(|d| d.0).collect();
         Ok(Statement::CreateView(Box::new(CreateView {
             name,
             or_replace: create.or_replace,
             becomes_temporary,
             columns,
-            query: self.compatibility().mark(&recursive.map(|view| view.text(&text)).unwrap_or(text)),
+            query: self.with_choices(text, &mentions.choices()),
             search_path,
             options: security_options(create.options.iter().map(|(name, value)| (name, Some(value))), true)?
                 .into_iter()

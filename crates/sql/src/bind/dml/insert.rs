@@ -21,7 +21,7 @@ use crate::plan::{OnConflict, RowStep};
 impl Binder<'_> {
     /// The columns that values are given for.
     pub(in crate::bind) fn insert_targets(
-        &self,
+        &mut self,
         target: &WriteTarget,
         columns: &[Target],
     ) -> Result<Vec<usize>> {
@@ -46,6 +46,7 @@ impl Binder<'_> {
 
     fn insert_inner(&mut self, insert: &ast::Insert) -> Result<Rel> {
         let target = self.target_table(&insert.table, "insert into", false)?;
+        self.note_target_alias(insert.alias.as_ref());
         let table = target.table.clone();
         let mut targets = self.insert_targets(&target, &insert.columns)?;
         let explicit = !insert.columns.is_empty();

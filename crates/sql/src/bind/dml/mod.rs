@@ -60,7 +60,8 @@ impl Binder<'_> {
         self.writable(table, verb, only)
     }
 
-    fn target_column(&self, table: &TableDescriptor, target: &Target) -> Result<usize> {
+    fn target_column(&mut self, table: &TableDescriptor, target: &Target) -> Result<usize> {
+        self.note_target_column(table.id, &target.name);
         let found =
             table.columns.iter().position(|c| c.name == target.name.text.as_str() && c.is_addressable());
         found.ok_or_else(|| missing_column(&target.name.text, &table.name).at(target.name.pos as usize))
@@ -186,6 +187,7 @@ impl Binder<'_> {
 
     fn delete_inner(&mut self, delete: &ast::Delete) -> Result<Rel> {
         let target = self.target_table(&delete.table, "delete from", delete.only)?;
+        self.note_target_alias(delete.alias.as_ref());
         let table = target.table.clone();
         let (rel, old, _) = self.target_and_from(&target, delete.alias.as_ref(), &delete.using)?;
         let mut input = self.filtered(rel, delete.filter.as_ref(), (&target, &old))?;

@@ -194,10 +194,12 @@ impl Binder<'_> {
                 let name = alias.map_or(table.name.as_str(), |alias| alias.text.as_str());
                 let mut wanted = Vec::with_capacity(keys.len());
                 for key in keys {
+                    self.note_conflict_row(&written.shown);
                     wanted.push(self.over_row(name, &columns, key, Clause::IndexExpr)?);
                 }
                 let mut have = Vec::new();
                 if let Some(filter) = filter {
+                    self.note_conflict_row(&written.shown);
                     let filter = self.over_row(name, &columns, filter, Clause::IndexPredicate)?;
                     have = self.arbiter_conditions(&filter, table);
                 }

@@ -22,6 +22,7 @@ impl Binder<'_> {
 
     fn update_inner(&mut self, update: &ast::Update) -> Result<Rel> {
         let target = self.target_table(&update.table, "update", update.only)?;
+        self.note_target_alias(update.alias.as_ref());
         let table = target.table.clone();
         let (rel, old, from_items) = self.target_and_from(&target, update.alias.as_ref(), &update.from)?;
         let rel = self.filtered(rel, update.filter.as_ref(), (&target, &old))?;

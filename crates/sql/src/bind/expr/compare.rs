@@ -19,7 +19,7 @@ impl Binder<'_> {
             && op.symbol == "="
             // Stored text means the same in all sessions.
             && !self.stored_text
-            && self.views.depth == 0
+            && self.definition.is_none()
             && self.ctx.session.setting("transform_null_equals").is_some_and(|value| value == "on")
         {
             return self.null_test(other, false);

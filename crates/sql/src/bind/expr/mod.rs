@@ -32,6 +32,7 @@ impl Binder<'_> {
         if self.routine.variables.is_some()
             && let Some(value) = self.variable_value(e)?
         {
+            self.note_parameter(e, &value);
             return Ok(value);
         }
         match &e.kind {
@@ -134,7 +135,7 @@ impl Binder<'_> {
 
     /// A call of the user's function of this name for a row. `None` if there is no such function.
     fn computed_field(&mut self, row: ast::Expr, name: &Name) -> Result<Option<Expr>> {
-        if self.routines_named(std::slice::from_ref(name))?.is_empty() {
+        if self.routines_in_path(std::slice::from_ref(name))?.is_empty() {
             return Ok(None);
         }
         let call = ast::FunctionCall::new(vec![name.clone()], vec![ast::Arg { name: None, value: row }]);

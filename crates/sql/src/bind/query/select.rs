@@ -159,6 +159,7 @@ impl Binder<'_> {
         let mut ids: Vec<ColId> = Vec::with_capacity(items.len());
         for (item, late) in items.iter().zip(&late) {
             let id = self.result_column(&item.name, &item.expr, &select.items, item.pos)?;
+            self.note_item(id, item.pos);
             ids.push(id);
             if !late {
                 exprs.push((id, item.expr.clone()));
@@ -407,8 +408,11 @@ impl Binder<'_> {
                     }
                 }
                 kind => {
-                    if let (ExprKind::Column(name), None) = (kind, &item.alias) {
-                        self.note_output(name);
+                    match (kind, &item.alias) {
+                        (ExprKind::Column(name), None) => self.note_output(name),
+                        (ExprKind::Field(_, name), None) => self.note_output(std::slice::from_ref(name)),
+                        (ExprKind::Function(call), None) => self.note_naming_call(call),
+                        _ => {}
                     }
                     let expr = self.in_clause(clause, |b| b.expr(&item.expr))?;
                     let name = match &item.alias {

@@ -125,6 +125,7 @@ impl Binder<'_> {
 
     /// Sets the type of a column of unknown type, in the node that produces it.
     fn settle_column(&mut self, rel: &mut Rel, id: ColId, to: ColumnType, pos: Pos) -> Result<()> {
+        let pos = self.item_position(id).unwrap_or(pos);
         match rel {
             Rel::Project { input, exprs } => {
                 if let Some((_, value)) = exprs.iter_mut().find(|(c, _)| *c == id) {

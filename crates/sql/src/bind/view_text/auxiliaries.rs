@@ -1,22 +1,27 @@
 //! The users' operators, casts and objects of text search in a stored query.
 
-use catalog::DescriptorId;
-use datum::Result;
+use std::cmp::Reverse;
+use std::ops::Range;
 
+use catalog::{AuxiliaryDescriptor, AuxiliaryKind, DescriptorId};
+use datum::Result;
+use sql_eval::Expr;
+
+use super::calls::ArgumentCast;
 use super::{Edit, Mentions, source};
 use crate::bind::Binder;
 use crate::deparse::quote_identifier;
 use crate::parse::ast::Pos;
+use crate::parse::keywords::K;
 use crate::parse::lexer::{Tok, Token};
 
 impl Mentions {
     /// Gives each operator its schema. That changes the precedence of `+`, `=` and their like, so `a = b || c` becomes
     /// `((a) OPERATOR(s.=) (b || c))`. Insertions come first, because other edits can begin at the same place.
     pub(super) fn operator_edits(&self, text: &str, tokens: &[Token]) -> Result<Vec<Edit>> {
-        if self.operators.is_empty() {
-            return Ok(Vec::new());
-        }
-        let spans = crate::parse::operator_spans(text)?;
+        let has_symbol =
+            tokens.iter().any(|token| token.tok == Tok::Op && self.operators.contains_key(&token.pos));
+        let spans = if has_symbol { crate::parse::operator_spans(text)? } else { Vec::new() };
         let mut edits = Vec::new();
         for (pos, qualified) in &self.operators {
             let rest = &tokens[tokens.partition_point(|token| token.pos < *pos)..];
@@ -44,7 +49,52 @@ impl Mentions {
         Ok(edits)
     }
 
-    /// The new name of a schema in `OPERATOR(schema.symbol)` and in `'schema.configuration'`.
+    /// The operands that need a cast, because their operator has overloads. One that lies in another comes first.
+    pub(super) fn unclear_operands(
+        &self,
+        text: &str,
+        tokens: &[Token],
+    ) -> Result<Vec<(Range<usize>, &ArgumentCast)>> {
+        let mut out = Vec::new();
+        let spans = if self.operands.is_empty() { Vec::new() } else { crate::parse::operator_spans(text)? };
+        for (pos, span) in spans {
+            let Some(casts) = self.operands.get(&pos) else { continue };
+            let (before, rest) = tokens.split_at(tokens.partition_point(|token| token.pos < pos));
+            // The stored text has `OPERATOR(schema.symbol)`.
+            let mut after = rest.iter().skip_while(|token| token.tok != Tok::Punct(b')')).skip(1);
+            let right = after.next().filter(|token| !matches!(token.kw, K::ANY | K::ALL | K::SOME));
+            let left = before.last().map(|token| span.start..token.end as usize);
+            let operands = [right.map(|token| token.pos as usize..span.end), left];
+            out.extend(
+                operands.into_iter().zip(casts.iter().rev()).filter_map(|(at, cast)| at.zip(cast.as_ref())),
+            );
+        }
+        out.sort_by_key(|(operand, _)| Reverse(operand.start));
+        Ok(out)
+    }
+
+    /// The new schema of an operator, or of the members of an extension.
+    pub(super) fn home_edits(
+        &self,
+        text: &str,
+        tokens: &[Token],
+        id: DescriptorId,
+        schema: &str,
+    ) -> Vec<Edit> {
+        let edit = |(_, pos): &(DescriptorId, Pos)| {
+            let token = match &tokens[tokens.partition_point(|token| token.pos < *pos)..] {
+                [_, open, schema, ..] if open.tok == Tok::Punct(b'(') => schema,
+                rest => rest.first()?,
+            };
+            // The stored name of an extension does not change with its schema.
+            let is_stored =
+                datum::extensions::with_qualifier(source(text, token).trim_matches('"')).is_some();
+            (!is_stored).then(|| (token.pos as usize..token.end as usize, quote_identifier(schema)))
+        };
+        self.homes.iter().filter(|(own, _)| *own == id).filter_map(edit).collect()
+    }
+
+    /// The new name of a schema in `OPERATOR(schema.symbol)` and in `'schema.object'`.
     pub(super) fn schema_edits(&self, text: &str, tokens: &[Token], old: &str, new: &str) -> Vec<Edit> {
         let (old, new) = (quote_identifier(old), quote_identifier(new));
         let mut edits = Vec::new();
@@ -54,7 +104,7 @@ impl Mentions {
             edits.extend(schema.map(|token| (token.pos as usize..token.end as usize, new.clone())));
         }
         let [old, new] = [old, new].map(|name| format!("'{}.", name.replace('\'', "''")));
-        for start in self.search_objects.iter().map(|(_, pos)| *pos as usize) {
+        for start in self.naming_literals().map(|(_, pos)| *pos as usize) {
             if text.get(start..).is_some_and(|rest| rest.starts_with(&old)) {
                 edits.push((start..start + old.len(), new.clone()));
             }
@@ -75,6 +125,29 @@ impl Binder<'_> {
         if let Some(mentions) = self.noted() {
             mentions.unnamed.push(id);
             mentions.operators.insert(pos, qualified);
+            mentions.homes.push((id, pos));
+        }
+    }
+
+    /// The operands of a user's operator.
+    pub(crate) fn note_operands(&mut self, operator: &AuxiliaryDescriptor, pos: Pos, args: &[(Expr, Pos)]) {
+        let has_overloads = || {
+            let named = self.catalog.auxiliaries(AuxiliaryKind::Operator, Some(&operator.name));
+            named.iter().any(|other| other.id != operator.id && other.schema == operator.schema)
+        };
+        if self.is_noting() && has_overloads() {
+            let operands = args.iter().zip(operator.types());
+            let casts = operands.map(|((arg, at), to)| self.argument_cast(*at, arg.ty(), *to)).collect();
+            if let Some(mentions) = self.noted() {
+                mentions.operands.insert(pos, casts);
+            }
+        }
+    }
+
+    /// `OPERATOR(schema.symbol)` for a member of this extension.
+    pub(crate) fn note_home(&mut self, extension: DescriptorId, pos: Pos) {
+        if let Some(mentions) = self.noted() {
+            mentions.homes.push((extension, pos));
         }
     }
 

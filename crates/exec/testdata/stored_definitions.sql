@@ -1,0 +1,128 @@
+-- Views, policies and standard bodies keep what was chosen when they were created.
+CREATE TABLE staff (id int PRIMARY KEY, name varchar(20), hired timestamptz, born date);
+INSERT INTO staff VALUES (1, 'Ada', '2031-03-04 12:00+00', '2001-02-03'), (2, 'Ben', '2031-03-05 02:00+00', '2001-03-02');
+CREATE FUNCTION grade(bigint) RETURNS text IMMUTABLE RETURN 'first';
+CREATE FUNCTION steps(bigint) RETURNS SETOF text LANGUAGE sql AS $$ SELECT 'first' $$;
+CREATE AGGREGATE total(bigint) (sfunc = int8pl, stype = bigint);
+CREATE FUNCTION close_to(bigint, bigint) RETURNS text RETURN 'first';
+CREATE OPERATOR <~> (leftarg = bigint, rightarg = bigint, function = close_to);
+CREATE TYPE mood AS ENUM ('calm', 'angry');
+CREATE VIEW calls AS SELECT id, upper(name), concat(name, id), grade(id + 1), id <~> id AS near, 'calm'::mood::text AS mood FROM staff;
+CREATE VIEW sets AS SELECT * FROM steps(1), generate_series(1::smallint, 2::smallint, 1) AS n;
+CREATE VIEW sums AS SELECT total(id), max(name) FROM staff;
+CREATE VIEW short AS SELECT id, name, lower(name) AS low FROM staff WHERE length(name) = 3 WITH CHECK OPTION;
+CREATE MATERIALIZED VIEW frozen AS SELECT id, upper(name), grade(id) FROM staff;
+CREATE FUNCTION shout(s varchar) RETURNS text IMMUTABLE RETURN upper(s) || grade(1);
+CREATE FUNCTION loud() RETURNS text BEGIN ATOMIC SELECT 1; SELECT min(upper(name)) FROM staff; END;
+CREATE FUNCTION greeting(s text DEFAULT concat('a'::text, 'b'::text)) RETURNS text RETURN s;
+CREATE TABLE tags (a text CHECK (concat(a, a) <> 'later'), b text DEFAULT concat('a'::text, 'b'::text));
+-- Each of these fits better.
+CREATE FUNCTION upper(varchar) RETURNS text RETURN 'later';
+CREATE FUNCTION lower(varchar) RETURNS text RETURN 'later';
+CREATE FUNCTION length(varchar) RETURNS int RETURN 0;
+CREATE FUNCTION concat(varchar, int) RETURNS text RETURN 'later';
+CREATE FUNCTION concat(text, text) RETURNS text RETURN 'later';
+CREATE FUNCTION grade(int) RETURNS text RETURN 'later';
+CREATE FUNCTION steps(int) RETURNS SETOF text LANGUAGE sql AS $$ SELECT 'later' $$;
+CREATE FUNCTION generate_series(smallint, smallint, int) RETURNS SETOF int LANGUAGE sql AS 'SELECT 0';
+CREATE AGGREGATE total(int) (sfunc = int4mul, stype = int);
+CREATE FUNCTION close_to(int, int) RETURNS text RETURN 'later';
+CREATE OPERATOR <~> (leftarg = int, rightarg = int, function = close_to);
+CREATE FUNCTION mood_text(mood) RETURNS text RETURN 'later';
+CREATE CAST (mood AS text) WITH FUNCTION mood_text(mood) AS ASSIGNMENT;
+SELECT * FROM calls ORDER BY id;
+SELECT * FROM sets ORDER BY n;
+SELECT * FROM sums;
+UPDATE short SET name = 'Bea' WHERE id = 2 RETURNING low;
+REFRESH MATERIALIZED VIEW frozen;
+SELECT * FROM frozen ORDER BY id;
+SELECT shout('x'), loud(), greeting();
+INSERT INTO tags VALUES ('x') RETURNING b;
+-- New statements and definitions do find them.
+CREATE VIEW newer AS SELECT upper(name), grade(id), grade(id::bigint) AS wide, 'calm'::mood::text AS mood FROM staff WHERE id = 1;
+SELECT * FROM newer;
+-- A function can take the name of another one in the same view.
+CREATE FUNCTION level(int) RETURNS text RETURN 'level';
+CREATE FUNCTION tier(bigint) RETURNS text RETURN 'tier';
+CREATE FUNCTION tidy(varchar) RETURNS text RETURN 'tidy';
+CREATE VIEW pairs AS SELECT * FROM (SELECT level(id), tier(id + 0), tidy(name), initcap(name) FROM staff WHERE id = 1) AS s;
+ALTER FUNCTION level RENAME TO tier;
+ALTER FUNCTION tidy RENAME TO initcap;
+SELECT * FROM pairs;
+-- Literals have the values that their author saw.
+SET timezone = 'Asia/Tokyo';
+SET datestyle = 'ISO, DMY';
+SET intervalstyle = 'sql_standard';
+CREATE VIEW early AS SELECT id FROM staff WHERE hired < '05/03/2031 10:00' AND born IN ('03/02/2001', '01/01/1999');
+CREATE VIEW kinds AS SELECT date '01/02/2031' AS d, interval '-1 2:00:00' AS i, '{01/02/2031}'::date[] AS a,
+    '[01/02/2031,02/02/2031)'::tstzrange AS r, interval '90' minute AS m, timetz '10:00' AS z, E'01/02/2031'::date AS e, $$01/02/2031$$::date AS q;
+CREATE VIEW branches AS SELECT '01/02/2031' AS label, '01/02/2031' AS day UNION ALL SELECT 'born', born FROM staff WHERE id = 1;
+CREATE VIEW twice AS SELECT id FROM staff WHERE '05/03/2031' BETWEEN born AND hired;
+CREATE VIEW moment AS SELECT 'now'::timestamptz AS created;
+CREATE TABLE moment_then AS TABLE moment;
+CREATE TABLE days (d date);
+CREATE FUNCTION add_day() RETURNS date BEGIN ATOMIC INSERT INTO days SELECT '01/02/2031' RETURNING d; END;
+SET timezone = 'America/Lima';
+SET datestyle = 'ISO, MDY';
+SET intervalstyle = 'postgres';
+SELECT * FROM early;
+SELECT * FROM kinds;
+SELECT * FROM branches ORDER BY day;
+SELECT * FROM twice;
+SELECT created < now() AS past FROM moment JOIN moment_then USING (created);
+SELECT add_day();
+SELECT pg_get_viewdef('twice') ~ '2031-03-0' AS fixed;
+RESET timezone;
+-- Names in literals do not follow the reader's search path.
+CREATE SCHEMA other;
+CREATE SEQUENCE ticket;
+CREATE SEQUENCE other.ticket START 100;
+CREATE TABLE other.staff ();
+CREATE TYPE other.mood AS ENUM ();
+CREATE VIEW named AS SELECT nextval('ticket'), 'staff'::regclass AS t, 'mood'::regtype AS y, 'loud'::regproc AS p;
+CREATE FUNCTION next_ticket() RETURNS bigint RETURN nextval('ticket');
+CREATE TABLE owned (t regclass CHECK (t = 'staff'::regclass));
+SET search_path = other;
+SELECT *, public.next_ticket() FROM public.named;
+INSERT INTO public.owned VALUES ('public.staff');
+RESET search_path;
+-- Standard bodies and defaults follow renames.
+CREATE SCHEMA shop;
+CREATE TYPE shop.size AS ENUM ('small', 'large');
+CREATE TYPE shop.box AS (width int);
+CREATE TABLE shop.item (id int PRIMARY KEY, stock int, size shop.size, box shop.box);
+CREATE TABLE shop.price (id int, cents int);
+INSERT INTO shop.price VALUES (1, 250);
+CREATE SEQUENCE shop.serial;
+CREATE FUNCTION shop.doubled(n int) RETURNS int RETURN doubled.n * 2;
+CREATE FUNCTION restock(amount int, wanted shop.size DEFAULT 'small') RETURNS int BEGIN ATOMIC
+    INSERT INTO shop.item (id, stock, size, box) VALUES (1, amount, wanted, ROW(7))
+        ON CONFLICT (id) DO UPDATE SET stock = item.stock + excluded.stock;
+    UPDATE shop.item SET stock = shop.doubled(item.stock) WHERE size = 'small';
+    DELETE FROM shop.item WHERE item.stock > 1000 + nextval('shop.serial');
+    SELECT stock + width + cents FROM (SELECT stock, (box).width, cents FROM shop.item JOIN shop.price USING (id)) AS s;
+END;
+CREATE VIEW widths AS SELECT * FROM (SELECT (box).width FROM shop.item) AS s;
+SELECT restock(1);
+ALTER TABLE shop.item RENAME stock TO held;
+ALTER TABLE shop.item RENAME id TO item_id;
+ALTER TABLE shop.item ADD amount int;
+ALTER TABLE shop.item RENAME TO ware;
+ALTER TYPE shop.size RENAME VALUE 'small' TO 'tiny';
+ALTER TYPE shop.size RENAME TO extent;
+ALTER TYPE shop.box RENAME ATTRIBUTE width TO breadth;
+ALTER FUNCTION shop.doubled RENAME TO twofold;
+ALTER SEQUENCE shop.serial RENAME TO counter;
+ALTER TABLE shop.price SET SCHEMA other;
+ALTER SCHEMA shop RENAME TO store;
+SELECT restock(1);
+SELECT * FROM widths;
+SELECT pg_get_function_arguments('restock'::regproc);
+ALTER TABLE staff RENAME TO people;
+SELECT t, loud() FROM named;
+-- Operators and extensions can move.
+CREATE EXTENSION citext;
+CREATE VIEW matches AS SELECT 'a'::public.citext OPERATOR(public.=) 'A' AS written, 'a'::citext = 'A' AS bare;
+ALTER OPERATOR <~> (bigint, bigint) SET SCHEMA other;
+ALTER EXTENSION citext SET SCHEMA other;
+SELECT near, matches.* FROM calls, matches WHERE id = 1;

@@ -1,0 +1,266 @@
+//! Which of the users' objects a stored definition finds: a view, a policy or the standard body of a routine.
+//!
+//! A definition is bound at each use, often with the rights of another role than its owner. So an object that is
+//! created later must not become a candidate. A text with [`Choices`] finds only what they list. An older text prefers
+//! what is built in, or belongs to a superuser or to its own owner. It takes another role's object only if nothing else
+//! fits.
+
+use std::sync::Arc;
+
+use catalog::{AuxiliaryDescriptor, Choices, DescriptorId, RoutineDescriptor, TypeDescriptor, user_type_id};
+use datum::error::sqlstate;
+use datum::{Error, Result, Type};
+use smol_str::SmolStr;
+use sql_eval::{Expr, function};
+
+use super::Binder;
+use super::coerce::{Candidate, Choice, Coercion, can_coerce};
+use super::set_functions::set_functions;
+use crate::parse::ast::{Name, OpName, Pos};
+use crate::parse::keywords::K;
+use crate::parse::lexer;
+
+/// The stored definition that is being bound.
+pub(crate) struct Definition {
+    pub(super) candidates: Candidates,
+    pub(super) owner: SmolStr,
+    /// For calls that no trusted routine fits: the position of the name, and how many other owners count there.
+    widened: Vec<(Pos, usize)>,
+    /// The positions of the calls for which [`Binder::preferring`] is under way.
+    deciding: Vec<Pos>,
+}
+
+/// The users' objects that a definition can find.
+pub(super) enum Candidates {
+    /// Those that were chosen for it.
+    Chosen(Choices),
+    /// The trusted ones first.
+    Trusted,
+    /// The same for a policy that is stored like a check. A function without a schema is built in there, and each of
+    /// the users' casts is a call.
+    Deparsed,
+    /// All of them, as up to version 0.4.0.
+    All,
+}
+
+impl Definition {
+    /// For a stored text that is no policy.
+    pub(crate) fn new(text: &str, owner: &str) -> Definition {
+        Definition::with(Choices::of_text(text).map_or(Candidates::Trusted, Candidates::Chosen), owner)
+    }
+
+    /// For the query of a view.
+    pub(super) fn of_view(view: &catalog::TableDescriptor) -> Definition {
+        Definition::new(view.query().map_or("", |(query, _)| query), &view.owner)
+    }
+
+    /// For the condition of a policy.
+    pub(super) fn of_policy(text: &str, owner: &str) -> Definition {
+        let older = || if is_deparsed(text) { Candidates::Deparsed } else { Candidates::Trusted };
+        Definition::with(Choices::of_text(text).map_or_else(older, Candidates::Chosen), owner)
+    }
+
+    pub(super) fn with(candidates: Candidates, owner: &str) -> Definition {
+        Definition { candidates, owner: owner.into(), widened: Vec::new(), deciding: Vec::new() }
+    }
+
+    fn width(&self, pos: Pos) -> usize {
+        self.widened.iter().rfind(|(at, _)| *at == pos).map_or(0, |(_, width)| *width)
+    }
+
+    /// Whether it is older than cluster version 8.
+    pub(super) fn prefers_trusted(&self) -> bool {
+        matches!(self.candidates, Candidates::Trusted | Candidates::Deparsed)
+    }
+}
+
+/// Whether the condition of a policy has no subquery. A user's operator with ANY or ALL counts as one.
+fn is_deparsed(text: &str) -> bool {
+    let tokens = lexer::tokens(text).unwrap_or_default();
+    let has = |words: &[K]| tokens.iter().any(|token| words.contains(&token.kw));
+    !(has(&[K::SELECT, K::TABLE, K::VALUES]) || has(&[K::OPERATOR]) && has(&[K::ANY, K::ALL, K::SOME]))
+}
+
+/// Whether a call of this name may mean something that is built in.
+pub(super) fn is_built_in(name: &str) -> bool {
+    !(function::functions(name).is_empty()
+        && function::aggregates(name).is_empty()
+        && function::window_functions(name).is_empty()
+        && set_functions(name).is_empty())
+        || catalog::builtin_routines::named(name).is_some()
+        || Type::from_name(name).is_some()
+}
+
+/// Whether an error says that the function at this position does not take its arguments.
+fn is_misfit(error: &Error, pos: Pos) -> bool {
+    let codes = [sqlstate::UNDEFINED_FUNCTION, sqlstate::AMBIGUOUS_FUNCTION, sqlstate::WRONG_OBJECT_TYPE];
+    // Class 22: a literal is no value of the parameter's type.
+    error.code().starts_with("22")
+        || codes.contains(&error.code()) && error.fields().position == Some(pos as usize)
+}
+
+impl Binder<'_> {
+    /// Binds the text of a definition.
+    pub(super) fn in_definition<T>(
+        &mut self,
+        definition: Definition,
+        bind: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let outer = (self.definition.replace(Box::new(definition)), std::mem::take(&mut self.stored_text));
+        let bound = bind(self);
+        (self.definition, self.stored_text) = outer;
+        bound
+    }
+
+    /// The definition whose own text is being bound. A default or a check that it needs is not part of that.
+    pub(super) fn own_definition(&self) -> Option<&Definition> {
+        self.definition.as_deref().filter(|_| !self.stored_text)
+    }
+
+    fn is_trusted(&self, owner: &str) -> bool {
+        self.own_definition().is_none_or(|definition| definition.owner == owner)
+            || self.catalog.role(owner).is_some_and(|role| role.superuser)
+    }
+
+    /// The owners of these objects that are not trusted. The owner of the oldest comes first.
+    fn strangers<'o>(&self, objects: impl Iterator<Item = (DescriptorId, &'o str)>) -> Vec<&'o str> {
+        let mut objects: Vec<_> = objects.filter(|(_, owner)| !self.is_trusted(owner)).collect();
+        objects.sort_unstable();
+        let mut owners = Vec::new();
+        for (_, owner) in objects {
+            if !owners.contains(&owner) {
+                owners.push(owner);
+            }
+        }
+        owners
+    }
+
+    /// The routines that a name can mean in the text that is being bound, in the order of the search path.
+    pub(crate) fn routines_named(&self, name: &[Name]) -> Result<Vec<Arc<RoutineDescriptor>>> {
+        // A check, a default or an index has the ids of the users' routines.
+        if self.stored_text {
+            return Ok(Vec::new());
+        }
+        let mut found = self.routines_in_path(name)?;
+        let (Some(definition), Some(last)) = (self.own_definition(), name.last()) else { return Ok(found) };
+        match &definition.candidates {
+            Candidates::Chosen(choices) => found.retain(|routine| choices.objects.contains(&routine.id)),
+            Candidates::Deparsed if name.len() == 1 => found.clear(),
+            Candidates::Trusted | Candidates::Deparsed => {
+                let all = found.clone();
+                let strangers = self.strangers(all.iter().map(|it| (it.id, it.owner.as_str())));
+                let hidden = strangers.get(definition.width(last.pos)..).unwrap_or_default();
+                found.retain(|routine| !hidden.contains(&routine.owner.as_str()));
+            }
+            Candidates::All => {}
+        }
+        Ok(found)
+    }
+
+    /// Binds a call. In an older definition, the routines of one more owner count as long as none fits.
+    pub(super) fn preferring<T>(
+        &mut self,
+        name: &[Name],
+        pos: Pos,
+        bind: impl Fn(&mut Self) -> Result<T>,
+    ) -> Result<T> {
+        let is_open = |it: &Definition| it.prefers_trusted() && !it.deciding.contains(&pos);
+        let Some(last) = name.last().filter(|_| self.own_definition().is_some_and(is_open)) else {
+            return bind(self);
+        };
+        let all = self.routines_in_path(name)?;
+        let owners = self.strangers(all.iter().map(|it| (it.id, it.owner.as_str()))).len();
+        let (pending, sets, levels) =
+            (self.level().pending.len(), self.level().sets.len(), self.levels.len());
+        self.definition.iter_mut().for_each(|definition| definition.deciding.push(pos));
+        loop {
+            let bound = bind(self);
+            let Some(definition) = &mut self.definition else { return bound };
+            let width = definition.width(last.pos);
+            if width >= owners || !bound.as_ref().is_err_and(|error| is_misfit(error, pos)) {
+                definition.deciding.pop();
+                return bound;
+            }
+            definition.widened.push((last.pos, width + 1));
+            // The arguments are bound again.
+            self.levels.truncate(levels);
+            self.level().pending.truncate(pending);
+            self.level().sets.truncate(sets);
+        }
+    }
+
+    /// Of the users' operators with a symbol, those that compete for these operands.
+    pub(super) fn operators_in_definition(
+        &self,
+        mut named: Vec<Arc<AuxiliaryDescriptor>>,
+        op: &OpName,
+        operands: &[&Expr],
+    ) -> Vec<Arc<AuxiliaryDescriptor>> {
+        match self.own_definition().map(|definition| &definition.candidates) {
+            None | Some(Candidates::All) => {}
+            Some(Candidates::Chosen(choices)) => named.retain(|it| choices.objects.contains(&it.id)),
+            Some(Candidates::Trusted | Candidates::Deparsed) => {
+                let strangers = self.strangers(named.iter().map(|it| (it.id, it.owner.as_str())));
+                for width in 0..strangers.len() {
+                    let counts = |it: &&Arc<AuxiliaryDescriptor>| !strangers[width..].contains(&&*it.owner);
+                    let some: Vec<_> = named.iter().filter(counts).cloned().collect();
+                    if self.has_built_in_operator(op, operands)
+                        || matches!(self.best_operator(op, &some, operands), Ok(Some(_)))
+                    {
+                        return some;
+                    }
+                }
+            }
+        }
+        named
+    }
+
+    fn has_built_in_operator(&self, op: &OpName, operands: &[&Expr]) -> bool {
+        let types: Vec<Type> = operands.iter().map(|operand| operand.ty()).collect();
+        let all = function::operators(&op.symbol).iter();
+        let seen = all.filter(|it| self.sees_operator(it, op.schema.as_deref(), &types));
+        let candidates: Vec<Candidate<'_>> =
+            seen.map(|it| Candidate { args: it.function.args, variadic: false, index: 0 }).collect();
+        matches!(self.choose(&candidates, &types, true), Choice::One(_))
+    }
+
+    /// Whether the text that is being bound finds a user's cast. A cast belongs to the owners of its types.
+    pub(super) fn finds_cast(&self, cast: &AuxiliaryDescriptor, from: Type, to: Type, how: Coercion) -> bool {
+        let is_trusted = |id: DescriptorId| {
+            let owner = self.catalog.type_by_id(id).map(|ty| ty.owner.clone());
+            let owner = owner.or_else(|| Some(self.catalog.table_by_id(id)?.owner.clone()));
+            let owner = owner.or_else(|| Some(self.catalog.routine_by_id(id)?.owner.clone()));
+            owner.is_none_or(|owner| self.is_trusted(&owner))
+        };
+        match self.own_definition().map(|definition| &definition.candidates) {
+            None | Some(Candidates::All) => true,
+            Some(Candidates::Chosen(choices)) => choices.objects.contains(&cast.id),
+            Some(Candidates::Deparsed) => false,
+            Some(Candidates::Trusted) => {
+                let types = [from, to].into_iter().filter_map(|ty| user_type_id(ty.into()));
+                let function = cast.function().filter(|oid| *oid >= catalog::FIRST_USER_ID);
+                !can_coerce(from, to, how) || types.chain(function.map(DescriptorId)).all(is_trusted)
+            }
+        }
+    }
+
+    /// Whether a call with the name of a range type can mean its constructor.
+    pub(super) fn finds_constructor(&self, ty: &TypeDescriptor, name: &[Name]) -> bool {
+        match self.own_definition().map(|definition| &definition.candidates) {
+            None | Some(Candidates::All) => true,
+            Some(Candidates::Chosen(choices)) => choices.objects.contains(&ty.id),
+            Some(Candidates::Trusted | Candidates::Deparsed) => {
+                self.is_trusted(&ty.owner)
+                    || !is_built_in(&ty.name) && self.routines_in_path(name).is_ok_and(|all| all.is_empty())
+            }
+        }
+    }
+
+    /// Whether a name without a schema can mean a member of this extension.
+    pub(super) fn finds_extension(&self, id: DescriptorId) -> bool {
+        match self.own_definition().map(|definition| &definition.candidates) {
+            Some(Candidates::Chosen(choices)) => choices.objects.contains(&id),
+            _ => true,
+        }
+    }
+}

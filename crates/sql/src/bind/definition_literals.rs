@@ -1,0 +1,212 @@
+//! The literals of stored definitions have the same value for all readers.
+//!
+//! A date, a time or an interval is stored in a form that no setting changes. Older definitions have the text of their
+//! author, which is read with the settings of their owner. A name in a literal, as in `nextval('s')`, is looked up
+//! like the other names of the definition.
+
+use std::collections::BTreeSet;
+
+use catalog::names::name_parts;
+use catalog::{DescriptorId, Doubt, FIRST_USER_ID, user_type_id};
+use datum::builtin::range;
+use datum::datetime::TimeZone;
+use datum::settings::{DateOrder, DateStyle, IntervalStyle, default_settings};
+use datum::{ColumnType, Datum, FormatSettings, Type};
+use smol_str::SmolStr;
+
+use super::Binder;
+use super::definition::Candidates;
+use super::scope::Clause;
+use super::view_text::literals::Reading;
+use crate::deparse::qualified;
+use crate::parse::ast::{NO_POS, Name, Pos};
+use crate::parse::keywords::K;
+use crate::parse::parser::Parser;
+
+const DAY_MICROS: i64 = 86_400_000_000;
+const ORDERS: [DateOrder; 3] = [DateOrder::Mdy, DateOrder::Dmy, DateOrder::Ymd];
+
+/// Whether the input of a type depends on settings or on the clock.
+fn has_times(ty: Type) -> bool {
+    match ty {
+        Type::Date | Type::Time | Type::TimeTz | Type::Timestamp | Type::TimestampTz | Type::Interval => true,
+        Type::Array(element) => has_times(*element),
+        Type::Composite(found) => found.fields().iter().any(|field| has_times(field.ty.ty)),
+        _ => range::family(ty).is_some_and(|family| has_times(family.element)),
+    }
+}
+
+/// The text of a value that means the same under all settings.
+pub(super) fn fixed_text(value: &Datum, ty: Type, zone: &TimeZone) -> String {
+    let settings =
+        FormatSettings { timezone: zone.clone(), date_style: DateStyle::Iso, ..Default::default() };
+    datum::text::to_string(value, ty, &settings)
+}
+
+fn read(text: &str, to: ColumnType, settings: &FormatSettings) -> Option<Datum> {
+    // The fields of the interval type give the unit of a number without a unit.
+    let to = if to.ty == Type::Interval { to } else { ColumnType::plain(to.ty) };
+    datum::text::from_text(text, to, settings).ok()
+}
+
+/// What else than its text decides on the value of a literal.
+fn doubts(text: &str, to: ColumnType, settings: &FormatSettings) -> BTreeSet<Doubt> {
+    let value = |settings: &FormatSettings| {
+        Some(datum::text::to_string(&read(text, to, settings)?, to.ty, default_settings()))
+    };
+    let own = value(settings);
+    let differs = |other: FormatSettings| value(&other).is_some_and(|other| Some(other) != own);
+    let with = || settings.clone();
+    let zones = [0, 3600].map(|east| FormatSettings { timezone: TimeZone::fixed(east), ..with() });
+    let orders = ORDERS.map(|date_order| FormatSettings { date_order, ..with() });
+    let styles = [IntervalStyle::Postgres, IntervalStyle::SqlStandard]
+        .map(|interval_style| FormatSettings { interval_style, ..with() });
+    let lower = text.to_ascii_lowercase();
+    let is_relative = ["now", "today", "tomorrow", "yesterday"].iter().any(|word| lower.contains(word));
+    if is_relative && differs(FormatSettings { now: settings.now + 2 * DAY_MICROS + 1_000_000, ..with() }) {
+        return BTreeSet::from([Doubt::Clock]);
+    }
+    zones
+        .into_iter()
+        .chain(orders)
+        .chain(styles)
+        .any(differs)
+        .then_some(Doubt::Literals)
+        .into_iter()
+        .collect()
+}
+
+impl Binder<'_> {
+    /// The text to read for a quoted literal of this type.
+    pub(super) fn literal_text(&mut self, text: SmolStr, to: ColumnType, pos: Pos) -> SmolStr {
+        if to.ty.is_object() && !self.stored_text {
+            return self.object_literal(&text, to.ty, pos).unwrap_or(text);
+        }
+        let (is_noted, definition) = (self.is_noting(), self.own_definition());
+        let is_fixed = definition.is_none_or(|definition| match &definition.candidates {
+            Candidates::Chosen(choices) => !choices.doubts.contains(&Doubt::Clock),
+            candidates => matches!(candidates, Candidates::Deparsed),
+        });
+        if is_fixed && !is_noted {
+            return text;
+        }
+        let mut reading = Reading { pos, written: text.clone(), value: None, doubts: BTreeSet::new() };
+        let mut fixed = text.clone();
+        if has_times(to.ty) {
+            let mut settings = if is_fixed { self.ctx.settings.clone() } else { self.owner_settings() };
+            // A session of the author may have had another order.
+            let others = if is_fixed { &[][..] } else { &ORDERS[..] };
+            let value = [settings.date_order].iter().chain(others).find_map(|order| {
+                settings.date_order = *order;
+                read(&text, to, &settings)
+            });
+            if let Some(value) = value {
+                if !is_fixed {
+                    fixed = fixed_text(&value, to.ty, &settings.timezone).into();
+                    reading.doubts = if is_noted { doubts(&text, to, &settings) } else { BTreeSet::new() };
+                }
+                reading.value = Some((value, to.ty, settings.timezone));
+            }
+        }
+        self.note_reading(reading);
+        fixed
+    }
+
+    /// The settings with which the owner of the definition would log in.
+    fn owner_settings(&self) -> FormatSettings {
+        let owner = self.own_definition().map_or("", |definition| &definition.owner);
+        let get = |name| self.catalog.default_setting(owner, name).unwrap_or_default();
+        let date_style = get("DateStyle").to_ascii_uppercase();
+        let has = |words: &[&str]| words.iter().any(|word| date_style.contains(word));
+        FormatSettings {
+            timezone: TimeZone::parse_setting(&get("TimeZone")).unwrap_or_else(TimeZone::utc),
+            date_order: match () {
+                () if has(&["YMD"]) => DateOrder::Ymd,
+                () if has(&["MDY"]) => DateOrder::Mdy,
+                () if has(&["DMY", "EURO", "GERMAN"]) => DateOrder::Dmy,
+                () => DateOrder::Mdy,
+            },
+            interval_style: match get("IntervalStyle").eq_ignore_ascii_case("sql_standard") {
+                true => IntervalStyle::SqlStandard,
+                false => IntervalStyle::Postgres,
+            },
+            now: self.ctx.settings.now,
+            ..FormatSettings::default()
+        }
+    }
+
+    /// The OID for a name in a stored definition, or the name with its schema for an expression that is about to be
+    /// stored. `None` if the name is looked up when the statement runs.
+    fn object_literal(&mut self, text: &str, ty: Type, pos: Pos) -> Option<SmolStr> {
+        let clause = self.levels.last().map(|level| level.clause);
+        let is_expression = matches!(clause, Some(Clause::Check | Clause::TriggerWhen | Clause::Policy));
+        if self.definition.is_none() && !is_expression && !self.is_noting() {
+            return None;
+        }
+        let (oid, place) = match ty {
+            Type::RegClass => self.relation_in_literal(text).map(|(id, place)| (id.0, Some(place)))?,
+            Type::RegType => (self.type_in_literal(text, pos)?, None),
+            _ => (self.routine_in_literal(text, ty, pos)?, None),
+        };
+        if self.definition.is_some() {
+            return Some(oid.to_string().into());
+        }
+        let (schema, name) = place.filter(|_| is_expression)?;
+        let schema = self.catalog.schema_by_id(schema).filter(|schema| schema.temporary.is_none())?;
+        Some(qualified(&schema.name, &name).into())
+    }
+
+    /// The id, the schema and the name of a table, a view, a sequence or an index.
+    fn relation_in_literal(&self, text: &str) -> Option<(DescriptorId, (DescriptorId, String))> {
+        let name: Vec<Name> =
+            name_parts(text).into_iter().map(|part| Name { text: part.into(), pos: NO_POS }).collect();
+        let find = |schema: DescriptorId, name: &str| {
+            let table = self.table_in_version(schema, name).map(|table| table.id);
+            let index =
+                || self.catalog.index(schema, name).and_then(|(table, id)| Some(table.index(id)?.oid));
+            let id = table.or_else(|| Some(self.catalog.sequence(schema, name)?.id)).or_else(index)?;
+            Some((id, (schema, name.to_owned())))
+        };
+        self.look_up(&name, find).ok()?
+    }
+
+    /// The OID of a user's type.
+    fn type_in_literal(&mut self, text: &str, pos: Pos) -> Option<u32> {
+        let name = Parser::new(text).ok()?.type_name().ok()?;
+        // The positions of the name are not those of the definition.
+        let mentions = self.mentions.take();
+        let ty = self.resolve_type(&name);
+        self.mentions = mentions;
+        let ty = ty.ok()?;
+        let id = user_type_id(ty).filter(|id| id.0 >= FIRST_USER_ID)?;
+        self.note_literal_object(id, pos);
+        match self.catalog.type_by_id(id) {
+            Some(own) if name.array => Some(own.array_id.0),
+            Some(own) => name.name.last().filter(|last| last.text == own.name).map(|_| id.0),
+            None => Some(ty.ty.oid()),
+        }
+    }
+
+    /// The OID of a user's routine, for regproc and regprocedure.
+    fn routine_in_literal(&mut self, text: &str, ty: Type, pos: Pos) -> Option<u32> {
+        if !matches!(&*ty.pg_name(), "regproc" | "regprocedure") {
+            return None;
+        }
+        let name = Parser::new(text).ok()?.routine_name(K::ROUTINE).ok()?;
+        if matches!(name.name.as_slice(), [only] if super::definition::is_built_in(only)) {
+            return None;
+        }
+        // A literal runs no code, so all routines compete for it unless the choice is stored.
+        let is_chosen =
+            self.own_definition().is_some_and(|it| matches!(it.candidates, Candidates::Chosen(_)));
+        let (mentions, definition) = (self.mentions.take(), self.definition.take_if(|_| !is_chosen));
+        let routine = self.routine(&name);
+        self.mentions = mentions;
+        self.definition = definition.or(self.definition.take());
+        let id = routine.ok()?.id;
+        self.depend_on_routine(id);
+        self.note_chosen(id);
+        self.note_literal_object(id, pos);
+        Some(id.0)
+    }
+}

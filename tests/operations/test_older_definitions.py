@@ -1,0 +1,112 @@
+"""Views, policies and standard bodies from before cluster version 8 are safe at once, and then get their choices."""
+
+import tarfile
+
+import pytest
+
+from harness import ROOT, eventually, psql
+
+RELEASED = ROOT / "crates/holdfast/testdata/released/stored_definitions"
+HELD = ["--hold-version", "7"]
+TAKEOVERS = """SET ROLE intruder;
+    CREATE FUNCTION lower(varchar) RETURNS text RETURN 'intruder';
+    CREATE FUNCTION concat(int, int) RETURNS text RETURN 'intruder';
+    CREATE FUNCTION grade(int) RETURNS text RETURN 'intruder';
+    CREATE FUNCTION steps(int) RETURNS TABLE (step text, n int) LANGUAGE sql AS $$ SELECT 'intruder', 1 $$;
+    CREATE FUNCTION close_to(int, int) RETURNS text RETURN 'intruder';
+    CREATE OPERATOR <~> (leftarg = int, rightarg = int, function = close_to);
+    CREATE DOMAIN grade AS int;
+    SET ROLE app;
+    CREATE FUNCTION mood_text(mood) RETURNS text RETURN 'later';
+    CREATE CAST (mood AS text) WITH FUNCTION mood_text(mood)"""
+TO_REVIEW = [
+    "public.dates|literals",
+    "public.frozen|overloads",
+    "public.moving|clock",
+    "public.report|overloads",
+    "public.shout(character varying)|overloads",
+]
+
+
+@pytest.fixture
+def held(start, tmp_path):
+    """A node at cluster version 7 with the directory that version 0.4.0 has written for schema.sql."""
+    node = start(flags=[*HELD, "--external-io-dir", str(tmp_path / "backups")], start=False)
+    with tarfile.open(RELEASED / "2a391d3.tar.gz") as archive:
+        archive.extractall(node.directory)
+    node.start()
+    return node
+
+
+def run(url, *statements):
+    return psql(url, *(part for statement in statements for part in ("-c", statement))).splitlines()
+
+
+def to_review(url, stored):
+    rows = f"SELECT name, reason FROM holdfast_definitions_to_review WHERE choices_stored = {stored} ORDER BY 1, 2"
+    return run(url, rows)
+
+
+def await_choices(url):
+    eventually(lambda: to_review(url, stored=False) == [])
+
+
+def finish_upgrade(node):
+    assert node.stop() == 0
+    node.flags = [flag for flag in node.flags if flag not in HELD]
+    node.start()
+    await_choices(node.url())
+
+
+def assert_meaning(url, day="2031-02-01"):
+    reader = "SET timezone = 'America/Lima'; SET datestyle = 'ISO, YMD'"
+    assert run(url, reader, "TABLE dates") == [f"1|{day}|2031-12-25"]
+    assert run(url, "TABLE report", "SELECT shout('x')") == ["BEN", "X"]
+    assert run(url, "REFRESH MATERIALIZED VIEW frozen", "TABLE frozen") == ["BEN"]
+    assert run(url, "TABLE of_app") == ["app|app|app|calm"]
+    assert run(url, "SELECT lower FROM plain ORDER BY id") == ["intruder", "ben"]
+    assert run(url, "SET ROLE intruder", "SELECT id FROM note") == ["10"]
+    assert run(url, "SELECT moment = now() FROM moving") == ["t"]
+
+
+def test_older_definitions_are_safe_before_and_after_their_choices_are_stored(held):
+    assert to_review(held.url(), stored=False) == TO_REVIEW
+    run(held.url(), TAKEOVERS)
+    assert_meaning(held.url())
+    contested = to_review(held.url(), stored=False)
+    assert sorted(set(contested) - set(TO_REVIEW)) == [
+        "own on public.note|overloads",
+        "public.of_app|overloads",
+        "public.plain|overloads",
+    ]
+    finish_upgrade(held)
+    assert to_review(held.url(), stored=True) == contested
+    # Now neither a superuser's function nor the owner's settings change them.
+    run(held.url(), "ALTER FUNCTION upper(varchar) OWNER TO root", "ALTER FUNCTION grade(int) OWNER TO root")
+    run(held.url(), "ALTER ROLE root SET timezone = 'UTC'", "ALTER DATABASE holdfast RESET datestyle")
+    assert_meaning(held.url())
+    run(held.url(), "CREATE OR REPLACE VIEW report AS SELECT upper(login::text) FROM member WHERE id = 2")
+    assert to_review(held.url(), stored=True) == [row for row in contested if row != "public.report|overloads"]
+
+
+def test_a_definition_of_the_mixed_cluster_has_no_new_format_and_keeps_its_meaning(held):
+    view = "CREATE VIEW newer AS SELECT upper(login), date '01/02/2031' AS day FROM member WHERE id = 2"
+    run(held.url(), "SET datestyle = 'ISO, MDY'", view)
+    assert run(held.url(), "TABLE newer") == ["intruder|2031-01-02"]
+    assert to_review(held.url(), stored=False) == sorted([*TO_REVIEW, "public.newer|overloads"])
+    refused = psql(held.url(), "-c", "CREATE VIEW v AS TABLE holdfast_definitions_to_review", check=False)
+    assert "cluster version 8" in refused
+    finish_upgrade(held)
+    assert run(held.url(), "TABLE newer") == ["intruder|2031-01-02"]
+
+
+def test_a_restored_backup_and_a_copy_get_their_choices(held):
+    run(held.url(), "BACKUP DATABASE holdfast INTO 'nodelocal://1/b'")
+    finish_upgrade(held)
+    run(held.url(), "RESTORE DATABASE holdfast FROM LATEST IN 'nodelocal://1/b' WITH new_db_name = 'restored'")
+    await_choices(held.url("restored"))
+    eventually(lambda: run(held.url(), "CREATE DATABASE copied TEMPLATE restored") == [])
+    for database in ["restored", "copied"]:
+        assert to_review(held.url(database), stored=True) == TO_REVIEW
+        run(held.url(database), TAKEOVERS.replace("SET ROLE intruder;", ""))
+        assert_meaning(held.url(database))
