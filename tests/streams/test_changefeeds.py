@@ -220,21 +220,6 @@ def test_partitions_come_and_go(db):
 
 
 @pytest.mark.long
-def test_a_row_that_moves_to_another_partition_is_sent_once(db):
-    """It keeps its hidden key, so a delete would have the key and the timestamp of the new row."""
-    db.run("""
-        CREATE TABLE p (part int, b text) PARTITION BY LIST (part);
-        CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1);
-        CREATE TABLE p2 (b text, part int);
-        ALTER TABLE p ATTACH PARTITION p2 FOR VALUES IN (2);
-        INSERT INTO p VALUES (1, 'x')""")
-    time = during(db, "UPDATE p SET part = 2")
-    [(_, key, value)] = feed(db, f"{time}, diff", "p")
-    row = {"b": "x", "rowid": json.loads(key)[0]}
-    assert json.loads(value) == {"before": row | {"part": 1}, "after": row | {"part": 2}}
-    assert [(topic, json.loads(value)["after"]) for topic, _, value in feed(db, time, "p1, p2")] == [("p1", None), ("p2", row | {"part": 2})]
-
-
 @pytest.mark.parametrize("policy", ["backfill", "nobackfill"])
 def test_a_row_that_outlasts_a_rewrite_is_not_deleted(db, policy):
     db.run("INSERT INTO t VALUES (2, 'two')")

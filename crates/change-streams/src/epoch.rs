@@ -21,7 +21,7 @@ pub trait Selection: Send + Sync + 'static {
         self.tables(catalog, table.database).iter().any(|followed| followed.id == table.id)
     }
 
-    /// The key by which the consumer knows a row, if that need not be the stored one. A delete and an insert of one
+    /// The key by which the consumer knows a row of a table, if that need not be the stored one. A delete and an insert of one
     /// transaction with the same key are then one change. The selection of a slot is not asked.
     fn consumer_key(&self, _table: &Table, _row: &Row) -> Option<Vec<u8>> {
         None

@@ -19,7 +19,7 @@ use exec_state::unique_order::{self, KeyMoves, Order};
 use serde::{Deserialize, Serialize};
 
 use crate::epoch::{Epoch, Selection};
-use crate::event::{Cause, Event, RowChange};
+use crate::event::{Cause, Event};
 use crate::history::History;
 use crate::relocations::Relocations;
 use crate::shared_keys::SharedKeys;
@@ -47,8 +47,6 @@ enum Item {
     Half(KeyChange),
     /// A row of this table before its rewrite.
     Replaced(u32, KeyChange),
-    /// The delete and the insert of a row that has moved to another region or partition.
-    Moved(KeyChange, KeyChange),
     Message(Bytes),
 }
 
@@ -136,11 +134,10 @@ impl NetChanges {
                 Place::Update(member.rank)
             }
         };
-        if !self.orders_unique_keys && !matches!(place, Place::Update(_)) {
-            let table = epoch.table(member)?;
-            if table.has_mobile_rows() || self.rewritten.contains(&member.descriptor.id) {
-                return self.hold_back(place, &table, change, Item::Row);
-            }
+        let may_share_key = datum::regions::home_of(change.key.as_bytes()).is_some()
+            || self.rewritten.contains(&member.descriptor.id);
+        if may_share_key && !self.orders_unique_keys && !matches!(place, Place::Update(_)) {
+            return self.hold_back(place, &*epoch.table(member)?, change, Item::Row);
         }
         self.push(place, &Item::Row(change))
     }
@@ -157,6 +154,7 @@ impl NetChanges {
         let row = value.map(|value| table.decode(&change.key, value)).transpose()?;
         match row.and_then(|row| self.selection.consumer_key(table, &row)) {
             Some(key) => {
+                let key = [&table.descriptor.id.0.to_be_bytes()[..], &key].concat();
                 self.shared_keys.push(&key, change.new.is_some(), jobs::encode(&(place, item(change))))
             }
             None => self.push(place, &item(change)),
@@ -168,7 +166,8 @@ impl NetChanges {
             let first: (Place, Item) = jobs::decode(&first)?;
             let (place, item) = match (first, insert.map(|insert| jobs::decode(&insert)).transpose()?) {
                 ((_, Item::Row(delete)), Some((Place::Insert(rank), Item::Row(insert)))) => {
-                    (Place::Update(rank), Item::Moved(delete, insert))
+                    let update = KeyChange { moved_from: Some(delete.key), old: delete.old, ..insert };
+                    (Place::Update(rank), Item::Row(update))
                 }
                 // The row before a rewrite has other columns, so it cannot be the old row of an update.
                 (_, Some(insert)) => insert,
@@ -329,21 +328,14 @@ impl NetChanges {
         let item: Item = jobs::decode(&record)?;
         let cause = if matches!(item, Item::Half(_)) { Cause::SplitUpdate } else { Cause::Statement };
         let damaged = || corrupt("a temporary file of a change stream is damaged");
-        let table_of =
-            |change: &KeyChange| self.epoch.table(self.epoch.owner_of(&change.key).ok_or_else(damaged)?);
         let (table, change) = match item {
             Item::Message(bytes) => {
                 return Ok(Some((Event::Message { lsn, message: Message::decode(&bytes)? }, record.len())));
             }
-            Item::Moved(delete, insert) => {
-                let (from, table) = (table_of(&delete)?, table_of(&insert)?);
-                let old = table.adopt(&from, &from.decode(&delete.key, &delete.old.ok_or_else(damaged)?)?);
-                let new = table.decode(&insert.key, &insert.new.ok_or_else(damaged)?)?;
-                let change = RowChange::Update { old, new };
-                return Ok(Some((Event::Row { lsn, table, change, cause }, record.len())));
-            }
             Item::Replaced(id, change) => (self.replaced.get(&id).cloned().ok_or_else(damaged)?, change),
-            Item::Row(change) | Item::Half(change) => (table_of(&change)?, change),
+            Item::Row(change) | Item::Half(change) => {
+                (self.epoch.table(self.epoch.owner_of(&change.key).ok_or_else(damaged)?)?, change)
+            }
         };
         let change = table.decode_change(change)?.ok_or_else(damaged)?;
         let cause = if self.replaced.contains_key(&table.descriptor.id.0) { Cause::Rewrite } else { cause };

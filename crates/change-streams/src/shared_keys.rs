@@ -1,6 +1,6 @@
 //! [`SharedKeys`]: finds the delete and the insert of a transaction that a consumer knows by the same key.
 //!
-//! They have different stored keys if the row has changed its region, its partition or the storage of its table. Both
+//! They have different stored keys if the row has changed its region, or if its table was rewritten. Both
 //! have one timestamp, so a consumer that skips repeats would keep the delete, and lose the row.
 
 use base::Key;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base::Key;
 use bytes::Bytes;
-use catalog::{ColumnDescriptor, IndexLayout, SessionCatalog, Snapshot, TableDescriptor, TableLayout};
+use catalog::{IndexLayout, SessionCatalog, Snapshot, TableDescriptor, TableLayout};
 use datum::Result;
 use datum::row::Decoder;
 use exec_state::unique_order::KeyMoves;
@@ -65,24 +65,6 @@ impl Table {
             (Some(old), None) => Some(RowChange::Delete(old)),
             (None, None) => None,
         })
-    }
-
-    /// Whether a row can move to another region or partition, and keep its primary or hidden key.
-    pub(crate) fn has_mobile_rows(&self) -> bool {
-        let table = &self.descriptor;
-        let has_hidden_key = self.layout.key_ordinals.iter().any(|at| table.columns[*at].hidden);
-        table.region_ordinal().is_some()
-            || has_hidden_key && self.catalog.partitioned_ancestors(table).next().is_some()
-    }
-
-    /// A row of another partition of the same table, whose columns may have another order.
-    pub(crate) fn adopt(&self, other: &Table, row: &Row) -> Row {
-        let value = |column: &ColumnDescriptor| {
-            let mut theirs = other.descriptor.columns.iter().zip(row);
-            let found = theirs.find(|(it, _)| it.name == column.name && it.hidden == column.hidden);
-            found.map_or(datum::Datum::Null, |(_, value)| value.clone())
-        };
-        self.descriptor.columns.iter().map(value).collect()
     }
 
     /// The key of a row in its primary index.

@@ -44,13 +44,8 @@ impl Selection for FeedTables {
         self.named.iter().flat_map(|id| with_partitions(catalog, *id)).collect()
     }
 
-    /// The topic and the key of its messages.
     fn consumer_key(&self, table: &Table, row: &Row) -> Option<Vec<u8>> {
-        let stored = &table.descriptor;
-        let mut lineage = std::iter::once(stored).chain(table.catalog.partitioned_ancestors(stored));
-        let topic = lineage.find(|it| self.named.contains(&it.id))?.id;
-        let key = key_text(stored, &key_columns(stored), row, &FormatSettings::default());
-        Some([&topic.0.to_be_bytes()[..], &key].concat())
+        Some(key_text(&table.descriptor, &key_columns(&table.descriptor), row, &FormatSettings::default()))
     }
 
     fn note_load(&self, commit_ts: Timestamp, table: DescriptorId) {
