@@ -79,7 +79,7 @@ impl Meter {
         }
         let (began, _polling) = (Instant::now(), Polling);
         POLLED_SINCE.set(Some(began));
-        let polled = work.poll(cx);
+        let polled = base::long_polls::poll_of_user(|| work.poll(cx));
         if polled.is_pending() {
             let took = began.elapsed();
             self.total += took;

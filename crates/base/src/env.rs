@@ -196,9 +196,15 @@ impl Env {
         // tokio's code for a task is compiled several times for each type of future. Behind a box, all futures with
         // the same output share it.
         let task: std::pin::Pin<Box<dyn Future<Output = T> + Send>> = Box::pin(task);
+        let task = polled_as_task(task);
         let span = tracing::debug_span!("task", name);
         tokio::spawn(tracing::Instrument::instrument(task, span))
     }
+}
+
+/// The same future, whose long computations can leave their worker.
+fn polled_as_task<T>(mut task: futures::future::BoxFuture<'static, T>) -> impl Future<Output = T> {
+    std::future::poll_fn(move |cx| crate::long_polls::poll(|| task.as_mut().poll(cx)))
 }
 
 impl fmt::Debug for Env {

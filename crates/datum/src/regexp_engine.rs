@@ -12,6 +12,7 @@ use base::map::HashMap;
 use posix_regex::{Groups, Options};
 
 use crate::error::{Error, Result, invalid, sqlstate};
+use crate::interrupt::{checkpoint, leave_worker, stoppable};
 use crate::regexp_engine::legacy::LegacyRegex;
 use crate::semantics;
 
@@ -20,6 +21,8 @@ const CACHED_MAX: usize = 128;
 const CACHED_SIZE_MAX: usize = 1 << 20;
 /// The memory of a pattern in the crate `regex`. Its search time grows with it, and has no limit.
 const LINEAR_BYTES_MAX: usize = 256 << 10;
+/// That crate cannot be interrupted. It may take long if the sizes of text and automaton have a larger product.
+const QUICK_WORK_MAX: usize = 1 << 24;
 /// A new stack, which has room for the deepest pattern.
 const STACK_BYTES: usize = 8 << 20;
 
@@ -74,7 +77,7 @@ fn with_stack<T>(
     bytes: usize,
     run: impl FnOnce() -> std::result::Result<T, posix_regex::Error>,
 ) -> Result<T> {
-    stacker::maybe_grow(bytes, STACK_BYTES, run).map_err(bad)
+    stoppable(|| stacker::maybe_grow(bytes, STACK_BYTES, run))?.map_err(bad)
 }
 
 impl Regex {
@@ -101,8 +104,13 @@ impl Regex {
             })
         };
         match pattern.and_then(|pattern| linear.get_or_init(|| build(&pattern.text)).as_ref()) {
-            Some(linear) => Ok(linear.is_match(text)),
-            None => with_stack(posix.stack_bytes(), || posix.search(text).is_match()),
+            Some(linear) => {
+                if text.len().saturating_mul(posix.size()) > QUICK_WORK_MAX {
+                    leave_worker();
+                }
+                Ok(linear.is_match(text))
+            }
+            None => with_stack(posix.stack_bytes(), || posix.search(text).with_pauses(checkpoint).is_match()),
         }
     }
 
@@ -122,7 +130,7 @@ impl Regex {
             let at = next.take()?;
             let found = match &self.0 {
                 Engine::Current { posix, .. } => with_stack(posix.stack_bytes(), || {
-                    search.get_or_insert_with(|| posix.search(text)).find(at)
+                    search.get_or_insert_with(|| posix.search(text).with_pauses(checkpoint)).find(at)
                 }),
                 Engine::Legacy(legacy) => legacy.find(text, at),
             };

@@ -29,7 +29,7 @@ thread_local! {
 /// it is busy, or has less memory than the node that wrote the value.
 pub fn exempt<T>(decode: impl FnOnce() -> T) -> T {
     let before = IS_EXEMPT.replace(true);
-    let decoded = decode();
+    let decoded = crate::interrupt::shielded(decode);
     IS_EXEMPT.set(before);
     decoded
 }
@@ -126,6 +126,7 @@ impl BuildMemory {
 
     #[cold]
     fn reserve(&mut self) -> Result<()> {
+        crate::interrupt::check()?;
         let bytes = std::mem::take(&mut self.unreserved_bytes) as u64;
         let Some(account) = BUILDS.get().filter(|_| !IS_EXEMPT.get()) else { return Ok(()) };
         let reservation = self.reservation.get_or_insert_with(|| account.reservation());

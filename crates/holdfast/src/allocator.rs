@@ -7,9 +7,8 @@ use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 use std::ptr;
 
+use base::heap;
 use mimalloc::MiMalloc;
-
-use crate::heap;
 
 /// Larger blocks are not kept.
 const BYTES_MAX: usize = 16 << 10;

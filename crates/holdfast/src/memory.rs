@@ -60,6 +60,7 @@ impl Shares {
         // A function needs its argument and its result at once. The default leaves PostgreSQL's limit of 1 GiB.
         datum::value_limit::lower(size(self.query_bytes / 2));
         datum::value_limit::limit_builds(self.query_bytes);
+        base::heap::limit_process(self.usable_bytes);
         if self.process_bytes.is_some_and(|bytes| bytes < SMALL_BYTES) {
             crate::heap::return_freed_memory();
         } else {

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
+use base::long_polls::{self, Ticker};
 use tokio::runtime::{Builder, Runtime};
 
 /// How long one long computation or disk read can delay the sockets and timers of a node. Far less than a lease.
@@ -12,15 +13,20 @@ const WAKE_EVERY: Duration = Duration::from_millis(100);
 /// a few calls a second keep all threads of a burst alive. A read from the disk makes any of them a worker for a while,
 /// and mimalloc then reserves megabytes for that thread until it ends.
 const IDLE_THREAD_TIME: Duration = Duration::from_millis(250);
+/// tokio's default.
+const BLOCKING_THREADS_MAX: usize = 512;
 
 /// A runtime with `threads` workers.
 ///
 /// Only one idle worker of tokio waits for sockets and timers, and the others sleep. If it then runs a task that does
 /// not yield, no worker takes its place, and the whole node is silent. So a thread regularly wakes a worker with an
 /// empty task. That worker then waits for sockets and timers.
+///
+/// The same thread gives the ticks by which [long computations](long_polls) leave their workers.
 pub fn build(threads: usize) -> io::Result<Runtime> {
     let runtime = Builder::new_multi_thread()
         .worker_threads(threads)
+        .max_blocking_threads(BLOCKING_THREADS_MAX + long_polls::THREADS_MAX)
         .thread_name("holdfast")
         .thread_keep_alive(IDLE_THREAD_TIME)
         .on_thread_start(crate::allocator::keep)
@@ -36,9 +42,16 @@ pub fn build(threads: usize) -> io::Result<Runtime> {
         let _running = running;
         std::future::pending::<()>().await;
     });
+    let ticker = Ticker::new(threads, std::thread::available_parallelism().map_or(threads, usize::from));
     std::thread::Builder::new().name("holdfast-wake".to_owned()).spawn(move || {
-        while stopped.recv_timeout(WAKE_EVERY) == Err(RecvTimeoutError::Timeout) {
-            drop(handle.spawn(async {}));
+        let (mut wait, mut since_wake) = (WAKE_EVERY, Duration::ZERO);
+        while stopped.recv_timeout(wait) == Err(RecvTimeoutError::Timeout) {
+            since_wake += wait;
+            if since_wake >= WAKE_EVERY {
+                since_wake = Duration::ZERO;
+                drop(handle.spawn(async {}));
+            }
+            wait = ticker.tick(wait).unwrap_or(WAKE_EVERY);
         }
     })?;
     Ok(runtime)
@@ -66,6 +79,31 @@ mod tests {
             }
             assert!(unused.len() >= 4, "{unused:?}");
         });
+    }
+
+    #[test]
+    fn other_tasks_run_while_more_tasks_compute_than_there_are_workers() {
+        use base::interrupt::{self, Interrupt};
+        use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+        static BEGUN: AtomicUsize = AtomicUsize::new(0);
+        const TASKS: usize = 6;
+        let runtime = build(2).unwrap();
+        let (ended, has_ended) = mpsc::channel();
+        for ended in std::iter::repeat_n(ended, TASKS) {
+            runtime.spawn(async move {
+                let source = || (BEGUN.load(Relaxed) == TASKS).then_some(Interrupt::Canceled);
+                let computing = async {
+                    BEGUN.fetch_add(1, Relaxed);
+                    while interrupt::check().is_ok() {}
+                };
+                interrupt::watch(&source, std::pin::pin!(computing)).await;
+                ended.send(()).unwrap();
+            });
+        }
+        let all_ended = (0..TASKS).all(|_| has_ended.recv_timeout(Duration::from_secs(30)).is_ok());
+        runtime.shutdown_background();
+        assert!(all_ended);
     }
 
     #[test]

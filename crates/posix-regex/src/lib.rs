@@ -127,6 +127,12 @@ pub struct Search<'a> {
 }
 
 impl Search<'_> {
+    /// The same search, which calls `pause` from time to time. That may unwind: the [`Regex`] stays usable.
+    pub fn with_pauses(mut self, pause: fn()) -> Self {
+        self.scanner.pause = pause;
+        self
+    }
+
     /// Whether the text has a match.
     ///
     /// # Errors

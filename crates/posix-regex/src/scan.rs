@@ -14,9 +14,11 @@ use crate::positions::Positions;
 use crate::syntax::Constraint;
 use crate::{Error, Result};
 
-/// The steps of a search: a few seconds, and more for a long text. A search cannot be cancelled.
+/// The steps of a search: a few seconds, and more for a long text.
 const STEPS_MAX: usize = 200_000_000;
 const STEPS_PER_BYTE: usize = 200;
+/// A search calls its `pause` after about so many steps.
+const STEPS_PER_PAUSE: usize = 1 << 14;
 /// What the start of a scan and a new transition count, besides their characters and states.
 const OVERHEAD_STEPS: usize = 16;
 /// The memory of a DFA during a search, and after it. A larger one is discarded.
@@ -77,15 +79,19 @@ pub(crate) struct Scanner<'a> {
     /// The places where each look-around holds.
     looks: Vec<Positions>,
     steps_left: usize,
+    pub pause: fn(),
 }
 
 impl<'a> Scanner<'a> {
     pub fn new(nfa: &'a Nfa, dfa: &'a RefCell<Dfa>, text: &'a str) -> Scanner<'a> {
         let steps_left = text.len().saturating_mul(STEPS_PER_BYTE).saturating_add(STEPS_MAX);
-        Scanner { nfa, text, dfa, looks: Vec::new(), steps_left }
+        Scanner { nfa, text, dfa, looks: Vec::new(), steps_left, pause: || {} }
     }
 
     pub fn spend(&mut self, steps: usize) -> Result<()> {
+        if self.steps_left % STEPS_PER_PAUSE < steps {
+            (self.pause)();
+        }
         self.steps_left = self.steps_left.checked_sub(steps).ok_or(Error::TooComplex)?;
         Ok(())
     }

@@ -22,7 +22,7 @@ pub async fn run(statements: Account, process_bytes: u64, withheld: Gauge) {
         withheld.set(held.bytes() as i64);
         tokio::time::sleep(LOOK_EVERY).await;
     }
-    tracing::warn!("cannot read /proc/self/status: only --memory-bytes limits the memory of statements");
+    tracing::warn!("cannot read /proc/self/statm: only --memory-bytes limits the memory of statements");
 }
 
 fn withhold(statements: &Account, held: &mut Reservation, process_bytes: u64, resident: u64) {
@@ -39,10 +39,7 @@ fn withhold(statements: &Account, held: &mut Reservation, process_bytes: u64, re
 
 /// The memory of this process that the kernel cannot take back.
 fn resident_bytes() -> Option<u64> {
-    #[allow(clippy::disallowed_methods)] // The simulator runs no guard.
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
-    Some(line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()? << 10)
+    Some(base::heap::resident()?.anonymous)
 }
 
 #[cfg(test)]

@@ -194,7 +194,8 @@ impl Parsed {
 /// # Errors
 /// 42601 with the position of the token that does not fit; 54001 where nesting is too deep.
 pub fn parse(text: &str) -> Result<Vec<Parsed>> {
-    parse_bytes(text).map_err(|e| error_without_secrets(to_characters(e, text), text))
+    datum::interrupt::compiling(text.len(), || parse_bytes(text))
+        .map_err(|e| error_without_secrets(to_characters(e, text), text))
 }
 
 fn parse_bytes(text: &str) -> Result<Vec<Parsed>> {

@@ -2,16 +2,14 @@
 
 use datum::Error;
 use datum::error::sqlstate;
+use datum::stack::{SCALE, with_room};
 
 /// Most levels of nested constructs. More give 54001.
 pub const DEPTH_MAX: u32 = 2500;
 
-/// Frames of code that is not optimised are several times as large.
-const SCALE: usize = if cfg!(debug_assertions) { 4 } else { 1 };
-
 /// Calls `f` with enough stack for one more level of a recursive walk.
 pub fn with_stack<T>(f: impl FnOnce() -> T) -> T {
-    stacker::maybe_grow(SCALE * (128 << 10), SCALE * (2 << 20), f)
+    with_room(SCALE * (128 << 10), SCALE * (2 << 20), f)
 }
 
 /// The error for nesting that is too deep.

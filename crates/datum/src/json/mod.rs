@@ -208,6 +208,7 @@ impl Jsonb {
                 wanted.iter().all(|(key, value)| self.get(key).is_some_and(|own| own.contains_nested(value)))
             }
             (Jsonb::Array(items), Jsonb::Array(wanted)) => wanted.iter().all(|value| {
+                crate::interrupt::checkpoint();
                 items
                     .iter()
                     .any(|item| if value.is_scalar() { item == value } else { item.contains_nested(value) })

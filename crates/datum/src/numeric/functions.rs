@@ -10,6 +10,7 @@ use num_traits::{One, Signed, ToPrimitive, Zero};
 use super::arith::{SIGNIFICANT_MIN, choose_scale, div_round_big};
 use super::{Numeric, PRECISION_MAX, decimal_digits, division_by_zero, overflow, pow10_big};
 use crate::error::{Error, Result, sqlstate};
+use crate::interrupt::checkpoint;
 
 /// Binary digits of a decimal one.
 const BITS_PER_DIGIT: f64 = std::f64::consts::LOG2_10;
@@ -52,6 +53,7 @@ fn atanh_inverse(n: u32, bits: u64) -> BigInt {
     let mut sum = power.clone();
     let mut k = 3u32;
     while !power.is_zero() {
+        checkpoint();
         power /= square;
         sum += &power / k;
         k += 2;
@@ -107,6 +109,7 @@ fn ln_fixed(x: &Numeric, bits: u64) -> BigInt {
     let mut sum = z;
     let mut k = 3u32;
     loop {
+        checkpoint();
         power = (power * &square) >> work;
         let term = &power / k;
         if term.is_zero() || term == BigInt::from(-1) {
@@ -132,6 +135,7 @@ fn exp_fixed(x: &BigInt, bits: u64) -> BigInt {
     let mut sum = term.clone();
     let mut n = 1u32;
     while !term.is_zero() {
+        checkpoint();
         term = ((term * &r) >> work) / n;
         sum += &term;
         n += 1;
@@ -427,6 +431,7 @@ impl Numeric {
         let mut result = (BigInt::one(), 0i64);
         let mut bits = n.unsigned_abs();
         loop {
+            checkpoint();
             if bits & 1 == 1 {
                 result = cut((&result.0 * &base.0, result.1 + base.1));
             }
