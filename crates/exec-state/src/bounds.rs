@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use base::{Key, Span};
+use datum::value_limit::BuildMemory;
 use datum::volatility::Volatility;
 use datum::{Datum, Result, RowLayout, Shards};
 use sql::plan::{KeyBounds, fixed_values};
@@ -84,6 +85,7 @@ pub fn spans(
     let bounds = unfolded(bounds, eval)?;
     let mut spans = Vec::with_capacity(bounds.len());
     for bound in &*bounds {
+        datum::interrupt::check()?;
         spans_of(layout, bound, eval, &mut spans)?;
     }
     if spans.len() > 1 {
@@ -141,6 +143,7 @@ pub fn points(
     }
     let mut keys = Vec::with_capacity(bounds.len());
     for bound in &*bounds {
+        datum::interrupt::check()?;
         if let Some(values) = equal_values(layout, &bound.eq, &[], eval)? {
             keys.push(Key::from(layout.encode_key_prefix(&values)?));
         }
@@ -203,7 +206,7 @@ fn unfolded<'b>(bounds: &'b [KeyBounds], eval: &EvalContext<'_>) -> Result<Cow<'
     if bounds.iter().all(|bound| bound.any.is_none()) {
         return Ok(Cow::Borrowed(bounds));
     }
-    let mut all = Vec::new();
+    let (mut all, mut memory) = (Vec::new(), BuildMemory::default());
     for bound in bounds {
         let Some(array) = &bound.any else {
             all.push(bound.clone());
@@ -211,6 +214,12 @@ fn unfolded<'b>(bounds: &'b [KeyBounds], eval: &EvalContext<'_>) -> Result<Cow<'
         };
         // A NULL array has no elements.
         let Datum::Array(array) = array.eval(&[], eval)? else { continue };
+        // The combinations of several bounds with an array can be far larger than the statement and its parameters.
+        if bounds.len() > 1 {
+            memory.grow(
+                array.items.len() * (size_of::<KeyBounds>() + (bound.eq.len() + 1) * size_of::<Expr>()),
+            )?;
+        }
         all.extend(array.items.iter().map(|item| {
             let element = Expr::Const(item.clone(), array.element);
             let eq = bound.eq.iter().cloned().chain([element]).collect();

@@ -1,6 +1,6 @@
-//! A volatile operand of `CASE x WHEN …` or `NULLIF(x, …)`, which must be evaluated once.
+//! An operand of `CASE x WHEN …` or `NULLIF(x, …)` that must be evaluated once, because it is volatile or large.
 //!
-//! Other operands are copied into each condition. A volatile one is the argument of the first condition, and a
+//! Other operands are copied into each condition. Such a one is the argument of the first condition, and a
 //! placeholder stands for its value in the others:
 //!
 //! ```text
@@ -34,24 +34,35 @@ const fn marker(name: &'static str, args: &'static [ArgType]) -> Function {
 static OPERAND: Function = marker("case_operand", &[ArgType::AnyElement]);
 static VALUE: Function = marker("case_value", &[]);
 
-/// What the conditions compare: the operand itself, or a placeholder if it is volatile.
-pub fn compared(operand: &Expr) -> Expr {
-    match operand.volatility() {
-        Volatility::Volatile => Expr::Call { function: &VALUE, args: Vec::new(), ty: operand.ty() },
-        _ => operand.clone(),
+/// The operand of a CASE, and how its conditions get it.
+#[derive(Debug)]
+pub enum Operand {
+    /// Each has a copy.
+    Copied(Expr),
+    /// Each has a placeholder.
+    Once(Expr),
+}
+
+impl Operand {
+    /// What the conditions compare.
+    pub fn compared(&self) -> Expr {
+        match self {
+            Operand::Copied(value) => value.clone(),
+            Operand::Once(value) => Expr::Call { function: &VALUE, args: Vec::new(), ty: value.ty() },
+        }
+    }
+
+    /// The CASE with these branches, which were made from [`Operand::compared`].
+    pub fn case(self, mut whens: Vec<(Expr, Expr)>, otherwise: Option<Box<Expr>>, ty: Type) -> Expr {
+        if let Operand::Once(value) = self {
+            let first = Expr::Call { function: &OPERAND, args: vec![value], ty: Type::Bool };
+            whens.insert(0, (first, Expr::Const(Datum::Null, ty)));
+        }
+        Expr::Case { whens, otherwise, ty }
     }
 }
 
-/// The CASE with these branches, which were made from [`compared`].
-pub fn case(operand: Expr, mut whens: Vec<(Expr, Expr)>, otherwise: Option<Box<Expr>>, ty: Type) -> Expr {
-    if operand.volatility() == Volatility::Volatile {
-        let first = Expr::Call { function: &OPERAND, args: vec![operand], ty: Type::Bool };
-        whens.insert(0, (first, Expr::Const(Datum::Null, ty)));
-    }
-    Expr::Case { whens, otherwise, ty }
-}
-
-/// The parts of a CASE with a volatile operand.
+/// The parts of a CASE with an [`Operand::Once`].
 #[derive(Clone, Copy, Debug)]
 pub struct OperandCase<'e> {
     /// The operand.
@@ -63,7 +74,7 @@ pub struct OperandCase<'e> {
 }
 
 impl<'e> OperandCase<'e> {
-    /// The inverse of [`case`]. `None` for any other CASE.
+    /// The inverse of [`Operand::case`]. `None` for any other CASE.
     pub fn of(whens: &'e [(Expr, Expr)], otherwise: Option<&'e Expr>) -> Option<OperandCase<'e>> {
         match whens.split_first()? {
             ((Expr::Call { function, args, .. }, _), whens) if std::ptr::eq(*function, &OPERAND) => {
@@ -106,11 +117,11 @@ fn is_placeholder(expr: &Expr) -> bool {
     matches!(expr, Expr::Call { function, .. } if std::ptr::eq(*function, &VALUE))
 }
 
-/// Replaces the placeholder of a condition. Those in another CASE belong to that one.
+/// Replaces the placeholder of a condition. Those in another such CASE belong to that one.
 fn with_value(expr: &Expr, value: &Datum) -> Expr {
     match expr {
         _ if is_placeholder(expr) => Expr::Const(value.clone(), expr.ty()),
-        Expr::Case { .. } => expr.clone(),
+        Expr::Case { whens, .. } if OperandCase::of(whens, None).is_some() => expr.clone(),
         _ => datum::stack::with_stack(|| expr.map_children(&mut |child| with_value(child, value))),
     }
 }

@@ -207,9 +207,11 @@ pub fn bind_with_variables(
     context: &BindContext<'_>,
     variables: Option<&dyn Variables>,
 ) -> Result<(Statement, Uses)> {
-    let (bound, uses) = bind::statement(parsed, catalog, context, variables)?;
-    let statement = bound.complete(|query| optimize::plan(query, catalog, context.session));
-    Ok((statement.map_err(|error| to_characters(error, &parsed.source))?, uses))
+    datum::interrupt::compiling(parsed.text().len(), || {
+        let (bound, uses) = bind::statement(parsed, catalog, context, variables)?;
+        let statement = bound.complete(|query| optimize::plan(query, catalog, context.session));
+        Ok((statement.map_err(|error| to_characters(error, &parsed.source))?, uses))
+    })
 }
 
 /// The moment that a statement reads at, or the transaction that it begins: AS OF SYSTEM TIME. `None` is the present.
@@ -236,5 +238,7 @@ pub fn bind_execute(
     catalog: &dyn CatalogView,
     context: &BindContext<'_>,
 ) -> Result<Vec<Expr>> {
-    bind::execute_arguments(args, name, types, catalog, context)
+    datum::interrupt::compiling(args.source.len(), || {
+        bind::execute_arguments(args, name, types, catalog, context)
+    })
 }

@@ -93,7 +93,8 @@ impl Query {
             rel.map_exprs(&mut |expr| expr.substitute(params, &[]));
         }
         query.depends.clone_from(&self.depends_on);
-        super::plan_once(query, catalog, session).map(Some)
+        let bytes = params.iter().map(Datum::memory_size).sum();
+        datum::interrupt::compiling(bytes, || super::plan_once(query, catalog, session)).map(Some)
     }
 
     /// Whether the two plans have the same nodes, and read the same indexes in the same way.

@@ -425,11 +425,11 @@ fn is_not(condition: &Expr, truth: bool) -> Expr {
     Expr::Not(Box::new(is(condition, truth)))
 }
 
-/// Replaces the placeholder of [`sql_eval::operand`]. Those in another CASE belong to that one.
+/// Replaces the placeholder of [`sql_eval::operand`]. Those in another such CASE belong to that one.
 fn with_operand(expr: &Expr, operand: &Expr) -> Expr {
     match expr {
         Expr::Call { function, .. } if function.name == "case_value" => operand.clone(),
-        Expr::Case { .. } => expr.clone(),
+        Expr::Case { whens, .. } if OperandCase::of(whens, None).is_some() => expr.clone(),
         _ => with_stack(|| expr.map_children(&mut |child| with_operand(child, operand))),
     }
 }

@@ -15,6 +15,8 @@ use crate::plan::KeyBounds;
 
 /// Most parts of one scan. A list that would exceed this becomes an array, and an OR becomes a filter.
 const PARTS_MAX: usize = 1000;
+/// Most combinations of several parts with the elements of an array. Beyond that the array is a filter.
+const COMBINATIONS_MAX: usize = 100_000;
 /// Most bounds of one range. Further ones are filters.
 const ENDS_MAX: usize = 8;
 /// An OR inside of more levels than this counts as one condition.
@@ -60,7 +62,9 @@ impl Ranges {
                 out.note(sarg);
                 continue;
             }
-            if let Some((sarg, array)) = own().find_map(|sarg| Some((sarg, sarg.test.as_array()?))) {
+            let mut arrays = own().filter_map(|sarg| Some((sarg, sarg.test.as_array()?)));
+            let fits = |array: &Expr| parts == 1 || parts * known_elements(array) <= COMBINATIONS_MAX;
+            if let Some((sarg, array)) = arrays.find(|(_, array)| fits(array)) {
                 out.bounds.iter_mut().for_each(|part| part.any = Some(array.clone()));
                 out.note(sarg);
             } else if let Some(sarg) = own().find(|sarg| matches!(sarg.test, Test::Null)) {
@@ -96,6 +100,15 @@ impl Ranges {
     /// The most key columns that one of the parts bounds.
     pub(super) fn depth(&self) -> usize {
         self.bounds.iter().map(KeyBounds::depth).max().unwrap_or(0)
+    }
+}
+
+/// The number of elements of an array, or 1 if only the execution knows it.
+fn known_elements(array: &Expr) -> usize {
+    match array {
+        Expr::Array(items, _) => items.len(),
+        Expr::Const(value, _) => value.as_array().map_or(1, |array| array.items.len()),
+        _ => 1,
     }
 }
 
@@ -140,9 +153,18 @@ impl<'e> Union<'e> {
         let first = wanted.conds.len();
         let mut all = Ranges { bounds: Vec::new(), used: vec![self.cond], enforced: (0..first).collect() };
         let mut narrowing = Vec::with_capacity(self.branches.len());
+        // Each branch repeats a list among the scan's conditions.
+        let mut repeated = 0;
         for (conds, sargs) in &self.branches {
             let Ranges { bounds, used, enforced } = Ranges::of(columns, declared, sargs.iter().chain(others));
             if used.iter().all(|cond| *cond < first) || all.bounds.len() + bounds.len() > PARTS_MAX {
+                return None;
+            }
+            if used.iter().any(|cond| *cond < first) {
+                repeated +=
+                    bounds.iter().filter_map(|part| part.any.as_ref()).map(known_elements).sum::<usize>();
+            }
+            if repeated > COMBINATIONS_MAX {
                 return None;
             }
             let is_whole = enforced.iter().filter(|cond| **cond >= first).count() == conds.len();

@@ -234,6 +234,15 @@ impl Binder<'_> {
         (Rel::Scan { table, cols: scanned, skips_locked: false }, cols)
     }
 
+    /// Returns 42P17 if so many views enclose this one that they must refer to each other.
+    pub(super) fn check_view_depth(&self, view: &TableDescriptor) -> Result<()> {
+        if self.views.depth < VIEW_DEPTH_MAX {
+            return Ok(());
+        }
+        let message = format!("infinite recursion detected in rules for relation \"{}\"", view.name);
+        Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message))
+    }
+
     /// Replaces a view by its query. Names of the outer query are not visible in it.
     pub(super) fn view(
         &mut self,
@@ -241,12 +250,7 @@ impl Binder<'_> {
         text: &str,
         path: &[String],
     ) -> Result<(Rel, Vec<ColId>)> {
-        if self.views.depth >= VIEW_DEPTH_MAX {
-            return Err(Error::new(
-                sqlstate::INVALID_OBJECT_DEFINITION,
-                format!("infinite recursion detected in rules for relation \"{}\"", table.name),
-            ));
-        }
+        self.check_view_depth(table)?;
         self.views.count += 1;
         self.search_for_xmin(text);
         let (query, levels) = crate::parse::parse_view(text).map_err(without_position)?;

@@ -173,6 +173,8 @@ pub(crate) struct Binder<'a> {
     /// What the statement needs privileges for.
     pub(crate) uses: uses::Uses,
     pub(crate) views: ViewState,
+    /// The calls of [`Binder::repeating`] so far.
+    repetitions: u64,
     pub(crate) policies: PolicyState,
     pub(crate) routine: RoutineState<'a>,
     /// An expression has a collation that no column shows: see [`Binder::uses_collations`].
@@ -256,6 +258,7 @@ impl<'a> Binder<'a> {
             mentions: None,
             uses: uses::Uses::default(),
             views: ViewState::default(),
+            repetitions: 0,
             policies: PolicyState::default(),
             routine: RoutineState::default(),
             names_collation: false,

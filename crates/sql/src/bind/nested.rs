@@ -59,8 +59,9 @@ pub fn bind_in_routine(
         let kind = CteKind::Work(transition_table_id(at), 0);
         binder.cte_scope.push(CteEntry { name: (*name).into(), columns: columns.to_vec(), kind });
     }
-    let statement = binder
-        .bind_statement(&parsed.statement, parsed)
-        .and_then(|bound| bound.complete(|query| crate::optimize::plan(query, catalog, context.session)));
+    let statement = datum::interrupt::compiling(parsed.text().len(), || {
+        let bound = binder.bind_statement(&parsed.statement, parsed)?;
+        bound.complete(|query| crate::optimize::plan(query, catalog, context.session))
+    });
     Ok((statement.map_err(|error| to_characters(error, &parsed.source))?, binder.finish_uses()))
 }

@@ -35,7 +35,7 @@ pub(super) fn alone<T>(catalog: &dyn CatalogView, f: impl FnOnce(&mut Binder<'_>
     };
     let mut binder = Binder::new(catalog, &ctx, Arc::from(""));
     binder.stored_text = true;
-    f(&mut binder).map_err(without_position)
+    datum::interrupt::compiling(0, || f(&mut binder)).map_err(without_position)
 }
 
 /// Binds stored text over a table's row: a CHECK condition, a generated column, an index key or predicate.

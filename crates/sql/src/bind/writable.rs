@@ -156,7 +156,11 @@ impl Binder<'_> {
                 if !table.triggers.has_row_trigger(TriggerTiming::InsteadOf, event) =>
             {
                 let path = search_path.iter().filter_map(|name| self.catalog.schema(name)).collect();
-                self.through_view(&table, query, path, (verb, event))
+                self.check_view_depth(&table)?;
+                self.views.depth += 1;
+                let target = crate::with_stack(|| self.through_view(&table, query, path, (verb, event)));
+                self.views.depth -= 1;
+                target
             }
             RelationKind::Table if table.materialized.is_some() => Err(Error::new(
                 sqlstate::WRONG_OBJECT_TYPE,

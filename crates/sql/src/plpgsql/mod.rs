@@ -75,7 +75,7 @@ pub fn parse(
     let located = |error: Error| to_characters(error, body).in_query(body);
     let binder = Binder::new(catalog, context, body.into());
     let mut compiler = Compiler::new(body, header, binder).map_err(located)?;
-    match compiler.routine() {
+    match datum::interrupt::compiling(body.len(), || compiler.routine()) {
         Ok(block) => Ok(compiler.finish(block)),
         Err(error) if error.fields().position.is_some() => Err(located(error)),
         Err(error) => {

@@ -26,6 +26,7 @@ impl Lowering<'_> {
             return Ok((with_stack(|| self.expr(collated.value))?.0, derived(collated.collation)));
         }
         let (mut inputs, mut failed) = (Vec::new(), None);
+        let outer_operand = matches!(e, Expr::Case { .. }).then(|| self.operand.clone());
         let mut rebuilt = e.map_children(&mut |child| match with_stack(|| self.expr(child)) {
             Ok((lowered, derivation)) => {
                 inputs.push(derivation);
@@ -37,6 +38,9 @@ impl Lowering<'_> {
             }
         });
         failed.map_or(Ok(()), Err)?;
+        if let Some(outer) = outer_operand {
+            self.operand = outer;
+        }
         if let Expr::Call { function, args, .. } = &mut rebuilt {
             self.pass_collation(function.name, args, &mut inputs)?;
         }

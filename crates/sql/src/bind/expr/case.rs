@@ -18,7 +18,8 @@ impl Binder<'_> {
         let operand = match operand {
             Some(o) => {
                 let bound = self.expr(o)?;
-                Some((self.resolve_unknown(bound)?, o.pos))
+                let bound = self.resolve_unknown(bound)?;
+                Some((self.case_operand(bound), o.pos))
             }
             None => None,
         };
@@ -33,10 +34,7 @@ impl Binder<'_> {
             conditions.push(match &operand {
                 Some((o, at)) => {
                     let op = OpName { symbol: "=".into(), schema: None, pos };
-                    self.operator_call(
-                        &op,
-                        vec![(sql_eval::operand::compared(o), *at), (condition, when.pos)],
-                    )?
+                    self.operator_call(&op, vec![(o.compared(), *at), (condition, when.pos)])?
                 }
                 None => self.coerce_bool(condition, when.pos, "CASE/WHEN")?,
             });
@@ -64,7 +62,7 @@ impl Binder<'_> {
             None => None,
         };
         Ok(match operand {
-            Some((operand, _)) => sql_eval::operand::case(operand, out, otherwise, ty),
+            Some((operand, _)) => operand.case(out, otherwise, ty),
             None => Expr::Case { whens: out, otherwise, ty },
         })
     }

@@ -7,10 +7,12 @@ use datum::semantics::Semantics;
 use datum::{Datum, Error, Result, Type};
 use sql_eval::Expr;
 use sql_eval::expr::InList;
+use sql_eval::operand::Operand;
 
 use crate::bind::Binder;
 use crate::logical::volatile;
 use crate::parse::ast::{self, ExprKind, OpName, Pos};
+use crate::stack::{DEPTH_MAX, too_deep};
 
 impl Binder<'_> {
     pub(super) fn binary(&mut self, op: &OpName, left: &ast::Expr, right: &ast::Expr) -> Result<Expr> {
@@ -112,13 +114,21 @@ impl Binder<'_> {
             "<" | "<=" | ">" | ">=" => {
                 // The result is x1 < y1 OR (x1 = y1 AND (x2 < y2 OR …)). Only the last comparison keeps the = of <=.
                 // The condition x1 <= y1 follows from it. It is added, because an index scan can use it as a bound.
-                let first = a.first().cloned().zip(b.first().cloned()).filter(|_| a.len() > 1);
+                if a.len() > DEPTH_MAX as usize {
+                    return Err(too_deep());
+                }
+                let first =
+                    a.first().zip(b.first()).filter(|(x, y)| a.len() > 1 && self.may_copy_fields(x, y));
+                let first = first.map(|(x, y)| (x.clone(), y.clone()));
                 let strict = OpName { symbol: symbol[..1].into(), schema: None, pos: op.pos };
                 let equal = OpName { symbol: "=".into(), schema: None, pos: op.pos };
                 let mut out: Option<Expr> = None;
                 for (x, y) in a.into_iter().zip(b).rev() {
                     out = Some(match out {
                         None => self.operator_call(op, vec![x, y])?,
+                        Some(rest) if !self.may_copy_fields(&x, &y) => {
+                            self.compare_fields_once([&strict, &equal], [x, y], rest)?
+                        }
                         Some(rest) => {
                             let less = self.operator_call(&strict, vec![x.clone(), y.clone()])?;
                             let same = self.operator_call(&equal, vec![x, y])?;
@@ -140,6 +150,33 @@ impl Binder<'_> {
             .hint("Row comparison operators must be associated with btree operator families.")
             .at(op.pos as usize)),
         }
+    }
+
+    fn may_copy_fields(&self, x: &(Expr, Pos), y: &(Expr, Pos)) -> bool {
+        !self.is_too_large_to_copy(&x.0) && !self.is_too_large_to_copy(&y.0)
+    }
+
+    /// `x < y OR (x = y AND rest)` as a CASE over `ROW(x, y)`, which evaluates each field once.
+    fn compare_fields_once(
+        &mut self,
+        [less, equal]: [&OpName; 2],
+        mut pair: [(Expr, Pos); 2],
+        rest: Expr,
+    ) -> Result<Expr> {
+        let mut fields = Vec::new();
+        let placeholder = Operand::Once(Expr::Row(Vec::new(), None)).compared();
+        // A literal or a parameter may still lack its type.
+        for (value, _) in pair.iter_mut().filter(|(value, _)| !value.children().is_empty()) {
+            let field = Expr::Field(Box::new(placeholder.clone()), fields.len() as u32, value.ty());
+            fields.push(std::mem::replace(value, field));
+        }
+        let is_less = self.operator_call(less, pair.to_vec())?;
+        let whens = vec![
+            (is_less.clone(), Expr::bool(true)),
+            (self.operator_call(equal, pair.into())?, rest),
+            (Expr::Not(Box::new(is_less)), Expr::bool(false)),
+        ];
+        Ok(Operand::Once(Expr::Row(fields, None)).case(whens, None, Type::Bool))
     }
 
     pub(super) fn is_distinct(
@@ -287,8 +324,10 @@ impl Binder<'_> {
             }
         }
         let mut tests = Vec::with_capacity(list.len());
-        for item in list {
-            tests.push(self.binary(&op, left, item)?);
+        // A long list counts like one repetition: only nesting makes them many.
+        for (at, item) in list.iter().enumerate() {
+            let bind = |binder: &mut Self| binder.binary(&op, left, item);
+            tests.push(if at == 1 { self.repeating(bind)? } else { bind(self)? });
         }
         let found = if tests.len() == 1 { tests.remove(0) } else { Expr::Or(tests) };
         Ok(if negated { Expr::Not(Box::new(found)) } else { found })

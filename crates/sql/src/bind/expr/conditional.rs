@@ -4,6 +4,7 @@ use datum::error::sqlstate;
 use datum::semantics::Semantics;
 use datum::{Datum, Error, Result};
 use sql_eval::Expr;
+use sql_eval::operand::Operand;
 
 use crate::bind::Binder;
 use crate::bind::conditional_subqueries::only_where;
@@ -45,7 +46,8 @@ impl Binder<'_> {
     pub(super) fn null_if(&mut self, a: &ast::Expr, b: &ast::Expr, pos: Pos) -> Result<Expr> {
         let (left, right) = (self.expr(a)?, self.expr(b)?);
         let op = OpName { symbol: "=".into(), schema: None, pos };
-        let compared = sql_eval::operand::compared(&left);
+        let left = self.case_operand(left);
+        let compared = left.compared();
         let test = self.operator_call(&op, vec![(compared.clone(), a.pos), (right, b.pos)])?;
         // The result has the type that the operator takes on the left: `NULLIF(1, 2.5)` is numeric.
         let taken = match &test {
@@ -57,14 +59,9 @@ impl Binder<'_> {
             Expr::Cast { expr, explicit: false, .. } if self.semantics == Semantics::Legacy => *expr,
             other => other,
         };
-        let (result, value) = (taken.ty(), if crate::logical::volatile(&left) { compared } else { taken });
+        let (result, value) = (taken.ty(), if matches!(left, Operand::Once(_)) { compared } else { taken });
         let ty = value.ty();
-        let case = sql_eval::operand::case(
-            left,
-            vec![(test, Expr::Const(Datum::Null, ty))],
-            Some(Box::new(value)),
-            ty,
-        );
+        let case = left.case(vec![(test, Expr::Const(Datum::Null, ty))], Some(Box::new(value)), ty);
         self.coerce(case, pos, result)
     }
 }

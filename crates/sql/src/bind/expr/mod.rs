@@ -5,6 +5,7 @@ mod case;
 mod compare;
 mod conditional;
 mod predicate;
+mod repeated;
 mod subquery;
 mod type_name;
 

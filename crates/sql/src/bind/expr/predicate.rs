@@ -92,10 +92,11 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let op = |symbol: &str| OpName { symbol: symbol.into(), schema: None, pos };
         let test = |low: &ast::Expr, high: &ast::Expr, b: &mut Self| -> Result<Expr> {
+            let mut compare = |symbol, bound| b.repeating(|b| b.binary(&op(symbol), expr, bound));
             if negated {
-                Ok(Expr::Or(vec![b.binary(&op("<"), expr, low)?, b.binary(&op(">"), expr, high)?]))
+                Ok(Expr::Or(vec![compare("<", low)?, compare(">", high)?]))
             } else {
-                Ok(Expr::And(vec![b.binary(&op(">="), expr, low)?, b.binary(&op("<="), expr, high)?]))
+                Ok(Expr::And(vec![compare(">=", low)?, compare("<=", high)?]))
             }
         };
         if !symmetric {
