@@ -6,6 +6,7 @@ use std::cmp::Ordering;
 
 use base::memory::Reservation;
 use datum::error::sqlstate;
+use datum::interrupt::{checkpoint, stoppable};
 use datum::{Batch, Datum, Result};
 use sql::plan::SortKey;
 pub(crate) use sql_eval::program::sort_order as compare;
@@ -79,7 +80,10 @@ impl<'p> Sort<'p> {
             None => None,
         };
         let keys = &*self.keys;
-        let order = |a: &KeyedRow, b: &KeyedRow| compare_keys(a, b, keys);
+        let order = |a: &KeyedRow, b: &KeyedRow| {
+            checkpoint();
+            compare_keys(a, b, keys)
+        };
         let mut memory = cx.state.memory.reservation();
         let mut rows: Vec<KeyedRow> = Vec::new();
         let mut runs = Runs::default();
@@ -106,7 +110,7 @@ impl<'p> Sort<'p> {
             if let Some(limit) = limit
                 && rows.len() >= limit.saturating_mul(2).saturating_add(BATCH_ROWS.get())
             {
-                rows.sort_by(order);
+                stoppable(|| rows.sort_by(order))?;
                 rows.truncate(limit);
                 last = rows.last().map(|row| row[..keys.len()].to_vec());
                 let kept: u64 = rows.iter().map(|row| row_bytes(row) + 24).sum();
@@ -114,13 +118,13 @@ impl<'p> Sort<'p> {
                 memory.shrink(held.saturating_sub(kept));
             }
             if memory.bytes() > cx.state.work_mem || grown.is_err() {
-                rows.sort_by(order);
+                stoppable(|| rows.sort_by(order))?;
                 write_run(std::mem::take(&mut rows), &mut runs, &|a, b| compare_keys(a, b, keys), cx).await?;
                 memory.clear();
             }
             cx.yield_point().await?;
         }
-        rows.sort_by(order);
+        stoppable(|| rows.sort_by(order))?;
         if let Some(limit) = limit {
             rows.truncate(limit);
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use datum::Error;
 use datum::error::sqlstate;
+use datum::interrupt::Interrupt;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -185,9 +186,27 @@ impl CancelHandle {
             return Err(error);
         }
         if self.0.cancel.load(Ordering::Acquire) != 0 {
-            return Err(canceled());
+            return Err(Interrupt::Canceled.into());
         }
         Ok(())
+    }
+
+    /// Why a computation of the running statement has to stop. It cannot wait for timers, so this reads the clock.
+    pub fn interrupt(&self, deadline: Option<Instant>) -> Option<Interrupt> {
+        let now = Instant::now();
+        let is_late = self.0.transaction.lock().deadline().is_some_and(|at| at <= now);
+        if is_late && self.end_error().is_none() {
+            self.terminate(Reason::TransactionTimeout);
+        }
+        if self.check().is_err() {
+            return Some(Interrupt::Canceled);
+        }
+        deadline.is_some_and(|at| at <= now).then_some(Interrupt::TimedOut)
+    }
+
+    /// The error of a statement that was interrupted.
+    pub fn error_for(&self, interrupt: Interrupt) -> Error {
+        self.end_error().unwrap_or_else(|| interrupt.into())
     }
 
     /// Resolves when the running statement has to stop.
@@ -202,10 +221,6 @@ impl CancelHandle {
             self.changed_or_late(changed).await;
         }
     }
-}
-
-fn canceled() -> Error {
-    Error::new(sqlstate::QUERY_CANCELED, "canceling statement due to user request")
 }
 
 #[cfg(test)]

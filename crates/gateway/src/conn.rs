@@ -13,6 +13,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::interrupt::watch;
 use bytes::{Bytes, BytesMut};
 use datum::Error;
 use datum::error::sqlstate;
@@ -23,6 +24,7 @@ use pgwire::messages::extendedquery::{Bind, Describe, Parse};
 use pgwire::messages::startup::{Authentication, BackendKeyData, SecretKey};
 use pgwire::messages::{PgWireBackendMessage, PgWireFrontendMessage};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use tokio_util::sync::CancellationToken;
 
 use crate::Gateway;
 use crate::error::{ErrorSeverity, with_hint};
@@ -77,7 +79,7 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
     greet(&mut sink, &session, &entry);
     let framer = Framer::new(gateway.config.statement_bytes_max);
     let (cancel, shared, wire) = (session.cancel_handle(), session.shared().clone(), sink.wire.clone());
-    let (drain, terminate) = (Watched::new(&gateway.drain), Watched::new(&terminate));
+    let drain = Watched::new(&gateway.drain);
     let mut connection = Connection {
         gateway,
         reader,
@@ -89,11 +91,11 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
         shared,
         cancel,
         drain,
-        terminate,
+        terminate: Watched::new(&terminate),
         replication,
         skip_to_sync: false,
     };
-    let ended = connection.run().await;
+    let ended = connection.run(&terminate).await;
     let is_stuck = matches!(ended, Err(Closing::Stuck));
     match ended {
         Ok(()) | Err(Closing::Terminate) => {}
@@ -246,12 +248,24 @@ where
     R: AsyncRead + Unpin + Send,
     W: AsyncWrite + Unpin + Send,
 {
-    async fn run(&mut self) -> Result<(), Closing> {
+    async fn run(&mut self, terminate: &CancellationToken) -> Result<(), Closing> {
         self.sink.flush().await?;
         let admission = self.gateway.node.coordinator.settings().admission.clone();
+        let shared = self.shared.clone();
+        // A long computation keeps this task from noticing these events by itself. Its statement sees the handle.
+        let is_abandoned = || {
+            if base::long_polls::is_long() {
+                if terminate.is_cancelled() {
+                    shared.cancel.terminate(exec::cancel::Reason::Shutdown);
+                } else if shared.connection.socket.is_peer_gone() {
+                    shared.cancel.terminate(exec::cancel::Reason::Disconnect);
+                }
+            }
+            None
+        };
         loop {
             let frame = self.next_frame().await?;
-            admission.paced(std::pin::pin!(self.handle(frame))).await?;
+            watch(&is_abandoned, std::pin::pin!(admission.paced(std::pin::pin!(self.handle(frame))))).await?;
             if self.sink.is_full() {
                 self.sink.flush().await?;
             }

@@ -1,10 +1,11 @@
 //! The server side of a link: a connection on which another node sends calls.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Weak};
 
 use base::env::Stream;
+use base::interrupt::{self, Interrupt};
 use base::map::HashMap;
 use base::version::Version;
 use bytes::Bytes;
@@ -168,6 +169,7 @@ async fn receive(
                     let message = reassemble(fragments.remove(&frame.id).unwrap_or_default(), frame.body);
                     let (answering, outbox) = (from.call(shared, message), outbox.clone());
                     let (done, id) = (Arc::downgrade(&calls), frame.id);
+                    let answering = while_wanted(answering, done.clone(), id);
                     // Locked until the task is inserted, so that the task cannot remove itself before.
                     let mut running = calls.lock();
                     let guard = PanicGuard(panicked.clone());
@@ -212,6 +214,15 @@ async fn receive(
     }
 }
 
+/// An abort takes effect only between two polls. This also stops an expression that computes within one.
+async fn while_wanted<T>(mut answering: BoxFuture<'static, T>, calls: Weak<Calls>, id: u64) -> T {
+    let is_cancelled = || {
+        let is_wanted = calls.upgrade().is_some_and(|calls| calls.lock().contains_key(&id));
+        (!is_wanted).then_some(Interrupt::Canceled)
+    };
+    interrupt::watch(&is_cancelled, answering.as_mut()).await
+}
+
 /// The work for each message of a batch. A call is answered as soon as it ends, and can be cancelled alone (AP4).
 fn begin_batch(
     shared: &Shared,
@@ -229,7 +240,8 @@ fn begin_batch(
             }
             Kind::Call => {
                 let id = frame.id;
-                let (answering, handle) = abortable(from.call(shared, frame.body));
+                let answering = while_wanted(from.call(shared, frame.body), Arc::downgrade(calls), id);
+                let (answering, handle) = abortable(answering);
                 calls.lock().insert(id, Running::InBatch(handle));
                 let outbox = outbox.clone();
                 let calls = calls.clone();

@@ -52,8 +52,16 @@ impl Expr {
             Expr::Column(i, _) => column(row, *i).cloned(),
             Expr::Param(i, _) => param(ctx, *i).cloned(),
             Expr::Register(i, _) => register(ctx, *i).cloned(),
-            inner => with_stack(|| inner.eval_inner(row, ctx)),
+            inner => inner.eval_node(row, ctx),
         }
+    }
+
+    /// The test for an interrupt comes last, because a function may have taken its error for a result.
+    #[inline]
+    fn eval_node(&self, row: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
+        let value = with_stack(|| self.eval_inner(row, ctx));
+        datum::interrupt::check()?;
+        value
     }
 
     /// Whether it is true over a row: neither false nor NULL.
@@ -102,7 +110,7 @@ impl Expr {
             Expr::Register(i, _) => register(ctx, *i),
             Expr::Cast { .. } if let Some(value) = self.stored(row) => Ok(value),
             inner => {
-                scratch.set(with_stack(|| inner.eval_inner(row, ctx))?);
+                scratch.set(inner.eval_node(row, ctx)?);
                 Ok(scratch)
             }
         }
@@ -474,6 +482,7 @@ fn any_all(
     }
     let mut unknown = false;
     for item in &items.items {
+        datum::interrupt::check()?;
         let one = match plain {
             Some(_) if value.is_null() || item.is_null() => Datum::Null,
             Some(comparison) => Datum::Bool(comparison.holds(value.compare(item))),

@@ -68,6 +68,8 @@ pub struct SessionShared {
     pub started: i64,
     /// Cancels its statements, or ends it.
     pub cancel: CancelHandle,
+    /// Counts its prepared statements and cursors. The session enforces their limit.
+    pub kept_memory: base::memory::Account,
     activity: Mutex<Activity>,
     /// See [`SessionShared::is_audited`].
     audited: AtomicBool,
@@ -206,6 +208,7 @@ impl SessionShared {
             },
             started,
             cancel: CancelHandle::new(),
+            kept_memory: base::memory::Account::root("what a session keeps", u64::MAX),
             activity: Mutex::new(Activity { state: "idle", state_change: started, ..Activity::default() }),
             audited: AtomicBool::new(settings.fast().audit != Classes::default()),
             settings: Mutex::new(settings),

@@ -84,6 +84,7 @@ impl Session {
     pub(super) async fn add_portal(&mut self, mut portal: Portal) -> Result<()> {
         self.enter_block();
         if portal.name.as_ref().is_some_and(|name| !name.is_empty()) {
+            portal.memory = Some(Arc::new(self.reserve_portal(&portal)?));
             portal.created = self.node.now();
             portal.logged = true;
             self.note_bound(&portal);
@@ -139,6 +140,7 @@ impl Session {
             return Err(Error::unsupported(format!("{what} ... FOR UPDATE"))
                 .detail(format!("{which} cursors must be READ ONLY.")));
         }
+        let memory = Some(Arc::new(self.reserve_portal(portal)?));
         let state = self.statement_state(portal.params.clone())?;
         let query = self.plan_for(Arc::new(query.clone()), &Default::default(), &state)?;
         self.pass_cursors(&query, portal, &state);
@@ -152,6 +154,7 @@ impl Session {
             point_read: Default::default(),
             weak_locks: Default::default(),
             custom_tries: Default::default(),
+            bytes: 0,
             versions: BoundVersions { version: 0, local: 0, present: 0, analyzed: 0, settings: 0 },
             denied: None,
             objects: Default::default(),
@@ -170,6 +173,7 @@ impl Session {
         let cursor = Portal {
             name: Some(name.to_owned()),
             progress: Progress::Open(Box::new(rows)),
+            memory,
             sees,
             savepoints,
             logged: true,

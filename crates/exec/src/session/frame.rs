@@ -428,6 +428,7 @@ impl<'a> Frame<'a> {
         }
         let mut portal = Portal::new(planned.prepared.clone(), params, Vec::new());
         portal.params_memory = Some(Arc::new(params_memory));
+        portal.memory = Some(Arc::new(self.session.reserve_portal(&portal)?));
         let opened = self.open(planned, &mut portal).await;
         self.session.audit_in_routine(&planned.prepared, opened.as_ref().err());
         let locks = planned.bound.query.as_ref().is_some_and(|query| query.writes);

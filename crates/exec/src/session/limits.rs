@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use datum::Error;
 use datum::error::sqlstate;
+use datum::{Error, Result};
 use exec_state::api::TxnStatus;
 use tokio::time::Instant;
 
@@ -18,6 +18,19 @@ impl Session {
     pub(crate) fn statement_deadline(&self) -> Option<Instant> {
         let limit = self.shared.change_settings(|settings| settings.fast().statement_timeout);
         limit.map(|limit| Instant::now() + limit)
+    }
+
+    /// Runs a computation that can be stopped like a statement, even if none runs: Parse and Describe plan too.
+    pub(super) fn cancellable<T>(&self, compute: impl FnOnce() -> Result<T>) -> Result<T> {
+        let cancel = &self.shared.cancel;
+        if cancel.is_running() {
+            return compute();
+        }
+        let deadline = self.statement_deadline();
+        cancel.begin();
+        let (result, interrupt) = base::interrupt::watching(&|| cancel.interrupt(deadline), compute);
+        cancel.end();
+        interrupt.map_or(result, |interrupt| Err(cancel.error_for(interrupt)))
     }
 
     /// Waits until the locks of an ended transaction or savepoint are released: when the client gets the answer, others can take

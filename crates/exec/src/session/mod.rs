@@ -33,6 +33,7 @@ mod function_call;
 mod isolation;
 mod job_request;
 mod jobs;
+mod kept_memory;
 mod limits;
 mod listen;
 mod lock_table;
@@ -428,8 +429,7 @@ impl Session {
             }
         }
         self.observe_preparation(Some(&prepared), began, parsed_at);
-        self.add_statement(name, prepared, false);
-        Ok(())
+        self.add_statement(name, prepared, false)
     }
 
     fn statement(&self, name: &str) -> Result<Arc<Prepared>> {

@@ -158,6 +158,7 @@ impl Session {
             hints.iter().map(|hint| hint.map(|ty| snapshot.present_type(ty))).collect();
         let context = session.bind_context(&hints);
         let began = (parsed.kind() == StatementKind::Explain).then(|| self.node.env.clock().monotonic());
+        let heap_before = base::heap::thread_bytes();
         let (statement, uses) = {
             let tables =
                 self.nesting.tables.iter().map(|table| (table.name.as_str(), table.columns.as_slice()));
@@ -169,8 +170,9 @@ impl Session {
                 stores_choices: self.node.version.is_active(Version::RELEASE_0_5),
                 inlines: true,
             };
-            sql::bind_in_routine(parsed, &session.catalog, &context, &names)?
+            self.cancellable(|| sql::bind_in_routine(parsed, &session.catalog, &context, &names))?
         };
+        let bytes = base::heap::growth_since(heap_before);
         let as_owner = super::refresh::bind_as_owner(&statement, &session)?;
         let (mut statement, uses, rights) = as_owner.unwrap_or((statement, uses, session.rights.clone()));
         if matches!(statement, Statement::CreateView(_) | Statement::Policy(_))
@@ -227,7 +229,7 @@ impl Session {
         {
             query.depends_on.extend(privileges::role_reads(&session.rights));
         }
-        Ok(Bound { denied, objects, ..self.describe(statement, parsed.kind(), versions).await? })
+        Ok(Bound { denied, objects, bytes, ..self.describe(statement, parsed.kind(), versions).await? })
     }
 
     /// The parameter types that are known before the statement is bound. Parameters in AS OF SYSTEM TIME are not part
@@ -340,6 +342,7 @@ impl Session {
             point_read,
             weak_locks,
             custom_tries,
+            bytes: 0,
         })
     }
 

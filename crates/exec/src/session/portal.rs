@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use base::memory::Reservation;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use exec_state::api::{Field, Format};
@@ -31,6 +32,8 @@ pub(super) struct Prepared {
     pub simple: bool,
     /// Its row in pg_prepared_statements, if it has a name.
     pub listed: OnceLock<Arc<ListedStatement>>,
+    /// Its part of what the session keeps, if it has a name.
+    pub memory: OnceLock<Reservation>,
     /// The result of the last binding.
     bound: Mutex<Option<Arc<Bound>>>,
     /// What the first binding returned. It never changes.
@@ -52,6 +55,7 @@ impl Prepared {
             text,
             simple: false,
             listed: OnceLock::new(),
+            memory: OnceLock::new(),
             bound: Mutex::default(),
             described: OnceLock::new(),
         }
@@ -152,6 +156,8 @@ pub(super) struct Bound {
     /// Its weak table locks. They are found when it first takes them.
     pub weak_locks: OnceLock<WeakLocks>,
     pub custom_tries: super::custom_plan::Tries,
+    /// The memory that binding and planning have left allocated.
+    pub bytes: u64,
 }
 
 impl Bound {
@@ -203,6 +209,8 @@ pub(super) struct Portal {
     pub params: Arc<[Datum]>,
     /// The memory of `params`, if they come from the variables of a routine.
     pub params_memory: Option<Arc<VariableMemory>>,
+    /// Its part of what the session keeps, if it has a name.
+    pub memory: Option<Arc<Reservation>>,
     /// The formats that Bind gave: none, one for all, or one for each column.
     pub formats: Vec<Format>,
     pub progress: Progress,
@@ -256,6 +264,7 @@ impl Portal {
             prepared,
             params,
             params_memory: None,
+            memory: None,
             formats,
             progress: Progress::New,
             as_of_tx: None,
@@ -278,6 +287,7 @@ impl Portal {
             prepared: self.prepared.clone(),
             params: self.params.clone(),
             params_memory: self.params_memory.clone(),
+            memory: self.memory.clone(),
             formats: self.formats.clone(),
             progress: Progress::New,
             as_of_tx: None,

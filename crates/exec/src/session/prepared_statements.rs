@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use datum::Result;
 use exec_state::state::ListedStatement;
 use system_views::PreparedStatement;
 
@@ -10,7 +11,16 @@ use super::portal::Prepared;
 
 impl Session {
     /// Adds a statement that has been bound. `from_sql`: it comes from PREPARE, not from the protocol.
-    pub(super) fn add_statement(&mut self, name: &str, prepared: Arc<Prepared>, from_sql: bool) {
+    pub(super) fn add_statement(
+        &mut self,
+        name: &str,
+        prepared: Arc<Prepared>,
+        from_sql: bool,
+    ) -> Result<()> {
+        if !name.is_empty() {
+            let memory = self.reserve_statement(&prepared)?;
+            prepared.memory.get_or_init(|| memory);
+        }
         // What a routine prepares ends with the statement that has called it.
         if !name.is_empty() && !self.is_nested {
             let bound = prepared.last_bound();
@@ -27,6 +37,7 @@ impl Session {
             self.shared.prepared.lock().insert(name.to_owned(), listed);
         }
         self.statements.insert(name.to_owned(), prepared);
+        Ok(())
     }
 
     /// Close of a statement; no error if there is none.

@@ -5,10 +5,11 @@
 //! statements skip are boxed, here and in all code on their path.
 
 use std::future::{Future, poll_fn};
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
 
+use base::interrupt::{Interrupt, Watch};
 use base::{Timestamp, trace};
 use catalog::SessionCatalog;
 use catalog::access::Rights;
@@ -47,17 +48,26 @@ pub(super) struct Run {
     pub max_rows: usize,
 }
 
-/// Stops `work` when its statement is cancelled or the deadline has passed.
+/// Stops `work` when its statement is cancelled or the deadline has passed, whether it waits or computes.
 pub(crate) async fn guard<T>(
     cancel: &CancelHandle,
     deadline: Option<Instant>,
     work: impl Future<Output = Result<T>>,
 ) -> Result<T> {
-    let mut work = pin!(work);
+    let (mut work, mut watch) = (pin!(work), Watch::default());
+    let mut work =
+        poll_fn(|cx| match watch.poll(&|| cancel.interrupt(deadline), || work.as_mut().poll(cx)) {
+            (polled, None) => polled,
+            // The work may have swallowed the error, so its result does not count.
+            (polled, Some(interrupt)) => Poll::Ready(Err(match (polled, cancel.error_for(interrupt)) {
+                (Poll::Ready(Err(own)), error) if own.code() == error.code() => own,
+                (_, error) => error,
+            })),
+        });
     if deadline.is_none() && !cancel.has_deadline() {
         // Most work ends without waiting, and then nothing has to be watched.
         cancel.check()?;
-        if let Poll::Ready(done) = poll_fn(|cx| Poll::Ready(work.as_mut().poll(cx))).await {
+        if let Poll::Ready(done) = poll_fn(|cx| Poll::Ready(Pin::new(&mut work).poll(cx))).await {
             return done;
         }
     }
@@ -71,9 +81,7 @@ pub(crate) async fn guard<T>(
         // Busy work can use up the task's cooperative budget. A timer that is polled after it would never fire.
         biased;
         error = cancel.stopped() => Err(error),
-        () = timeout => {
-            Err(Error::new(sqlstate::QUERY_CANCELED, "canceling statement due to statement timeout"))
-        }
+        () = timeout => Err(Interrupt::TimedOut.into()),
         done = work => done,
     }
 }

@@ -170,7 +170,7 @@ impl Session {
                     let text = portal.prepared.text.clone();
                     let prepared = Prepared::new(Some(parsed), types.clone(), text);
                     Box::pin(self.bind_prepared(&prepared)).await?;
-                    self.add_statement(name, Arc::new(prepared), true);
+                    self.add_statement(name, Arc::new(prepared), true)?;
                     done("PREPARE")
                 }
                 Statement::Deallocate(None) => {

@@ -70,7 +70,10 @@ impl KeptRows {
     /// The result, if no rows were taken away.
     pub fn finish(&self, call: &AggregateCall, ctx: &EvalContext<'_>) -> Result<Datum> {
         let mut rows: Vec<&Vec<Datum>> = self.rows.iter().collect();
-        rows.sort_by(|a, b| call.compare_kept(a, b));
+        rows.sort_by(|a, b| {
+            datum::interrupt::checkpoint();
+            call.compare_kept(a, b)
+        });
         let mut input = SortedInput::new(call, self.count);
         rows.into_iter().try_for_each(|row| input.add(row, ctx))?;
         input.finish(ctx)
@@ -142,7 +145,10 @@ impl Accumulator {
         let Some(kept) = &mut self.kept else { return Vec::new() };
         let mut rows = std::mem::take(&mut kept.rows);
         kept.bytes = 0;
-        rows.sort_by(|a, b| call.compare_kept(a, b));
+        rows.sort_by(|a, b| {
+            datum::interrupt::checkpoint();
+            call.compare_kept(a, b)
+        });
         if call.distinct {
             rows.dedup_by(|a, b| call.compare_kept(a, b).is_eq());
         }

@@ -78,6 +78,7 @@ fn bcrypt_hash(password: &str, setting: &str) -> Result<String> {
         return Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message));
     }
     let key: Vec<u8> = password.bytes().chain([0]).take(72).collect();
+    datum::interrupt::leave_worker();
     let hash = bcrypt::bcrypt(cost, salt, &key);
     Ok(format!("$2a${cost:02}${}{}", BCRYPT_BASE64.encode(salt), BCRYPT_BASE64.encode(&hash[..23])))
 }

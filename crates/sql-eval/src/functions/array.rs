@@ -5,6 +5,7 @@ use std::sync::Arc;
 use datum::arrays::{Dimension, item_count, subscript_error};
 use datum::error::{Error, Result, invalid, sqlstate};
 use datum::get;
+use datum::interrupt::{checkpoint, stoppable};
 use datum::types::Type;
 use datum::value::{Array, Datum};
 use datum::value_limit::{collect_rows, too_large, value_bytes_max};
@@ -13,9 +14,9 @@ use crate::expr::EvalContext;
 use crate::functions::{gather, scalars, to_text};
 
 scalars! {
-    arraycontains(a: arr, b: arr) => contains(a, b);
-    arraycontained(a: arr, b: arr) => contains(b, a);
-    arrayoverlap(a: arr, b: arr) => overlaps(a, b);
+    arraycontains(a: arr, b: arr) => stoppable(|| contains(a, b));
+    arraycontained(a: arr, b: arr) => stoppable(|| contains(b, a));
+    arrayoverlap(a: arr, b: arr) => stoppable(|| overlaps(a, b));
     array_length(a: arr, n: i4) => dimension(a, n.into()).map(|d| d.len as i32);
     array_lower(a: arr, n: i4) => dimension(a, n.into()).map(|d| d.lower);
     array_upper(a: arr, n: i4) => dimension(a, n.into()).map(Dimension::upper);
@@ -58,12 +59,17 @@ fn check_growth(array: &Array) -> Result<()> {
 }
 
 fn contains(a: &Array, b: &Array) -> bool {
-    // NULLs are equal to nothing here.
-    b.items.iter().all(|x| !x.is_null() && a.items.iter().any(|y| x == y))
+    b.items.iter().all(|item| has(a, item))
 }
 
 fn overlaps(a: &Array, b: &Array) -> bool {
-    a.items.iter().any(|x| !x.is_null() && b.items.iter().any(|y| x == y))
+    a.items.iter().any(|item| has(b, item))
+}
+
+/// NULLs are equal to nothing here.
+fn has(array: &Array, item: &Datum) -> bool {
+    checkpoint();
+    !item.is_null() && array.items.contains(item)
 }
 
 fn remove(a: &Datum, item: &Datum) -> Result<Datum> {

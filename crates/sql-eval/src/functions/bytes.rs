@@ -59,7 +59,7 @@ fn position(s: &[u8], needle: &[u8]) -> i32 {
     if needle.is_empty() {
         return 1;
     }
-    s.windows(needle.len()).position(|w| w == needle).map_or(0, |at| at as i32 + 1)
+    memchr::memmem::find(s, needle).map_or(0, |at| at as i32 + 1)
 }
 
 fn overlay(s: &[u8], with: &[u8], from: i32, len: i32) -> Result<Vec<u8>> {
@@ -71,16 +71,18 @@ fn overlay(s: &[u8], with: &[u8], from: i32, len: i32) -> Result<Vec<u8>> {
 }
 
 fn trim(s: &[u8], set: &[u8], left: bool, right: bool) -> Vec<u8> {
+    let mut is_trimmed = [false; 256];
+    set.iter().for_each(|byte| is_trimmed[usize::from(*byte)] = true);
     let mut s = s;
     while left
         && let [first, rest @ ..] = s
-        && set.contains(first)
+        && is_trimmed[usize::from(*first)]
     {
         s = rest;
     }
     while right
         && let [rest @ .., last] = s
-        && set.contains(last)
+        && is_trimmed[usize::from(*last)]
     {
         s = rest;
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use datum::error::{Error, Result, invalid, sqlstate};
 use datum::get;
+use datum::interrupt::{checkpoint, stoppable};
 use datum::json::{DEPTH_MAX, Jsonb};
 use datum::value::{Array, Datum};
 use smol_str::SmolStr;
@@ -35,14 +36,14 @@ scalars! {
     jsonb_extract_path_text_op(j: jsonb, path: arr) => path_of(j, &path.items).and_then(text_of);
     jsonb_array_length(j: jsonb) => length(j);
     jsonb_typeof(j: jsonb) => j.type_name();
-    jsonb_contains(a: jsonb, b: jsonb) => a.contains(b);
-    jsonb_contained(a: jsonb, b: jsonb) => b.contains(a);
+    jsonb_contains(a: jsonb, b: jsonb) => stoppable(|| a.contains(b));
+    jsonb_contained(a: jsonb, b: jsonb) => stoppable(|| b.contains(a));
     jsonb_exists(j: jsonb, key: txt) => exists(j, key);
-    jsonb_exists_any(j: jsonb, keys: arr) => keys.items.iter().filter_map(Datum::as_str).any(|k| exists(j, k));
-    jsonb_exists_all(j: jsonb, keys: arr) => keys.items.iter().filter_map(Datum::as_str).all(|k| exists(j, k));
+    jsonb_exists_any(j: jsonb, keys: arr) => stoppable(|| keys.items.iter().filter_map(Datum::as_str).any(|k| exists(j, k)));
+    jsonb_exists_all(j: jsonb, keys: arr) => stoppable(|| keys.items.iter().filter_map(Datum::as_str).all(|k| exists(j, k)));
     jsonb_concat(a: jsonb, b: jsonb) => Datum::jsonb(concat(a, b));
-    jsonb_delete(j: jsonb, key: txt) => delete_keys(j, &[key]);
-    jsonb_delete_array_op(j: jsonb, keys: arr) => delete_keys(j, &keys.items.iter().filter_map(Datum::as_str).collect::<Vec<_>>());
+    jsonb_delete(j: jsonb, key: txt) => delete_keys(j, &mut [key]);
+    jsonb_delete_array_op(j: jsonb, keys: arr) => delete_keys(j, &mut keys.items.iter().filter_map(Datum::as_str).collect::<Vec<_>>());
     jsonb_delete_idx(j: jsonb, i: i4) => delete_index(j, i64::from(i));
     jsonb_delete_path(j: jsonb, path: arr) => delete_path(j, path);
     jsonb_set(j: jsonb, path: arr, value: jsonb, create: boolean) => set(j, path, value, if create { Mode::Set } else { Mode::Replace });
@@ -85,7 +86,7 @@ pub(crate) fn jsonb_extract_path_text(args: &[Datum], _: &crate::EvalContext<'_>
 /// jsonb_delete(jsonb, VARIADIC text)
 pub(crate) fn jsonb_delete_array(args: &[Datum], _: &crate::EvalContext<'_>) -> Result<Datum> {
     let (j, keys) = args.split_first().ok_or_else(|| super::arity("jsonb_delete"))?;
-    delete_keys(get::jsonb(j)?, &keys.iter().filter_map(Datum::as_str).collect::<Vec<_>>())
+    delete_keys(get::jsonb(j)?, &mut keys.iter().filter_map(Datum::as_str).collect::<Vec<_>>())
 }
 
 fn raw_path<'t>(text: &'t str, path: &[Datum]) -> Result<Option<Raw<'t>>> {
@@ -228,6 +229,7 @@ fn length(j: &Jsonb) -> Result<i32> {
 }
 
 fn exists(j: &Jsonb, key: &str) -> bool {
+    checkpoint();
     match j {
         Jsonb::Object(_) => j.get(key).is_some(),
         Jsonb::Array(items) => items.iter().any(|i| matches!(i, Jsonb::String(s) if s == key)),
@@ -251,17 +253,15 @@ fn concat(a: &Jsonb, b: &Jsonb) -> Jsonb {
     }
 }
 
-fn delete_keys(j: &Jsonb, keys: &[&str]) -> Result<Datum> {
+fn delete_keys(j: &Jsonb, keys: &mut [&str]) -> Result<Datum> {
+    keys.sort_unstable();
+    let is_named = |key: &str| keys.binary_search(&key).is_ok();
     Ok(Datum::jsonb(match j {
         Jsonb::Object(fields) => {
-            Jsonb::Object(fields.iter().filter(|(k, _)| !keys.contains(&k.as_str())).cloned().collect())
+            Jsonb::Object(fields.iter().filter(|(k, _)| !is_named(k)).cloned().collect())
         }
         Jsonb::Array(items) => Jsonb::Array(
-            items
-                .iter()
-                .filter(|i| !matches!(i, Jsonb::String(s) if keys.contains(&s.as_str())))
-                .cloned()
-                .collect(),
+            items.iter().filter(|i| !matches!(i, Jsonb::String(s) if is_named(s))).cloned().collect(),
         ),
         _ => return Err(invalid("cannot delete from scalar")),
     }))

@@ -3,6 +3,7 @@
 use std::f64::consts::PI;
 
 use datum::error::{Error, Result, out_of_range, sqlstate};
+use datum::interrupt::stoppable;
 use datum::numeric::Numeric;
 use datum::value::Datum;
 
@@ -81,11 +82,11 @@ scalars! {
     numeric_ceil(a: num) => a.ceil();
     numeric_floor(a: num) => a.floor();
     numeric_sqrt(a: num) => a.sqrt();
-    numeric_exp(a: num) => a.exp();
-    numeric_ln(a: num) => a.ln();
-    numeric_log(base: num, a: num) => a.log(base);
-    numeric_log10(a: num) => a.log10();
-    numeric_power(a: num, b: num) => a.pow(b);
+    numeric_exp(a: num) => stoppable(|| a.exp());
+    numeric_ln(a: num) => stoppable(|| a.ln());
+    numeric_log(base: num, a: num) => stoppable(|| a.log(base));
+    numeric_log10(a: num) => stoppable(|| a.log10());
+    numeric_power(a: num, b: num) => stoppable(|| a.pow(b));
     numeric_scale(a: num) => if a.is_finite() { Some(i32::from(a.scale())) } else { None };
     numeric_min_scale(a: num) => a.min_scale().map(i32::from);
     numeric_trim_scale(a: num) => a.trim_scale();

@@ -10,6 +10,7 @@
 //!     ^name  ^argument and how to get it      ^anything that implements `Answer`
 //!     now[ctx]() => …                         with the context by this name
 //! ```
+//! After `#![stoppable]`, a cancel ends the functions at any [checkpoint](datum::interrupt::checkpoint).
 
 pub(crate) mod arithmetic;
 pub mod array;
@@ -54,6 +55,11 @@ use crate::expr::{EvalContext, Session};
 
 /// Defines scalar functions, each with the code that unpacks its arguments and converts its result.
 macro_rules! scalars {
+    (#![stoppable] $($name:ident $([$ctx:ident])? ($($arg:ident : $get:ident),*) => $body:expr;)*) => {
+        $crate::functions::scalars! { $(
+            $name $([$ctx])? ($($arg: $get),*) => datum::interrupt::stoppable(|| datum::answer::Answer::answer($body));
+        )* }
+    };
     ($($name:ident $([$ctx:ident])? ($($arg:ident : $get:ident),*) => $body:expr;)*) => { $(
         #[allow(unused_variables, clippy::redundant_closure_call)]
         pub(crate) fn $name(

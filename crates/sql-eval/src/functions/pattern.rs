@@ -1,6 +1,7 @@
 //! LIKE and ILIKE, their escapes, and the translation of SIMILAR TO into regular expressions.
 
 use datum::error::{Error, Result, sqlstate};
+use datum::interrupt;
 use datum::semantics;
 
 use crate::functions::scalars;
@@ -106,6 +107,10 @@ pub(crate) fn like(s: &[u8], pattern: &[u8], utf8: bool) -> Result<bool> {
         }
         match retry {
             Some((after, at)) if at < s.len() => {
+                // Most attempts fail at once, and these together take linear time.
+                if p > after {
+                    interrupt::check()?;
+                }
                 let at = at + width(s, at, utf8);
                 retry = Some((after, at));
                 p = after;

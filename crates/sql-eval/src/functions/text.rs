@@ -2,6 +2,7 @@
 
 use datum::error::{Error, Result, invalid, out_of_range, sqlstate};
 use datum::get;
+use datum::interrupt::{checkpoint, stoppable};
 use datum::types::Type;
 use datum::value::Datum;
 use datum::value_limit::{too_large, value_bytes_max};
@@ -176,11 +177,11 @@ scalars! {
     upper(s: txt) => map_chars(s, upper_char);
     lower(s: txt) => map_chars(s, lower_char);
     initcap(s: txt) => capitalize(s);
-    btrim(s: txt, set: txt) => s.trim_matches(|c| set.contains(c));
+    btrim(s: txt, set: txt) => stoppable(|| s.trim_matches(|c| is_among(set, c)));
     btrim1(s: txt) => s.trim_matches(' ');
-    ltrim(s: txt, set: txt) => s.trim_start_matches(|c| set.contains(c));
+    ltrim(s: txt, set: txt) => stoppable(|| s.trim_start_matches(|c| is_among(set, c)));
     ltrim1(s: txt) => s.trim_start_matches(' ');
-    rtrim(s: txt, set: txt) => s.trim_end_matches(|c| set.contains(c));
+    rtrim(s: txt, set: txt) => stoppable(|| s.trim_end_matches(|c| is_among(set, c)));
     rtrim1(s: txt) => s.trim_end_matches(' ');
     text_substr(s: txt, from: i4, len: i4) => substring(s, from, Some(len));
     text_substr_no_len(s: txt, from: i4) => substring(s, from, None);
@@ -195,7 +196,7 @@ scalars! {
     replace_text(s: txt, from: txt, to: txt) => replace(s, from, to);
     text_reverse(s: txt) => s.chars().rev().collect::<String>();
     split_part(s: txt, delimiter: txt, n: i4) => part(s, delimiter, n);
-    translate(s: txt, from: txt, to: txt) => translate_chars(s, from, to);
+    translate(s: txt, from: txt, to: txt) => stoppable(|| translate_chars(s, from, to));
     quote_ident(s: txt) => quote_identifier(s);
     quote_literal(s: txt) => quote_string(s);
     quote_nullable(s: any) => nullable(s);
@@ -300,6 +301,11 @@ pub(crate) fn substring(s: &str, from: i32, len: Option<i32>) -> Result<&str> {
     Ok(&rest[..length])
 }
 
+fn is_among(set: &str, c: char) -> bool {
+    checkpoint();
+    set.contains(c)
+}
+
 fn position(s: &str, needle: &str) -> i32 {
     s.find(needle).map_or(0, |at| count(&s[..at]) + 1)
 }
@@ -377,6 +383,7 @@ fn translate_chars(s: &str, from: &str, to: &str) -> String {
     let to: Vec<char> = to.chars().collect();
     let from: Vec<char> = from.chars().collect();
     s.chars()
+        .inspect(|_| checkpoint())
         .filter_map(|c| match from.iter().position(|f| *f == c) {
             None => Some(c),
             Some(at) => to.get(at).copied(),

@@ -187,6 +187,7 @@ impl Node {
                     cast_value(values.first()?.clone(), *from, *to, *explicit, &ctx)
                 }
             };
+            datum::interrupt::check().ok()?;
             out[usize::from(row)] = kind.cell(&result.ok()?, rows)?;
         }
         Some(())

@@ -83,6 +83,7 @@ impl Config {
     pub(crate) fn analyze<'t>(&self, text: &'t str) -> impl Iterator<Item = AnalyzedToken<'t>> {
         let mut position = 0;
         tokens(text).filter(|(_, token)| token.len() <= LEXEME_BYTES_MAX).map(move |(kind, token)| {
+            datum::interrupt::checkpoint();
             let verdict = self.judge(kind, token);
             position = (position + u16::from(!matches!(verdict, Verdict::Unknown))).min(POSITION_MAX);
             let lexeme = match verdict {

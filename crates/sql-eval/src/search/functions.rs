@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use datum::answer::Answer;
 use datum::error::{Error, Result, invalid, sqlstate};
 use datum::get;
+use datum::interrupt::stoppable;
 use datum::search::names::plain_name;
 use datum::search::query::{Operator, TsQuery};
 use datum::search::types::{query, vector};
@@ -30,6 +31,7 @@ pub const PARSER_OID: u32 = 3722;
 type Rows = Result<Vec<Vec<Datum>>>;
 
 scalars! {
+    #![stoppable]
     current_config[ctx]() => default_oid(ctx);
     match_vector(v: any, q: any) => Ok(matches(&vector(v)?, &query(q)?));
     match_query(q: any, v: any) => Ok(matches(&vector(v)?, &query(q)?));
@@ -75,7 +77,7 @@ fn configured<'a>(args: &'a [Datum], ctx: &EvalContext<'_>) -> Result<(Cow<'stat
 
 pub(crate) fn to_tsvector(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
     match configured(args, ctx)? {
-        (config, [Datum::Text(text)]) => config.vector_of(text).answer(),
+        (config, [Datum::Text(text)]) => stoppable(|| config.vector_of(text)).answer(),
         (config, [document]) => json::vector(&config, document, &[Part::String]).answer(),
         (config, [document, filter]) => {
             json::vector(&config, document, &json::wanted(get::jsonb(filter)?)?).answer()
@@ -114,10 +116,10 @@ pub(crate) fn ts_headline(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum
         return Err(arity("ts_headline"));
     };
     let (q, options) = (query(q)?, Options::parse(options.first().map_or(Ok(""), get::txt)?)?);
-    match document {
+    stoppable(|| match document {
         Datum::Text(text) => headline(&config, text, &q, &options).answer(),
         _ => json::map_strings(document, |text| headline(&config, text, &q, &options)),
-    }
+    })?
 }
 
 pub(crate) fn ts_rank(args: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
@@ -134,7 +136,9 @@ fn ranked(args: &[Datum], rank: fn(&Weights, &TsVector, &TsQuery, i32) -> Result
         _ => (rank::DEFAULT_WEIGHTS, args),
     };
     let [v, q, normalization @ ..] = args else { return Err(arity("ts_rank")) };
-    rank(&weights, &vector(v)?, &query(q)?, normalization.first().map_or(Ok(0), get::i4)?).answer()
+    let (vector, query, normalization) =
+        (vector(v)?, query(q)?, normalization.first().map_or(Ok(0), get::i4)?);
+    stoppable(|| rank(&weights, &vector, &query, normalization)).answer()
 }
 
 /// A negative factor means the default.

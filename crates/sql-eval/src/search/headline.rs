@@ -122,6 +122,7 @@ pub(crate) fn headline(config: &Config, text: &str, query: &TsQuery, options: &O
     let mut budget = Budget::new();
     budget.spend(tokens.len().saturating_mul(query.nodes.len()))?;
     let is_hit = |token: &AnalyzedToken<'_>| {
+        datum::interrupt::checkpoint();
         token.lexeme.as_ref().is_some_and(|l| query.words().any(|w| w.matches(l)))
     };
     let page = Page { is_hit: tokens.iter().map(is_hit).collect(), tokens: &tokens, options };

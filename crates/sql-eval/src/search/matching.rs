@@ -111,7 +111,7 @@ fn places(document: &impl Document, nodes: &[Node]) -> Option<Places> {
     Some(Places { ends, is_negated: is_negated != is_or, width })
 }
 
-/// Limits the work of a search for covers. It can be quadratic in the size of the document, and cannot be cancelled.
+/// Limits the work of a search for covers. It can be quadratic in the size of the document.
 pub(crate) struct Budget(usize);
 
 impl Budget {
@@ -121,6 +121,7 @@ impl Budget {
 
     /// Takes some steps from the budget.
     pub fn spend(&mut self, steps: usize) -> Result<()> {
+        datum::interrupt::check()?;
         self.0 = self.0.checked_sub(steps).ok_or_else(|| {
             Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, "text search query is too complex for this document")
         })?;

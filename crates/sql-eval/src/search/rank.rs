@@ -70,6 +70,7 @@ pub(crate) fn rank(weights: &Weights, vector: &TsVector, query: &TsQuery, normal
 fn by_frequency(weights: &Weights, vector: &TsVector, words: &[&Word]) -> f32 {
     let mut rank = 0.0_f32;
     for lexeme in words.iter().flat_map(|word| vector.find(&word.text, word.is_prefix)) {
+        datum::interrupt::checkpoint();
         let (mut sum, mut greatest, mut its_share) = (0.0_f32, -1.0_f32, 0.0_f32);
         for (position, n) in positions(lexeme).iter().zip(1_u32..) {
             let factor = factor(weights, position.weight);

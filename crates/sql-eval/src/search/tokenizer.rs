@@ -160,6 +160,7 @@ impl Tokens<'_> {
 
     /// The end of the characters that pass the test.
     fn end_of(&self, at: usize, test: impl Fn(char) -> bool) -> usize {
+        datum::interrupt::checkpoint();
         self.rest(at).find(|c| !test(c)).map_or(self.text.len().max(at), |n| at + n)
     }
 

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use base::env::Env;
+use base::interrupt::{Interrupt, watching};
 use base::{RangeId, Span};
 use proto::{KvError, ScanRequest, ScanResponse, ScanRows};
 use sql_eval::program::Output;
@@ -189,7 +190,9 @@ impl Team {
         let help = |permit: OwnedSemaphorePermit| {
             let (mut worker, own_env) = (Worker::new(&job, source.fork()), env.clone());
             let work = move || {
-                while worker.turn() {}
+                let job = worker.job.clone();
+                // An error of an interrupted expression ends its part like any other.
+                watching(&|| (!job.needs(0)).then_some(Interrupt::Canceled), || while worker.turn() {});
                 drop(permit);
                 worker.answers
             };

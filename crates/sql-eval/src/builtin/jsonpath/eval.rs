@@ -16,7 +16,7 @@ use datum::{Datum, Numeric, regexp_engine};
 
 use super::compare::{Item, compare, parse_moment};
 
-/// Most steps of one evaluation. A function cannot be cancelled, and nested filters take exponential time.
+/// Most steps of one evaluation. Nested filters take exponential time.
 const WORK_MAX: u64 = 100_000_000;
 
 /// Why an evaluation ends early.
@@ -126,6 +126,7 @@ impl Evaluation<'_> {
     }
 
     fn count_work(&self) -> Flow {
+        datum::interrupt::check()?;
         self.work.set(self.work.get() + 1);
         if self.work.get() > WORK_MAX {
             let message = format!("jsonpath evaluation needs more than {WORK_MAX} steps");

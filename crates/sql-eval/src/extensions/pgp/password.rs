@@ -116,6 +116,7 @@ fn stretch<H: Digest>(input: &[u8], count: usize, size: usize) -> Vec<u8> {
     while key.len() < size {
         let mut hash = H::new_with_prefix(&zeros);
         for done in (0..count).step_by(repeated.len().max(1)) {
+            datum::interrupt::checkpoint();
             hash.update(&repeated[..repeated.len().min(count - done)]);
         }
         key.extend_from_slice(&hash.finalize());

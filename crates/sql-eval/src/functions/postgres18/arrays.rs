@@ -67,6 +67,7 @@ fn sorted(array: &Array, is_descending: bool, nulls_first: bool) -> Result<Datum
     }
     let is_last = |member: &[Datum]| (array.inner.is_empty() && member[0].is_null()) != nulls_first;
     all.sort_by(|a, b| {
+        datum::interrupt::checkpoint();
         let mut orders =
             a.iter().zip(b.iter()).map(|(a, b)| a.is_null().cmp(&b.is_null()).then_with(|| a.compare(b)));
         let order = orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal);

@@ -1,0 +1,50 @@
+//! The memory of what a session keeps between its statements: prepared statements, cursors and named portals.
+//!
+//! It has a limit of its own. So the statements that a pool of connections has prepared take no memory from queries.
+
+use base::memory::Reservation;
+use datum::error::sqlstate;
+use datum::interrupt::Interrupt;
+use datum::{Datum, Error, Result};
+
+use super::Session;
+use super::portal::{Portal, Prepared};
+
+/// About what a statement or a portal needs beside its text, its plan and its parameters.
+const FIXED_BYTES: u64 = 1 << 10;
+
+impl Session {
+    /// Counts a prepared statement that has been bound.
+    pub(super) fn reserve_statement(&self, prepared: &Prepared) -> Result<Reservation> {
+        self.reserve_kept(bytes_of(prepared))
+    }
+
+    /// Counts a portal, with its statement unless that is counted already.
+    pub(super) fn reserve_portal(&self, portal: &Portal) -> Result<Reservation> {
+        let params: usize = portal.params.iter().map(Datum::memory_size).sum();
+        let is_counted = portal.prepared.memory.get().is_some();
+        self.reserve_kept(params as u64 + if is_counted { 0 } else { bytes_of(&portal.prepared) })
+    }
+
+    /// The last one may exceed the limit, so that a session can prepare any statement that it can run.
+    fn reserve_kept(&self, bytes: u64) -> Result<Reservation> {
+        let (kept, limit) = (&self.shared.kept_memory, self.node.config.session_bytes_max);
+        let refused = |error: Error| error.hint("Close cursors, or deallocate prepared statements.");
+        if base::heap::is_too_much(kept.used()) {
+            return Err(refused(Interrupt::OutOfMemory.into()));
+        }
+        let reserved = kept.reserve(FIXED_BYTES + bytes).ok().filter(|own| kept.used() - own.bytes() < limit);
+        reserved.ok_or_else(|| {
+            let message = format!(
+                "out of memory: the prepared statements and cursors of a session are limited to {limit} bytes"
+            );
+            refused(Error::new(sqlstate::OUT_OF_MEMORY, message))
+        })
+    }
+}
+
+/// The syntax tree has about the size of the plan, and repeats the literals of the text.
+fn bytes_of(prepared: &Prepared) -> u64 {
+    let plan_bytes = prepared.last_bound().map_or(0, |bound| bound.bytes);
+    3 * prepared.text.len() as u64 + 2 * plan_bytes
+}
