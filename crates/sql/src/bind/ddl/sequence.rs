@@ -130,7 +130,8 @@ impl Binder<'_> {
             max: Some(Some(like.max)),
             cycle: Some(like.cycle),
             cache: Some(like.cache),
-            ty: Some(like.ty),
+            // As in PostgreSQL, whatever type the column has.
+            ty: Some(Type::Int8),
             ..SequenceOptions::default()
         })
     }
