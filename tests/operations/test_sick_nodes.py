@@ -30,9 +30,10 @@ def leaseholders(nodes):
     return [row["leaseholder"] for row in nodes.ranges()]
 
 
-def start(cluster, count=3):
+def start(cluster):
     """A cluster with the tables `busy` and `idle` in ranges of their own, all led by one node. Returns it and the others."""
-    nodes = cluster(count, disks=True, localities=[f"zone=z{number}" for number in range(count)])
+    hibernating = {"HOLDFAST_TEST_THRESHOLDS": "node.hibernate_after=200"}
+    nodes = cluster(3, disks=True, localities=["zone=a", "zone=b", "zone=c"], env=hibernating)
     for table in ("busy", "idle"):
         nodes[0].sql(f"CREATE TABLE {table} (id int PRIMARY KEY, n int); INSERT INTO {table} VALUES (1, 0), (2, 0)")
         nodes[0].sql(f"ALTER TABLE {table} SPLIT AT VALUES (1)")
@@ -50,7 +51,7 @@ def test_the_others_take_over_and_the_node_returns_by_itself(cluster, cause):
     cause_fault, why = FAULTS[cause]
     holder = victim.connect()
     holder.execute("BEGIN; UPDATE busy SET n = -1000 WHERE id = 1; SELECT pg_advisory_lock(7)")
-    eventually(lambda: all(node.metrics()["holdfast_range_replicas_hibernating"] > 0 for node in nodes))
+    eventually(lambda: all(node.metrics()["holdfast_range_replicas_hibernating"] > 0 for node in others))
 
     cause_fault(victim.disk)
     for node in others:
@@ -81,29 +82,36 @@ def test_the_others_take_over_and_the_node_returns_by_itself(cluster, cause):
 
 
 @pytest.mark.long
-def test_a_commit_that_waits_for_the_hung_disk_loses_its_connection(cluster):
+def test_the_others_decide_a_commit_that_the_hung_node_has_prepared(cluster):
     nodes, victim, others = start(cluster)
-    with victim.connect() as client:
-        client.execute("BEGIN; UPDATE busy SET n = 5; UPDATE idle SET n = 5")
-        victim.disk.trouble("stall")
-        with pytest.raises(psycopg.Error) as failed:
-            client.execute("COMMIT")
-        assert failed.value.sqlstate in (None, "40003")
+    for node in others:
+        # A commit then spends nearly all its time between its prepares and their answers.
+        node.disk.slow(700)
+    victim.disk.trouble("stall")
+    acknowledged = 0
+    with victim.connect() as client, pytest.raises(psycopg.Error) as failed:
+        while True:
+            client.execute("UPDATE busy SET n = n + 1; UPDATE idle SET n = n + 1")
+            acknowledged += 1
+    assert failed.value.sqlstate in (None, "40003", "57P01", "57P03")
+    for node in others:
+        node.disk.heal()
     eventually(lambda: succeeds(others[0], "UPDATE idle SET n = n WHERE id = 1"), 30)
-    assert others[0].sql("SELECT n FROM busy UNION SELECT n FROM idle") in ([(0,)], [(5,)])
+    assert others[0].sql("SELECT n FROM busy UNION SELECT n FROM idle") in ([(acknowledged,)], [(acknowledged + 1,)])
     victim.disk.heal()
     nodes.await_replicas()
 
 
 @pytest.mark.long
-def test_slow_disks_move_no_range(cluster):
+def test_a_slow_disk_moves_no_range(cluster):
     nodes, leader, _ = start(cluster)
+    before, syncs = leaseholders(nodes), "holdfast_raft_log_sync_duration_seconds_sum"
+    enough = leader.metrics()[syncs] + 12
+    leader.disk.slow(3000)
     with leader.connect() as client:
-        leader.disk.slow(3000)
-        for _ in range(4):
-            client.execute("UPDATE busy SET n = n + 1 WHERE id = 1")
-        leader.disk.heal()
-    assert "is sick" not in "".join(node.log.read_text() for node in nodes)
+        eventually(lambda: client.execute("UPDATE busy SET n = n + 1") and leader.metrics()[syncs] > enough, interval=0.5)
+    assert leaseholders(nodes) == before and "is sick" not in "".join(node.log.read_text() for node in nodes)
+    leader.disk.heal()
 
 
 @pytest.mark.long
