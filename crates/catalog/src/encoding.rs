@@ -32,10 +32,19 @@ use writer::Writer;
 const VERSION: u8 = 1;
 /// It stands before the kind of a database that is a template. Since cluster version 7.
 const TEMPLATE_MARK: u8 = 71;
+/// It stands first in a database that has [`LoginRules`], and five bytes follow. Since cluster version 8.
+const LOGINS_MARK: u8 = 88;
 
 /// Encodes a descriptor.
 pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
     let mut w = Writer::new(VERSION);
+    if let Descriptor::Database(database) = descriptor
+        && database.logins != LoginRules::default()
+    {
+        w.byte(LOGINS_MARK);
+        w.flag(database.logins.is_closed);
+        database.logins.limit.unwrap_or(u32::MAX).to_be_bytes().into_iter().for_each(|byte| w.byte(byte));
+    }
     if matches!(descriptor, Descriptor::Database(database) if database.is_template) {
         w.byte(TEMPLATE_MARK);
     }
@@ -167,6 +176,20 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
 
 /// Decodes a descriptor.
 pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
+    let [VERSION, LOGINS_MARK, closed @ (0 | 1), a, b, c, d, rest @ ..] = bytes else {
+        return decode_without_logins(bytes);
+    };
+    let limit = Some(u32::from_be_bytes([*a, *b, *c, *d])).filter(|limit| *limit != u32::MAX);
+    let logins = LoginRules { is_closed: *closed == 1, limit };
+    match decode_without_logins(&[[VERSION].as_slice(), rest].concat())? {
+        Descriptor::Database(it) => {
+            Ok(Descriptor::Database(DatabaseDescriptor { logins, ..(*it).clone() }.into()))
+        }
+        _ => Err(corrupt("descriptor with rules for logins is no database")),
+    }
+}
+
+fn decode_without_logins(bytes: &[u8]) -> Result<Descriptor> {
     let [VERSION, TEMPLATE_MARK, rest @ ..] = bytes else { return decode_unmarked(bytes) };
     match decode_unmarked(&[[VERSION].as_slice(), rest].concat())? {
         Descriptor::Database(it) => {
@@ -196,6 +219,7 @@ fn decode_unmarked(bytes: &[u8]) -> Result<Descriptor> {
                     change_order: r.change_order()?,
                     regions: None,
                     is_template: false,
+                    logins: LoginRules::default(),
                 }
                 .into(),
             )
@@ -407,6 +431,7 @@ mod tests {
             change_order: ChangeOrder::Net,
             regions: None,
             is_template: false,
+            logins: LoginRules::default(),
         };
         for (descriptor, bytes) in [
             (Descriptor::Collation(collation.into()), &b"\x28\x01\x02\x03\x01n\x01o\x07id|||sv\x01\x01v"[..]),
@@ -430,6 +455,23 @@ mod tests {
         let decoded = decode(bytes).unwrap();
         assert!(matches!(&decoded, Descriptor::Database(it) if it.is_template && it.name == "n"));
         assert_eq!(encode(&decoded).unwrap(), bytes);
+    }
+
+    #[test]
+    fn the_rules_for_logins_keep_their_bytes() {
+        for (bytes, is_closed, limit, is_template) in [
+            (&b"\x01\x58\x00\x00\x00\x01\x02\x01\x02\x01n\x01o"[..], false, Some(258), false),
+            (&b"\x01\x58\x01\xff\xff\xff\xff\x47\x01\x02\x01n\x01o"[..], true, None, true),
+        ] {
+            let decoded = decode(bytes).unwrap();
+            let Descriptor::Database(database) = &decoded else { panic!("not a database") };
+            assert_eq!(
+                (database.logins, database.is_template),
+                (LoginRules { is_closed, limit }, is_template)
+            );
+            assert_eq!(encode(&decoded).unwrap(), bytes);
+            assert!(decode(&bytes[..6]).is_err());
+        }
     }
 
     #[test]

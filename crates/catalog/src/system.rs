@@ -194,6 +194,7 @@ pub fn first_descriptors() -> Vec<(DescriptorId, Descriptor)> {
             change_order: crate::ChangeOrder::Net,
             regions: None,
             is_template: false,
+            logins: crate::LoginRules::default(),
         };
         out.push((id, Descriptor::Database(Arc::new(database))));
     }

@@ -39,7 +39,7 @@ impl Ddl<'_> {
             self.database_collation(options, filled.as_ref().map(|it| it.name.as_str()).or(template));
         if let Some(template) = filled {
             exec_operators::dml::erased(self.copy_database(&template, name, &owner, collation)).await?;
-            return self.mark_template(name, options);
+            return self.set_database_options(name, options);
         }
         let id = self.next_id().await?;
         let database = DatabaseDescriptor {
@@ -51,6 +51,7 @@ impl Ddl<'_> {
             change_order: catalog::ChangeOrder::Net,
             regions: None,
             is_template: false,
+            logins: catalog::LoginRules::default(),
         };
         self.put(id, Descriptor::Database(Arc::new(database)))?;
         let public = self.next_id().await?;
@@ -64,7 +65,7 @@ impl Ddl<'_> {
         self.put(public, Descriptor::Schema(Arc::new(schema)))?;
         let comment = self.next_id().await?;
         self.put(comment, Descriptor::Comment(public, "standard public schema".into()))?;
-        self.mark_template(name, options)
+        self.set_database_options(name, options)
     }
 
     pub(super) async fn alter_database(&mut self, name: &str, change: &AlterDatabase) -> Result<()> {
@@ -90,7 +91,7 @@ impl Ddl<'_> {
             }
             AlterDatabase::Name(NameChange::Owner(owner)) => next.owner = self.owner(owner)?,
             AlterDatabase::Name(NameChange::Schema(_)) => return Ok(()),
-            AlterDatabase::Options(options) => return self.mark_template(name, options),
+            AlterDatabase::Options(options) => return self.set_database_options(name, options),
             AlterDatabase::Regions(change) => {
                 return exec_operators::dml::erased(
                     self.change_regions(&database, std::slice::from_ref(change)),

@@ -20,6 +20,7 @@ mod commutative;
 mod constraints;
 mod create;
 mod database;
+mod database_options;
 mod domains;
 mod drop;
 mod event_report;

@@ -81,24 +81,6 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Stores the option IS_TEMPLATE. Version 0.3.0 accepts it without storing it.
-    pub(super) fn mark_template(&mut self, name: &str, options: &[(String, String)]) -> Result<()> {
-        let Some((_, value)) = options.iter().find(|(option, _)| option == "is_template") else {
-            return Ok(());
-        };
-        let is_template =
-            exec_state::settings::parse_bool(value)
-                .or((value == "default").then_some(false))
-                .ok_or_else(|| Error::new(sqlstate::SYNTAX_ERROR, "is_template requires a Boolean value"))?;
-        let Some(old) = self.catalog().database(name).cloned() else { return Ok(()) };
-        if old.is_template == is_template || !self.node.version.is_active(base::version::Version::RELEASE_0_4)
-        {
-            return Ok(());
-        }
-        let new = DatabaseDescriptor { is_template, ..(*old).clone() };
-        self.put(old.id, catalog::Descriptor::Database(Arc::new(new)))
-    }
-
     /// Before a role is dropped. The role postgres owns the templates of a new cluster, but is not required: root gets them.
     pub(super) fn give_up_templates(&mut self, role: DescriptorId) -> Result<()> {
         for id in [system::TEMPLATE0, system::TEMPLATE1] {

@@ -46,8 +46,29 @@ pub struct Credentials {
 pub struct Login {
     pub database: Arc<DatabaseDescriptor>,
     pub settings: Settings,
-    /// The most sessions that the role may have in the cluster.
-    pub connection_limit: Option<usize>,
+    pub limits: ConnectionLimits,
+}
+
+/// The most sessions that the role and the database of a login may have in the cluster. A superuser has no limits.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct ConnectionLimits {
+    role: Option<u32>,
+    database: Option<u32>,
+}
+
+impl ConnectionLimits {
+    /// Returns 53300 if the role or the database has too many sessions with these counts.
+    pub(crate) fn check(self, startup: &Startup, of_role: usize, of_database: usize) -> Result<()> {
+        let is_beyond = |limit: Option<u32>, count: usize| limit.is_some_and(|limit| count > limit as usize);
+        let full = if is_beyond(self.role, of_role) {
+            format!("role \"{}\"", startup.user)
+        } else if is_beyond(self.database, of_database) {
+            format!("database \"{}\"", database_name(startup))
+        } else {
+            return Ok(());
+        };
+        Err(Error::new(sqlstate::TOO_MANY_CONNECTIONS, format!("too many connections for {full}")))
+    }
 }
 
 fn database_name(startup: &Startup) -> &str {
@@ -115,7 +136,7 @@ impl Node {
         let database = catalog.database(name).ok_or_else(|| {
             Error::new(sqlstate::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"))
         })?;
-        if database.id == system::TEMPLATE0 {
+        if database.id == system::TEMPLATE0 || database.logins.is_closed {
             return Err(Error::new(
                 sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
                 format!("database \"{name}\" is not currently accepting connections"),
@@ -150,9 +171,14 @@ impl Node {
             None => stored.into_iter().rfind(is_role).and_then(|default| to_set(default).ok()?),
         };
         settings.set_identity(Identity { session: (&**role).into(), role: set });
-        let connection_limit =
-            usize::try_from(role.connection_limit).ok().filter(|_| !rights.user.unrestricted);
-        Ok(Login { database: database.clone(), settings, connection_limit })
+        let limits = match rights.user.unrestricted {
+            true => ConnectionLimits::default(),
+            false => ConnectionLimits {
+                role: u32::try_from(role.connection_limit).ok(),
+                database: database.logins.limit,
+            },
+        };
+        Ok(Login { database: database.clone(), settings, limits })
     }
 
     /// The settings of a new session: those of the node, the stored ones, and then the `given` ones.
@@ -188,16 +214,21 @@ impl Node {
         Ok(settings)
     }
 
-    /// Returns 53300 if a role has more than `limit` sessions on the nodes that answer.
-    pub fn check_connections<'a>(&'a self, user: &'a str, limit: usize) -> BoxFuture<'a, Result<()>> {
+    /// Returns 53300 if the role or the database has more sessions than its limit, on the nodes that answer.
+    pub fn check_connections<'a>(
+        &'a self,
+        startup: &'a Startup,
+        database: DescriptorId,
+        limits: ConnectionLimits,
+    ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            if self.statuses().await.iter().filter(|session| session.user == user).count() <= limit {
+            if limits == ConnectionLimits::default() {
                 return Ok(());
             }
-            Err(Error::new(
-                sqlstate::TOO_MANY_CONNECTIONS,
-                format!("too many connections for role \"{user}\""),
-            ))
+            let sessions = self.statuses().await;
+            let of_role = sessions.iter().filter(|session| session.user == startup.user).count();
+            let of_database = sessions.iter().filter(|session| session.database == database.0).count();
+            limits.check(startup, of_role, of_database)
         })
     }
 

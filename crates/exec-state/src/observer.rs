@@ -9,8 +9,7 @@ use std::time::Duration;
 use base::{Key, Span};
 use catalog::access::{Privileges, Rights};
 use catalog::{DescriptorId, SessionCatalog, Snapshot, system};
-use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::Result;
 use proto::BoxFuture;
 
 use crate::api::Startup;
@@ -65,10 +64,8 @@ impl Roles<'_> {
     /// As `Session::open`.
     pub fn admit(&self, startup: &Startup) -> Result<Observer> {
         let login = self.node.login_in(self.catalog.clone(), startup)?;
-        if login.connection_limit == Some(0) {
-            let message = format!("too many connections for role \"{}\"", startup.user);
-            return Err(Error::new(sqlstate::TOO_MANY_CONNECTIONS, message));
-        }
+        // It does not count, so only a limit of 0 refuses it.
+        login.limits.check(startup, 1, 1)?;
         let role = login.settings.identity().current();
         Ok(self.observer(login.database.id, (role.id, &role.name), true))
     }

@@ -25,6 +25,17 @@ pub struct DatabaseDescriptor {
     pub regions: Option<std::sync::Arc<super::DatabaseRegions>>,
     /// IS_TEMPLATE. `template0` and `template1` are templates without it.
     pub is_template: bool,
+    /// Which sessions it accepts.
+    pub logins: LoginRules,
+}
+
+/// ALLOW_CONNECTIONS and CONNECTION LIMIT of a database. The default accepts all sessions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LoginRules {
+    /// Nobody may connect, not even a superuser.
+    pub is_closed: bool,
+    /// The most sessions in the cluster, beyond which only superusers may connect.
+    pub limit: Option<u32>,
 }
 
 /// Whether the writers of a database note the order of their changes. They do while it has a replication slot.

@@ -54,6 +54,7 @@ impl Reader<'_> {
             change_order: self.change_order()?,
             regions: None,
             is_template: false,
+            logins: crate::LoginRules::default(),
         })
     }
 

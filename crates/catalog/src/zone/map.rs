@@ -249,6 +249,7 @@ mod tests {
             change_order: crate::ChangeOrder::Net,
             regions: None,
             is_template: false,
+            logins: crate::LoginRules::default(),
         };
         catalog.remove(DescriptorId(102));
         catalog.put(id, Descriptor::Database(database.into()));

@@ -144,6 +144,7 @@ impl Mapper<'_> {
             change_order: _,
             regions,
             is_template,
+            logins,
         } = old.clone();
         let (selection, new_id) = (self.restore.selection, self.ids.object(id));
         Ok(DatabaseDescriptor {
@@ -152,6 +153,7 @@ impl Mapper<'_> {
             owner: self.owner(owner),
             collation: collation.map(|collation| self.ids.collation(collation)),
             is_template,
+            logins,
             // A backup has no slots.
             change_order: catalog::ChangeOrder::Net,
             regions: regions.map(|all| {

@@ -114,8 +114,12 @@ fn source_of(live: &Snapshot, template: &DatabaseDescriptor, owner: &str) -> Res
             Some(Descriptor::Settings(_)) => continue,
             Some(Descriptor::Access(of, _) | Descriptor::Comment(of, _)) if *of == template.id => continue,
             Some(Descriptor::Database(_)) => {
-                let database =
-                    DatabaseDescriptor { owner: owner.to_owned(), is_template: false, ..template.clone() };
+                let database = DatabaseDescriptor {
+                    owner: owner.to_owned(),
+                    is_template: false,
+                    logins: catalog::LoginRules::default(),
+                    ..template.clone()
+                };
                 encoding::encode(&Descriptor::Database(Arc::new(database)))?
             }
             _ => scope.stored_descriptor(live, id)?,

@@ -179,7 +179,7 @@ enum Block {
 
 impl Session {
     /// Opens a session for a client that has authenticated. 28000 for an unknown role or one that may not log in, 3D000
-    /// for an unknown database, 42501 without the privilege CONNECT, 53300 beyond the role's CONNECTION LIMIT.
+    /// for an unknown database, 42501 without the privilege CONNECT, 53300 beyond a CONNECTION LIMIT.
     pub fn open(
         node: Arc<Node>,
         startup: Startup,
@@ -194,14 +194,12 @@ impl Session {
     }
 
     async fn admit(node: Arc<Node>, startup: &Startup, backend_pid: i32, secret: i32) -> Result<Session> {
-        let Login { database, settings, connection_limit } = node.login(startup).await?;
+        let Login { database, settings, limits } = node.login(startup).await?;
         let session = Session::logged_in(node, startup, (backend_pid, secret), &database, settings);
         session.node.enter(&session.shared);
         // The session is listed before it counts, so two logins at once cannot both take the last place.
-        if let Some(limit) = connection_limit {
-            let node = session.node.clone();
-            node.check_connections(&startup.user, limit).await?;
-        }
+        let node = session.node.clone();
+        node.check_connections(startup, database.id, limits).await?;
         Ok(session)
     }
 

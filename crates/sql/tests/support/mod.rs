@@ -312,6 +312,7 @@ impl CatalogView for TestCatalog {
                 change_order: catalog::ChangeOrder::Net,
                 regions: None,
                 is_template: false,
+                logins: catalog::LoginRules::default(),
             })
         })
     }

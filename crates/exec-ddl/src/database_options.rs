@@ -1,0 +1,56 @@
+//! The options that CREATE DATABASE and ALTER DATABASE share: IS_TEMPLATE, ALLOW_CONNECTIONS and CONNECTION LIMIT.
+//!
+//! Earlier releases accept them without storing them. So below its cluster version, an option is no error.
+
+use std::sync::Arc;
+
+use base::version::Version;
+use catalog::{Descriptor, LoginRules};
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use exec_state::api::Severity;
+
+use super::Ddl;
+use super::table_options::invalid;
+
+impl Ddl<'_> {
+    /// Stores those of the options that are given.
+    pub(super) fn set_database_options(&mut self, name: &str, options: &[(String, String)]) -> Result<()> {
+        let Some(old) = self.catalog().database(name).cloned() else { return Ok(()) };
+        let mut new = (*old).clone();
+        for (option, value) in options {
+            match option.as_str() {
+                "is_template" => new.is_template = flag(option, value, false)?,
+                "allow_connections" => new.logins.is_closed = !flag(option, value, true)?,
+                "connection_limit" => new.logins.limit = limit(value)?,
+                _ => {}
+            }
+        }
+        if !self.node.version.is_active(Version::RELEASE_0_4) {
+            new.is_template = old.is_template;
+        }
+        if new.logins != LoginRules::default() && !self.node.version.is_active(Version::RELEASE_0_5) {
+            let message = "ALLOW_CONNECTIONS and CONNECTION LIMIT of a database are ignored until the upgrade is finished";
+            self.shared.notice(Severity::Warning, Error::new(sqlstate::WARNING, message));
+            new.logins = old.logins;
+        }
+        if new.logins.is_closed && !old.logins.is_closed && old.id == self.database() {
+            return Err(invalid("cannot disallow connections for current database".to_owned()));
+        }
+        if new == *old { Ok(()) } else { self.put(old.id, Descriptor::Database(Arc::new(new))) }
+    }
+}
+
+fn flag(option: &str, value: &str, default: bool) -> Result<bool> {
+    exec_state::settings::parse_bool(value)
+        .or((value == "default").then_some(default))
+        .ok_or_else(|| Error::new(sqlstate::SYNTAX_ERROR, format!("{option} requires a Boolean value")))
+}
+
+fn limit(value: &str) -> Result<Option<u32>> {
+    match value.parse::<i32>() {
+        _ if value == "default" => Ok(None),
+        Ok(limit @ -1..) => Ok(u32::try_from(limit).ok()),
+        _ => Err(invalid(format!("invalid connection limit: {value}"))),
+    }
+}
