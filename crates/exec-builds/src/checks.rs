@@ -37,6 +37,15 @@ pub fn first_violation(
     if !can_send(condition, cx.node) || condition.calls_routine() || !has_default_formats(cx) {
         return Ok(None);
     }
+    // A leaseholder knows no privileges. The session reports the missing one when it evaluates the condition.
+    let rights = &cx.session().rights;
+    let is_forbidden = |part: &Expr| match part {
+        Expr::Call { function, .. } => rights.require_built_in(function.oid, function.name).is_err(),
+        _ => false,
+    };
+    if condition.any(&is_forbidden) {
+        return Ok(None);
+    }
     let columns = table.columns.iter().enumerate().map(|(at, column)| Expr::Column(at as u32, column.ty.ty));
     let program = Program {
         layout: cx.layout(table)?.primary.clone(),

@@ -120,7 +120,10 @@ pub fn object_named(name: &str, ty: Type, session: &dyn Session) -> Result<Datum
     let in_catalog = || session.call(object_in(ty), &[Datum::text(name)]);
     match datum::search::names::object_oid(ty, name) {
         Some(Ok(oid)) => Ok(Datum::Oid(oid)),
-        Some(Err(missing)) => in_catalog().map_err(|_| missing),
+        Some(Err(missing)) => in_catalog().map_err(|error| match error.code() {
+            datum::error::sqlstate::INSUFFICIENT_PRIVILEGE => error,
+            _ => missing,
+        }),
         None => in_catalog(),
     }
 }

@@ -165,6 +165,9 @@ pub fn routine_of_text(
         Some(Err(error)) if error.code() == sqlstate::AMBIGUOUS_FUNCTION => {
             Err(Error::new(error.code(), format!("more than one function named \"{text}\"")))
         }
+        Some(Err(error)) if error.code() == sqlstate::INSUFFICIENT_PRIVILEGE => {
+            Err(crate::bind::from::without_position(error))
+        }
         found => Ok(found.and_then(Result::ok)),
     }
 }
