@@ -16,7 +16,7 @@ from harness import psql
 from harness.postgres import postgres_18, temporary_postgres
 
 HERE = pathlib.Path(__file__).parent
-SCRIPTS = ["constraints", "roles"]
+SCRIPTS = ["clauses", "constraints", "roles"]
 SWITCH = "SET compatibility = 'postgresql-18'"
 FLAGS = ["--compatibility", "postgresql-18"]
 ROLES = """CREATE ROLE manager; CREATE ROLE porter NOINHERIT;

@@ -440,7 +440,7 @@ impl Ddl<'_> {
         let old = self.table(id)?;
         let mut new = (*old).clone();
         match &spec.kind {
-            ConstraintKind::PrimaryKey { columns, buckets, .. } => {
+            ConstraintKind::PrimaryKey { columns, include, buckets } => {
                 if old.indexes.iter().any(|index| index.primary) {
                     return Err(Error::new(
                         sqlstate::INVALID_TABLE_DEFINITION,
@@ -451,7 +451,7 @@ impl Ddl<'_> {
                     self.add_table_constraint(&mut new, spec).await?;
                     return self.rewrite(&old, new, Self::same_columns(&old)).await.map(|_| ());
                 }
-                let mut index = self.primary_key(&mut new, spec.name.as_deref(), columns).await?;
+                let mut index = self.primary_key(&mut new, spec.name.as_deref(), columns, include).await?;
                 index.buckets = *buckets;
                 let hidden = old.columns.iter().position(|c| c.hidden && c.name == ROWID);
                 let mut values = Self::same_columns(&old);

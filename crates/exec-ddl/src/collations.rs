@@ -229,6 +229,11 @@ impl Ddl<'_> {
                 options.iter().find(|(own, value)| own == name && !value.eq_ignore_ascii_case("default"));
             given.map(|(_, value)| value.clone())
         };
+        if option("icu_rules").is_some_and(|rules| !rules.is_empty()) {
+            let warning =
+                Error::new(sqlstate::WARNING, "ICU_RULES is ignored: text has the order of the locale");
+            self.shared.notice(Severity::Warning, warning);
+        }
         let template = template.and_then(|name| self.catalog().database(name)?.collation);
         let inherited =
             template.map_or_else(|| Definition::libc("C"), |own| own.rules().definition().clone());

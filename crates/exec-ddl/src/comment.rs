@@ -6,6 +6,7 @@ use datum::{Error, Result};
 use sql::statement::CommentObject;
 
 use super::Ddl;
+use super::partitions::{can_be_part, translated};
 use super::roles::undefined_role;
 
 impl Ddl<'_> {
@@ -76,6 +77,36 @@ impl Ddl<'_> {
             }
         };
         self.set_comment(on, text).await
+    }
+
+    /// LIKE … INCLUDING COMMENTS: gives the checks and indexes of a new table the comments of their originals.
+    pub(super) async fn copy_comments(
+        &mut self,
+        source: &TableDescriptor,
+        table: &TableDescriptor,
+    ) -> Result<()> {
+        let mut copies = Vec::new();
+        for check in &source.checks {
+            let own = table.checks.iter().find(|own| own.name == check.name);
+            copies.extend(own.map(|own| (check.oid, own.oid)));
+        }
+        let mut unmatched: Vec<&IndexDescriptor> =
+            table.indexes.iter().filter(|own| !own.name.is_empty()).collect();
+        for index in &source.indexes {
+            // An index on a hidden column has no copy.
+            let Ok(pattern) = translated(index, source, table) else { continue };
+            let is_copy =
+                |own: &&IndexDescriptor| own.constraint == pattern.constraint && can_be_part(own, &pattern);
+            if let Some(at) = unmatched.iter().position(is_copy) {
+                copies.push((index.oid, unmatched.remove(at).oid));
+            }
+        }
+        for (original, copy) in copies {
+            if let Some(text) = self.catalog().comment(original).map(|(_, text)| text.to_owned()) {
+                self.set_comment(copy, Some(&text)).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Sets or removes a comment that is not stored in its object's descriptor.

@@ -36,9 +36,11 @@ impl Ddl<'_> {
         let keyed = create.constraints.iter().find(is_storage_order);
         match keyed {
             Some(ConstraintSpec {
-                name, kind: ConstraintKind::PrimaryKey { columns, buckets, .. }, ..
+                name,
+                kind: ConstraintKind::PrimaryKey { columns, include, buckets },
+                ..
             }) => {
-                let mut index = self.primary_key(&mut table, name.as_deref(), columns).await?;
+                let mut index = self.primary_key(&mut table, name.as_deref(), columns, include).await?;
                 index.buckets = *buckets;
                 table.indexes.push(index);
             }
@@ -57,6 +59,9 @@ impl Ddl<'_> {
         }
         let id = table.id;
         self.warn_of_missing_home_key(&table);
+        for source in &create.comments_from {
+            Box::pin(self.copy_comments(source, &table)).await?;
+        }
         self.finish_table(table).await?;
         self.join_group(id).await?;
         Box::pin(self.join_parents(id, &create.inheritance)).await
@@ -244,8 +249,13 @@ impl Ddl<'_> {
         table: &mut TableDescriptor,
         name: Option<&str>,
         columns: &[String],
+        include: &[String],
     ) -> Result<IndexDescriptor> {
         let name = self.relation_name(table.schema, name, &table.name, None, "pkey", &[&table.name])?;
+        // No index may name a counter. The rows have all columns anyway.
+        let included =
+            |name: &String| table.columns.iter().find(|c| c.name == *name && !c.hidden && !c.commutative);
+        let include = include.iter().filter_map(included).map(|column| column.id).collect();
         let mut keys = Vec::with_capacity(columns.len());
         for column in columns {
             let found = table
@@ -268,7 +278,7 @@ impl Ddl<'_> {
             keys,
             buckets: None,
             method: Default::default(),
-            include: Vec::new(),
+            include,
             predicate: None,
             primary: true,
             constraint: true,
@@ -285,8 +295,8 @@ impl Ddl<'_> {
         spec: &ConstraintSpec,
     ) -> Result<()> {
         match &spec.kind {
-            ConstraintKind::PrimaryKey { columns, buckets, .. } if spec.deferrable => {
-                let index = self.primary_key(table, spec.name.as_deref(), columns).await?;
+            ConstraintKind::PrimaryKey { columns, include, buckets } if spec.deferrable => {
+                let index = self.primary_key(table, spec.name.as_deref(), columns, include).await?;
                 let (rules, buckets) = (spec.key_rules(), *buckets);
                 table.indexes.push(IndexDescriptor { unique: false, rules, buckets, ..index });
                 Ok(())

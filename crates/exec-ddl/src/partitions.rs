@@ -402,7 +402,7 @@ fn column_in(table: &TableDescriptor, parent: &TableDescriptor, id: ColumnId) ->
 }
 
 /// An index of a parent with the column ids of a partition.
-fn translated(
+pub(super) fn translated(
     pattern: &IndexDescriptor,
     parent: &TableDescriptor,
     table: &TableDescriptor,
@@ -430,11 +430,13 @@ fn without_marks(index: &IndexDescriptor) -> IndexDescriptor {
 }
 
 /// Whether an index of a partition does what this index of the parent says.
-fn can_be_part(own: &IndexDescriptor, pattern: &IndexDescriptor) -> bool {
+pub(super) fn can_be_part(own: &IndexDescriptor, pattern: &IndexDescriptor) -> bool {
     // Each partition evaluates the expressions of its own index, so their meanings may differ.
     let (own, pattern) = (&without_marks(own), &without_marks(pattern));
-    (&own.keys, &own.include, &own.predicate, &own.method, own.unique)
-        == (&pattern.keys, &pattern.include, &pattern.predicate, &pattern.method, pattern.unique)
+    (&own.keys, &own.predicate, &own.method, own.unique)
+        == (&pattern.keys, &pattern.predicate, &pattern.method, pattern.unique)
+        // Version 0.4.0 did not store the INCLUDE of a primary key.
+        && (own.include == pattern.include || own.primary && pattern.primary)
         && own.rules == pattern.rules
         && (own.buckets == pattern.buckets || pattern.constraint)
         && (own.constraint || !pattern.constraint)

@@ -76,6 +76,8 @@ impl Parser<'_> {
             }
             if self.eat(K::INTERVAL) {
                 let value = self.string()?;
+                // HOUR alone cuts off the minutes.
+                let fields = if self.is(K::HOUR) && self.kw_at(1) != K::TO { 1 } else { 3 };
                 while matches!(self.kw(), K::HOUR | K::MINUTE | K::TO) {
                     self.next();
                 }
@@ -85,7 +87,7 @@ impl Parser<'_> {
                     v => (1.0, v.trim_start_matches('+')),
                 };
                 let mut hours = 0.0;
-                for (part, unit) in digits.split(':').zip([1.0, 60.0, 3600.0]) {
+                for (part, unit) in digits.split(':').zip([1.0, 60.0, 3600.0]).take(fields) {
                     let part: f64 = part.trim().parse().map_err(|_| self.error())?;
                     hours += part / unit;
                 }

@@ -360,8 +360,10 @@ impl Binder<'_> {
             ast::ExprKind::Function(call) => call.name.last().is_some_and(|own| own.text != name),
             _ => false,
         };
-        for ((function, args, types), names) in bound.iter().zip(&names) {
+        for (((function, args, types), names), written) in bound.iter().zip(&names).zip(calls) {
+            let mut collations = written.columns.iter().map(|(_, ty)| ty.collation.as_ref());
             for (ty, name) in super::result_types::of_function(function, args, types).into_iter().zip(names) {
+                let ty = collations.next().flatten().map_or(Ok(ty), |name| self.with_collation(ty, name))?;
                 // A lone scalar function's column takes the alias.
                 let name = match alias {
                     Some(a)

@@ -23,6 +23,8 @@ pub struct CreateTable {
     pub constraints: Vec<ConstraintSpec>,
     /// Further indexes (LIKE … INCLUDING INDEXES).
     pub indexes: Vec<IndexSpec>,
+    /// The tables of LIKE … INCLUDING COMMENTS. The comments on their columns are in `columns`.
+    pub comments_from: Vec<Arc<TableDescriptor>>,
     /// INHERITS, PARTITION OF, PARTITION BY.
     pub inheritance: super::NewInheritance,
     /// WITH (…).

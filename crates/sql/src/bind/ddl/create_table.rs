@@ -72,6 +72,7 @@ impl Binder<'_> {
             columns: Vec::with_capacity(known.len()),
             constraints: Vec::new(),
             indexes: Vec::new(),
+            comments_from: Vec::new(),
             inheritance: Default::default(),
             options: create.options.clone(),
         };
@@ -196,6 +197,7 @@ impl Binder<'_> {
                 ConstraintSpec::plain(Some(constraint.name), kind)
             }));
         }
+        out.comments_from.extend(wanted("comments").then(|| source.clone()));
         let table = out.name.name.clone();
         if wanted("constraints") {
             for check in &source.checks {
