@@ -8,17 +8,19 @@ import sys
 import tempfile
 
 from .faults import FAULTS
-from .run import run
+from .outages import OUTAGES
+from .run import KINDS, run
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="cargo xtask chaos", formatter_class=argparse.RawDescriptionHelpFormatter,
                                      description="Breaks real nodes while clients use them.",
-                                     epilog="\n".join(f"{name:<13}{fault.__doc__}" for name, fault in FAULTS.items()))
+                                     epilog="\n".join(f"{name:<16}{fault.__doc__}" for name, fault in KINDS.items()))
     parser.add_argument("--minutes", type=float, default=2)
     parser.add_argument("--nodes", type=int, choices=(1, 3), default=3)
     parser.add_argument("--clients", type=int, default=16)
-    parser.add_argument("--faults", type=lambda names: names.split(","), help="names, separated by commas; otherwise all but planted ones")
+    parser.add_argument("--faults", type=lambda names: names.split(","), help="names, separated by commas; otherwise all that end by themselves, but no planted ones")
+    parser.add_argument("--outages", action="store_true", help="the faults that never end, except those that need root")
     parser.add_argument("--every", type=float, default=10, help="seconds from one fault to the next")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     parser.add_argument("--patience", type=float, default=1, help="times the gaps that are wanted: for a busy machine")
@@ -27,11 +29,14 @@ def main() -> int:
     parser.add_argument("--commit-wait", action="store_true", help="as --elle, and all of those clients have commit_wait, not half")
     parser.add_argument("--out", type=pathlib.Path, help="where the folder of the run is made")
     options = parser.parse_args()
-    known = [name for name, fault in FAULTS.items() if fault.alone or options.nodes > 1]
-    names = options.faults or [name for name in known if not FAULTS[name].planted]
+    known = [name for name, fault in KINDS.items() if fault.alone or options.nodes > 1]
+    usual = [name for name in known if name in FAULTS and not FAULTS[name].planted]
+    names = options.faults or ([name for name, outage in OUTAGES.items() if not outage.needs_volumes] if options.outages else usual)
     for name in names:
         if name not in known:
-            parser.error(f"there is no fault `{name}`" + " that one node alone could have" * (name in FAULTS))
+            parser.error(f"there is no fault `{name}`" + " that one node alone could have" * (name in KINDS))
+    if any(OUTAGES[name].needs_volumes for name in names if name in OUTAGES) and {"set-back", "damaged", "forget"} & set(names):
+        parser.error("a fault that replaces a data directory cannot run together with one of a real file system")
     binary = os.environ.get("HOLDFAST_BIN") or parser.error("HOLDFAST_BIN names no binary")
     if options.out:
         options.out.mkdir(parents=True, exist_ok=True)

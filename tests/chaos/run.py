@@ -1,5 +1,6 @@
 """One run: a cluster, its load, faults one after the other, and what is to be said of it."""
 
+import contextlib
 import dataclasses
 import json
 import pathlib
@@ -12,17 +13,20 @@ from typing import Any
 
 import psycopg
 
-from harness import Broken, Cluster
+from harness import Broken, Cluster, Node
 
-from . import anomalies, elle, verdict
+from . import anomalies, elle, fates, verdict
 from .faults import FAULTS, Fault
 from .lists import Lists
-from .load import Load
+from .load import Attempt, Load
 from .nodes import connect, mend, usage_of, wait_until_whole
+from .outages import OUTAGES, Outage
 from .payments import Payments
+from .volume import Volume
 
 # Seconds of processor time per second that an idle cluster's node may take.
 IDLE = 0.5
+KINDS: dict[str, type[Fault]] = {**FAULTS, **OUTAGES}
 
 
 class Usage(threading.Thread):
@@ -56,12 +60,23 @@ def run(
         say(line)
 
     tell(f"seed {seed}, faults {','.join(names)}, in {folder}")
-    cluster = Cluster(nodes, folder=folder, binary=binary, secure=secure, partitions=True, disks=True, startup_seconds=60)
+    cluster = Cluster(nodes, folder=folder, binary=binary, secure=secure, partitions=True, disks=True, startup_seconds=60, start=False)
     load, usage = Load(cluster, seed, clients), Usage(cluster)
     lists = Lists(load, seed, began, all_wait) if with_lists else None
     payments = Payments(load, seed)
+    outages = [OUTAGES[name] for name in names if name in OUTAGES]
+    volumes: dict[Node, Volume] = {}
+    mounts = contextlib.ExitStack()
     try:
+        if any(outage.needs_volumes for outage in outages):
+            for node in cluster:
+                volumes[node] = mounts.enter_context(contextlib.closing(Volume(folder / f"volume{node.number}")))
+                (volumes[node].directory / "data").mkdir()
+                node.directory.symlink_to(volumes[node].directory / "data")
+        cluster.start()
         payments.create()
+        for statement in fates.TABLES if outages else []:
+            cluster[0].sql(statement)
         if lists:
             lists.create()
         load.begin()
@@ -72,13 +87,22 @@ def run(
         order: list[str] = []
         while time.monotonic() - begun < seconds:
             order = order or chance.sample(names, len(names))
-            fault = FAULTS[order.pop()](cluster, chance)
+            fault = KINDS[order.pop()](cluster, chance)
+            if isinstance(fault, Outage):
+                fault.patience, fault.volumes = patience, volumes
             struck.append(fault)
-            fault.strike()
-            fault.end = time.monotonic()
+            try:
+                fault.strike()
+            finally:
+                fault.end = time.monotonic()
             while time.monotonic() < fault.begin + every or time.monotonic() < fault.end + 3:
                 load.watch()
                 time.sleep(0.05)
+        # Under some outages nothing is acknowledged, and a verdict needs transactions.
+        until = time.monotonic() + (fates.BACK_WITHIN * patience if outages else 0)
+        while load.acknowledged < verdict.ENOUGH and time.monotonic() < until:
+            load.watch()
+            time.sleep(0.05)
         done = time.monotonic()
         mend(cluster)
         took, missing = wait_until_whole(cluster)
@@ -95,15 +119,19 @@ def run(
     finally:
         load.stop.set()
         usage.stop.set()
-        cluster.kill()
-        findings += cluster.take_bugs()
-        cluster.close()
+        with mounts:
+            # A process cannot end while it waits for a frozen file system.
+            for volume in volumes.values():
+                volume.thaw()
+            cluster.kill()
+            findings += cluster.take_bugs()
+            cluster.close()
     findings += load.hangs + load.broken
     if lists:
         elle.write(folder / "history.edn", lists.history)
         findings += anomalies.find(lists.history)
     gaps, rows = table(load, struck, began, done, patience)
-    findings += gaps + verdict.of_durations(load.attempts, patience)
+    findings += gaps + verdict.of_durations([a for a in load.attempts if not is_excused(a, struck)], patience)
     good = sum(a.outcome == "acknowledged" for a in load.attempts)
     passed, readable = cluster.network.seen()
     if secure and readable:
@@ -131,6 +159,12 @@ def run(
     tell(f"verdict: {result}")
     keep(folder, report, load, struck, usage, began)
     return result
+
+
+def is_excused(attempt: Attempt, struck: list[Fault]) -> bool:
+    """Whether a transaction was at the victim of an outage, which may keep it waiting for as long as that lasts."""
+    return any(isinstance(fault, Outage) and fault.fate in (fates.Fate.OUT, fates.Fate.HALTS) and attempt.node in fault.struck
+               and attempt.begin < fault.end and attempt.end > fault.begin for fault in struck)
 
 
 def look(cluster: Cluster, load: Load) -> list[str]:
