@@ -1,5 +1,8 @@
 """How often a client waits for another region. The client is in asia, and the catalog and the global table are led in eu."""
 
+import concurrent.futures
+import itertools
+import threading
 import time
 
 import psycopg
@@ -83,3 +86,29 @@ def test_a_cluster_in_one_region_grants_no_replica_leases(cluster):
     for node in nodes:
         assert node.sql("SELECT * FROM plan") == [(1,)]
         assert node.metrics()['holdfast_rpc_calls_total{kind="replica_lease"}'] == 0
+
+
+@pytest.mark.long
+def test_an_index_beside_a_writer_needs_few_pauses_between_distant_regions(cluster):
+    """No last round fits into a second here. Pauses of 1, 1, 2, 2, 4 and 4 s failed, each after three more rounds."""
+    eu, us, asia = nodes = cluster(3, regions=REGIONS, delay_ms=1)
+    set_up(nodes, "REGION")
+    eu.sql("INSERT INTO account (id) SELECT generate_series(3, 100)")
+    for pair in itertools.combinations(REGIONS, 2):
+        nodes.network.set_distance(*pair, 110)
+    is_built, notices = threading.Event(), []
+
+    def write():
+        with us.connect() as session:
+            while not is_built.is_set():
+                session.execute("BEGIN; UPDATE account SET visits = visits + 1 WHERE id = 2; SELECT pg_sleep(0.3); COMMIT")
+
+    with concurrent.futures.ThreadPoolExecutor() as pool, asia.connect() as session:
+        writing = pool.submit(write)
+        session.add_notice_handler(lambda notice: notices.append(notice.message_primary))
+        try:
+            session.execute("CREATE INDEX CONCURRENTLY ON account (visits)")
+        finally:
+            is_built.set()
+        writing.result()
+    assert [notice for notice in notices if "too short" in notice] == []
