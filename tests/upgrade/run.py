@@ -39,6 +39,8 @@ class Run:
         self.old_version = 4
         # A data directory from before the upgrade.
         self.backup = nodes.folder / "backup"
+        # What a node has rightly said about that directory.
+        self.warnings_of_backup: list[str] = []
         self.members = [Member(node) for node in nodes]
         self.spare = Member(nodes.add(start=False))
         # It has the command line of the others.
@@ -212,10 +214,12 @@ class Run:
         wait("a refusal to join", lambda: "too old" in self.spare.log.read_text())
         self.spare.node.kill()
         directory, node.directory = node.directory, self.backup
+        logged = len(node.log.read_text())
         member.start(self.old)
         wait("a refused connection", lambda: all("too old" in other.log.read_text() for other in self.members[:2]))
         assert "silent" in self.members[0].command(self.new, "ls")
         node.kill()
+        self.warnings_of_backup = [line for line in node.log.read_text()[logged:].splitlines() if "older copy" in line]
         node.directory = directory
         member.start(self.new)
         member.wait_until_ready()
@@ -235,5 +239,6 @@ class Run:
             assert check_books(Database([node.node], "holdfast")) == acknowledged, "other transfers are stored than were acknowledged"
             # "malformed" is part of the warnings of both binaries about a message that they cannot decode.
             wrong = [line for line in node.log.read_text().splitlines() if re.search("malformed|panicked|older copy", line)]
+            wrong = [line for line in wrong if line not in self.warnings_of_backup]
             assert not wrong, f"{node.log}: {wrong[:5]}"
         print(f"all {len(acknowledged)} acknowledged transfers are stored, and no other")
