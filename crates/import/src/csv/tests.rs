@@ -330,7 +330,11 @@ fn loads_into_the_columns_of_a_table() {
         ("id,farbe\n1,rot\n", "the table \"t\" has no column \"farbe\". Its columns are: id, Kunden_Nr,"),
         ("id,ID\n1,2\n", "two columns of the file have the name \"id\""),
         ("id,betrag,\n1,2,3\n", "line 2: column 3 has the value \"3\", but no name in the header"),
-        ("id\n1\nx\n", "line 3, column id: \"x\" is not a value of type bigint. Correct the file"),
+        (
+            "id\n1\nx\n",
+            "line 3, column id: \"x\" is not a value of type bigint. Correct the file, or add --skip-bad-rows FILE. \
+             Nothing has been loaded by this run",
+        ),
         ("kunden_nr\n123456\n", "line 2, column kunden_nr: \"123456\" has more than 5 characters"),
         ("betrag\n1.234\n", "column betrag: \"1.234\" (line 2) is 1.234 with a decimal point"),
     ];
