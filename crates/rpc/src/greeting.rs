@@ -44,6 +44,8 @@ pub(crate) struct Greeting {
     pub locality: Option<Vec<(String, String)>>,
     /// The sender's [`Parts::flags`](crate::Parts::flags), if it tells them.
     pub flags: Vec<(String, String)>,
+    /// The sender has withdrawn, so this connection carries only pings.
+    pub for_pings: bool,
 }
 
 impl Greeting {
@@ -52,6 +54,7 @@ impl Greeting {
         let mut frames = vec![encode(&self.hello), encode(&self.versions), encode(&self.max_offset)];
         if let Some(locality) = &self.locality {
             frames.extend([encode(locality), encode(&self.flags)]);
+            frames.extend(self.for_pings.then(|| encode(&true)));
         }
         packet::greeting(Kind::Hello, &frames.iter().map(Vec::as_slice).collect::<Vec<_>>(), remembered)
     }
@@ -75,7 +78,11 @@ impl Greeting {
                     Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
                     None => Vec::new(),
                 };
-                Ok(Greeting { hello, versions, max_offset, locality, flags })
+                let for_pings = match rest.get(4) {
+                    Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
+                    None => false,
+                };
+                Ok(Greeting { hello, versions, max_offset, locality, flags, for_pings })
             }
             [Frame { kind: Kind::Refusal, body, .. }, ..] => {
                 let why = String::from_utf8_lossy(body).into_owned();
@@ -132,10 +139,11 @@ mod tests {
             max_offset: Some(Duration::new(2, 3)),
             locality: Some(pairs("z", "a")),
             flags: pairs("f", "1"),
+            for_pings: true,
         };
         let (_, frames) = packet::read(&mut &greeting.to_packet(0)[..]).await.expect("a packet");
         let later: Vec<&[u8]> = frames[2..].iter().map(|frame| &frame.body[..]).collect();
-        assert_eq!(later, [&[1, 2, 3][..], &[1, 1, b'z', 1, b'a'], &[1, 1, b'f', 1, b'1']]);
+        assert_eq!(later, [&[1, 2, 3][..], &[1, 1, b'z', 1, b'a'], &[1, 1, b'f', 1, b'1'], &[1]]);
         let told = |count: usize| {
             let read = Greeting::from_frames(&frames[..count]).expect("a greeting");
             (read.locality, read.flags)
@@ -143,5 +151,7 @@ mod tests {
         assert_eq!(told(3), (None, Vec::new()));
         assert_eq!(told(4), (Some(pairs("z", "a")), Vec::new()));
         assert_eq!(told(5), (Some(pairs("z", "a")), pairs("f", "1")));
+        let for_pings = |count: usize| Greeting::from_frames(&frames[..count]).expect("a greeting").for_pings;
+        assert_eq!((for_pings(5), for_pings(6)), (false, true));
     }
 }

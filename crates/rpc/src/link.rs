@@ -309,7 +309,8 @@ impl Link {
         let greeting = async {
             let asked = shared.clock.physical();
             stream.write_all(&PREFACE).await?;
-            stream.write_all(&shared.greeting().to_packet(0)).await?;
+            let ours = shared.greeting();
+            stream.write_all(&ours.to_packet(0)).await?;
             stream.flush().await?;
             let (remembered, frames) = packet::read(&mut stream).await?;
             let greeting = Greeting::from_frames(&frames)?;
@@ -325,7 +326,7 @@ impl Link {
             }
             Ok((
                 stream,
-                Conn::new(version, there, process),
+                Conn { for_pings: ours.for_pings, ..Conn::new(version, there, process) },
                 shared.last_clocks.connected(node, process).0,
                 remembered.wall,
             ))
@@ -341,7 +342,7 @@ impl Link {
         conn: Conn,
         latest: &AtomicU64,
     ) -> io::Error {
-        let conn = Arc::new(Conn { for_pings: shared.is_withdrawn(), ..conn });
+        let conn = Arc::new(conn);
         self.condition.lock().is_connected = true;
         self.offer(shared, Some(&conn));
         let (from, to) = tokio::io::split(stream);

@@ -207,13 +207,14 @@ impl Shared {
             directory: self.directory.all(),
         };
         let (locality, flags) = (Some(self.env.topology().locality().to_vec()), self.flags.clone());
-        Greeting { hello, versions, max_offset: Some(self.clock.max_offset()), locality, flags }
+        let max_offset = Some(self.clock.max_offset());
+        Greeting { hello, versions, max_offset, locality, flags, for_pings: self.is_withdrawn() }
     }
 
     /// Checks a greeting. If it is valid, learns the addresses in it, and returns its sender and the version of the
     /// connection. Otherwise says what is wrong.
     pub fn check_greeting(&self, greeting: Greeting) -> Result<(NodeEntry, Version), String> {
-        let Greeting { hello, versions, max_offset, locality, flags } = greeting;
+        let Greeting { hello, versions, max_offset, locality, flags, for_pings } = greeting;
         let known = self.directory.get(hello.me.node);
         if hello.cluster != self.cluster {
             return Err(format!("the node at {} belongs to another cluster", hello.me.addr));
@@ -233,7 +234,12 @@ impl Shared {
             None => self.env.topology().forget_locality(hello.me.node),
         }
         self.learn(hello.directory);
-        self.directory.met(hello.me.clone());
+        // A node that was given up is listed again only when it takes part.
+        if for_pings {
+            self.directory.learn([hello.me.clone()]);
+        } else {
+            self.directory.met(hello.me.clone());
+        }
         if self.compared.lock().insert(hello.me.node, hello.me.process) != Some(hello.me.process) {
             self.compare_flags(&hello.me, max_offset, &flags);
         }
@@ -757,7 +763,7 @@ impl Network {
         let greeting = tokio::time::timeout(shared.timing.silent_max, packet::read(&mut stream));
         let (_, frames) = greeting.await??;
         let greeting = Greeting::from_frames(&frames)?;
-        let for_pings = shared.is_withdrawn();
+        let (is_withdrawn, only_pings) = (shared.is_withdrawn(), greeting.for_pings);
         let checked = shared.check_greeting(greeting).and_then(|(from, version)| {
             shared.refusal_while_withdrawn(version).map_or(Ok((from, version)), Err)
         });
@@ -787,14 +793,16 @@ impl Network {
         // The versions of a node do not change any more once its newest one is active.
         let may_change = answer.versions.active < answer.versions.newest;
         let versions = (may_change && version > Version::INITIAL).then_some(versions);
-        let _incoming = shared.routes.accept(from.node);
-        let caller = Caller { entry: &from, version, latest, for_pings };
+        let _incoming = (!only_pings).then(|| shared.routes.accept(from.node));
+        let caller = Caller { entry: &from, version, latest, for_pings: is_withdrawn || only_pings };
         let serving = crate::server_conn::run(shared.clone(), caller, versions, stream);
         tokio::select! {
             biased;
-            ended = shared.withdrawal_changed(for_pings) => ended,
+            ended = shared.withdrawal_changed(is_withdrawn) => ended,
             ended = shared.while_supported(version, serving) => ended,
-            () = cuts::refused_and_unlisted(shared, from.node) => Err(io::Error::other("the node is not listed")),
+            () = cuts::refused_and_unlisted(shared, from.node), if !only_pings => {
+                Err(io::Error::other("the node is not listed"))
+            }
         }
     }
 

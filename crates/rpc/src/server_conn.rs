@@ -71,7 +71,7 @@ pub(crate) struct Caller<'c> {
     pub version: Version,
     /// The greatest reading of its clock.
     pub latest: Arc<AtomicU64>,
-    /// This node has withdrawn, and answers only pings.
+    /// One of the two nodes has withdrawn, so only pings are answered.
     pub for_pings: bool,
 }
 

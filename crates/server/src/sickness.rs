@@ -13,7 +13,7 @@ mod judge;
 pub mod probe;
 mod report;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -84,9 +84,12 @@ impl Watchdog {
             network.set_condition(verdict.condition);
             self.treat_sessions(before, verdict);
             before = verdict;
-            // Last, because the log may be on the same disk.
-            report.note(me, verdict.condition);
-            others.conditions.iter().for_each(|(node, condition)| report.note(*node, *condition));
+            report.set_gauges(verdict.condition);
+            // The log may be on the same disk, and a line that waits for it must not keep the node from withdrawing.
+            if !is_stalled || verdict.condition.is_withdrawn {
+                report.log(me, verdict.condition);
+                others.conditions.iter().for_each(|(node, condition)| report.log(*node, *condition));
+            }
         }
     }
 
@@ -118,15 +121,33 @@ impl Watchdog {
 }
 
 impl Others<'_> {
+    fn has(&self, node: NodeId, troubles: &[Option<Trouble>]) -> bool {
+        self.conditions.get(&node).is_some_and(|other| troubles.contains(&other.trouble))
+    }
+
+    /// For all its ranges, if only slowly.
+    fn is_healthy(&self, node: NodeId) -> bool {
+        self.has(node, &[None, Some(Trouble::Slow)])
+    }
+
+    /// For all its ranges but those in quarantine, which the pings do not name.
     fn can_write(&self, node: NodeId) -> bool {
-        self.conditions.get(&node).is_some_and(|other| matches!(other.trouble, None | Some(Trouble::Slow)))
+        self.is_healthy(node) || self.has(node, &[Some(Trouble::Rebuilding)])
+    }
+
+    /// A full node serves reads, and may be withdrawn only because it has not noticed yet that it is needed.
+    fn is_prompt(&self, node: NodeId) -> bool {
+        self.has(node, &[None, Some(Trouble::Full), Some(Trouble::Rebuilding)])
     }
 
     fn disks(&self, is_full_here: bool) -> Disks {
         let nodes = self.conditions.keys().copied();
-        let full = nodes.clone().filter(|node| self.conditions[node].trouble == Some(Trouble::Full));
-        let full = full.chain(is_full_here.then(|| self.watchdog.store.node())).collect();
-        Disks { healthy: nodes.filter(|node| self.can_write(*node)).collect(), full }
+        let with = |trouble| nodes.clone().filter(move |node| self.has(*node, &[Some(trouble)]));
+        Disks {
+            healthy: nodes.clone().filter(|node| self.is_healthy(*node)).collect(),
+            rebuilding: with(Trouble::Rebuilding).collect(),
+            full: with(Trouble::Full).chain(is_full_here.then(|| self.watchdog.store.node())).collect(),
+        }
     }
 
     /// The voters of the ranges that this node votes in. A node without any is judged by a majority of all nodes.
@@ -139,15 +160,15 @@ impl Others<'_> {
 }
 
 impl Quorums for Others<'_> {
+    fn is_any_node_prompt(&self) -> bool {
+        self.conditions.keys().any(|node| self.is_prompt(*node))
+    }
+
     fn can_any_go_on(&self) -> bool {
-        // A full node serves reads, and may be withdrawn only because it has not noticed yet that it is needed.
-        let answers = |other: &Condition| matches!(other.trouble, None | Some(Trouble::Full));
-        let prompt: BTreeSet<NodeId> =
-            self.conditions.iter().filter(|(_, other)| answers(other)).map(|(node, _)| *node).collect();
-        self.groups().iter().any(|voters| voters.has_quorum(|node| prompt.contains(&node)))
+        self.groups().iter().any(|voters| voters.has_quorum(|node| self.is_prompt(node)))
     }
 
     fn can_all_go_on(&self) -> bool {
-        self.groups().iter().all(|voters| voters.has_quorum(|node| self.can_write(node)))
+        self.groups().iter().all(|voters| voters.has_quorum(|node| self.is_healthy(node)))
     }
 }

@@ -39,6 +39,8 @@ impl Voters {
 pub struct Disks {
     /// These other nodes can be reached, and can write.
     pub healthy: BTreeSet<NodeId>,
+    /// These can write too, but their replicas of some ranges are in quarantine.
+    pub rebuilding: BTreeSet<NodeId>,
     /// These have only their reserve left. This node may be among them.
     pub full: BTreeSet<NodeId>,
 }
@@ -85,8 +87,9 @@ impl Store {
             return false;
         }
         let (voters, disks) = (Voters(replica.voters()), self.0.disks.last.lock());
+        let can_write = |node| disks.healthy.contains(&node) || disks.rebuilding.contains(&node);
         disks.full.iter().any(|node| voters.contains(*node))
-            && !voters.has_quorum(|node| node == self.node() || disks.healthy.contains(&node))
+            && !voters.has_quorum(|node| node == self.node() || can_write(node))
     }
 
     /// Whether this node ignores a message with data, to keep the rest of its reserve for the ranges that need it.

@@ -72,8 +72,8 @@ impl Link {
     async fn serve_bulk(&self, shared: &Arc<Shared>, main: &Conn) -> io::Result<()> {
         let (stream, mut conn, latest, _) = self.connect(shared).await?;
         // What the main connection has checked and observed holds only for this run of the node.
-        if (conn.process, conn.version) != (main.process, main.version) {
-            return Err(io::Error::other("the node has restarted"));
+        if (conn.process, conn.version, conn.for_pings) != (main.process, main.version, main.for_pings) {
+            return Err(io::Error::other("the node has restarted, or this one has withdrawn"));
         }
         base::sometimes!("a connection for bulk data was opened");
         conn.is_bulk = true;

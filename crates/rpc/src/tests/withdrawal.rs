@@ -64,3 +64,24 @@ async fn sn6_an_older_node_cannot_connect_and_is_still_watched() {
     sick.network.set_condition(Condition::default());
     assert_eq!(older.call(1, b"x").await, "n2: x");
 }
+
+#[tokio::test]
+async fn sn6_a_node_that_was_given_up_is_not_listed_again_until_it_returns() {
+    let versions = Versions::at(Version::NEWEST);
+    let sick = Node::with_versions(1, versions, Vec::new()).await;
+    let other = Node::with_versions(2, versions, vec![sick.network.me().clone()]).await;
+    assert_eq!((other.call(1, b"x").await, sick.call(2, b"y").await), ("n2: x".into(), "n1: y".into()));
+    let runs = || other.network.known_runs(Duration::ZERO).map(|runs| runs.into_keys().collect::<Vec<_>>());
+
+    sick.network.set_condition(HUNG);
+    until("the other node learns it", || other.network.condition_of(NodeId(1)) == Some(HUNG)).await;
+    other.network.forget(NodeId(1), sick.network.me().process);
+    let slow = Condition { trouble: Some(Trouble::Slow), is_withdrawn: false };
+    other.network.set_condition(slow);
+    until("the sick node hears pongs", || sick.network.condition_of(NodeId(2)) == Some(slow)).await;
+    until("rounds do without it", || runs() == Some(vec![NodeId(2)])).await;
+
+    sick.network.set_condition(Condition::default());
+    assert_eq!(sick.call(2, b"y").await, "n1: y");
+    assert_eq!(runs(), Some(vec![NodeId(1), NodeId(2)]));
+}

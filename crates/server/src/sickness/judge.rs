@@ -34,6 +34,8 @@ pub struct Signs {
 
 /// The questions about the ranges of which this node is a voter. They are asked only while it has trouble.
 pub trait Quorums {
+    /// Whether the disk of some other node answers promptly.
+    fn is_any_node_prompt(&self) -> bool;
     /// Whether the other voters of some range are a quorum whose disks answer promptly.
     fn can_any_go_on(&self) -> bool;
     /// Whether the other voters of each range are a quorum that can write, if only slowly.
@@ -79,8 +81,9 @@ impl Judge {
         let is_on_probation = self.well_for < self.probation || planted::on(Bug::SickNodeStaysOut);
         let (withdraws, ends_sessions) = if is_hung {
             // SN1. If all disks stall together, no node gains by the end of a session.
-            let others_serve = quorums.can_any_go_on();
-            (others_serve || was_withdrawn || signs.stalled_for >= USELESS_AFTER, others_serve)
+            let is_useless = signs.stalled_for >= USELESS_AFTER;
+            let others_serve = quorums.can_any_go_on() || (is_useless && quorums.is_any_node_prompt());
+            (others_serve || was_withdrawn || is_useless, others_serve)
         } else if is_full || (was_withdrawn && is_on_probation) {
             // SN2, SN3, SN5.
             let is_spare = quorums.can_all_go_on() || planted::on(Bug::SickNodeIgnoresQuorum);
@@ -127,21 +130,26 @@ mod tests {
     const WELL: Signs = Signs { stalled_for: Duration::ZERO, is_full: false, is_rebuilding: false };
     const FULL: Signs = Signs { is_full: true, ..WELL };
 
-    /// Whether any range, and whether all ranges, can go on.
+    /// The answers to the three questions, in their order.
     #[derive(Clone, Copy)]
-    struct Others(bool, bool);
+    struct Others(bool, bool, bool);
 
-    const HEALTHY: Others = Others(true, true);
-    const PARTLY_HEALTHY: Others = Others(true, false);
-    const SICK: Others = Others(false, false);
+    const HEALTHY: Others = Others(true, true, true);
+    const PARTLY_HEALTHY: Others = Others(true, true, false);
+    const WITHOUT_QUORUM: Others = Others(true, false, false);
+    const SICK: Others = Others(false, false, false);
 
     impl Quorums for Others {
-        fn can_any_go_on(&self) -> bool {
+        fn is_any_node_prompt(&self) -> bool {
             self.0
         }
 
-        fn can_all_go_on(&self) -> bool {
+        fn can_any_go_on(&self) -> bool {
             self.1
+        }
+
+        fn can_all_go_on(&self) -> bool {
+            self.2
         }
     }
 
@@ -172,6 +180,14 @@ mod tests {
         let verdict = after(&mut judge, 1, stalled(10), SICK);
         assert!(verdict.condition.is_withdrawn && !verdict.ends_sessions);
         assert_eq!(after(&mut judge, 1, WELL, SICK), Verdict::default());
+    }
+
+    #[test]
+    fn sn1_a_node_that_hangs_alone_ends_its_sessions_even_if_its_ranges_need_it() {
+        let mut judge = Judge::default();
+        assert!(!after(&mut judge, 1, stalled(9), WITHOUT_QUORUM).condition.is_withdrawn);
+        let verdict = after(&mut judge, 1, stalled(10), WITHOUT_QUORUM);
+        assert!(verdict.condition.is_withdrawn && verdict.ends_sessions);
     }
 
     #[test]

@@ -34,13 +34,15 @@ impl Report {
         }
     }
 
-    /// Takes the present condition of a node.
-    pub fn note(&mut self, node: NodeId, condition: Condition) {
-        if node == self.me {
-            self.hung.set((condition.trouble == Some(Trouble::Hung)).into());
-            self.full.set((condition.trouble == Some(Trouble::Full)).into());
-            self.withdrawn.set(condition.is_withdrawn.into());
-        }
+    /// Takes the present condition of this node.
+    pub fn set_gauges(&self, condition: Condition) {
+        self.hung.set((condition.trouble == Some(Trouble::Hung)).into());
+        self.full.set((condition.trouble == Some(Trouble::Full)).into());
+        self.withdrawn.set(condition.is_withdrawn.into());
+    }
+
+    /// Takes the present condition of any node.
+    pub fn log(&mut self, node: NodeId, condition: Condition) {
         let subject = if node == self.me { "this node" } else { "a peer" };
         let Some(why) = condition.description() else {
             if self.sick.remove(&node).is_some() {
