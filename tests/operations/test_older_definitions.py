@@ -16,6 +16,8 @@ TAKEOVERS = """SET ROLE intruder;
     CREATE FUNCTION close_to(int, int) RETURNS text RETURN 'intruder';
     CREATE OPERATOR <~> (leftarg = int, rightarg = int, function = close_to);
     CREATE DOMAIN grade AS int;
+    CREATE SEQUENCE parcel;
+    CREATE TABLE public.pg_am (amname name);
     SET ROLE app;
     CREATE FUNCTION mood_text(mood) RETURNS text RETURN 'later';
     CREATE CAST (mood AS text) WITH FUNCTION mood_text(mood)"""
@@ -23,8 +25,10 @@ TO_REVIEW = [
     "public.dates|literals",
     "public.frozen|overloads",
     "public.moving|clock",
+    "public.next_parcel()|literals",
     "public.report|overloads",
     "public.shout(character varying)|overloads",
+    "shop.next_ticket()|literals",
 ]
 
 
@@ -66,6 +70,8 @@ def assert_meaning(url, day="2031-02-01"):
     assert run(url, "TABLE of_app") == ["app|app|app|calm"]
     assert run(url, "SELECT lower FROM plain ORDER BY id") == ["intruder", "ben"]
     assert run(url, "SET ROLE intruder", "SELECT id FROM note") == ["10"]
+    assert run(url, "SELECT shop.next_ticket() >= 100", "TABLE methods") == ["t", "btree"]
+    assert run(url, "SET search_path = depot, public", "SELECT next_parcel() >= 500") == ["t"]
     assert run(url, "SELECT moment = now() FROM moving") == ["t"]
 
 
@@ -110,3 +116,24 @@ def test_a_restored_backup_and_a_copy_get_their_choices(held):
         assert to_review(held.url(database), stored=True) == TO_REVIEW
         run(held.url(database), TAKEOVERS.replace("SET ROLE intruder;", ""))
         assert_meaning(held.url(database))
+
+
+def test_other_roles_cannot_steer_the_choices_of_an_older_definition(start):
+    node = start(flags=HELD)
+    url = node.url()
+    run(
+        url,
+        """CREATE ROLE app; CREATE ROLE intruder; GRANT CREATE ON SCHEMA public TO app, intruder;
+        SET ROLE intruder; CREATE FUNCTION junk() RETURNS int RETURN 0;
+        SET ROLE app; CREATE FUNCTION exact(int) RETURNS text RETURN 'app';
+        CREATE FUNCTION wide(bigint) RETURNS text RETURN 'app';
+        RESET ROLE; CREATE VIEW v AS SELECT exact(1); CREATE FUNCTION body() RETURNS text RETURN wide(1)""",
+    )
+    run(
+        url,
+        """CREATE FUNCTION wide(int) RETURNS text RETURN 'root';
+        SET ROLE intruder; ALTER FUNCTION junk RENAME TO exact; CREATE FUNCTION exact(bigint) RETURNS text RETURN 'intruder'""",
+    )
+    assert run(url, "SELECT *, body() FROM v") == ["app|app"]
+    finish_upgrade(node)
+    assert run(node.url(), "SELECT *, body() FROM v") == ["app|app"]

@@ -90,6 +90,24 @@ def test_a_later_table_does_not_replace_a_system_table(database):
     assert psql(database, "-c", "TABLE v") == "btree\n"
 
 
+def test_a_later_object_does_not_replace_a_collation_or_an_oid(database):
+    view = """SET search_path = public, pg_catalog;
+        CREATE VIEW v AS SELECT 'a' < 'B' COLLATE "C" AS is_less, '1259'::regclass::oid AS class"""
+    later = """CREATE COLLATION public."C" (provider = icu, locale = 'en'); CREATE TABLE "1259" ()"""
+    assert psql(database, "-c", view, "-c", later, "-c", "TABLE v") == "f|1259\n"
+
+
+def test_indexes_types_and_routines_in_literals_keep_their_schemas(database):
+    objects = """CREATE TABLE t (id int PRIMARY KEY); CREATE TYPE mood AS ENUM (); CREATE FUNCTION f() RETURNS int RETURN 1"""
+    psql(database, "-c", f"CREATE SCHEMA shop; SET search_path = shop; {objects}", "-c", """
+        CREATE FUNCTION public.key() RETURNS regclass RETURN 't_pkey'::regclass;
+        CREATE POLICY p ON t USING ('mood[]'::regtype::oid > 0 AND 'f()'::regprocedure::oid > 0)""")
+    psql(database, "-c", objects)
+    assert psql(database, "-c", "SELECT key()") == "shop.t_pkey\n"
+    condition = psql(database, "-c", "SELECT qual FROM pg_policies")
+    assert "'shop.mood[]'" in condition and "'shop.f()'" in condition
+
+
 def test_the_expression_of_row_ttl_is_read_with_the_settings_of_its_author(database):
     table = "CREATE TABLE t (at timestamptz) WITH (ttl_expiration_expression = $$greatest(at, '01/02/2031')$$)"
     psql(database, "-c", "SET timezone = 'Asia/Tokyo'; SET datestyle = 'ISO, DMY'", "-c", table)

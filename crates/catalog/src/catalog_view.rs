@@ -120,6 +120,10 @@ pub trait CatalogView: Send + Sync {
     fn extension(&self, _name: &str) -> Option<Arc<crate::ExtensionDescriptor>> {
         None
     }
+    /// The id of a table's policy that has this stored condition.
+    fn policy_with(&self, _table: DescriptorId, _condition: &str) -> Option<DescriptorId> {
+        None
+    }
     /// A role by name.
     fn role(&self, _name: &str) -> Option<Arc<crate::RoleDescriptor>> {
         None

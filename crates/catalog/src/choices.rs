@@ -4,8 +4,8 @@
 //!   /* 8: 16402 16417 */ SELECT f(a), upper(b) FROM t
 //!   /* 8: literals */ SELECT a FROM t WHERE at < '2030-01-02 00:00:00+00'
 //! ```
-//! The text is bound at each use, but finds only the users' routines, operators, casts, range constructors and
-//! extensions that the comment lists. A text from before cluster version 8 has no comment.
+//! The text is bound at each use, but finds only the users' routines, operators, casts, range constructors,
+//! collations and extensions that the comment lists. A text from before cluster version 8 has no comment.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ pub struct Choices {
 pub enum Doubt {
     /// Another function, operator or cast fits too.
     Overloads,
-    /// The value of a literal depends on settings.
+    /// The value of a literal depends on settings, or on the search path.
     Literals,
     /// A literal such as `'now'` is still read at each use.
     Clock,

@@ -242,6 +242,11 @@ impl CatalogView for SessionCatalog {
         (!own.is_bytewise() || !(case.is_ascii() || case.is_simple())).then_some(own)
     }
 
+    fn policy_with(&self, table: DescriptorId, condition: &str) -> Option<DescriptorId> {
+        let mut policies = self.snapshot.access(table)?.policies.iter();
+        policies.find(|it| it.using.iter().chain(&it.check).any(|text| text == condition)).map(|it| it.id)
+    }
+
     fn role(&self, name: &str) -> Option<Arc<RoleDescriptor>> {
         self.snapshot.role(name).cloned()
     }

@@ -73,7 +73,9 @@ fn reasons(
     };
     let detail = |doubt| match doubt {
         Doubt::Overloads => "another function, operator or cast fits too, and may have been meant",
-        Doubt::Literals => "a date, a time or an interval is read with the settings of the owner",
+        Doubt::Literals => {
+            "a date, a time, an interval or a name in a literal may have been read with other settings"
+        }
         Doubt::Clock => "a literal such as 'now' or 'today' is read at each use, in the zone of the owner",
     };
     let doubts = choices.into_iter().flat_map(|choices| choices.doubts);

@@ -464,9 +464,6 @@ impl Binder<'_> {
                     self.note_label(found.definition().oid, pos);
                     self.depend_on_type(DescriptorId(found.definition().oid));
                 }
-                if to.ty == Type::RegClass {
-                    self.note_regclass(&text, pos);
-                }
                 if how == Coercion::Implicit {
                     self.note_cast(pos, to.ty, true);
                 }

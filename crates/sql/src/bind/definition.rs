@@ -5,9 +5,13 @@
 //! what is built in, or belongs to a superuser or to its own owner. It takes another role's object only if nothing else
 //! fits.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use catalog::{AuxiliaryDescriptor, Choices, DescriptorId, RoutineDescriptor, TypeDescriptor, user_type_id};
+use catalog::{
+    AuxiliaryDescriptor, CatalogView, Choices, DescriptorId, RoutineDescriptor, TableDescriptor,
+    TypeDescriptor, user_type_id,
+};
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
 use smol_str::SmolStr;
@@ -24,7 +28,13 @@ use crate::parse::lexer;
 pub(crate) struct Definition {
     pub(super) candidates: Candidates,
     pub(super) owner: SmolStr,
-    /// For calls that no trusted routine fits: the position of the name, and how many other owners count there.
+    /// Objects with lower ids are probably older.
+    id: DescriptorId,
+    /// For an older body: the objects that it was created with.
+    needs: Option<Vec<DescriptorId>>,
+    /// For a policy or a body, which have no search path of their own: their schema, and the setting of the routine.
+    pub(super) home: Option<(DescriptorId, Option<String>)>,
+    /// For calls that no trusted routine fits: the position of the name, and how many further ranks count there.
     widened: Vec<(Pos, usize)>,
     /// The positions of the calls for which [`Binder::preferring`] is under way.
     deciding: Vec<Pos>,
@@ -44,24 +54,36 @@ pub(super) enum Candidates {
 }
 
 impl Definition {
-    /// For a stored text that is no policy.
-    pub(crate) fn new(text: &str, owner: &str) -> Definition {
-        Definition::with(Choices::of_text(text).map_or(Candidates::Trusted, Candidates::Chosen), owner)
+    /// For the query of a view.
+    pub(super) fn of_view(view: &TableDescriptor) -> Definition {
+        Definition::new(view.query().map_or("", |(query, _)| query), view.id, &view.owner)
     }
 
-    /// For the query of a view.
-    pub(super) fn of_view(view: &catalog::TableDescriptor) -> Definition {
-        Definition::new(view.query().map_or("", |(query, _)| query), &view.owner)
+    /// For a standard body.
+    pub(super) fn of_body(routine: &RoutineDescriptor) -> Definition {
+        let mut definition = Definition::new(&routine.body, routine.id, &routine.owner);
+        let path = routine.settings.iter().find(|(name, _)| name == "search_path").map(|it| it.1.clone());
+        definition.home = Some((routine.schema, path));
+        definition.needs = definition.prefers_trusted().then(|| routine.depends_on.clone());
+        definition
     }
 
     /// For the condition of a policy.
-    pub(super) fn of_policy(text: &str, owner: &str) -> Definition {
-        let older = || if is_deparsed(text) { Candidates::Deparsed } else { Candidates::Trusted };
-        Definition::with(Choices::of_text(text).map_or_else(older, Candidates::Chosen), owner)
+    pub(super) fn of_policy(text: &str, table: &TableDescriptor, catalog: &dyn CatalogView) -> Definition {
+        let mut definition = Definition::new(text, DescriptorId(u32::MAX), &table.owner);
+        definition.home = Some((table.schema, None));
+        if definition.prefers_trusted() && is_deparsed(text) {
+            definition.candidates = Candidates::Deparsed;
+        } else if definition.prefers_trusted() {
+            definition.id = catalog.policy_with(table.id, text).unwrap_or(definition.id);
+        }
+        definition
     }
 
-    pub(super) fn with(candidates: Candidates, owner: &str) -> Definition {
-        Definition { candidates, owner: owner.into(), widened: Vec::new(), deciding: Vec::new() }
+    fn new(text: &str, id: DescriptorId, owner: &str) -> Definition {
+        let candidates = Choices::of_text(text).map_or(Candidates::Trusted, Candidates::Chosen);
+        let (widened, deciding) = (Vec::new(), Vec::new());
+        Definition { candidates, owner: owner.into(), id, needs: None, home: None, widened, deciding }
     }
 
     fn width(&self, pos: Pos) -> usize {
@@ -75,7 +97,7 @@ impl Definition {
 }
 
 /// Whether the condition of a policy has no subquery. A user's operator with ANY or ALL counts as one.
-fn is_deparsed(text: &str) -> bool {
+pub(super) fn is_deparsed(text: &str) -> bool {
     let tokens = lexer::tokens(text).unwrap_or_default();
     let has = |words: &[K]| tokens.iter().any(|token| words.contains(&token.kw));
     !(has(&[K::SELECT, K::TABLE, K::VALUES]) || has(&[K::OPERATOR]) && has(&[K::ANY, K::ALL, K::SOME]))
@@ -117,22 +139,32 @@ impl Binder<'_> {
         self.definition.as_deref().filter(|_| !self.stored_text)
     }
 
-    fn is_trusted(&self, owner: &str) -> bool {
+    /// Whether a role is a superuser, or owns the definition.
+    pub(super) fn is_trusted(&self, owner: &str) -> bool {
         self.own_definition().is_none_or(|definition| definition.owner == owner)
             || self.catalog.role(owner).is_some_and(|role| role.superuser)
     }
 
-    /// The owners of these objects that are not trusted. The owner of the oldest comes first.
-    fn strangers<'o>(&self, objects: impl Iterator<Item = (DescriptorId, &'o str)>) -> Vec<&'o str> {
-        let mut objects: Vec<_> = objects.filter(|(_, owner)| !self.is_trusted(owner)).collect();
-        objects.sort_unstable();
-        let mut owners = Vec::new();
-        for (_, owner) in objects {
-            if !owners.contains(&owner) {
-                owners.push(owner);
+    /// For each of the objects with these ids and owners: how often an older definition must find nothing before it
+    /// counts. First come those that a body was created with, then the trusted ones, then all that are older than the
+    /// definition. The rest follow owner by owner, because a definition keeps its id when it is replaced.
+    fn ranks(&self, objects: &[(DescriptorId, &str)]) -> Vec<usize> {
+        let Some(definition) = self.own_definition() else { return vec![0; objects.len()] };
+        let key = |(id, owner): &(DescriptorId, &str)| match &definition.needs {
+            Some(needs) if needs.contains(id) => (0, None),
+            needs if self.is_trusted(owner) => (u8::from(needs.is_some()), None),
+            _ if *id < definition.id => (2, None),
+            _ => {
+                (3, objects.iter().filter(|it| it.1 == *owner && it.0 >= definition.id).map(|it| it.0).min())
             }
-        }
-        owners
+        };
+        let keys: Vec<_> = objects.iter().map(key).collect();
+        let distinct: BTreeSet<_> = keys.iter().copied().chain([(0, None)]).collect();
+        keys.iter().map(|key| distinct.range(..key).count()).collect()
+    }
+
+    fn routine_ranks(&self, routines: &[Arc<RoutineDescriptor>]) -> Vec<usize> {
+        self.ranks(&routines.iter().map(|it| (it.id, it.owner.as_str())).collect::<Vec<_>>())
     }
 
     /// The routines that a name can mean in the text that is being bound, in the order of the search path.
@@ -147,17 +179,15 @@ impl Binder<'_> {
             Candidates::Chosen(choices) => found.retain(|routine| choices.objects.contains(&routine.id)),
             Candidates::Deparsed if name.len() == 1 => found.clear(),
             Candidates::Trusted | Candidates::Deparsed => {
-                let all = found.clone();
-                let strangers = self.strangers(all.iter().map(|it| (it.id, it.owner.as_str())));
-                let hidden = strangers.get(definition.width(last.pos)..).unwrap_or_default();
-                found.retain(|routine| !hidden.contains(&routine.owner.as_str()));
+                let mut ranks = self.routine_ranks(&found).into_iter();
+                found.retain(|_| ranks.next().is_some_and(|rank| rank <= definition.width(last.pos)));
             }
             Candidates::All => {}
         }
         Ok(found)
     }
 
-    /// Binds a call. In an older definition, the routines of one more owner count as long as none fits.
+    /// Binds a call. In an older definition, the routines of one more rank count as long as none fits.
     pub(super) fn preferring<T>(
         &mut self,
         name: &[Name],
@@ -168,8 +198,7 @@ impl Binder<'_> {
         let Some(last) = name.last().filter(|_| self.own_definition().is_some_and(is_open)) else {
             return bind(self);
         };
-        let all = self.routines_in_path(name)?;
-        let owners = self.strangers(all.iter().map(|it| (it.id, it.owner.as_str()))).len();
+        let ranks = self.routine_ranks(&self.routines_in_path(name)?).into_iter().max().unwrap_or(0);
         let (pending, sets, levels) =
             (self.level().pending.len(), self.level().sets.len(), self.levels.len());
         self.definition.iter_mut().for_each(|definition| definition.deciding.push(pos));
@@ -177,7 +206,7 @@ impl Binder<'_> {
             let bound = bind(self);
             let Some(definition) = &mut self.definition else { return bound };
             let width = definition.width(last.pos);
-            if width >= owners || !bound.as_ref().is_err_and(|error| is_misfit(error, pos)) {
+            if width >= ranks || !bound.as_ref().is_err_and(|error| is_misfit(error, pos)) {
                 definition.deciding.pop();
                 return bound;
             }
@@ -200,10 +229,11 @@ impl Binder<'_> {
             None | Some(Candidates::All) => {}
             Some(Candidates::Chosen(choices)) => named.retain(|it| choices.objects.contains(&it.id)),
             Some(Candidates::Trusted | Candidates::Deparsed) => {
-                let strangers = self.strangers(named.iter().map(|it| (it.id, it.owner.as_str())));
-                for width in 0..strangers.len() {
-                    let counts = |it: &&Arc<AuxiliaryDescriptor>| !strangers[width..].contains(&&*it.owner);
-                    let some: Vec<_> = named.iter().filter(counts).cloned().collect();
+                let ranks =
+                    self.ranks(&named.iter().map(|it| (it.id, it.owner.as_str())).collect::<Vec<_>>());
+                for width in 0..ranks.iter().copied().max().unwrap_or(0) {
+                    let some = named.iter().zip(&ranks).filter(|(_, rank)| **rank <= width);
+                    let some: Vec<_> = some.map(|(operator, _)| operator.clone()).collect();
                     if self.has_built_in_operator(op, operands)
                         || matches!(self.best_operator(op, &some, operands), Ok(Some(_)))
                     {
@@ -239,7 +269,11 @@ impl Binder<'_> {
             Some(Candidates::Trusted) => {
                 let types = [from, to].into_iter().filter_map(|ty| user_type_id(ty.into()));
                 let function = cast.function().filter(|oid| *oid >= catalog::FIRST_USER_ID);
-                !can_coerce(from, to, how) || types.chain(function.map(DescriptorId)).all(is_trusted)
+                !can_coerce(from, to, how)
+                    || match self.own_definition().and_then(|definition| definition.needs.as_ref()) {
+                        Some(needs) => needs.contains(&cast.id),
+                        None => types.chain(function.map(DescriptorId)).all(is_trusted),
+                    }
             }
         }
     }
@@ -254,6 +288,26 @@ impl Binder<'_> {
                     || !is_built_in(&ty.name) && self.routines_in_path(name).is_ok_and(|all| all.is_empty())
             }
         }
+    }
+
+    /// Whether a user's object hides the one of `pg_catalog`, which the search path has after it.
+    pub(super) fn hides_built_in(&self, id: DescriptorId, owner: &str) -> bool {
+        match self.own_definition().map(|definition| &definition.candidates) {
+            None | Some(Candidates::All) => true,
+            Some(Candidates::Chosen(choices)) => choices.objects.contains(&id),
+            Some(Candidates::Trusted | Candidates::Deparsed) => self.is_trusted(owner),
+        }
+    }
+
+    /// The system table, if an older definition means that by a name for which its search path finds this table.
+    pub(super) fn hidden_system_table(
+        &self,
+        found: &TableDescriptor,
+        name: &[Name],
+    ) -> Option<Arc<TableDescriptor>> {
+        let is_older = name.len() == 1 && self.own_definition().is_some_and(Definition::prefers_trusted);
+        let system = is_older.then(|| self.table_in_version(catalog::system::PG_CATALOG, &found.name))??;
+        (!self.hides_built_in(found.id, &found.owner)).then_some(system)
     }
 
     /// Whether a name without a schema can mean a member of this extension.

@@ -5,9 +5,10 @@
 //! like the other names of the definition.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use catalog::names::name_parts;
-use catalog::{DescriptorId, Doubt, FIRST_USER_ID, user_type_id};
+use catalog::names::{name_parts, split_identifiers};
+use catalog::{DescriptorId, Doubt, FIRST_USER_ID, Relation, SchemaDescriptor, user_type_id};
 use datum::builtin::range;
 use datum::datetime::TimeZone;
 use datum::settings::{DateOrder, DateStyle, IntervalStyle, default_settings};
@@ -17,7 +18,7 @@ use smol_str::SmolStr;
 use super::Binder;
 use super::definition::Candidates;
 use super::scope::Clause;
-use super::view_text::literals::Reading;
+use super::view_text::literals::{Reading, after_name};
 use crate::deparse::qualified;
 use crate::parse::ast::{NO_POS, Name, Pos};
 use crate::parse::keywords::K;
@@ -140,55 +141,109 @@ impl Binder<'_> {
     fn object_literal(&mut self, text: &str, ty: Type, pos: Pos) -> Option<SmolStr> {
         let clause = self.levels.last().map(|level| level.clause);
         let is_expression = matches!(clause, Some(Clause::Check | Clause::TriggerWhen | Clause::Policy));
-        if self.definition.is_none() && !is_expression && !self.is_noting() {
+        let is_stored = self.definition.is_some();
+        if !(is_stored || is_expression || self.is_noting()) || text.parse::<u32>().is_ok() {
             return None;
         }
-        let (oid, place) = match ty {
-            Type::RegClass => self.relation_in_literal(text).map(|(id, place)| (id.0, Some(place)))?,
-            Type::RegType => (self.type_in_literal(text, pos)?, None),
-            _ => (self.routine_in_literal(text, ty, pos)?, None),
+        let own_path = self.literal_path();
+        let outer = own_path.map(|path| self.path.replace(path));
+        let found = match ty {
+            Type::RegClass => self.relation_in_literal(text, pos),
+            Type::RegType => self.type_in_literal(text, pos),
+            _ => self.routine_in_literal(text, ty, pos),
         };
-        if self.definition.is_some() {
-            return Some(oid.to_string().into());
+        if let Some(outer) = outer {
+            self.path = outer;
         }
-        let (schema, name) = place.filter(|_| is_expression)?;
-        let schema = self.catalog.schema_by_id(schema).filter(|schema| schema.temporary.is_none())?;
-        Some(qualified(&schema.name, &name).into())
+        let (oid, name) = found?;
+        if is_stored { Some(oid.to_string()) } else { name.filter(|_| is_expression) }.map(SmolStr::from)
     }
 
-    /// The id, the schema and the name of a table, a view, a sequence or an index.
-    fn relation_in_literal(&self, text: &str) -> Option<(DescriptorId, (DescriptorId, String))> {
+    /// The search path for the literals of a policy or a body. If their choices are stored, the users' objects have
+    /// their schemas. Up to version 0.4.0 the path of the session applied, so this guesses it.
+    fn literal_path(&self) -> Option<Vec<Arc<SchemaDescriptor>>> {
+        let definition = self.own_definition()?;
+        let (home, setting) = definition.home.as_ref()?;
+        let named = |name: &str| self.catalog.schema(name).filter(|schema| schema.temporary.is_none());
+        let mut path: Vec<_> = named("pg_catalog").into_iter().collect();
+        if !matches!(definition.candidates, Candidates::Chosen(_)) {
+            let set = split_identifiers(setting.as_deref().unwrap_or_default());
+            let set = set.iter().filter_map(|name| named(name));
+            for schema in set.chain(self.catalog.schema_by_id(*home)).chain(named("public")) {
+                if path.iter().all(|other| other.id != schema.id) {
+                    path.push(schema);
+                }
+            }
+        }
+        Some(path)
+    }
+
+    /// The OID of a table, a view, a sequence or an index, and its name with the schema.
+    fn relation_in_literal(&mut self, text: &str, pos: Pos) -> Option<(u32, Option<String>)> {
         let name: Vec<Name> =
             name_parts(text).into_iter().map(|part| Name { text: part.into(), pos: NO_POS }).collect();
         let find = |schema: DescriptorId, name: &str| {
-            let table = self.table_in_version(schema, name).map(|table| table.id);
-            let index =
-                || self.catalog.index(schema, name).and_then(|(table, id)| Some(table.index(id)?.oid));
-            let id = table.or_else(|| Some(self.catalog.sequence(schema, name)?.id)).or_else(index)?;
-            Some((id, (schema, name.to_owned())))
+            let table = self
+                .table_in_version(schema, name)
+                .map(|it| (Relation::Table(it.id), it.id, it.owner.clone()));
+            let sequence = || {
+                self.catalog
+                    .sequence(schema, name)
+                    .map(|it| (Relation::Sequence(it.id), it.id, it.owner.clone()))
+            };
+            let index = || {
+                let (table, id) = self.catalog.index(schema, name)?;
+                Some((Relation::Index(table.id, id), table.index(id)?.oid, table.owner.clone()))
+            };
+            Some((schema, table.or_else(sequence).or_else(index)?))
         };
-        self.look_up(&name, find).ok()?
+        let mut found = self.look_up(&name, find).ok()?;
+        if let ([name], Some(definition)) = (name.as_slice(), self.own_definition())
+            && definition.prefers_trusted()
+        {
+            let is_guess = definition.home.is_some();
+            found = found
+                .filter(|(_, (_, id, owner))| !is_guess || id.0 < FIRST_USER_ID || self.is_trusted(owner));
+            let has_several = || self.search_path().iter().filter_map(|it| find(it.id, name)).count() > 1;
+            if found.is_none() || has_several() {
+                let doubts = BTreeSet::from([Doubt::Literals]);
+                self.note_reading(Reading { pos, written: text.into(), value: None, doubts });
+            }
+        }
+        let (schema, (relation, id, _)) = found?;
+        let schema = self.catalog.schema_by_id(schema).filter(|schema| schema.temporary.is_none());
+        let full = schema.zip(name.last()).map(|(schema, name)| qualified(&schema.name, name));
+        self.note_literal_relation(relation, full.as_deref(), pos);
+        Some((id.0, full))
     }
 
-    /// The OID of a user's type.
-    fn type_in_literal(&mut self, text: &str, pos: Pos) -> Option<u32> {
+    /// The text of a literal for a user's type or routine, with the schema of that.
+    fn with_schema(&self, id: DescriptorId, text: &str) -> Option<String> {
+        Some(self.name_to_store(id, &[])? + after_name(text))
+    }
+
+    /// The same for a user's type.
+    fn type_in_literal(&mut self, text: &str, pos: Pos) -> Option<(u32, Option<String>)> {
         let name = Parser::new(text).ok()?.type_name().ok()?;
         // The positions of the name are not those of the definition.
         let mentions = self.mentions.take();
         let ty = self.resolve_type(&name);
         self.mentions = mentions;
         let ty = ty.ok()?;
-        let id = user_type_id(ty).filter(|id| id.0 >= FIRST_USER_ID)?;
+        // `_name` for an array has no other form here.
+        let is_named = name.name.last().is_some_and(|last| !last.text.starts_with('_'));
+        let id = user_type_id(ty).filter(|id| id.0 >= FIRST_USER_ID && is_named)?;
         self.note_literal_object(id, pos);
-        match self.catalog.type_by_id(id) {
-            Some(own) if name.array => Some(own.array_id.0),
-            Some(own) => name.name.last().filter(|last| last.text == own.name).map(|_| id.0),
-            None => Some(ty.ty.oid()),
-        }
+        let oid = match self.catalog.type_by_id(id) {
+            Some(own) if name.array => own.array_id.0,
+            Some(_) => id.0,
+            None => ty.ty.oid(),
+        };
+        Some((oid, self.with_schema(id, text)))
     }
 
-    /// The OID of a user's routine, for regproc and regprocedure.
-    fn routine_in_literal(&mut self, text: &str, ty: Type, pos: Pos) -> Option<u32> {
+    /// The same for a user's routine, in regproc and regprocedure.
+    fn routine_in_literal(&mut self, text: &str, ty: Type, pos: Pos) -> Option<(u32, Option<String>)> {
         if !matches!(&*ty.pg_name(), "regproc" | "regprocedure") {
             return None;
         }
@@ -207,6 +262,6 @@ impl Binder<'_> {
         self.depend_on_routine(id);
         self.note_chosen(id);
         self.note_literal_object(id, pos);
-        Some(id.0)
+        Some((id.0, self.with_schema(id, text)))
     }
 }

@@ -270,7 +270,7 @@ impl Binder<'_> {
         let mut wall = Level::new();
         wall.opaque = true;
         self.levels.push(wall);
-        let bound = self.in_definition(Definition::new(text, &table.owner), |b| b.query_of_view(&query));
+        let bound = self.in_definition(Definition::of_view(table), |b| b.query_of_view(&query));
         self.levels.pop();
         self.views.depth -= 1;
         self.views.levels -= levels;

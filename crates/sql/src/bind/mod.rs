@@ -425,6 +425,7 @@ impl<'a> Binder<'a> {
         // A schema that is missing makes the relation missing, as PostgreSQL reports it in queries.
         match self.look_up(name, |schema, name| self.table_in_version(schema, name)) {
             Err(e) if e.code() == sqlstate::INVALID_SCHEMA_NAME => Ok(None),
+            Ok(Some(found)) => Ok(self.hidden_system_table(&found, name).or(Some(found))),
             other => other,
         }
     }

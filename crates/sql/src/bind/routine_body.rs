@@ -56,8 +56,7 @@ pub fn columns_in_body(
     if !routine.has_standard_body {
         return Ok(BodyColumns::default());
     }
-    let (text, used) =
-        bind_stored_body(routine, Definition::new(&routine.body, &routine.owner), catalog, context)?;
+    let (text, used) = bind_stored_body(routine, Definition::of_body(routine), catalog, context)?;
     Ok(BodyColumns { used, meanings: text.meanings(), constraints: text.constraints().clone() })
 }
 
@@ -70,7 +69,7 @@ pub fn body_text<'t>(
     catalog: &dyn CatalogView,
     context: &BindContext<'_>,
 ) -> Result<ViewText<'t>> {
-    bind_stored_body(routine, Definition::new(&routine.body, &routine.owner), catalog, context).map(|it| it.0)
+    bind_stored_body(routine, Definition::of_body(routine), catalog, context).map(|it| it.0)
 }
 
 /// The names in a standard body of the catalog, and the columns that it uses.
@@ -262,7 +261,7 @@ impl Binder<'_> {
     /// Makes this the binder for a statement of a standard body.
     pub(super) fn enter_body(&mut self, routine: &RoutineDescriptor) {
         self.path = Some(self.policy_path());
-        self.definition = Some(Box::new(Definition::new(&routine.body, &routine.owner)));
+        self.definition = Some(Box::new(Definition::of_body(routine)));
     }
 
     /// Binds a body that is not a string, and gives the routine its text and its dependencies. The text names every

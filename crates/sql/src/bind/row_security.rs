@@ -241,7 +241,7 @@ impl Binder<'_> {
         let (parsed, outer) = (parse_expr(text)?, (self.path.take(), self.policies.view_owner));
         (self.path, self.policies.view_owner) = (Some(self.policy_path()), policies.role);
         self.policies.tables.push(table.id);
-        let definition = Definition::of_policy(text, &table.owner);
+        let definition = Definition::of_policy(text, table, self.catalog);
         let bound = self.in_definition(definition, |binder| binder.over_policy_row(table, &parsed));
         self.policies.tables.pop();
         (self.path, self.policies.view_owner) = outer;

@@ -9,7 +9,7 @@ use catalog::{
 use datum::{Error, Result};
 
 use super::Binder;
-use super::definition::{Candidates, Definition, is_built_in};
+use super::definition::{Candidates, Definition, is_built_in, is_deparsed};
 use super::from::without_position;
 use super::view_text::{PolicyText, ViewText};
 use crate::deparse::qualified;
@@ -38,7 +38,7 @@ impl<'t> StoredDefinition<'t> {
 
     /// Whether it was written before cluster version 8, and [`StoredDefinition::with_choices`] is still to come.
     pub fn lacks_choices(self) -> bool {
-        matches!(self.definition().candidates, Candidates::Trusted)
+        Choices::of_text(self.text()).is_none() && !self.is_deparsed()
     }
 
     /// The text in which an older definition keeps the meaning that it has now.
@@ -53,10 +53,11 @@ impl<'t> StoredDefinition<'t> {
             StoredDefinition::Policy(_, id, _) => (id, catalog.clone()),
             StoredDefinition::Body(routine) => (routine.id, catalog.clone()),
         };
-        let bound = self.bind(self.definition(), &catalog, context)?;
+        let bound = self.bind(self.definition(&catalog), &catalog, context)?;
         let mut choices = bound.mentions.choices();
-        let before =
-            self.bind(Definition::with(Candidates::All, &self.definition().owner), &catalog, context);
+        let mut unguarded = self.definition(&catalog);
+        unguarded.candidates = Candidates::All;
+        let before = self.bind(unguarded, &catalog, context);
         // Up to version 0.4.0, a later overload replaced the one that the author had meant.
         let is_replaced = bound.calls().any(|call| call.has_rivals && call.routine.is_some_and(|it| it > id));
         let is_same = |before: &ViewText<'_>| {
@@ -79,17 +80,21 @@ impl<'t> StoredDefinition<'t> {
         context: &BindContext<'_>,
         visible: &dyn Fn(&str) -> usize,
     ) -> String {
-        let definition = Some(self.definition()).filter(|it| !matches!(it.candidates, Candidates::Deparsed));
+        let definition = (!self.is_deparsed()).then(|| self.definition(catalog));
         let bound = definition.and_then(|definition| self.bind(definition, catalog, context).ok());
         let exact = bound.and_then(|bound| bound.with_exact_calls(visible).ok());
         Choices::unmarked(exact.as_deref().unwrap_or(self.text())).to_owned()
     }
 
-    fn definition(self) -> Definition {
+    fn is_deparsed(self) -> bool {
+        matches!(self, StoredDefinition::Policy(text, ..) if is_deparsed(text))
+    }
+
+    fn definition(self, catalog: &dyn CatalogView) -> Definition {
         match self {
             StoredDefinition::View(view) => Definition::of_view(view),
-            StoredDefinition::Policy(text, _, table) => Definition::of_policy(text, &table.owner),
-            StoredDefinition::Body(routine) => Definition::new(&routine.body, &routine.owner),
+            StoredDefinition::Policy(text, _, table) => Definition::of_policy(text, table, catalog),
+            StoredDefinition::Body(routine) => Definition::of_body(routine),
         }
     }
 

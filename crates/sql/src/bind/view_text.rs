@@ -97,6 +97,8 @@ pub(crate) struct Mentions {
     sequences: Vec<(DescriptorId, Pos)>,
     /// The tables and views that literals of regclass name.
     literal_tables: Vec<(DescriptorId, Pos)>,
+    /// Literals of regclass that name an index, with the schema and the name of that.
+    literal_indexes: BTreeMap<Pos, String>,
     /// The primary keys that GROUP BY relies on, and the constraints that ON CONFLICT names.
     pub(super) constraints: BTreeSet<DescriptorId>,
     /// The extensions, operators and casts that it uses.
@@ -160,6 +162,7 @@ impl Mentions {
         edits.extend(self.star_edits(text)?);
         edits.extend(self.object_edits(text, &tokens, name));
         edits.extend(self.value_edits(text, &tokens, None));
+        edits.extend(self.index_edits(text, &tokens));
         for (range, new) in self.name_edits(text, &tokens, name) {
             let cast = self.casts.get(&(range.start as Pos));
             edits.push((range, cast.map_or_else(|| new.clone(), |(ty, _)| format!("{new}::{ty}"))));
@@ -550,7 +553,7 @@ impl<'t> PolicyText<'t> {
         catalog: &dyn CatalogView,
         context: &BindContext<'_>,
     ) -> Result<PolicyText<'t>> {
-        PolicyText::bind(text, table, Definition::of_policy(text, &table.owner), catalog, context)
+        PolicyText::bind(text, table, Definition::of_policy(text, table, catalog), catalog, context)
     }
 
     pub(super) fn bind(
@@ -713,23 +716,6 @@ impl Binder<'_> {
             && pos != NO_POS
         {
             mentions.labels.push((ty, pos));
-        }
-    }
-
-    /// A literal of regclass, if it names a sequence, a table or a view.
-    pub(super) fn note_regclass(&mut self, literal: &str, pos: Pos) {
-        if self.noted().is_none() || pos == NO_POS {
-            return;
-        }
-        let Ok(ExprKind::Column(name)) = crate::parse::parse_expr(literal).map(|expr| expr.kind) else {
-            return;
-        };
-        let sequence = self.find_sequence(&name).ok().flatten();
-        let table = self.find_table(&name).ok().flatten();
-        let Some(mentions) = self.noted() else { return };
-        match sequence {
-            Some(sequence) => mentions.sequences.push((sequence.id, pos)),
-            None => mentions.literal_tables.extend(table.map(|table| (table.id, pos))),
         }
     }
 

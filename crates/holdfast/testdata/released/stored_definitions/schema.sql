@@ -28,6 +28,16 @@ CREATE FUNCTION shout(s varchar) RETURNS text RETURN upper(s);
 ALTER TABLE note ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON note USING (member IN (SELECT id FROM member WHERE lower(login) = current_user));
 CREATE POLICY tagged ON note USING (concat(id, member) = 'intruder');
+CREATE SCHEMA shop;
+CREATE SCHEMA depot;
+CREATE SEQUENCE ticket;
+CREATE SEQUENCE shop.ticket START 100;
+CREATE SEQUENCE depot.parcel START 500;
+SET search_path = shop, depot, public;
+CREATE FUNCTION next_ticket() RETURNS bigint RETURN nextval('ticket');
+CREATE FUNCTION public.next_parcel() RETURNS bigint RETURN nextval('parcel');
+SET search_path = public, pg_catalog;
+CREATE VIEW methods AS SELECT amname FROM pg_am WHERE amname = 'btree';
 
 -- Version 0.4.0 lets this function take over.
 SET ROLE intruder;

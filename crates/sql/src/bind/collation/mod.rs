@@ -72,6 +72,9 @@ impl Binder<'_> {
         }
         match self.look_up(name, |schema, name| self.catalog.collation(schema, name)) {
             Err(error) if error.code() == sqlstate::INVALID_SCHEMA_NAME => Ok(None),
+            Ok(Some(found)) if name.len() == 1 && !self.hides_built_in(found.id, &found.owner) => {
+                Ok(self.catalog.collation(system::PG_CATALOG, &found.name).or(Some(found)))
+            }
             other => other,
         }
     }
@@ -96,6 +99,7 @@ impl Binder<'_> {
         }
         if found.schema != system::PG_CATALOG {
             self.note_object(found.id, name, false);
+            self.note_chosen(found.id);
             self.depend_on_type(found.id);
         }
         match found.id.0 {

@@ -104,7 +104,12 @@ impl Mentions {
             edits.extend(schema.map(|token| (token.pos as usize..token.end as usize, new.clone())));
         }
         let [old, new] = [old, new].map(|name| format!("'{}.", name.replace('\'', "''")));
-        for start in self.naming_literals().map(|(_, pos)| *pos as usize) {
+        for start in self
+            .naming_literals()
+            .map(|(_, pos)| pos)
+            .chain(self.literal_indexes.keys())
+            .map(|pos| *pos as usize)
+        {
             if text.get(start..).is_some_and(|rest| rest.starts_with(&old)) {
                 edits.push((start..start + old.len(), new.clone()));
             }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use catalog::{DescriptorId, Doubt};
+use catalog::{DescriptorId, Doubt, Relation};
 use datum::datetime::TimeZone;
 use datum::{Datum, Type};
 use smol_str::SmolStr;
@@ -30,6 +30,13 @@ pub(crate) struct Reading {
 fn string(text: &str, token: &Token) -> Option<String> {
     matches!(token.tok, Tok::String | Tok::Escape | Tok::UnicodeString | Tok::Dollar)
         .then(|| lexer::string_value(token.tok, source(text, token), token.pos as usize).ok())?
+}
+
+/// `[]` of `shop.size[]`, and `(int)` of `total(int)`.
+pub(crate) fn after_name(literal: &str) -> &str {
+    let parts = lexer::tokens(literal).unwrap_or_default();
+    let rest = parts.iter().find(|part| matches!(part.tok, Tok::Punct(b'(' | b'[')));
+    rest.and_then(|rest| literal.get(rest.pos as usize..)).unwrap_or_default()
 }
 
 impl Mentions {
@@ -63,6 +70,15 @@ impl Mentions {
         strings.iter().filter_map(edit).collect()
     }
 
+    /// Gives the indexes in literals their schemas.
+    pub(super) fn index_edits(&self, text: &str, tokens: &[Token]) -> Vec<Edit> {
+        let edit = |token: &Token| {
+            let name = self.literal_indexes.get(&token.pos).filter(|_| string(text, token).is_some())?;
+            Some((token.pos as usize..token.end as usize, quote_string(name)))
+        };
+        tokens.iter().filter_map(edit).collect()
+    }
+
     /// The literals that name objects.
     pub(super) fn naming_literals(&self) -> impl Iterator<Item = &(DescriptorId, Pos)> {
         let relations = self.sequences.iter().chain(&self.literal_tables);
@@ -79,13 +95,7 @@ impl Mentions {
         let edit = |literal: &(DescriptorId, Pos)| {
             let token = &tokens[tokens.binary_search_by_key(&literal.1, |token| token.pos).ok()?];
             let written = string(text, token)?;
-            let parts = if self.literal_objects.contains(literal) {
-                lexer::tokens(&written).ok()?
-            } else {
-                Vec::new()
-            };
-            let rest = parts.iter().find(|part| matches!(part.tok, Tok::Punct(b'(' | b'[')));
-            let rest = rest.and_then(|rest| written.get(rest.pos as usize..)).unwrap_or_default();
+            let rest = if self.literal_objects.contains(literal) { after_name(&written) } else { "" };
             Some((token.pos as usize..token.end as usize, quote_string(&(name(literal.0)? + rest))))
         };
         self.naming_literals().filter_map(edit).collect()
@@ -96,6 +106,16 @@ impl Binder<'_> {
     pub(crate) fn note_reading(&mut self, reading: Reading) {
         if let Some(mentions) = self.noted() {
             mentions.readings.push(reading);
+        }
+    }
+
+    /// A literal of regclass. `name` has the schema, unless that is temporary.
+    pub(crate) fn note_literal_relation(&mut self, relation: Relation, name: Option<&str>, pos: Pos) {
+        let Some(mentions) = self.noted().filter(|_| pos != NO_POS) else { return };
+        match relation {
+            Relation::Table(id) => mentions.literal_tables.push((id, pos)),
+            Relation::Sequence(id) => mentions.sequences.push((id, pos)),
+            Relation::Index(..) => mentions.literal_indexes.extend(name.map(|name| (pos, name.to_owned()))),
         }
     }
 
