@@ -101,7 +101,8 @@ const OUTAGES: &[Outage] = &[
     outage("usurper", |dice| again::draw(usurper::draw, Then::Stay, dice), Returns),
     outage("turncoat", |dice| again::draw(turncoat::draw, Then::Stay, dice), Returns),
     outage("fast-leader", |dice| again::draw(fast_leader::draw, Then::Stay, dice), Returns),
-    outage("understudy", |dice| again::draw(understudy::draw, Then::Stay, dice), Wavers),
+    // One of the other nodes is down for the first 6 s.
+    outage("understudy", |dice| again::draw(understudy::draw, Then::Stay, dice), Wavers).within(20),
     outage("lone-learner", lone_learner::draw, Wavers),
     outage("region-cut", lost_region::draw_cut, Returns),
     outage("region-kill", lost_region::draw_kill, Lost),
@@ -155,6 +156,10 @@ impl Outage {
         let line =
             |outage: &Outage| format!("{} {:?} {}", outage.name, outage.fate, outage.serves_within.as_secs());
         Ok(OUTAGES.iter().map(line).collect())
+    }
+
+    const fn within(self, seconds: u64) -> Outage {
+        Outage { serves_within: Duration::from_secs(seconds), ..self }
     }
 
     const fn also(self, stands_for: &'static [&'static str]) -> Outage {

@@ -155,11 +155,13 @@ impl Prober {
         self.retry(begun, within, &format!("run `{sql}`"), async || self.ask(sql).await.ok()).await.map(drop)
     }
 
+    /// The sole excuse for a failure is that its versions are gone: runs keep them for seconds, and full disks ignore
+    /// protections (J5, J6).
     async fn await_job(&self, job: &str) -> Result<(), String> {
         let sql = format!("SHOW JOB {job}");
-        let looking =
-            async || self.ask(&sql).await.ok()?.concat().into_iter().find(|text| text == "succeeded");
-        self.retry(time::now(), self.bound, "see the job of the victim succeed", looking).await.map(drop)
+        let has_ended = |text: &String| text == "succeeded" || text.contains("--gc-ttl");
+        let looking = async || self.ask(&sql).await.ok()?.concat().into_iter().find(has_ended);
+        self.retry(time::now(), self.bound, "see the end of the victim's job", looking).await.map(drop)
     }
 
     async fn await_readiness(&self, wanted: bool, begun: Duration, within: Duration) -> Result<(), String> {
