@@ -4,7 +4,9 @@
 //!   EXISTS (SELECT FROM tree WHERE tree.id = d.folder)    ──►    coalesce(d.folder IN (SELECT id FROM tree), false)
 //! ```
 //! A WITH query has no index, so each run of EXISTS would read its rows. IN reads them once, into a hash table.
+//! The same holds for a system table without keys: pg_dump looks into `pg_cast` for each function.
 
+use catalog::system_tables::TableKeys;
 use datum::Type;
 use sql_eval::Expr;
 use sql_eval::function::Comparison;
@@ -32,7 +34,11 @@ pub(super) fn as_in(
         ApplyUse::Lazy { out, what: LazyUse::Exists, when } => (*out, Some(when.clone())),
         _ => return None,
     };
-    if !inner.any(&|node| matches!(node, Rel::CteScan { .. }))
+    let is_read_whole = |node: &Rel| match node {
+        Rel::Virtual { table, .. } => TableKeys::of(table.id).is_none(),
+        other => matches!(other, Rel::CteScan { .. }),
+    };
+    if !inner.any(&is_read_whole)
         || inner.any(&|node| matches!(node, Rel::Scan { .. } | Rel::Join { .. }))
         || varies(inner)
         || planner.acts(inner)
