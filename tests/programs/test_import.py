@@ -410,5 +410,5 @@ def test_a_sequence_gets_its_name_and_position_or_the_import_fails(database, tmp
     load(database, "-", stdin=script)
     assert query(database, "INSERT INTO invoice DEFAULT VALUES RETURNING id") == "8\n"
     file = tmp_path / "position.sql"
-    file.write_text("-- PostgreSQL database dump\nSELECT pg_catalog.setval('public.missing', 7, true);\n")
+    file.write_text("-- PostgreSQL database dump\nSELECT pg_catalog.setval('public.missing', 7, true);\n-- PostgreSQL database dump complete\n")
     assert "public.missing" in refused(database, file)

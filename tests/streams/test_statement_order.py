@@ -254,7 +254,9 @@ def test_rows_keep_their_order_across_partitions(holdfast):
         "b: DELETE: side:2 k:1", "a: INSERT: side:1 k:1", "b: DELETE: side:2 k:3", "a: INSERT: side:1 k:3", "COMMIT"]
 
 
-def test_rows_that_exchange_their_partitions_leave_before_they_arrive(holdfast):
-    record(holdfast, """CREATE TABLE t (side int PRIMARY KEY) PARTITION BY LIST (side); CREATE TABLE a PARTITION OF t FOR VALUES IN (1);
-        CREATE TABLE b PARTITION OF t FOR VALUES IN (2); INSERT INTO t VALUES (1), (2)""", "UPDATE t SET side = 3 - side", TEXT)
-    assert rows_of(holdfast) == ["BEGIN", "a: DELETE: side:1", "b: DELETE: side:2", "b: INSERT: side:2", "a: INSERT: side:1", "COMMIT"]
+def test_a_row_leaves_its_partition_before_another_takes_its_key(holdfast):
+    record(holdfast, """CREATE TABLE t (side int, k int, PRIMARY KEY (side, k)) PARTITION BY LIST (side);
+        CREATE TABLE a PARTITION OF t FOR VALUES IN (1); CREATE TABLE b PARTITION OF t FOR VALUES IN (2);
+        INSERT INTO t VALUES (1, 1), (1, 2)""", "UPDATE t SET side = k, k = 2", TEXT)
+    assert rows_of(holdfast) == [
+        "BEGIN", "a: DELETE: side:1 k:2", "a: UPDATE: old-key: side:1 k:1 new-tuple: side:1 k:2", "b: INSERT: side:2 k:2", "COMMIT"]

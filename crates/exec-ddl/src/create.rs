@@ -198,7 +198,11 @@ impl Ddl<'_> {
     ) -> Result<DescriptorId> {
         if matches!(options.name, Some((Some(schema), _)) if schema != table.schema) {
             let message = "sequence must be in same schema as table it is linked to";
-            return Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+            if self.state.session.catalog.compatibility.is_18() {
+                return Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+            }
+            // Earlier releases have accepted the statement, and their dumps have it after SET SCHEMA.
+            self.notice(sqlstate::SUCCESSFUL_COMPLETION, format!("{message}, creating it there"));
         }
         let name = self.relation_name(
             table.schema,

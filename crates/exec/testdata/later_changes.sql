@@ -25,3 +25,6 @@ INSERT INTO note VALUES ('{}', 1), ('{}', 1) ON CONFLICT ((n * 2)) DO NOTHING;
 SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'note'::regclass ORDER BY conname;
 SELECT pg_get_indexdef('doubled'::regclass);
 ALTER TABLE note ALTER body TYPE text;
+CREATE TABLE stamped (day date DEFAULT CURRENT_DATE, at timestamp DEFAULT CURRENT_TIMESTAMP(3), who text DEFAULT CURRENT_USER);
+SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'stamped'::regclass ORDER BY adnum;
+INSERT INTO stamped DEFAULT VALUES RETURNING day = CURRENT_DATE, at IS NOT NULL, who = CURRENT_USER;

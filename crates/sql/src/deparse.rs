@@ -23,6 +23,7 @@ use crate::parse::ast;
 pub use expression::{Names, explained, expression};
 pub use sql_eval::deparse::quote_string;
 pub use sql_eval::functions::text::quote_identifier;
+pub(crate) use tree::sql_value;
 
 /// `schema.name`, each quoted where it needs to be.
 pub fn qualified(schema: &str, name: &str) -> String {

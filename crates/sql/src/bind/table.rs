@@ -381,11 +381,12 @@ impl Binder<'_> {
                 .hint("You will need to rewrite or cast the expression."));
             }
         };
+        let has_cast = self.user_cast(from, ty.ty, super::coerce::Coercion::Assignment).is_some();
         // The text omits the cast of the assignment, which the user did not write. A literal is shown with its type.
         let shown = match shown {
             // With its type, a row can follow changes of the type's fields.
             _ if ty.ty.innermost().is_row() => expr.clone(),
-            _ if self.user_cast(from, ty.ty, super::coerce::Coercion::Assignment).is_some() => expr.clone(),
+            _ if has_cast => expr.clone(),
             // The length or precision of the column applies later, and may change.
             Expr::Const(Datum::Text(text), Type::Unknown)
                 if ty.typmod >= 0 && ty.ty.innermost() != Type::Interval =>
@@ -398,10 +399,16 @@ impl Binder<'_> {
             },
             other => other,
         };
-        let text = crate::deparse::expression(
-            &shown,
-            crate::deparse::Names { column: &|_| String::new(), object: &|_, _| None },
-        );
+        let text = match e.kind {
+            // CURRENT_DATE and its relatives are bound as calls, but shown as they were written.
+            ast::ExprKind::SqlValue(value, precision) if !has_cast => {
+                crate::deparse::sql_value(value, precision)
+            }
+            _ => crate::deparse::expression(
+                &shown,
+                crate::deparse::Names { column: &|_| String::new(), object: &|_, _| None },
+            ),
+        };
         Ok(BoundText { text, expr: self.evaluated(expr, [])? })
     }
 

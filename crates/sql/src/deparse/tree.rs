@@ -69,6 +69,25 @@ pub(super) fn looks_like_a_call(expr: &Expr) -> bool {
     }
 }
 
+/// `CURRENT_DATE`, `LOCALTIME(3)` and their relatives.
+pub(crate) fn sql_value(value: crate::parse::ast::SqlValue, precision: Option<i32>) -> String {
+    use crate::parse::ast::SqlValue;
+    let word = match value {
+        SqlValue::CurrentDate => "CURRENT_DATE",
+        SqlValue::CurrentTime => "CURRENT_TIME",
+        SqlValue::CurrentTimestamp => "CURRENT_TIMESTAMP",
+        SqlValue::LocalTime => "LOCALTIME",
+        SqlValue::LocalTimestamp => "LOCALTIMESTAMP",
+        SqlValue::CurrentUser => "CURRENT_USER",
+        SqlValue::CurrentRole => "CURRENT_ROLE",
+        SqlValue::User => "USER",
+        SqlValue::SessionUser => "SESSION_USER",
+        SqlValue::CurrentCatalog => "CURRENT_CATALOG",
+        SqlValue::CurrentSchema => "CURRENT_SCHEMA",
+    };
+    precision.map_or_else(|| word.to_owned(), |precision| format!("{word}({precision})"))
+}
+
 fn is_built_in(call: &FunctionCall) -> bool {
     matches!(call.name.as_slice(), [schema, _] if schema.text == "pg_catalog")
 }
@@ -452,24 +471,7 @@ impl<'a> Printer<'a> {
                 }
                 self.close();
             }
-            SqlValue(value, precision) => {
-                self.push(match value {
-                    crate::parse::ast::SqlValue::CurrentDate => "CURRENT_DATE",
-                    crate::parse::ast::SqlValue::CurrentTime => "CURRENT_TIME",
-                    crate::parse::ast::SqlValue::CurrentTimestamp => "CURRENT_TIMESTAMP",
-                    crate::parse::ast::SqlValue::LocalTime => "LOCALTIME",
-                    crate::parse::ast::SqlValue::LocalTimestamp => "LOCALTIMESTAMP",
-                    crate::parse::ast::SqlValue::CurrentUser => "CURRENT_USER",
-                    crate::parse::ast::SqlValue::CurrentRole => "CURRENT_ROLE",
-                    crate::parse::ast::SqlValue::User => "USER",
-                    crate::parse::ast::SqlValue::SessionUser => "SESSION_USER",
-                    crate::parse::ast::SqlValue::CurrentCatalog => "CURRENT_CATALOG",
-                    crate::parse::ast::SqlValue::CurrentSchema => "CURRENT_SCHEMA",
-                });
-                if let Some(precision) = precision {
-                    self.push(&format!("({precision})"));
-                }
-            }
+            SqlValue(value, precision) => self.push(&sql_value(*value, *precision)),
             Grouping(items) => self.call("GROUPING", items),
             Default => self.push("DEFAULT"),
             CurrentOf(_) | Bound(_) | AssignPart(..) => self.gave_up = true,
