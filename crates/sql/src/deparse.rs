@@ -38,6 +38,10 @@ pub trait ShownNames {
     fn routine(&self, _id: catalog::DescriptorId) -> Option<(String, bool)> {
         None
     }
+    /// Whether the search path has a user's function with the name of a built-in one, which then keeps its schema.
+    fn has_routine(&self, _name: &str) -> bool {
+        false
+    }
     /// A collation.
     fn collation(&self, _id: catalog::DescriptorId) -> Option<String> {
         None

@@ -57,6 +57,10 @@ impl ShownNames for Reader<'_> {
         Some((super::routine_text::name(self.catalog, &routine), is_variadic))
     }
 
+    fn has_routine(&self, name: &str) -> bool {
+        self.visible(name) > 0
+    }
+
     fn collation(&self, id: DescriptorId) -> Option<String> {
         self.catalog.collation_name(id)
     }
@@ -89,6 +93,23 @@ impl ShownNames for Reader<'_> {
     }
 }
 
+/// For the query of a view, whose names [`ViewText::explained`] has chosen already.
+struct ViewNames<'a>(&'a Reader<'a>);
+
+impl ShownNames for ViewNames<'_> {
+    fn relation(&self, _name: &str) -> Option<String> {
+        None
+    }
+
+    fn has_routine(&self, name: &str) -> bool {
+        self.0.has_routine(name)
+    }
+
+    fn user_type(&self, _name: &[Name]) -> Option<String> {
+        None
+    }
+}
+
 impl<'a> Reader<'a> {
     /// The style for stored expressions.
     pub fn style(&'a self, pretty: bool) -> Style<'a> {
@@ -110,7 +131,8 @@ impl<'a> Reader<'a> {
         let explained =
             |text: ViewText<'_>| text.explained(&|id| self.object(id), &|name| self.visible(name), zone);
         let shown = self.view_text(table).and_then(|text| explained(text).ok());
-        Some(deparse::view(shown.as_ref().unwrap_or(query), &columns, Style::of(pretty)))
+        let style = Style { names: Some(&ViewNames(self)), ..Style::of(pretty) };
+        Some(deparse::view(shown.as_ref().unwrap_or(query), &columns, style))
     }
 
     /// The parsed query of a view with the objects that it names; `None` if it cannot be bound.

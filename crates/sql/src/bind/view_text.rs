@@ -137,6 +137,8 @@ pub(crate) struct Mentions {
     fields: Vec<(DescriptorId, ColumnId, Pos)>,
     /// Operators and extensions, where a name or `OPERATOR(…)` begins that has their schema.
     homes: Vec<(DescriptorId, Pos)>,
+    /// The tables that statements write, by the starts of their names.
+    targets: Vec<Pos>,
     /// The routine whose body it is.
     pub(super) routine: Option<DescriptorId>,
     /// The name of that routine before the name of a parameter.

@@ -682,6 +682,15 @@ impl<'a> Printer<'a> {
             (None, [schema, name]) if let Some(extension) = datum::extensions::with_qualifier(schema) => {
                 self.extension_member(extension, name);
             }
+            // The parser gives both parts one position if it makes a call of SQL's own syntax.
+            (None, [schema, name])
+                if is_built_in(call)
+                    && schema.pos != name.pos
+                    && self.style.names.is_some_and(|names| names.has_routine(name)) =>
+            {
+                self.push("pg_catalog.");
+                self.name(name);
+            }
             (None, name) => self.qname(name),
         }
         let variadic = call.variadic || routine.is_some_and(|(_, variadic)| variadic);

@@ -76,8 +76,11 @@ impl Binder<'_> {
 
     /// Call it after the target of a statement was found. Without an alias, it needs one if it is renamed.
     pub(crate) fn note_target_alias(&mut self, alias: Option<&Name>) {
-        if let Some(target) = self.noted().and_then(|mentions| mentions.objects.last_mut()) {
+        if let Some(mentions) = self.noted()
+            && let Some(target) = mentions.objects.last_mut()
+        {
             target.3 = alias.is_none();
+            mentions.targets.push(target.1);
         }
     }
 

@@ -50,7 +50,7 @@ impl ViewText<'_> {
             let is_alone = previous.is_some_and(|token| token.kw == K::FROM) && is(after.first(), ")");
             // An alias names columns by their positions.
             let renames = !is_bare && is(after.iter().filter(|token| token.kw != K::AS).nth(1), "(");
-            if is_alone || renames {
+            if is_alone || renames || self.mentions.targets.contains(first) {
                 continue;
             }
             let part = only.map_or(*first, |token| token.pos) as usize..name.end as usize;
