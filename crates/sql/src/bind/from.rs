@@ -360,8 +360,11 @@ impl Binder<'_> {
             ast::ExprKind::Function(call) => call.name.last().is_some_and(|own| own.text != name),
             _ => false,
         };
-        for (((function, args, types), names), written) in bound.iter().zip(&names).zip(calls) {
-            let mut collations = written.columns.iter().map(|(_, ty)| ty.collation.as_ref());
+        // `unnest(a, b)` is bound as several functions, so they do not pair with the calls by position.
+        let mut lists = calls.iter().map(|call| &call.columns).filter(|list| !list.is_empty()).peekable();
+        for ((function, args, types), names) in bound.iter().zip(&names) {
+            let written = lists.next_if(|list| list.iter().map(|(name, _)| name.text.as_str()).eq(names));
+            let mut collations = written.into_iter().flatten().map(|(_, ty)| ty.collation.as_ref());
             for (ty, name) in super::result_types::of_function(function, args, types).into_iter().zip(names) {
                 let ty = collations.next().flatten().map_or(Ok(ty), |name| self.with_collation(ty, name))?;
                 // A lone scalar function's column takes the alias.
