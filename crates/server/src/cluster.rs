@@ -8,7 +8,7 @@
 //! - Calls to other nodes: `peers` for all of them, `range_transport`, `batches`, `forwarded_commits`, `range_status`,
 //!   `bundles`, `leaders` and `txn_status` on top of it.
 //! - Lines in the log about nodes and quorums that are lost: `outage_log`.
-//! - Calls from other nodes: `call_service`. `calls` has the messages of both.
+//! - Calls from other nodes: `call_service`. `calls` declares the messages of both, with `ask`.
 //! - Signals and notifications for sessions at other nodes: `gateways`, `notifications`.
 //! - Maintenance (three replicas of every range, deadlocks over several nodes): `replication`, `replica_gc`,
 //!   `wait_peers`, `deadlocks`.
@@ -17,6 +17,7 @@ pub(crate) mod absent_nodes;
 pub mod admin;
 pub mod admin_calls;
 mod advisory_peers;
+pub mod ask;
 pub mod batches;
 pub mod bootstrap;
 pub mod bundles;

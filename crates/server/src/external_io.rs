@@ -21,6 +21,7 @@ use tokio::sync::Semaphore;
 pub use self::calls::FolderCall;
 use self::remote_folder::RemoteFolder;
 use crate::Config;
+use crate::cluster::ask::{Answer as _, Encoded, NoAnswer};
 use crate::cluster::peers::Peers;
 
 /// The pieces of files that may be on their way to or from one node. A heartbeat waits behind no more than these.
@@ -49,8 +50,12 @@ impl NodeStores {
     }
 
     /// The encoded answer to a call of another node.
-    pub(crate) async fn answer(&self, path: &str, call: FolderCall) -> Vec<u8> {
-        call.answer(self.folder(path)).await
+    pub(crate) async fn answer(&self, path: &str, call: FolderCall) -> Result<Encoded, NoAnswer> {
+        match self.folder(path) {
+            Ok(folder) => call.answer(&folder).await,
+            // The encoding of an error does not depend on the other type.
+            Err(error) => Ok(Err::<(), _>(error).encoded()),
+        }
     }
 }
 

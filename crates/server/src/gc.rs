@@ -7,7 +7,7 @@ use std::time::Duration;
 use base::metrics::{Counter, Gauge, Registry};
 use base::{RangeId, Timestamp};
 use catalog::zone::COLLECTS_GARBAGE;
-use proto::{GcRequest, KvError, Request, Response, SessionStatus};
+use proto::{GcRequest, KvError, Request, Response};
 use range::GarbageStatus;
 use replica::Store;
 use tokio::time::Instant;
@@ -184,7 +184,7 @@ impl Collector {
 
     /// GC3. A slow node is waited for, because it is likely to be the one with the long statement.
     async fn oldest_working_snapshot(&mut self) -> Result<Option<Timestamp>, String> {
-        let answers = self.peers.ask_all::<Vec<SessionStatus>>(&Call::Sessions).await;
+        let answers = self.peers.ask_all(&Call::sessions()).await;
         let slow = answers.missing.iter().find(|node| self.peers.network().is_live(**node));
         match slow {
             Some(node) => {

@@ -18,8 +18,8 @@ impl advisory_locks::Peers for Peers {
 
     fn has_lease(&self, node: NodeId) -> BoxFuture<'_, bool> {
         Box::pin(async move {
-            let call = Call::HasAdvisoryLease;
-            let answer = tokio::time::timeout(ANSWER_WITHIN, self.call_around::<bool>(node, &call)).await;
+            let call = Call::has_advisory_lease();
+            let answer = tokio::time::timeout(ANSWER_WITHIN, self.call_around(node, &call)).await;
             matches!(answer, Ok(Ok(true)))
         })
     }

@@ -35,9 +35,8 @@ pub(super) async fn call(peers: &Peers, node: NodeId, batches: Batches) -> Vec<A
     name(&span, &batches, node);
     let begun = batches.first().and_then(|(_, batch)| batch.read.begun);
     let begun = begun.and_then(|begun| peers.network().shown_since(node, begun.ts));
-    let (call, sent) =
-        (Call::Batches { batches, begun, is_traced: span.context().is_some() }, Instant::now());
-    let called = peers.call_around::<(Vec<Answer>, Vec<SpanRecord>)>(node, &call).await;
+    let (call, sent) = (Call::batches(batches, begun, span.context().is_some()), Instant::now());
+    let called = peers.call_around(node, &call).await;
     let Ok((answers, spans)) = called else { return Vec::new() };
     if let Some(context) = span.context() {
         context.adopt(sent, spans);

@@ -135,7 +135,7 @@ impl BundleSender for Peers {
     }
 
     fn send_bundle(&self, node: NodeId, bundle: Bundle) -> BoxFuture<'_, Result<Vec<Outcome>, CallError>> {
-        Box::pin(async move { self.call_around(node, &Call::Bundle(bundle)).await })
+        Box::pin(async move { self.call_around(node, &Call::bundle(bundle)).await })
     }
 }
 

@@ -1,267 +1,259 @@
-//! The messages that nodes of one cluster send each other.
+//! The messages that nodes of one cluster send each other, and what answers them.
 
+use std::convert::identity;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use base::trace::SpanRecord;
 use base::version::Version;
 use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp};
 use bytes::Bytes;
-use proto::{Merge, Request, SessionSignal, TxnRef};
-use replica::Closed;
+use proto::replica_leases::{LeaseAnswer, LeaseGrants};
+use proto::{
+    BatchResponse, ForwardOutcome, Guard, KvError, Merge, RangeDescriptor, RangeEvent, RangeLoad,
+    RangeStatus, Request, Response, RosterPage, SessionSignal, SessionStatus, TxnRef,
+};
+use replica::{Closed, Followers, KeySample, NodeHeartbeat, NodeHeartbeatReply};
 use serde::{Deserialize, Serialize};
 
+use super::ask::{Ask, Encoded, NoAnswer, calls};
 use super::batches::Batches;
-use super::bundles::Bundle;
-use super::inspection::Inspection;
+use super::bundles::{self, Bundle};
+use super::call_counts::Purpose;
+use super::call_service::Handlers;
+use super::inspection::{Inspected, Inspection};
 use super::measurement::Measurement;
 use super::notifications::{Ages, Notices};
+use super::range_lookup::{Lookup, LookupAnswer};
 use super::range_request::RangeRequest;
+use super::regions::{self, Distances};
+use super::write_pressure::WritePressure;
+use super::{commit_notices, forwarded_commits};
 use crate::external_io::FolderCall;
-use crate::placement::overview::Summary;
+use crate::placement::overview::{NodeReport, RangeCosts, Summary};
 use crate::placement::plan::Move;
 use crate::placement::reporter::Cursor;
+use crate::placement::ties::Ties;
+use crate::placement::{Locality, settle, survey};
 use crate::repair::RepairCall;
 
-/// A message from one node to another. The comment of each one begins with the type of its answer. New variants go to the
-/// end, and released ones never change ([`proto::wire::message`]).
-#[derive(Serialize, Deserialize)]
-pub enum Call {
-    /// `Result<Response, KvError>`: sends a request to a replica of the node.
-    Range {
-        /// The range.
-        range: RangeId,
-        /// For its leaseholder.
-        request: Request,
-        /// Only from readers whose snapshot can no longer move: a time that the clock of the called node showed after
-        /// the reader's transaction had begun.
-        begun: Option<Timestamp>,
-    },
-    /// `Option<Bytes>`: the reply of the replica; `None` if the node has none.
-    Raft {
-        /// The range.
-        range: RangeId,
-        /// The message of another replica of the range.
-        message: Bytes,
-    },
-    /// [`Relayed`]: sends a message on to a third node, which the sender cannot reach.
-    Relay {
-        /// The third node.
-        to: NodeId,
-        /// An encoded call.
-        message: Bytes,
-    },
-    /// `Option<TxnState>`: the state of a transaction that this node coordinates; `None` if it is over.
-    IsLive(TxnRef),
-    /// `Vec<RangeDescriptor>`: the ranges of which the node has a replica.
-    Descriptors,
-    /// `Vec<RangeStatus>`: the status of the ranges of this span, as the node knows it.
-    Statuses(Span),
-    /// `()`: timestamps that the sender has closed, for ranges of which the node has a replica.
-    Closed(Vec<Closed>),
-    /// `Waits`: the waits for row locks in ranges that the node leads.
-    Waits,
-    /// `bool`: whether the session with this process id is at the node and has received the signal.
-    Signal(i32, SessionSignal),
-    /// `Vec<SessionStatus>`: the status of the node's sessions.
-    Sessions,
-    /// `()`: notifications of the sender's sessions, for a node that does not know [`Call::OfferNotifications`].
-    Notify(Notices),
-    /// `Option<Timestamp>`: asks this run of the node's process to return its read lease on a key. The answer is the
-    /// timestamp up to which it has relied on the lease.
-    GiveBack(ProcessId, Key),
-    /// `Vec<RangeId>`: those of these ranges that the node leads and in which the given node has no replica any more.
-    Without(NodeId, Vec<RangeId>),
-    /// `Vec<RangeId>`: those of these ranges that the node leads and in which the given node has no vote.
-    WithoutVoteOf(NodeId, Vec<RangeId>),
-    /// `NodeReport`: the ranges that the node leads. The caller is the planner, and tells what it knows.
-    Placement(Summary),
-    /// `Result<(), String>`: moves a replica or the leadership of a range that the node leads, or merges it. The answer comes when this is
-    /// complete; the string says why it failed.
-    Move(Move),
-    /// `Vec<(RangeId, RangeLoad)>`: the load of the ranges that the node leads.
-    Loads,
-    /// `Vec<RangeEvent>`: the last changes of ranges that the node decided on.
-    RangeLog,
-    /// `bool`: whether the node can apply this merge. The flag asks whether the right range is frozen there too.
-    ReadyToMerge(Box<Merge>, bool),
-    /// `Locality`: where the node is.
-    Locality,
-    /// The type that the call names: checks and repairs replicas.
-    Repair(RepairCall),
-    /// The type that the question names: the sessions, statistics and jobs of the node.
-    Inspect(Inspection),
-    /// `(Result<Response, KvError>, Vec<SpanRecord>)`: [`Call::Range`] for a statement that is recorded.
-    TracedRange {
-        /// The range.
-        range: RangeId,
-        /// For its leaseholder.
-        request: Request,
-        /// As in [`Call::Range`].
-        begun: Option<Timestamp>,
-    },
-    /// `Vec<Followers>`: the followers of the ranges that the node leads. They have this long to catch up.
-    Followers(Duration),
-    /// `bool`: whether the node stops, or is about to.
-    IsStopping,
-    /// The type that the question names: sizes, counters and locks.
-    Measure(Measurement),
-    /// `lock_waits::Report`: what the node knows about waits for locks of all kinds.
-    WaitReport(lock_waits::Question),
-    /// `bool`: tells a wait at the node to end a cycle. Always true.
-    WaitRuling(lock_waits::Ruling),
-    /// `bool`: whether a transaction that the node coordinates has ended. The answer waits for that, at most this long.
-    AwaitEnd(TxnRef, Duration),
-    /// As [`Call::Range`] or [`Call::TracedRange`], for a request with guards.
-    Guarded {
-        /// The range.
-        range: RangeId,
-        /// For its leaseholder.
-        request: Request,
-        /// See [`proto::Validation::guards`].
-        guards: Vec<proto::Guard>,
-        /// Whether the statement is recorded.
-        is_traced: bool,
-    },
-    /// `table_locks::Answer`: closes, opens or lists the gates of table locks.
-    TableLocks(table_locks::Message),
-    /// `bool`: asks an open commit that this node coordinates for the promise to commit above a timestamp.
-    Promise(TxnRef, Timestamp),
-    /// `WritePressure`: how far the engines of the node are behind its writes.
-    WritePressure,
-    /// `bool`: drops the cached values of the sequence with this counter. Always true.
-    ForgetSequence(u32),
-    /// `advisory_locks::Usage`: tells the node which sessions of the sender wait for an advisory lock.
-    AdvisoryRequests(advisory_locks::Announcement),
-    /// The type that the call names: works on a folder below the `--external-io-dir` of the node.
-    Folder(String, FolderCall),
-    /// `bool`: the records of jobs or schedules have changed. Always true.
-    WakeJobs,
-    /// `Option<txn::KnownRuns>`: the nodes that it knows. The packets of call and answer carry the clocks (G1).
-    ExchangeClocks,
-    /// `(Vec<Result<BatchResponse, KvError>>, Vec<SpanRecord>)`: sends a batch of reads to each of some replicas.
-    Batches {
-        /// The ranges and their batches, all at one snapshot.
-        batches: Batches,
-        /// As in [`Call::Range`].
-        begun: Option<Timestamp>,
-        /// Whether the statement is recorded.
-        is_traced: bool,
-    },
-    /// `Ties`: which ranges the transactions of the node use together. The caller is the planner.
-    Ties,
-    /// `(ForwardOutcome, Vec<SpanRecord>)`: see [`proto::ForwardedCommit`].
-    ForwardedCommit {
-        /// The validations.
-        validations: Vec<RangeRequest>,
-        /// The commands, which follow only if all validations succeed.
-        commands: Vec<RangeRequest>,
-        /// Whether the statement is recorded.
-        is_traced: bool,
-    },
-    /// `bool`: whether the node has accepted these notifications of the sender's sessions.
-    OfferNotifications(Notices, Ages),
-    /// `bool`: whether the node has a lease for its advisory locks.
-    HasAdvisoryLease,
-    /// `Option<LookupAnswer>`: some of the ranges of which the node has a replica.
-    Lookup(super::range_lookup::Lookup),
-    /// `Vec<Option<(Result<Response, KvError>, Vec<SpanRecord>)>>`: sends requests of commits to replicas of the node.
-    Bundle(Bundle),
-    /// No answer: appends without entries, which tell the node how far the logs of these ranges are committed.
-    Committed(Vec<(RangeId, Bytes)>),
-    /// `NodeHeartbeatReply`: renews the leases of the ranges that the sender leads and the node follows.
-    NodeHeartbeat(replica::NodeHeartbeat),
-    /// `survey::Report`: as [`Call::Placement`], but only what has changed since the report with this cursor.
-    PlacementChanges(Summary, Option<Cursor>),
-    /// `Vec<KeySample>`: recent requests to a range that the node leads. None if it is not to be split for its CPU time.
-    KeySamples(RangeId),
-    /// `RangeCosts`: what these ranges cost. The called node is the planner.
-    RangeCosts(Vec<RangeId>),
-    /// `Option<RosterPage>`: the terms of the node's replicas and the reports of its idle ranges, as far as they have changed.
-    RollCall(proto::RollCall),
-    /// `Vec<(RangeId, LeaseAnswer)>`: replica leases for the node's replicas of ranges that the sender leads.
-    ReplicaLeases(proto::replica_leases::LeaseGrants),
-    /// `Option<Timestamp>`: the newest timestamp at which the node can read all of these spans without a leaseholder.
-    ClosedOver(Vec<Span>),
-    /// `bool`: whether the node has read the zones anew.
-    RefreshZones,
-    /// `Result<settle::Step, String>`: brings a range that the node leads a step closer to its zone.
-    Settle(RangeId),
-    /// `Distances`: the round trips from the node to the other regions.
-    Distances,
+pub(crate) const V4: Version = Version::INITIAL;
+pub(crate) const V5: Version = Version::PLACEMENT;
+pub(crate) const V6: Version = Version::RELEASE_0_3;
+pub(crate) const V7: Version = Version::RELEASE_0_4;
+
+/// What a replica answers to a request.
+pub(crate) type RangeAnswer = Result<Response, KvError>;
+/// An answer with what the called node has recorded of its work.
+pub(crate) type Traced<A> = (A, Vec<SpanRecord>);
+
+calls! {
+    /// A message from one node to another. Each has the oldest version that knows it, and the label with which it is
+    /// counted. New ones go to the end, and released ones never change ([`proto::wire::message`]).
+    ///
+    /// `()` has no bytes, like the answer of a node that is starting. So a call whose caller must know that it has
+    /// arrived answers `true`.
+    pub enum Call: (Version, Purpose), sent as Call = identity, answered with (node: &Handlers, from: NodeId);
+
+    /// Sends a request to a replica of the node. `begun` comes only from readers whose snapshot can no longer move: it
+    /// is a time that the clock of the called node showed after the reader's transaction had begun.
+    Range range { range: RangeId, request: Request, begun: Option<Timestamp> } -> RangeAnswer, (V4, Purpose::Range)
+        => node.serve(from, range, node.with_begun(request, begun)).await;
+    /// A message of another replica of the range. The answer is `None` if the node has none.
+    Raft raft { range: RangeId, message: Bytes } -> Option<Bytes>, (V4, Purpose::RaftOther)
+        => node.receive_raft(from, range, &message).await;
+    /// Sends an encoded call on to a third node, which the sender cannot reach.
+    Relay relay { to: NodeId, message: Bytes } -> Relayed, (V4, Purpose::Relay) => node.peers().relay(to, &message).await;
+    /// The state of a transaction that the node coordinates; `None` if it is over.
+    IsLive is_live(txn: TxnRef) -> Option<TxnState>, (V4, Purpose::TxnStatus) => node.txns.local_txn(&txn);
+    /// The ranges of which the node has a replica.
+    Descriptors descriptors -> Vec<RangeDescriptor>, (V4, Purpose::RangeLookup)
+        => node.store().descriptors().unwrap_or_default();
+    /// The status of the ranges of this span, as the node knows it.
+    Statuses statuses(span: Span) -> Vec<RangeStatus>, (V4, Purpose::Status)
+        => node.ranges.local(&span).await.unwrap_or_default();
+    /// Timestamps that the sender has closed, for ranges of which the node has a replica.
+    Closed closed(closed: Vec<Closed>) -> (), (V4, Purpose::ClosedTimestamp) => node.store().learn_closed(&closed);
+    /// The waits for row locks in ranges that the node leads.
+    Waits waits -> range::Waits, (V4, Purpose::Deadlock) => node.waits.all();
+    /// Whether the session with this process id is at the node and has received the signal.
+    Signal signal(pid: i32, signal: SessionSignal) -> bool, (V4, Purpose::Session)
+        => node.sql().is_ok_and(|sql| sql.signal_here(pid, signal));
+    /// The status of the node's sessions.
+    Sessions sessions -> Vec<SessionStatus>, (V4, Purpose::Session)
+        => node.sql().map(|sql| sql.statuses_here()).unwrap_or_default();
+    /// Notifications of the sender's sessions, for a node that does not know [`Call::OfferNotifications`]. It cannot
+    /// refuse them, but after a failure the sender repeats them.
+    Notify notify(notices: Notices) -> (), (V4, Purpose::Notification)
+        => node.accepts(&notices, Ages::default()).then_some(()).ok_or(NoAnswer::Failed)?;
+    /// Asks this run of the node's process to return its read lease on a key. The answer is the timestamp up to which
+    /// it has relied on the lease.
+    GiveBack give_back(process: ProcessId, key: Key) -> Option<Timestamp>, (V4, Purpose::ReadLease)
+        => node.txns.return_local_lease(process, &key).await;
+    /// Those of these ranges that the node leads and in which the given node has no replica any more.
+    Without without(other: NodeId, ranges: Vec<RangeId>) -> Vec<RangeId>, (V4, Purpose::Placement)
+        => node.store().without(other, &ranges).await;
+    /// Those of these ranges that the node leads and in which the given node has no vote.
+    WithoutVoteOf without_vote_of(other: NodeId, ranges: Vec<RangeId>) -> Vec<RangeId>, (V5, Purpose::Placement)
+        => node.store().without_vote_of(other, &ranges).await;
+    /// The ranges that the node leads. The caller is the planner, and tells what it knows.
+    Placement placement(summary: Summary) -> NodeReport, (V5, Purpose::Placement)
+        => survey::answer(&node.mover, summary, || survey::whole_report(&node.mover))?;
+    /// Moves a replica or the leadership of a range that the node leads, or merges it. The answer comes when this is
+    /// complete, or says why it has failed.
+    Move carry_out(step: Move) -> Result<(), String>, (V5, Purpose::Placement) => node.mover.execute(&step).await;
+    /// The load of the ranges that the node leads.
+    Loads loads -> Vec<(RangeId, RangeLoad)>, (V5, Purpose::Status) => node.store().loads();
+    /// The last changes of ranges that the node decided on.
+    RangeLog range_log -> Vec<RangeEvent>, (V5, Purpose::Status) => node.mover.overview.log().events();
+    /// Whether the node can apply this merge. The flag asks whether the right range is frozen there too.
+    ReadyToMerge ready_to_merge(merge: Box<Merge>, frozen: bool) -> bool, (V5, Purpose::Placement)
+        => node.store().is_ready_to_merge(&merge, frozen).await;
+    /// Where the node is.
+    Locality locality -> Locality, (V5, Purpose::Placement) => node.mover.overview.locality().clone();
+    /// Checks and repairs replicas.
+    Repair repair(call: RepairCall) -> Encoded, (call.about(), Purpose::Repair) => call.answer(&node.repair).await?;
+    /// The sessions, statistics and jobs of the node.
+    Inspect inspect(question: Inspection) -> Encoded, (question.about(), Purpose::Status)
+        => question.answer(&Inspected { sql: &*node.sql()?, ranges: &node.ranges, waits: &node.waits }).await?;
+    /// [`Call::Range`] for a statement that is recorded.
+    TracedRange traced_range { range: RangeId, request: Request, begun: Option<Timestamp> }
+        -> Traced<RangeAnswer>, (V5, Purpose::Range)
+        => Box::pin(node.serve_traced(from, range, node.with_begun(request, begun))).await;
+    /// The followers of the ranges that the node leads. They have this long to catch up.
+    Followers followers(within: Duration) -> Vec<Followers>, (V6, Purpose::Status)
+        => Box::pin(node.store().followers(within, |other| node.peers().network().is_live(other))).await;
+    /// Whether the node stops, or is about to.
+    IsStopping is_stopping -> bool, (V6, Purpose::Status) => node.stopping.load(Ordering::SeqCst);
+    /// Sizes, counters and locks.
+    Measure measure(question: Measurement) -> Encoded, (question.about(), Purpose::Status)
+        => Box::pin(question.answer(node)).await?;
+    /// What the node knows about waits for locks of all kinds.
+    WaitReport wait_report(question: lock_waits::Question) -> lock_waits::Report, (V6, Purpose::Deadlock)
+        => node.sql()?.waits.report(&question);
+    /// Tells a wait at the node to end a cycle.
+    WaitRuling wait_ruling(ruling: lock_waits::Ruling) -> bool, (V6, Purpose::Deadlock)
+        => { node.sql()?.waits.apply(ruling); true };
+    /// Whether a transaction that the node coordinates has ended. The answer waits for that, at most this long.
+    AwaitEnd await_end(txn: TxnRef, bound: Duration) -> bool, (V6, Purpose::TxnStatus)
+        => node.txns.local_end(&txn, bound).await;
+    /// As [`Call::Range`] or [`Call::TracedRange`], for a request with [guards](proto::Validation::guards).
+    Guarded guarded { range: RangeId, request: Request, guards: Vec<Guard>, is_traced: bool } -> Encoded, (V6, Purpose::Range)
+        => node.serve_guarded(from, range, request, guards, is_traced).await;
+    /// Closes, opens or lists the gates of table locks.
+    TableLocks table_locks(message: table_locks::Message) -> table_locks::Answer, (V6, Purpose::TableLock)
+        => match node.sql() {
+            Ok(sql) => sql.table_locks.answer(message).await,
+            Err(_) => table_locks::Answer::NoSessions,
+        };
+    /// Asks an open commit that the node coordinates for the promise to commit above a timestamp.
+    Promise promise(txn: TxnRef, above: Timestamp) -> bool, (V6, Purpose::TxnStatus)
+        => Box::pin(node.txns.local_promise(&txn, above)).await;
+    /// How far the engines of the node are behind its writes.
+    WritePressure write_pressure -> WritePressure, (V6, Purpose::Status) => WritePressure::of(&node.engines);
+    /// Drops the cached values of the sequence with this counter.
+    ForgetSequence forget_sequence(counter: u32) -> bool, (V6, Purpose::Session)
+        => {
+            if let Ok(sql) = node.sql() {
+                sql.forget_sequence_here(counter).await;
+            }
+            true
+        };
+    /// Tells the node which sessions of the sender wait for an advisory lock.
+    AdvisoryRequests advisory_requests(requests: advisory_locks::Announcement)
+        -> advisory_locks::Usage, (V6, Purpose::AdvisoryLock)
+        => node.sql().map(|sql| sql.hear_advisory_requests(requests)).unwrap_or_default();
+    /// Works on a folder below the `--external-io-dir` of the node.
+    Folder folder(path: String, call: FolderCall) -> Encoded, (call.about(), Purpose::Job)
+        => Box::pin(node.stores.answer(&path, call)).await?;
+    /// The records of jobs or schedules have changed.
+    WakeJobs wake_jobs -> bool, (V6, Purpose::Job) => { node.sql().iter().for_each(|sql| sql.durable_jobs.wake()); true };
+    /// The nodes that it knows. The packets of call and answer carry the clocks (G1).
+    ExchangeClocks exchange_clocks -> Option<txn::KnownRuns>, (V6, Purpose::Clock) => txn::Peers::known_runs(&*node.txns);
+    /// Sends a batch of reads to each of some replicas, all at one snapshot. `begun` is as in [`Call::Range`].
+    Batches batches { batches: Batches, begun: Option<Timestamp>, is_traced: bool }
+        -> Traced<Vec<Result<BatchResponse, KvError>>>, (V6, Purpose::Range)
+        => Box::pin(node.batches.answer(from, batches, begun, is_traced)).await;
+    /// Which ranges the transactions of the node use together. The caller is the planner.
+    Ties ties -> Ties, (V6, Purpose::Placement)
+        => Box::pin(node.mover.overview.ties().report(&node.sql()?.coordinator)).await;
+    /// See [`proto::ForwardedCommit`]. The commands follow only if all validations succeed.
+    ForwardedCommit forwarded_commit { validations: Vec<RangeRequest>, commands: Vec<RangeRequest>, is_traced: bool }
+        -> Traced<ForwardOutcome>, (V6, Purpose::Range)
+        => Box::pin(forwarded_commits::answer(node.store(), from, (validations, commands), is_traced)).await;
+    /// Whether the node has accepted these notifications of the sender's sessions.
+    OfferNotifications offer_notifications(notices: Notices, ages: Ages) -> bool, (V7, Purpose::Notification)
+        => node.accepts(&notices, ages);
+    /// Whether the node has a lease for its advisory locks.
+    HasAdvisoryLease has_advisory_lease -> bool, (V7, Purpose::AdvisoryLock)
+        => node.sql().is_ok_and(|sql| sql.has_advisory_lease());
+    /// Some of the ranges of which the node has a replica.
+    Lookup lookup(question: Lookup) -> Option<LookupAnswer>, (V7, Purpose::RangeLookup) => question.answer(node.store());
+    /// Sends requests of commits to replicas of the node.
+    Bundle bundle(bundle: Bundle) -> Vec<Option<Traced<RangeAnswer>>>, (V7, Purpose::Range)
+        => Box::pin(bundles::answer(node.store(), from, bundle)).await;
+    /// Appends without entries, which tell the node how far the logs of these ranges are committed.
+    Committed committed(notices: Vec<(RangeId, Bytes)>) -> (), (V7, Purpose::RaftAppend)
+        => Box::pin(commit_notices::receive(node.store(), notices)).await;
+    /// Renews the leases of the ranges that the sender leads and the node follows.
+    NodeHeartbeat node_heartbeat(heartbeat: NodeHeartbeat) -> NodeHeartbeatReply, (V7, Purpose::RaftHeartbeat)
+        => node.store().receive_heartbeat(from, &heartbeat);
+    /// As [`Call::Placement`], but only what has changed since the report with this cursor.
+    PlacementChanges placement_changes(summary: Summary, since: Option<Cursor>) -> survey::Report, (V7, Purpose::Placement)
+        => {
+            let commits = node.sql().map_or(0, |sql| sql.coordinator.commits());
+            survey::answer(&node.mover, summary, || survey::report(&node.mover, since, commits))?
+        };
+    /// Recent requests to a range that the node leads. None if it is not to be split for its CPU time.
+    KeySamples key_samples(range: RangeId) -> Vec<KeySample>, (V7, Purpose::Placement)
+        => survey::key_samples(&node.mover, range);
+    /// What these ranges cost. The called node is the planner.
+    RangeCosts range_costs(ranges: Vec<RangeId>) -> RangeCosts, (V7, Purpose::Status) => node.mover.overview.costs(&ranges);
+    /// The terms of the node's replicas and the reports of its idle ranges, as far as they have changed.
+    RollCall roll_call(call: proto::RollCall) -> Option<RosterPage>, (V7, Purpose::RollCall)
+        => txn::Peers::roll_call(&*node.txns, node.store().node(), call).await;
+    /// Replica leases for the node's replicas of ranges that the sender leads.
+    ReplicaLeases replica_leases(grants: LeaseGrants) -> Vec<(RangeId, LeaseAnswer)>, (V7, Purpose::ReplicaLease)
+        => node.store().accept_leases(grants);
+    /// The newest timestamp at which the node can read all of these spans without a leaseholder.
+    ClosedOver closed_over(spans: Vec<Span>) -> Option<Timestamp>, (V7, Purpose::ClosedTimestamp)
+        => node.store().closed_over(&spans).ok().flatten();
+    /// Whether the node has read the zones anew.
+    RefreshZones refresh_zones -> bool, (V7, Purpose::Placement)
+        => node.mover.overview.refresh_zones(node.peers().network()).await.is_ok();
+    /// Brings a range that the node leads a step closer to its zone.
+    Settle settle(range: RangeId) -> Result<settle::Step, String>, (V7, Purpose::Placement) => node.mover.settle(range).await;
+    /// The round trips from the node to the other regions.
+    Distances distances -> Distances, (V7, Purpose::Status) => regions::distances(node.peers().network());
 }
 
 impl Call {
+    /// The oldest version that knows this call. It is not sent to a node with an older binary.
+    pub fn since(&self) -> Version {
+        self.about().0
+    }
+
     /// The call for a request to a range.
-    pub fn range(range: RangeId, mut request: Request, begun: Option<Timestamp>, is_traced: bool) -> Call {
+    pub(crate) fn request(
+        range: RangeId,
+        mut request: Request,
+        begun: Option<Timestamp>,
+    ) -> Ask<RangeAnswer> {
         match request.guards_mut().and_then(Option::take) {
-            Some(guards) => Call::Guarded { range, request, guards, is_traced },
-            None if is_traced => Call::TracedRange { range, request, begun },
-            None => Call::Range { range, request, begun },
+            Some(guards) => Ask::declared(Call::Guarded { range, request, guards, is_traced: false }),
+            None => Call::range(range, request, begun),
         }
     }
 
-    /// The oldest version that knows this call. It is not sent to a node with an older binary.
-    pub fn since(&self) -> Version {
-        match self {
-            Call::Inspect(Inspection::StatementsWithRanges | Inspection::UnaskedConflicts) => {
-                Version::RELEASE_0_4
-            }
-            Call::Lookup(_)
-            | Call::Measure(
-                Measurement::SomeCounters(_)
-                | Measurement::Copies
-                | Measurement::RunningIds(_)
-                | Measurement::IdStatus(_),
-            ) => Version::RELEASE_0_4,
-            Call::Range { .. }
-            | Call::Raft { .. }
-            | Call::Relay { .. }
-            | Call::IsLive(_)
-            | Call::Descriptors
-            | Call::Statuses(_)
-            | Call::Closed(_)
-            | Call::Waits
-            | Call::Signal(..)
-            | Call::Sessions
-            | Call::Notify(_)
-            | Call::GiveBack(..)
-            | Call::Without(..) => Version::INITIAL,
-            Call::Repair(RepairCall::IndexSums(_)) => Version::RELEASE_0_4,
-            Call::WithoutVoteOf(..)
-            | Call::Placement(_)
-            | Call::Move(_)
-            | Call::Loads
-            | Call::RangeLog
-            | Call::ReadyToMerge(..)
-            | Call::Locality
-            | Call::Repair(_)
-            | Call::Inspect(_)
-            | Call::TracedRange { .. } => Version::PLACEMENT,
-            Call::WaitReport(_)
-            | Call::WaitRuling(_)
-            | Call::AwaitEnd(..)
-            | Call::Promise(..)
-            | Call::WritePressure
-            | Call::ForgetSequence(_)
-            | Call::AdvisoryRequests(_)
-            | Call::Followers(_)
-            | Call::IsStopping
-            | Call::Folder(..)
-            | Call::WakeJobs
-            | Call::ExchangeClocks
-            | Call::Ties
-            | Call::Measure(_)
-            | Call::TableLocks(_)
-            | Call::Batches { .. }
-            | Call::ForwardedCommit { .. }
-            | Call::Guarded { .. } => Version::RELEASE_0_3,
-            Call::ReplicaLeases(_) | Call::ClosedOver(_) => Version::RELEASE_0_4,
-            Call::RefreshZones | Call::Settle(_) | Call::Distances => Version::RELEASE_0_4,
-            Call::Bundle(_) => Version::RELEASE_0_4,
-            Call::Committed(_) => Version::RELEASE_0_4,
-            Call::NodeHeartbeat(_) | Call::RollCall(_) => Version::RELEASE_0_4,
-            Call::PlacementChanges(..) | Call::KeySamples(_) | Call::RangeCosts(_) => Version::RELEASE_0_4,
-            Call::OfferNotifications(..) => Version::RELEASE_0_4,
-            Call::HasAdvisoryLease => Version::RELEASE_0_4,
+    /// [`Call::request`] for a statement that is recorded.
+    pub(crate) fn traced_request(
+        range: RangeId,
+        mut request: Request,
+        begun: Option<Timestamp>,
+    ) -> Ask<Traced<RangeAnswer>> {
+        match request.guards_mut().and_then(Option::take) {
+            Some(guards) => Ask::declared(Call::Guarded { range, request, guards, is_traced: true }),
+            None => Call::traced_range(range, request, begun),
         }
     }
 }

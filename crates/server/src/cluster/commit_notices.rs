@@ -15,7 +15,7 @@ const RECEIVE_WITHIN: Duration = Duration::from_secs(10);
 /// Sends notices in the frame of the appends that wait for this node, or in a new one.
 pub fn send(peers: &Peers, to: NodeId, notices: Vec<(RangeId, Message)>) {
     let encoded = notices.into_iter().map(|(range, notice)| (range, Bytes::from(notice.encode())));
-    peers.post(to, &Call::Committed(encoded.collect()));
+    peers.post(to, &Call::committed(encoded.collect()));
 }
 
 /// Hands all notices to their replicas at once.

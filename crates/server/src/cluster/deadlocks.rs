@@ -43,7 +43,7 @@ pub async fn run(peers: Peers, waits: Arc<WaitGraph>, stop: CancellationToken) {
 async fn all_waits(peers: &Peers, here: &WaitGraph) -> Waits {
     let mut all = here.all();
     for node in peers.live() {
-        let there: Option<Waits> = peers.look_up(node, &Call::Waits).await;
+        let there: Option<Waits> = peers.look_up(node, &Call::waits()).await;
         all.extend(there.into_iter().flatten());
     }
     all

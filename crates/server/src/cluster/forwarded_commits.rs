@@ -21,13 +21,13 @@ pub(super) async fn call(peers: &Peers, node: NodeId, commit: ForwardedCommit) -
     if let Some((range, _)) = commit.commands.first() {
         span.set_request("ForwardedCommit", *range, node);
     }
-    let call = Call::ForwardedCommit {
-        validations: commit.validations.into_iter().map(RangeRequest::new).collect(),
-        commands: commit.commands.into_iter().map(RangeRequest::new).collect(),
-        is_traced: span.context().is_some(),
-    };
+    let call = Call::forwarded_commit(
+        commit.validations.into_iter().map(RangeRequest::new).collect(),
+        commit.commands.into_iter().map(RangeRequest::new).collect(),
+        span.context().is_some(),
+    );
     let sent = Instant::now();
-    match peers.call_around::<(ForwardOutcome, Vec<SpanRecord>)>(node, &call).await {
+    match peers.call_around(node, &call).await {
         Ok((outcome, spans)) => {
             if let Some(context) = span.context() {
                 context.adopt(sent, spans);

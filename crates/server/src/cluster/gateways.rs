@@ -12,14 +12,14 @@ use exec::jobs::Job;
 use exec::locks::NodeLocks;
 use exec::notify::Outgoing;
 use exec::running_ids::{IdReport, IdStatus};
-use exec::statement_stats::{MultiRangeCalls, StatementKey, StatementReport};
+use exec::statement_stats::{StatementKey, StatementReport};
 use exec::{CopyStatus, Gathered, IndexBuild};
 use futures::future::join_all;
 use proto::{BoxFuture, SessionSignal, SessionStatus};
 use tokio::time::Instant;
 
 use super::calls::Call;
-use super::inspection::{self, Inspection, Work};
+use super::inspection::{self, Inspection};
 use super::measurement::Measurement;
 use super::notifications::Notifications;
 use super::peers::Peers;
@@ -67,7 +67,7 @@ impl exec::Gateways for OtherGateways {
         Box::pin(async move {
             let peers = &self.0.peers;
             for node in peers.live().into_iter().filter(|node| exec::may_be_at(pid, *node)) {
-                if peers.look_up(node, &Call::Signal(pid, signal)).await == Some(true) {
+                if peers.look_up(node, &Call::signal(pid, signal)).await == Some(true) {
                     return true;
                 }
             }
@@ -78,27 +78,28 @@ impl exec::Gateways for OtherGateways {
     fn sessions(&self) -> BoxFuture<'_, Vec<SessionStatus>> {
         Box::pin(async move {
             let peers = &self.0.peers;
-            let ask = |node| peers.look_up::<Vec<SessionStatus>>(node, &Call::Sessions);
+            let call = Call::sessions();
+            let ask = |node| peers.look_up(node, &call);
             join_all(peers.live().into_iter().map(ask)).await.into_iter().flatten().flatten().collect()
         })
     }
 
     fn statements(&self) -> BoxFuture<'_, Gathered<Vec<StatementReport>>> {
         Box::pin(async move {
-            let call = Call::Inspect(Inspection::StatementsWithRanges);
+            let call = Inspection::statements_with_ranges();
             if self.0.peers.network().version().is_active(call.since()) {
-                let all = self.0.peers.ask_all::<(StatementReport, Vec<MultiRangeCalls>)>(&call).await;
+                let all = self.0.peers.ask_all(&call).await;
                 return all
                     .map(|all| all.into_iter().map(|(_, sent)| StatementReport::received(sent)).collect());
             }
-            let all = self.0.peers.ask_all(&Call::Inspect(Inspection::Statements)).await;
+            let all = self.0.peers.ask_all(&Inspection::statements()).await;
             all.map(|reports| reports.into_iter().map(|(_, report)| report).collect())
         })
     }
 
     fn reset_statements(&self, filter: StatementKey) -> BoxFuture<'_, Vec<NodeId>> {
-        let call = Call::Inspect(Inspection::ResetStatements(filter));
-        Box::pin(async move { self.0.peers.ask_all::<bool>(&call).await.missing })
+        let call = Inspection::reset_statements(filter);
+        Box::pin(async move { self.0.peers.ask_all(&call).await.missing })
     }
 
     fn forget_sequence(&self, counter: u32) -> BoxFuture<'_, ()> {
@@ -120,27 +121,27 @@ impl exec::Gateways for OtherGateways {
 
     fn counters(&self, filter: CounterFilter) -> BoxFuture<'_, Gathered<Vec<(NodeId, NodeCounters)>>> {
         let question = match self.0.peers.network().version().is_active(Version::RELEASE_0_4) {
-            true => Measurement::SomeCounters(filter),
-            false => Measurement::Counters(filter.scope),
+            true => Measurement::some_counters(filter),
+            false => Measurement::counters(filter.scope),
         };
-        Box::pin(async move { self.0.peers.ask_all(&Call::Measure(question)).await })
+        Box::pin(async move { self.0.peers.ask_all(&question).await })
     }
 
     fn reset_counters(&self, filters: Vec<CounterFilter>) -> BoxFuture<'_, Vec<NodeId>> {
-        let call = Call::Measure(Measurement::ResetCounters(filters));
-        Box::pin(async move { self.0.peers.ask_all::<bool>(&call).await.missing })
+        let call = Measurement::reset_counters(filters);
+        Box::pin(async move { self.0.peers.ask_all(&call).await.missing })
     }
 
     fn busy_sessions(&self) -> BoxFuture<'_, Gathered<Vec<BusySession>>> {
         Box::pin(async move {
-            let all = self.0.peers.ask_all::<Work>(&Call::Inspect(Inspection::Work)).await;
+            let all = self.0.peers.ask_all(&Inspection::work()).await;
             all.map(|all| all.into_iter().flat_map(|(_, work)| work.sessions).collect())
         })
     }
 
     fn locks(&self) -> BoxFuture<'_, Gathered<NodeLocks>> {
         Box::pin(async move {
-            let answers = self.0.peers.ask_all::<NodeLocks>(&Call::Measure(Measurement::Locks)).await;
+            let answers = self.0.peers.ask_all(&Measurement::locks()).await;
             let mut all = NodeLocks { rows: self.0.ranges.store.row_locks(), ..NodeLocks::default() };
             for (_, locks) in answers.found {
                 all.rows.extend(locks.rows);
@@ -167,22 +168,22 @@ impl exec::Gateways for OtherGateways {
 
     fn id_status(&self, id: u64) -> BoxFuture<'_, Option<IdStatus>> {
         Box::pin(async move {
-            let call = Call::Measure(Measurement::IdStatus(id));
-            let all = self.0.peers.ask_all::<Option<IdStatus>>(&call).await;
+            let call = Measurement::id_status(id);
+            let all = self.0.peers.ask_all(&call).await;
             all.found.into_iter().find_map(|(_, status)| status)
         })
     }
 
     fn index_builds(&self) -> BoxFuture<'_, Gathered<Vec<IndexBuild>>> {
         Box::pin(async move {
-            let all = self.0.peers.ask_all::<Vec<IndexBuild>>(&Call::Measure(Measurement::IndexBuilds)).await;
+            let all = self.0.peers.ask_all(&Measurement::index_builds()).await;
             all.map(|all| all.into_iter().flat_map(|(_, builds)| builds).collect())
         })
     }
 
     fn copies(&self) -> BoxFuture<'_, Gathered<Vec<CopyStatus>>> {
         Box::pin(async move {
-            let all = self.0.peers.ask_all::<Vec<CopyStatus>>(&Call::Measure(Measurement::Copies)).await;
+            let all = self.0.peers.ask_all(&Measurement::copies()).await;
             all.map(|all| all.into_iter().flat_map(|(_, copies)| copies).collect())
         })
     }
@@ -199,8 +200,8 @@ impl exec::Gateways for OtherGateways {
 impl advisory_locks::Announcer for OtherGateways {
     fn announce(&self, announcement: Announcement) -> BoxFuture<'_, Vec<Usage>> {
         Box::pin(async move {
-            let (peers, call) = (&self.0.peers, Call::AdvisoryRequests(announcement));
-            let tell = |node| peers.look_up::<Usage>(node, &call);
+            let (peers, call) = (&self.0.peers, Call::advisory_requests(announcement));
+            let tell = |node| peers.look_up(node, &call);
             join_all(peers.live().into_iter().map(tell)).await.into_iter().flatten().collect()
         })
     }
@@ -208,9 +209,9 @@ impl advisory_locks::Announcer for OtherGateways {
 
 /// Without an answer, the node's open transactions may fail. So it gets as long to return as for its row locks.
 async fn ask_for_ids(peers: &Peers, node: NodeId, read_ts: Timestamp) -> Option<(NodeId, IdReport)> {
-    let (call, since) = (Call::Measure(Measurement::RunningIds(read_ts)), Instant::now());
+    let (call, since) = (Measurement::running_ids(read_ts), Instant::now());
     loop {
-        match tokio::time::timeout(ANSWER_WITHIN, peers.call_around::<IdReport>(node, &call)).await {
+        match tokio::time::timeout(ANSWER_WITHIN, peers.call_around(node, &call)).await {
             Ok(Ok(report)) => return Some((node, report)),
             _ if since.elapsed() > LOCKS_OUTLIVE => return None,
             _ => tokio::time::sleep(PAUSE).await,
@@ -220,9 +221,9 @@ async fn ask_for_ids(peers: &Peers, node: NodeId, read_ts: Timestamp) -> Option<
 
 /// Tells a node that a sequence has changed, until it answers or has been silent for [`GIVE_UP_AFTER`].
 async fn tell_of_sequence(gateways: Weak<Inner>, to: NodeId, counter: u32) {
-    let (call, since) = (Call::ForgetSequence(counter), Instant::now());
+    let (call, since) = (Call::forget_sequence(counter), Instant::now());
     while let Some(peers) = gateways.upgrade().map(|gateways| gateways.peers.clone()) {
-        match tokio::time::timeout(ANSWER_WITHIN, peers.call_around::<bool>(to, &call)).await {
+        match tokio::time::timeout(ANSWER_WITHIN, peers.call_around(to, &call)).await {
             Ok(Ok(_) | Err(rpc::CallError::TooOld(_))) => return,
             _ if since.elapsed() > GIVE_UP_AFTER => {
                 tracing::warn!(%to, counter, "a node does not answer; it may still return cached values of a sequence");

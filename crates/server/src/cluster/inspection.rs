@@ -2,36 +2,40 @@
 
 use std::time::Duration;
 
+use base::version::Version;
 use exec::Gathered;
 use exec::blocking::BusySession;
 use exec::jobs::{Job, JobState};
-use exec::statement_stats::StatementKey;
-use proto::wire::message::encode;
+use exec::statement_stats::{MultiRangeCalls, StatementKey, StatementReport};
 use range::{WaitGraph, Waits};
 use serde::{Deserialize, Serialize};
 
-use super::calls::Call;
+use super::ask::calls;
+use super::calls::{Call, V5, V7};
 use super::peers::Peers;
 use super::range_status::RangeStatuses;
 use super::upgrade;
 
-/// The comment of each question begins with the type of its answer.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub enum Inspection {
-    /// `StatementReport`: the statistics of the node's statements.
-    Statements,
-    /// `bool`: forgets the statements that match this filter. Always true.
-    ResetStatements(StatementKey),
-    /// `Vec<Job>`: the jobs of the node.
-    Jobs,
-    /// [`Work`]: its sessions and waits.
-    Work,
-    /// [`NodeFacts`]: the node itself.
-    Node,
-    /// `(StatementReport, Vec<MultiRangeCalls>)`: [`Inspection::Statements`] with the commits in several ranges.
-    StatementsWithRanges,
-    /// `Vec<String>`: the databases whose clients have got 40001 without asking for SERIALIZABLE.
-    UnaskedConflicts,
+calls! {
+    /// A question about the work of a node.
+    pub enum Inspection: Version, sent as Call = Call::Inspect, answered with (node: &Inspected<'_>);
+
+    /// The statistics of the node's statements.
+    Statements statements -> StatementReport, V5 => node.sql.statements_here();
+    /// Forgets the statements that match this filter.
+    ResetStatements reset_statements(filter: StatementKey) -> bool, V5
+        => { node.sql.reset_statements_here(filter); true };
+    /// The jobs of the node.
+    Jobs jobs -> Vec<Job>, V5 => [node.sql.jobs_here(), snapshot_jobs(node.ranges)].concat();
+    /// Its sessions and waits.
+    Work work -> Work, V5 => node.work();
+    /// The node itself.
+    Node node -> NodeFacts, V5 => node.facts();
+    /// [`Inspection::Statements`] with the commits in several ranges.
+    StatementsWithRanges statements_with_ranges -> (StatementReport, Vec<MultiRangeCalls>), V7
+        => node.sql.statements_here().with_multi_range();
+    /// The databases whose clients have got 40001 without asking for SERIALIZABLE.
+    UnaskedConflicts unasked_conflicts -> Vec<String>, V7 => node.sql.unasked_conflicts_here();
 }
 
 /// The sessions of a node, and the waits for row locks in the ranges that it leads.
@@ -69,22 +73,6 @@ pub struct Inspected<'a> {
 }
 
 impl Inspected<'_> {
-    /// The encoded answer.
-    pub fn answer(&self, question: Inspection) -> Vec<u8> {
-        match question {
-            Inspection::Statements => encode(&self.sql.statements_here()),
-            Inspection::StatementsWithRanges => encode(&self.sql.statements_here().with_multi_range()),
-            Inspection::ResetStatements(filter) => {
-                self.sql.reset_statements_here(filter);
-                encode(&true)
-            }
-            Inspection::Jobs => encode(&[self.sql.jobs_here(), snapshot_jobs(self.ranges)].concat()),
-            Inspection::Work => encode(&self.work()),
-            Inspection::Node => encode(&self.facts()),
-            Inspection::UnaskedConflicts => encode(&self.sql.unasked_conflicts_here()),
-        }
-    }
-
     /// See [`Inspection::Work`].
     pub fn work(&self) -> Work {
         Work { sessions: self.sql.busy_sessions_here(), waits: self.waits.all() }
@@ -105,7 +93,7 @@ impl Inspected<'_> {
 
 /// See [`exec::Gateways::jobs`].
 pub async fn jobs(ranges: &RangeStatuses) -> Gathered<Vec<Job>> {
-    let others = ranges.peers.ask_all::<Vec<Job>>(&Call::Inspect(Inspection::Jobs)).await;
+    let others = ranges.peers.ask_all(&Inspection::jobs()).await;
     let leaving = ranges.overview.summary().nodes.into_iter().filter(|node| node.leaving).map(|node| Job {
         progress: Some(format!("{} replicas left", node.replicas)),
         ..Job::new("decommission", format!("move all replicas off node {}", node.node.0))

@@ -18,7 +18,8 @@ impl jobs::Peers for Peers {
 
     fn wake(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            join_all(self.live().into_iter().map(|node| self.look_up::<bool>(node, &Call::WakeJobs))).await;
+            let call = Call::wake_jobs();
+            join_all(self.live().into_iter().map(|node| self.look_up(node, &call))).await;
         })
     }
 }

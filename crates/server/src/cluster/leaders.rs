@@ -43,9 +43,9 @@ impl Leaders {
 }
 
 async fn ask_node(peers: &Peers, node: NodeId, within: Duration) -> Result<Vec<Followers>, CallError> {
-    match peers.call(node, &Call::Followers(within)).await {
+    match peers.call(node, &Call::followers(within)).await {
         Err(CallError::TooOld(_)) => {
-            let all: Vec<RangeStatus> = peers.call(node, &Call::Statuses(Span::all())).await?;
+            let all: Vec<RangeStatus> = peers.call(node, &Call::statuses(Span::all())).await?;
             let led = all.into_iter().filter(|range| range.leaseholder == Some(node));
             Ok(led.map(|range| from_mode(range.descriptor, range.mode, node, |n| peers.is_live(n))).collect())
         }

@@ -14,10 +14,10 @@ pub(super) fn send(
     to: NodeId,
     heartbeat: NodeHeartbeat,
 ) -> Option<BoxFuture<'static, Option<NodeHeartbeatReply>>> {
-    let call = Call::NodeHeartbeat(heartbeat);
+    let call = Call::node_heartbeat(heartbeat);
     if !peers.network().understands(to, call.since()) {
         return None;
     }
     let peers = peers.clone();
-    Some(Box::pin(async move { peers.call::<NodeHeartbeatReply>(to, &call).await.ok() }))
+    Some(Box::pin(async move { peers.call(to, &call).await.ok() }))
 }

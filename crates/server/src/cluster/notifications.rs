@@ -150,9 +150,9 @@ async fn deliver(all: Weak<Notifications>, to: NodeId) {
         let notices = Notices { from: peers.me().node, process: peers.me().process, first, notifications };
         // Without a time limit: the answer comes at once, unless the link is slow or breaks.
         let answer = if peers.network().understands(to, Version::RELEASE_0_4) {
-            peers.call_around::<bool>(to, &Call::OfferNotifications(notices, ages)).await
+            peers.call_around(to, &Call::offer_notifications(notices, ages)).await
         } else {
-            peers.call_around::<()>(to, &Call::Notify(notices)).await.map(|()| true)
+            peers.call_around(to, &Call::notify(notices)).await.map(|()| true)
         };
         if planted::on(Bug::NotifyIgnoresAnswer) {
             drop(all);

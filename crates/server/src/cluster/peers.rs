@@ -16,6 +16,7 @@ use replica::MessageKind;
 use rpc::{CallError, Network, NodeEntry};
 use serde::de::DeserializeOwned;
 
+use super::ask::Ask;
 use super::call_counts::CallCounts;
 use super::calls::{Call, Relayed};
 
@@ -67,8 +68,8 @@ impl Peers {
     }
 
     /// Calls another node, over the direct connection only.
-    pub async fn call<T: DeserializeOwned>(&self, to: NodeId, call: &Call) -> Result<T, CallError> {
-        self.counts.of(call).inc();
+    pub async fn call<T: DeserializeOwned>(&self, to: NodeId, call: &Ask<T>) -> Result<T, CallError> {
+        self.counts.of(call.message()).inc();
         self.call_since(to, call.since(), call).await
     }
 
@@ -79,45 +80,45 @@ impl Peers {
         to: NodeId,
         kind: MessageKind,
         since: Version,
-        call: &Call,
+        call: &Ask<Option<Bytes>>,
     ) -> Result<Option<Bytes>, CallError> {
         let calls = self.counts.of_raft(kind);
         if kind == MessageKind::Snapshot {
             calls.inc();
-            return decode_reply(to, &self.network.call_bulk(to, since, &encode(call)).await?);
+            return decode_reply(to, &self.network.call_bulk(to, since, &encode(call.message())).await?);
         }
         if kind != MessageKind::Append {
             calls.inc();
             return self.call_since(to, since, call).await;
         }
         self.counts.appends.inc();
-        decode_reply(to, &self.network.call_batched(to, since, &encode(call), calls).await?)
+        decode_reply(to, &self.network.call_batched(to, since, &encode(call.message()), calls).await?)
     }
 
     /// Adds a message without an answer to the frame of appends. It may get lost.
-    pub fn post(&self, to: NodeId, call: &Call) {
-        self.network.post(to, call.since(), &encode(call), self.counts.of(call));
+    pub fn post(&self, to: NodeId, call: &Ask<()>) {
+        self.network.post(to, call.since(), &encode(call.message()), self.counts.of(call.message()));
     }
 
     /// [`Peers::call`], for a call that contains a message of this version. The caller counts it.
-    pub async fn call_since<T: DeserializeOwned>(
+    async fn call_since<T: DeserializeOwned>(
         &self,
         to: NodeId,
         since: Version,
-        call: &Call,
+        call: &Ask<T>,
     ) -> Result<T, CallError> {
         let _trip = RoundTrip::begin();
         let calling = std::pin::pin!(async {
-            if has_bulk_answer(call) {
-                return self.network.call_bulk(to, since, &encode(call)).await;
+            if has_bulk_answer(call.message()) {
+                return self.network.call_bulk(to, since, &encode(call.message())).await;
             }
-            self.network.call(to, since, &encode(call)).await
+            self.network.call(to, since, &encode(call.message())).await
         });
         decode_reply(to, &FarWait::if_answered(self.network.topology().is_far(to), calling).await?)
     }
 
     /// Calls another node. If there is no connection to it, tries to relay the call through each of the other nodes.
-    pub async fn call_around<T: DeserializeOwned>(&self, to: NodeId, call: &Call) -> Result<T, CallError> {
+    pub async fn call_around<T: DeserializeOwned>(&self, to: NodeId, call: &Ask<T>) -> Result<T, CallError> {
         let direct = self.call(to, call).await;
         let Err(CallError::NotSent(_)) = direct else { return direct };
         // Without a connection, only the cluster version says what the node understands.
@@ -125,8 +126,8 @@ impl Peers {
             return direct;
         }
         for relay in self.live() {
-            let message = encode(call).into();
-            match self.call(relay, &Call::Relay { to, message }).await {
+            let message = encode(call.message()).into();
+            match self.call(relay, &Call::relay(to, message)).await {
                 Ok(Relayed::Answer(answer)) => return decode_reply(to, &answer),
                 Ok(Relayed::NotSent) | Err(CallError::NotSent(_) | CallError::TooOld(_)) => {}
                 Ok(Relayed::Lost) | Err(CallError::Lost(_)) => return Err(CallError::Lost(to)),
@@ -136,17 +137,17 @@ impl Peers {
     }
 
     /// Calls another node with a short timeout.
-    pub async fn look_up<T: DeserializeOwned>(&self, at: NodeId, call: &Call) -> Option<T> {
+    pub async fn look_up<T: DeserializeOwned>(&self, at: NodeId, call: &Ask<T>) -> Option<T> {
         // The other node may have to renew a lease with a far quorum.
         let within = LOOK_UP_WITHIN + self.network.topology().farthest() * 2;
         tokio::time::timeout(within, self.call_around(at, call)).await.ok()?.ok()
     }
 
     /// Calls all other nodes at once, and says which ones have not answered.
-    pub async fn ask_all<T: DeserializeOwned>(&self, call: &Call) -> Gathered<Vec<(NodeId, T)>> {
+    pub async fn ask_all<T: DeserializeOwned>(&self, call: &Ask<T>) -> Gathered<Vec<(NodeId, T)>> {
         let nodes = self.members().into_iter().filter(|node| *node != self.me().node);
         let asking = nodes.map(|node| async move {
-            (node, tokio::time::timeout(ASK_ALL_WITHIN, self.call_around::<T>(node, call)).await)
+            (node, tokio::time::timeout(ASK_ALL_WITHIN, self.call_around(node, call)).await)
         });
         let mut all = Gathered { found: Vec::new(), missing: Vec::new() };
         for (node, answer) in futures::future::join_all(asking).await {

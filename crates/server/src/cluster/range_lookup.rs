@@ -66,9 +66,9 @@ impl Lookup {
         if network.version().is_active(Version::RELEASE_0_4)
             || network.understands(node, Version::RELEASE_0_4)
         {
-            return peers.look_up::<Option<LookupAnswer>>(node, &Call::Lookup(self.clone())).await.flatten();
+            return peers.look_up(node, &Call::lookup(self.clone())).await.flatten();
         }
-        let ranges = peers.look_up(node, &Call::Descriptors).await?;
+        let ranges = peers.look_up(node, &Call::descriptors()).await?;
         Some(LookupAnswer { ranges, led: Vec::new() })
     }
 }

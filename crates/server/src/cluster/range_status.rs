@@ -37,10 +37,8 @@ impl RangeStatuses {
         // followers keep up, and a replica that lags behind may not know of a split.
         if !covers(&all, span) || !all.iter().all(|range| range.leaseholder == Some(here)) {
             let mut known: Vec<(NodeId, RangeStatus)> = all.into_iter().map(|range| (here, range)).collect();
-            let call = &Call::Statuses(span.clone());
-            let ask = |node: NodeId| async move {
-                (node, self.peers.look_up::<Vec<RangeStatus>>(node, call).await)
-            };
+            let call = &Call::statuses(span.clone());
+            let ask = |node: NodeId| async move { (node, self.peers.look_up(node, call).await) };
             for (node, there) in futures::future::join_all(self.peers.live().into_iter().map(ask)).await {
                 known.extend(there.into_iter().flatten().map(|range| (node, range)));
             }
@@ -65,8 +63,8 @@ impl RangeStatuses {
 
     /// The last changes of ranges that the live nodes decided on, the oldest first.
     pub async fn events(&self) -> Vec<RangeEvent> {
-        let others = self.peers.live().into_iter();
-        let others = others.map(|node| self.peers.look_up::<Vec<RangeEvent>>(node, &Call::RangeLog));
+        let call = Call::range_log();
+        let others = self.peers.live().into_iter().map(|node| self.peers.look_up(node, &call));
         let others = futures::future::join_all(others).await;
         let mut events = self.overview.log().events();
         events.extend(others.into_iter().flatten().flatten());
@@ -88,7 +86,7 @@ impl RangeStatuses {
                     return greeted;
                 }
                 // The planner may not have seen the node yet.
-                self.peers.look_up(node, &Call::Locality).await.or(known).unwrap_or_default()
+                self.peers.look_up(node, &Call::locality()).await.or(known).unwrap_or_default()
             }
         });
         futures::future::join_all(asking).await
@@ -99,7 +97,8 @@ impl RangeStatuses {
         let mut loads: BTreeMap<RangeId, RangeLoad> = self.store.loads().into_iter().collect();
         let others: BTreeSet<NodeId> = ranges.iter().filter_map(|range| range.leaseholder).collect();
         let others: Vec<NodeId> = others.into_iter().filter(|node| *node != self.store.node()).collect();
-        let ask = |node: NodeId| self.peers.look_up::<Vec<(RangeId, RangeLoad)>>(node, &Call::Loads);
+        let call = Call::loads();
+        let ask = |node: NodeId| self.peers.look_up(node, &call);
         for there in futures::future::join_all(others.into_iter().map(ask)).await {
             loads.extend(there.into_iter().flatten());
         }

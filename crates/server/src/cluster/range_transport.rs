@@ -52,9 +52,7 @@ impl RangeTransport {
                 (None, Some(parent)) => {
                     Box::pin(traced_requests::call(&self.peers, node, (range, request, begun), parent)).await
                 }
-                (None, None) => {
-                    self.peers.call_around(node, &Call::range(range, request, begun, false)).await
-                }
+                (None, None) => self.peers.call_around(node, &Call::request(range, request, begun)).await,
             };
             match called {
                 Ok(answer) => {
@@ -108,7 +106,7 @@ impl RangeSender for RangeTransport {
             if node == self.store.node() {
                 return self.closed_here(&spans);
             }
-            self.peers.look_up::<Option<Timestamp>>(node, &Call::ClosedOver(spans)).await.flatten()
+            self.peers.look_up(node, &Call::closed_over(spans)).await.flatten()
         })
     }
 
@@ -148,7 +146,7 @@ impl Transport for RaftTransport {
             let error = |why: String| TransportError { node: to, why };
             let encoded = message.encode();
             let within = within + Duration::from_secs(encoded.len() as u64 / BYTES_PER_SECOND_MIN);
-            let call = Call::Raft { range, message: encoded.into() };
+            let call = Call::raft(range, encoded.into());
             let calling = peers.call_raft(to, message.kind(), message.since(), &call);
             let answer = tokio::time::timeout(within, calling).await;
             let reply = answer
@@ -170,6 +168,6 @@ impl Transport for RaftTransport {
     fn tell_closed(&self, to: NodeId, closed: Vec<Closed>) {
         let peers = self.0.clone();
         // A lost message does no harm: the next one has a later timestamp.
-        tokio::spawn(async move { peers.look_up::<()>(to, &Call::Closed(closed)).await });
+        tokio::spawn(async move { peers.look_up(to, &Call::closed(closed)).await });
     }
 }

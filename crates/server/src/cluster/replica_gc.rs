@@ -92,8 +92,8 @@ async fn delete_quarantined(store: &Store, peers: &Peers) {
         if quarantined.is_empty() {
             return;
         }
-        let call = Call::WithoutVoteOf(store.node(), quarantined);
-        for range in peers.look_up::<Vec<RangeId>>(node, &call).await.unwrap_or_default() {
+        let call = Call::without_vote_of(store.node(), quarantined);
+        for range in peers.look_up(node, &call).await.unwrap_or_default() {
             match store.delete_quarantined(range).await {
                 Ok(true) => {
                     tracing::info!(%range, "deleted a replica in quarantine; it will be rebuilt")
@@ -109,5 +109,5 @@ async fn delete_quarantined(store: &Store, peers: &Peers) {
 
 /// Those of these ranges that `leader` leads and in which this node has no replica any more.
 async fn led_without(peers: &Peers, store: &Store, leader: NodeId, ranges: Vec<RangeId>) -> Vec<RangeId> {
-    peers.look_up(leader, &Call::Without(store.node(), ranges)).await.unwrap_or_default()
+    peers.look_up(leader, &Call::without(store.node(), ranges)).await.unwrap_or_default()
 }

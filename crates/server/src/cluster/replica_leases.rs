@@ -9,7 +9,7 @@ use base::env::Env;
 use base::version::Version;
 use base::{NodeId, RangeId, Span};
 use catalog::{Descriptor, Snapshot, keys};
-use proto::replica_leases::{LeaseAnswer, LeaseGrants};
+use proto::replica_leases::{LeaseGrants};
 use replica::Store;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -92,8 +92,8 @@ fn collect_grants(store: &Store, led: &BTreeMap<RangeId, Vec<Span>>) -> BTreeMap
 
 /// The call is never relayed: the two nodes must check each other's clocks (T12). The next one replaces a lost one.
 async fn send(store: Store, peers: Peers, to: NodeId, grants: LeaseGrants) {
-    let call = Call::ReplicaLeases(grants);
-    let answers = timeout(ANSWER_WITHIN, peers.call::<Vec<(RangeId, LeaseAnswer)>>(to, &call)).await;
+    let call = Call::replica_leases(grants);
+    let answers = timeout(ANSWER_WITHIN, peers.call(to, &call)).await;
     if let Ok(Ok(answers)) = answers {
         store.note_lease_answers(to, &answers);
     }

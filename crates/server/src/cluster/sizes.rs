@@ -11,7 +11,6 @@ use futures::future::join_all;
 use proto::{ClusterView, KvError, RangeStatus, SpanSizes};
 use replica::Store;
 
-use super::calls::Call;
 use super::measurement::Measurement;
 use super::range_status::{RangeStatuses, covers};
 
@@ -99,7 +98,7 @@ impl RangeStatuses {
         let answers = if node == self.store.node() {
             measure_here(&self.store, question).await
         } else {
-            let call = Call::Measure(Measurement::Sizes(question));
+            let call = Measurement::sizes(question);
             let answers = tokio::time::timeout(MEASURE_WITHIN, self.peers.call_around(node, &call)).await;
             answers.ok().and_then(Result::ok).unwrap_or_default()
         };
@@ -126,7 +125,7 @@ impl RangeStatuses {
         if node == self.store.node() {
             return self.store.unflushed_sizes().await;
         }
-        let call = Call::Measure(Measurement::Unflushed);
+        let call = Measurement::unflushed();
         let answer = tokio::time::timeout(UNFLUSHED_WITHIN, self.peers.call(node, &call)).await;
         answer.ok().and_then(Result::ok).unwrap_or_default()
     }

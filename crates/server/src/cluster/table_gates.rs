@@ -14,7 +14,7 @@ impl table_locks::Peers for Peers {
     }
 
     fn ask(&self, node: NodeId, message: Message) -> BoxFuture<'_, Option<Answer>> {
-        Box::pin(async move { self.call_around(node, &Call::TableLocks(message)).await.ok() })
+        Box::pin(async move { self.call_around(node, &Call::table_locks(message)).await.ok() })
     }
 
     fn is_silent(&self, node: NodeId) -> bool {

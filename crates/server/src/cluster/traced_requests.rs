@@ -32,11 +32,11 @@ pub(super) async fn call(
     let mut span = parent.child(Kind::UnansweredCall);
     span.set_request(name(&request), range, node);
     let sent = Instant::now();
-    let (answer, spans): (Answer, Vec<SpanRecord>) = match span.context() {
+    let (answer, spans) = match span.context() {
         Some(_) if peers.network().understands(node, Version::PLACEMENT) => {
-            peers.call_around(node, &Call::range(range, request, begun, true)).await?
+            peers.call_around(node, &Call::traced_request(range, request, begun)).await?
         }
-        _ => (peers.call_around(node, &Call::range(range, request, begun, false)).await?, Vec::new()),
+        _ => (peers.call_around(node, &Call::request(range, request, begun)).await?, Vec::new()),
     };
     if let Some(context) = span.context() {
         context.adopt(sent, spans);

@@ -100,7 +100,7 @@ impl range::Coordinators for TxnStatus {
             let node = txn.coordinator;
             let answer = match self.peers.me().node == node {
                 true => Some(self.local_txn(&txn)),
-                false => self.peers.look_up(node, &Call::IsLive(txn)).await,
+                false => self.peers.look_up(node, &Call::is_live(txn)).await,
             };
             let is_silent = |silent: Option<Duration>| silent.is_some_and(|silent| silent > LOCKS_OUTLIVE);
             match answer {
@@ -119,7 +119,7 @@ impl range::Coordinators for TxnStatus {
                 return self.local_promise(&txn, above).await;
             }
             !self.peers.is_gone(txn.coordinator, txn.process)
-                && self.peers.look_up(txn.coordinator, &Call::Promise(txn, above)).await == Some(true)
+                && self.peers.look_up(txn.coordinator, &Call::promise(txn, above)).await == Some(true)
         })
     }
 
@@ -128,7 +128,7 @@ impl range::Coordinators for TxnStatus {
             if self.peers.me().node == node {
                 return self.return_local_lease(process, &key).await;
             }
-            self.peers.look_up::<Option<Timestamp>>(node, &Call::GiveBack(process, key)).await?
+            self.peers.look_up(node, &Call::give_back(process, key)).await?
         })
     }
 }
@@ -139,7 +139,7 @@ impl txn::Peers for TxnStatus {
     }
 
     fn exchange_clocks(&self, node: NodeId) -> BoxFuture<'_, Option<KnownRuns>> {
-        Box::pin(async move { self.peers.call::<Option<KnownRuns>>(node, &Call::ExchangeClocks).await.ok()? })
+        Box::pin(async move { self.peers.call(node, &Call::exchange_clocks()).await.ok()? })
     }
 
     fn live_nodes(&self) -> Vec<NodeId> {
@@ -151,8 +151,8 @@ impl txn::Peers for TxnStatus {
             if node == self.peers.me().node {
                 return self.roster.answer(&self.clock, call).await;
             }
-            let call = Call::RollCall(call);
-            let calling = self.peers.call::<Option<RosterPage>>(node, &call);
+            let call = Call::roll_call(call);
+            let calling = self.peers.call(node, &call);
             tokio::time::timeout(ROLL_CALL_WITHIN, calling).await.ok()?.ok()?
         })
     }
@@ -162,7 +162,7 @@ impl txn::Peers for TxnStatus {
     }
 
     fn ended(&self, txn: TxnRef, bound: Duration) -> BoxFuture<'_, Option<bool>> {
-        Box::pin(async move { self.peers.look_up(txn.coordinator, &Call::AwaitEnd(txn, bound)).await })
+        Box::pin(async move { self.peers.look_up(txn.coordinator, &Call::await_end(txn, bound)).await })
     }
 
     fn liveness(&self, txn: TxnRef) -> BoxFuture<'_, Liveness> {
@@ -171,7 +171,7 @@ impl txn::Peers for TxnStatus {
                 return Liveness::Gone;
             }
             let node = txn.coordinator;
-            match self.peers.look_up::<Option<TxnState>>(node, &Call::IsLive(txn)).await {
+            match self.peers.look_up(node, &Call::is_live(txn)).await {
                 Some(Some(state)) if state.committed => Liveness::Committed,
                 Some(Some(_)) => Liveness::Live,
                 Some(None) => Liveness::Gone,

@@ -43,9 +43,9 @@ pub(super) fn beside<'a>(
         tokio::time::sleep(round_trip + WAITS_AFTER).await;
         let mut nodes = peers.live();
         nodes.retain(|node| network.shown_since(*node, begun_ts).is_none());
-        let call = Call::ExchangeClocks;
+        let call = Call::exchange_clocks();
         // A node that does not answer only keeps its uncertainty.
-        join_all(nodes.into_iter().map(|node| peers.call::<Option<txn::KnownRuns>>(node, &call))).await;
+        join_all(nodes.into_iter().map(|node| peers.call(node, &call))).await;
         std::future::pending().await
     };
     Box::pin(async move {

@@ -6,6 +6,7 @@ use futures::future::join_all;
 use lock_waits::{Answers, Extent, Question, Report, Ruling};
 use proto::BoxFuture;
 
+use super::ask::Ask;
 use super::calls::Call;
 use super::inspection::{Inspection, Work};
 use super::peers::Peers;
@@ -21,8 +22,8 @@ impl WaitPeers {
     }
 
     /// For the search: a node that cannot be reached must not delay it.
-    async fn ask_live(&self, call: &Call) -> Answers {
-        let ask = |node| async move { (node, self.0.look_up::<Report>(node, call).await) };
+    async fn ask_live(&self, call: &Ask<Report>) -> Answers {
+        let ask = |node| async move { (node, self.0.look_up(node, call).await) };
         let mut answers = Answers::default();
         for (node, report) in join_all(self.0.live().into_iter().map(ask)).await {
             match report {
@@ -35,7 +36,7 @@ impl WaitPeers {
 
     /// What nodes of version 0.2.0 can say.
     async fn ask_older(&self, question: &Question) -> Answers {
-        let all = self.0.ask_all::<Work>(&Call::Inspect(Inspection::Work)).await;
+        let all = self.0.ask_all(&Inspection::work()).await;
         let report = |work: Work| {
             let mut report = exec::blocking::report_of(&work.sessions, question);
             report.waits.extend(range::waits_without_rows(work.waits));
@@ -53,7 +54,7 @@ impl lock_waits::Peers for WaitPeers {
 
     fn ask<'a>(&'a self, question: &'a Question) -> BoxFuture<'a, Answers> {
         Box::pin(async move {
-            let call = Call::WaitReport(question.clone());
+            let call = Call::wait_report(question.clone());
             let is_urgent = question.extent == Extent::Cycles || question.victim.is_some();
             match (self.has_graph(), is_urgent) {
                 (true, true) => self.ask_live(&call).await,
@@ -70,7 +71,7 @@ impl lock_waits::Peers for WaitPeers {
     fn tell(&self, node: NodeId, ruling: Ruling) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             // If it is lost, the next search finds the cycle again.
-            self.0.look_up::<bool>(node, &Call::WaitRuling(ruling)).await;
+            self.0.look_up(node, &Call::wait_ruling(ruling)).await;
         })
     }
 }

@@ -76,9 +76,9 @@ pub async fn run(admission: Admission, engines: Engines, store: Store, peers: Pe
     let is_pressed = move || async move {
         let sharing = sharing.lock().get(store);
         let others: Vec<NodeId> = peers.live().into_iter().filter(|node| sharing.contains(node)).collect();
-        let asking = others.into_iter().map(|node| async move {
-            Some((node, peers.look_up::<WritePressure>(node, &Call::WritePressure).await?))
-        });
+        let asking = others
+            .into_iter()
+            .map(|node| async move { Some((node, peers.look_up(node, &Call::write_pressure()).await?)) });
         let answers = futures::future::join_all(asking).await;
         let mut now: BTreeMap<NodeId, WritePressure> = answers.into_iter().flatten().collect();
         now.insert(peers.me().node, WritePressure::of(engines));

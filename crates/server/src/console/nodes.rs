@@ -9,7 +9,6 @@ use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, optional, table, text};
 use super::layout::{note, tile, warning};
 use super::{Visit, ranges, regions, units};
-use crate::cluster::calls::Call;
 use crate::cluster::inspection::{Inspection, NodeFacts};
 
 /// The part of one node in all ranges.
@@ -24,9 +23,9 @@ struct Share {
 pub async fn page(visit: &Visit<'_>) -> Html {
     let status = &visit.parts().ranges;
     let (network, me) = (status.peers.network(), status.store.node());
-    let call = Call::Inspect(Inspection::Node);
+    let call = Inspection::node();
     let (others, listed, conflicts) =
-        tokio::join!(status.peers.ask_all::<NodeFacts>(&call), ranges::list(visit), unasked_conflicts(visit));
+        tokio::join!(status.peers.ask_all(&call), ranges::list(visit), unasked_conflicts(visit));
     let facts: BTreeMap<NodeId, NodeFacts> =
         others.found.into_iter().chain([(me, visit.here().facts())]).collect();
     let all = listed.as_deref().unwrap_or_default();
@@ -137,8 +136,8 @@ pub async fn page(visit: &Visit<'_>) -> Html {
 
 /// A warning for each database whose clients have got 40001 without asking for SERIALIZABLE, at any node.
 async fn unasked_conflicts(visit: &Visit<'_>) -> Html {
-    let call = Call::Inspect(Inspection::UnaskedConflicts);
-    let others = visit.parts().ranges.peers.ask_all::<Vec<String>>(&call).await;
+    let call = Inspection::unasked_conflicts();
+    let others = visit.parts().ranges.peers.ask_all(&call).await;
     let mut databases = visit.parts().sql.unasked_conflicts_here();
     databases.extend(others.found.into_iter().flat_map(|(_, names)| names));
     databases.sort();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::{NodeId, RangeId, Span};
 use exec::KeyNames;
-use proto::{RangeEvent, RangeMode, RangeStatus};
+use proto::{RangeMode, RangeStatus};
 
 use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, code, optional, table, text};
@@ -172,7 +172,7 @@ async fn costs(visit: &Visit<'_>, listed: &Listed, ranges: Vec<RangeId>) -> Opti
     if planner == status.store.node() {
         return Some(status.overview.costs(&ranges));
     }
-    status.peers.look_up(planner, &Call::RangeCosts(ranges)).await
+    status.peers.look_up(planner, &Call::range_costs(ranges)).await
 }
 
 /// The page of the busiest ranges.
@@ -226,7 +226,7 @@ pub async fn hot(visit: &Visit<'_>) -> Html {
 /// The page of splits, merges and moves.
 pub async fn decisions(visit: &Visit<'_>) -> Html {
     let status = &visit.parts().ranges;
-    let others = status.peers.ask_all::<Vec<RangeEvent>>(&Call::RangeLog).await;
+    let others = status.peers.ask_all(&Call::range_log()).await;
     let mut events = status.overview.log().events();
     events.extend(others.found.into_iter().flat_map(|(_, events)| events));
     events.sort_by_key(|event| std::cmp::Reverse(event.at));

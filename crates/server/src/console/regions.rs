@@ -19,7 +19,7 @@ pub async fn section(peers: &Peers, ranges: &[RangeStatus]) -> Html {
     if all.len() < 2 {
         return text("");
     }
-    let answers = peers.ask_all::<Distances>(&Call::Distances).await.found;
+    let answers = peers.ask_all(&Call::distances()).await.found;
     let measured: BTreeMap<NodeId, Distances> =
         answers.into_iter().chain([(peers.me().node, regions::distances(network))]).collect();
     let rows = all.iter().map(|(region, nodes)| {

@@ -10,8 +10,7 @@ use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, code, optional, table, text};
 use super::layout::{note, paged, tile};
 use super::{Visit, units};
-use crate::cluster::calls::Call;
-use crate::cluster::inspection::{Inspection, Work};
+use crate::cluster::inspection::{Inspection};
 
 const STATEMENT_BYTES_MAX: usize = 1024;
 /// The number of sessions that are named in one cell.
@@ -28,9 +27,8 @@ struct Row<'a> {
 
 pub async fn page(visit: &Visit<'_>) -> Html {
     let ranges = &visit.parts().ranges;
-    let call = Call::Inspect(Inspection::Work);
-    let (mut all, blocked) =
-        tokio::join!(ranges.peers.ask_all::<Work>(&call), visit.parts().sql.cluster_blockers());
+    let call = Inspection::work();
+    let (mut all, blocked) = tokio::join!(ranges.peers.ask_all(&call), visit.parts().sql.cluster_blockers());
     let blocked = blocked.found;
     all.found.push((ranges.store.node(), visit.here().work()));
     let mut blocks: BTreeMap<i32, BTreeSet<i32>> = BTreeMap::new();

@@ -10,7 +10,7 @@ use std::time::Duration;
 use base::NodeId;
 use base::env::Env;
 use bytes::Bytes;
-use external_storage::folder::{Piece, Upload};
+use external_storage::folder::{Upload};
 use external_storage::{Entry, Error, Store};
 use proto::BoxFuture;
 use rpc::CallError;
@@ -19,6 +19,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::calls::{FolderCall, PIECE_BYTES};
+use crate::cluster::ask::Ask;
 use crate::cluster::calls::Call;
 use crate::cluster::peers::Peers;
 
@@ -40,14 +41,14 @@ pub(super) struct RemoteFolder {
 }
 
 impl RemoteFolder {
-    async fn call<T: DeserializeOwned>(&self, call: FolderCall) -> Result<T, Error> {
-        let (id, has_piece) = (self.node.0, call.has_piece());
-        let call = Call::Folder(self.path.clone(), call);
+    async fn call<T: DeserializeOwned>(&self, call: Ask<Result<T, Error>, FolderCall>) -> Result<T, Error> {
+        let (id, has_piece) = (self.node.0, call.message().has_piece());
+        let call = call.inside(|call| Call::Folder(self.path.clone(), call));
         let mut deadline = None;
         loop {
             let calling = async {
                 let _permit = if has_piece { self.permits.acquire().await.ok() } else { None };
-                self.peers.call_around::<Result<T, Error>>(self.node, &call).await
+                self.peers.call_around(self.node, &call).await
             };
             let error = match timeout(ANSWER_WITHIN, calling).await {
                 Ok(Ok(answer)) => return answer.map_err(|error| self.located(error)),
@@ -89,16 +90,16 @@ impl RemoteFolder {
         let mut unfinished = CancelOnDrop { folder: self, upload: Some(upload.clone()) };
         for start in (0..content.len()).step_by(PIECE_BYTES.get()) {
             let piece = content.slice(start..content.len().min(start + PIECE_BYTES.get()));
-            self.call::<()>(FolderCall::WritePiece(upload.clone(), start as u64, piece)).await?;
+            self.call(FolderCall::write_piece(upload.clone(), start as u64, piece)).await?;
         }
-        self.call::<()>(FolderCall::FinishUpload(upload)).await?;
+        self.call(FolderCall::finish_upload(upload)).await?;
         unfinished.upload = None;
         Ok(())
     }
 
     /// `None` if the file was replaced between two pieces.
     async fn download(&self, name: &str, range: Range<u64>) -> Result<Option<Bytes>, Error> {
-        let first: Piece = self.call(FolderCall::ReadPiece(name.to_owned(), range.clone())).await?;
+        let first = self.call(FolderCall::read_piece(name.to_owned(), range.clone())).await?;
         let Range { start, end } = external_storage::clamp(Some(range), first.version.bytes);
         let mut content = Vec::new();
         // A foreign file may be larger than the memory.
@@ -107,7 +108,7 @@ impl RemoteFolder {
         content.extend_from_slice(&first.bytes);
         while start + (content.len() as u64) < end {
             let rest = start + content.len() as u64..end;
-            let piece: Piece = self.call(FolderCall::ReadPiece(name.to_owned(), rest)).await?;
+            let piece = self.call(FolderCall::read_piece(name.to_owned(), rest)).await?;
             if piece.version != first.version || piece.bytes.is_empty() {
                 return Ok(None);
             }
@@ -121,7 +122,7 @@ impl Store for RemoteFolder {
     fn put<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             if bytes.len() <= PIECE_BYTES.get() {
-                return self.call(FolderCall::Put(name.to_owned(), bytes)).await;
+                return self.call(FolderCall::put(name.to_owned(), bytes)).await;
             }
             let mut attempts = 1;
             loop {
@@ -149,8 +150,8 @@ impl Store for RemoteFolder {
             let mut entries: Vec<Entry> = Vec::new();
             loop {
                 let after = entries.last().map(|entry| entry.name.clone()).unwrap_or_default();
-                let call = FolderCall::List { folder: folder.to_owned(), after };
-                let (page, has_more): (Vec<Entry>, bool) = self.call(call).await?;
+                let call = FolderCall::list(folder.to_owned(), after);
+                let (page, has_more) = self.call(call).await?;
                 entries.extend(page);
                 if !has_more {
                     return Ok(entries);
@@ -160,7 +161,7 @@ impl Store for RemoteFolder {
     }
 
     fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(self.call(FolderCall::Delete(name.to_owned())))
+        Box::pin(self.call(FolderCall::delete(name.to_owned())))
     }
 }
 
@@ -177,11 +178,9 @@ impl Drop for CancelOnDrop<'_> {
             return;
         };
         let RemoteFolder { env, peers, node, path, .. } = self.folder;
-        let (peers, node, call) =
-            (peers.clone(), *node, Call::Folder(path.clone(), FolderCall::CancelUpload(upload)));
+        let call = FolderCall::cancel_upload(upload).inside(|call| Call::Folder(path.clone(), call));
+        let (peers, node) = (peers.clone(), *node);
         // It needs no owner: `look_up` ends within a second.
-        drop(
-            env.spawn("cancel-upload", async move { peers.look_up::<Result<(), Error>>(node, &call).await }),
-        );
+        drop(env.spawn("cancel-upload", async move { peers.look_up(node, &call).await }));
     }
 }

@@ -95,7 +95,7 @@ impl QuorumWait {
     async fn ask_others(&self) -> Others {
         let peers = &self.ranges.peers;
         let asking = peers.live().into_iter().map(|node| async move {
-            (node, tokio::time::timeout(ANSWER_WITHIN, peers.call::<bool>(node, &Call::IsStopping)).await)
+            (node, tokio::time::timeout(ANSWER_WITHIN, peers.call(node, &Call::is_stopping())).await)
         });
         let mut others = Others::default();
         for (node, answer) in futures::future::join_all(asking).await {

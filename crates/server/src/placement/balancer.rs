@@ -277,7 +277,7 @@ impl Balancer {
         let samples: Vec<KeySample> = if range.leader == self.here.store.node() {
             survey::key_samples(&self.here, id)
         } else {
-            let call = Call::KeySamples(id);
+            let call = Call::key_samples(id);
             let asking = self.here.peers.call_around(range.leader, &call);
             tokio::time::timeout(ANSWERED_WITHIN, asking).await.ok()?.ok()?
         };
@@ -310,9 +310,9 @@ impl Balancer {
         let Mover { store, peers, overview } = &self.here;
         let mut others: Vec<NodeId> = view.nodes.keys().copied().collect();
         others.retain(|node| *node != store.node() && view.nodes[node].live);
-        let call = &Call::Ties;
+        let call = &Call::ties();
         let asking = others.into_iter().map(|node| async move {
-            tokio::time::timeout(ANSWERED_WITHIN, peers.call_around::<Ties>(node, call)).await
+            tokio::time::timeout(ANSWERED_WITHIN, peers.call_around(node, call)).await
         });
         let answers = futures::future::join_all(asking).await;
         let mut all = overview.ties().report(&self.coordinator).await;
@@ -377,7 +377,7 @@ impl Balancer {
                 if leader == here.store.node() {
                     return here.execute(&step).await;
                 }
-                let answer = here.peers.call::<Result<(), String>>(leader, &Call::Move(step.clone())).await;
+                let answer = here.peers.call(leader, &Call::carry_out(step.clone())).await;
                 answer.unwrap_or_else(|error| Err(error.to_string()))
             };
             let gone = async {

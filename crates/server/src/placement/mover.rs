@@ -54,7 +54,7 @@ impl Mover {
             self.check_target(step, via).await?;
             self.transfer(step, via).await?;
             drop(claimed);
-            let rest = Call::Move(Move { via: None, ..step.clone() });
+            let rest = Call::carry_out(Move { via: None, ..step.clone() });
             return self.peers.call(via, &rest).await.unwrap_or_else(|error| Err(error.to_string()));
         }
         // The previous leaseholder may learn of this one a moment before it serves.
@@ -128,7 +128,7 @@ impl Mover {
 
     /// M2: asks the nodes of all replicas whether they can apply a merge.
     async fn all_ready(&self, merge: Merge, frozen: bool) -> bool {
-        let call = Call::ReadyToMerge(Box::new(merge.clone()), frozen);
+        let call = Call::ready_to_merge(Box::new(merge.clone()), frozen);
         let asking =
             Members::of(&merge.left).all().into_iter().map(async |node| match node == self.store.node() {
                 true => self.store.is_ready_to_merge(&merge, frozen).await,

@@ -59,8 +59,8 @@ pub enum Step {
 pub async fn run(ranges: &Ranges, statuses: &RangeStatuses, mut spans: Vec<Span>) -> Result<(), String> {
     let RangeStatuses { peers, overview, .. } = statuses;
     // Nodes with older zones would move the ranges back.
-    let refresh = Call::RefreshZones;
-    let (zones, _) = tokio::join!(overview.refresh_zones(peers.network()), peers.ask_all::<bool>(&refresh));
+    let refresh = Call::refresh_zones();
+    let (zones, _) = tokio::join!(overview.refresh_zones(peers.network()), peers.ask_all(&refresh));
     let system = Span::new(Key::MIN, exec::first_row_key());
     if fit::has_roles(zones?.at(&system)) {
         spans.push(system);
@@ -126,10 +126,7 @@ async fn advance(ranges: &Ranges, statuses: &RangeStatuses, range: RangeStatus) 
     let step = if leader == store.node() {
         Mover { store, overview, peers }.settle(id).await?
     } else {
-        peers
-            .call_around::<Result<Step, String>>(leader, &Call::Settle(id))
-            .await
-            .map_err(|error| error.to_string())??
+        peers.call_around(leader, &Call::settle(id)).await.map_err(|error| error.to_string())??
     };
     match step {
         Step::Settled(span) if span == range.descriptor.span => return Ok(()),

@@ -57,7 +57,7 @@ pub async fn place(ranges: &RangeStatuses, coordinator: &Coordinator, start: &Ke
             let mover = Mover { store: store.clone(), overview: overview.clone(), peers: peers.clone() };
             Box::pin(mover.execute(&step)).await?;
         } else {
-            let answer = peers.call::<Result<(), String>>(leader, &Call::Move(step)).await;
+            let answer = peers.call(leader, &Call::carry_out(step)).await;
             answer.map_err(|error| error.to_string())??;
         }
         if is_last {
@@ -80,7 +80,7 @@ async fn able_nodes(ranges: &RangeStatuses) -> Vec<NodeSummary> {
             Some(known) => (!known.leaving).then(|| known.locality.clone()),
             // A restore often begins before the planner of a new cluster has listed its nodes.
             None if node == here => Some(ranges.overview.locality().clone()),
-            None => ranges.peers.look_up(node, &Call::Locality).await,
+            None => ranges.peers.look_up(node, &Call::locality()).await,
         };
         if let Some(locality) = locality {
             nodes.push(NodeSummary { node, locality, replicas: 0, leaders: 0, bytes: 0, leaving: false });

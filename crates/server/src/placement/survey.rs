@@ -6,7 +6,6 @@ use std::time::Duration;
 use base::version::Version;
 use base::{Key, NodeId, RangeId, Span};
 use catalog::zone::ZoneMap;
-use proto::wire::message::encode;
 use proto::{KvError, RangeLoad};
 use replica::{KeySample, Members, RangeCpu};
 use serde::{Deserialize, Serialize};
@@ -20,6 +19,7 @@ use super::plan::{NodeView, RangeView, View};
 use super::reporter::{Changes, Cursor, LedRanges};
 use super::usage::Usage;
 use super::{Limits, Locality, cost, fit};
+use crate::cluster::ask::NoAnswer;
 use crate::cluster::calls::Call;
 
 /// A full node answers late, and needs the planner most.
@@ -69,23 +69,20 @@ pub struct History {
     pub groups: Option<Groups>,
 }
 
-/// Learns the planner's summary, and encodes a report for it.
-pub fn answer<T: Serialize>(
+/// Learns the planner's summary, and makes a report for it.
+pub(crate) fn answer<T>(
     here: &Mover,
     summary: Summary,
     report: impl FnOnce() -> Result<T, KvError>,
-) -> Vec<u8> {
+) -> Result<T, NoAnswer> {
     here.overview.learn(here.peers.network(), summary);
     if here.overview.is_draining() {
-        return Vec::new();
+        return Err(NoAnswer::NoEffect);
     }
-    match report() {
-        Ok(report) => encode(&report),
-        Err(error) => {
-            tracing::warn!(%error, "cannot report the ranges of this node");
-            vec![u8::MAX]
-        }
-    }
+    report().map_err(|error| {
+        tracing::warn!(%error, "cannot report the ranges of this node");
+        NoAnswer::Failed
+    })
 }
 
 /// The report of this node, which has had so many `commits`, for a planner that has the report `since`.
@@ -129,14 +126,13 @@ impl Surveyed {
     async fn ask(&mut self, here: &Mover, node: NodeId, known: &Summary) {
         let peers = &here.peers;
         if peers.network().version().is_active(Version::RELEASE_0_4) {
-            let call = Call::PlacementChanges(known.clone(), self.cursor);
+            let call = Call::placement_changes(known.clone(), self.cursor);
             if let Ok(Ok(report)) =
-                tokio::time::timeout(ANSWERED_WITHIN, peers.call_around::<Report>(node, &call)).await
+                tokio::time::timeout(ANSWERED_WITHIN, peers.call_around(node, &call)).await
             {
                 self.add(report);
             }
-        } else if let Some(report) = peers.look_up::<NodeReport>(node, &Call::Placement(known.clone())).await
-        {
+        } else if let Some(report) = peers.look_up(node, &Call::placement(known.clone())).await {
             let NodeReport { locality, led, lost } = report;
             let led =
                 led.into_iter().map(|range| (range.descriptor.id, (range, RangeCpu::default()))).collect();

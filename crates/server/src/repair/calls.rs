@@ -1,40 +1,36 @@
 //! The messages of checks and repairs, and who answers them. A node of an older version answers none of them.
 
+use base::version::Version;
 use base::{Key, NodeId, RangeId};
-use proto::wire::message::encode;
-use replica::{CheckId, Position};
+use exec::index_check::{CheckPart, PartSums};
+use replica::{CheckError, CheckId, Chunk, Position};
 use serde::{Deserialize, Serialize};
 
+use super::damage::Condition;
 use super::lost_quorum::{Assignment, Survey};
 use super::{Pace, RangeReport, Repair, TableReport};
+use crate::cluster::ask::calls;
+use crate::cluster::calls::{Call, V5, V7};
 
-/// A message from another node. The comment of each one begins with the type of its answer.
-#[derive(Serialize, Deserialize)]
-pub enum RepairCall {
-    /// `Result<RangeReport, String>`: checks a range that the node leads.
-    Check(RangeId),
-    /// `Result<Chunk, CheckError>`: the checksum of a chunk of the node's replica, at the marker of a check.
-    Checksum {
-        /// The check.
-        id: CheckId,
-        /// The beginning of the chunk.
-        from: Position,
-        /// Also return the checksum of each entry.
-        with_entries: bool,
-    },
-    /// `bool`, always true: the check is over.
-    EndCheck(CheckId),
-    /// `Result<(), String>`: the node's replica differs from the majority.
-    Quarantine {
-        /// The range.
-        range: RangeId,
-        /// A node of the majority.
-        successor: NodeId,
-    },
-    /// `Condition`: whether the node has damaged files, or replicas in quarantine.
-    Condition,
-    /// `Option<PartSums>`: reads a part of a table or of one of its indexes. Since cluster version 7.
-    IndexSums(exec::index_check::CheckPart),
+calls! {
+    /// A message from another node.
+    pub enum RepairCall: Version, sent as Call = Call::Repair, answered with (repair: &Repair);
+
+    /// Checks a range that the node leads.
+    Check check(range: RangeId) -> Result<RangeReport, String>, V5 => repair.check_range(range, Pace::Requested).await;
+    /// The checksum of the chunk of the node's replica that begins at `from`, at the marker of a check. It can have the
+    /// checksum of each entry too.
+    Checksum checksum { id: CheckId, from: Position, with_entries: bool } -> Result<Chunk, CheckError>, V5
+        => repair.ranges.store.checksum(id, from, with_entries).await;
+    /// The check is over.
+    EndCheck end_check(id: CheckId) -> bool, V5 => { repair.ranges.store.end_check(id); true };
+    /// The node's replica differs from the majority, to which `successor` belongs.
+    Quarantine quarantine { range: RangeId, successor: NodeId } -> Result<(), String>, V5
+        => repair.ranges.store.quarantine_differing(range, successor).await;
+    /// Whether the node has damaged files, or replicas in quarantine.
+    Condition condition -> Condition, V5 => repair.condition();
+    /// Reads a part of a table or of one of its indexes.
+    IndexSums index_sums(part: CheckPart) -> Option<PartSums>, V7 => repair.index_sums(&part).await;
 }
 
 /// An admin call.
@@ -78,27 +74,6 @@ pub enum RepairAnswer {
 }
 
 impl Repair {
-    /// Answers another node.
-    pub(crate) async fn answer_call(&self, call: RepairCall) -> Vec<u8> {
-        let store = &self.ranges.store;
-        match call {
-            RepairCall::Check(range) => encode(&self.check_range(range, Pace::Requested).await),
-            RepairCall::Checksum { id, from, with_entries } => {
-                encode(&store.checksum(id, from, with_entries).await)
-            }
-            RepairCall::EndCheck(id) => {
-                store.end_check(id);
-                // An empty answer would mean that this node is starting.
-                encode(&true)
-            }
-            RepairCall::Quarantine { range, successor } => {
-                encode(&store.quarantine_differing(range, successor).await)
-            }
-            RepairCall::Condition => encode(&self.condition()),
-            RepairCall::IndexSums(part) => encode(&self.index_sums(&part).await),
-        }
-    }
-
     /// Answers an admin call.
     ///
     /// # Errors

@@ -23,7 +23,6 @@ use storage::{Engine, Engines};
 use tokio::time::Instant;
 
 use super::{Repair, RepairAnswer, RepairCall, RepairQuestion};
-use crate::cluster::calls::Call;
 use crate::cluster::join_service::{Answer, Question};
 use crate::cluster::{admin, identity};
 
@@ -38,7 +37,7 @@ const CONFIRMED_WITHIN: Duration = Duration::from_secs(15);
 
 /// The condition of a node's data.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Condition {
+pub(crate) struct Condition {
     /// Its data engine has a damaged file.
     damaged: bool,
     /// It has replicas in quarantine.
@@ -97,7 +96,7 @@ impl Repair {
     /// The other nodes that can be a part of a quorum, and whether each is damaged. Of two damaged nodes, the one with
     /// the lower id is rebuilt first.
     async fn usable_nodes(&self) -> Vec<(NodeId, bool)> {
-        let (peers, call) = (&self.ranges.peers, &Call::Repair(RepairCall::Condition));
+        let (peers, call) = (&self.ranges.peers, &RepairCall::condition());
         let asking = peers.live().into_iter().map(|node| async move {
             let Condition { damaged, rebuilding } = peers.look_up(node, call).await?;
             let is_first = damaged && node < peers.me().node;

@@ -12,7 +12,6 @@ use proto::BoxFuture;
 use tokio::time::{sleep, timeout};
 
 use super::{Pace, Repair, RepairCall};
-use crate::cluster::calls::Call;
 
 /// A part that its node has not answered after this time is read from here.
 const PART_WITHIN: Duration = Duration::from_secs(600);
@@ -91,10 +90,8 @@ impl Repair {
         let mut total = PartSums::default();
         for part in parts {
             if let Some(other) = node {
-                let call = Call::Repair(RepairCall::IndexSums(part.clone()));
-                let answer =
-                    timeout(PART_WITHIN, self.ranges.peers.call_around::<Option<PartSums>>(other, &call))
-                        .await;
+                let call = RepairCall::index_sums(part.clone());
+                let answer = timeout(PART_WITHIN, self.ranges.peers.call_around(other, &call)).await;
                 if let Ok(Ok(Some(sums))) = answer {
                     total.join(&sums);
                     continue;

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::report::{self, Difference, RangeReport, ReplicaReport, Verdict};
 use super::{Pace, Repair, RepairCall};
-use crate::cluster::calls::Call;
+use crate::cluster::ask::Ask;
 use crate::cluster::range_status::RangeStatuses;
 use crate::placement::fit;
 use crate::placement::range_log::Action;
@@ -80,8 +80,7 @@ impl Repair {
             None => Err("it has no leaseholder".to_owned()),
             Some(node) if node == self.ranges.store.node() => self.check_range(range, Pace::Requested).await,
             Some(node) => {
-                let answer =
-                    self.ranges.peers.call_around(node, &Call::Repair(RepairCall::Check(range))).await;
+                let answer = self.ranges.peers.call_around(node, &RepairCall::check(range)).await;
                 answer.unwrap_or_else(|_| Err(format!("its leaseholder, node {}, gave no answer", node.0)))
             }
         };
@@ -128,11 +127,11 @@ impl Repair {
             }
         }
         self.ranges.store.end_check(id);
-        let end = Call::Repair(RepairCall::EndCheck(id));
+        let end = RepairCall::end_check(id);
         let others =
             marker.descriptor.replicas.iter().filter(|replica| replica.node != self.ranges.store.node());
         // If this is lost, the replica drops its snapshot some seconds later.
-        join_all(others.map(|replica| self.ranges.peers.look_up::<bool>(replica.node, &end))).await;
+        join_all(others.map(|replica| self.ranges.peers.look_up(replica.node, &end))).await;
         Ok(report)
     }
 
@@ -171,11 +170,10 @@ impl Repair {
         if node == self.ranges.store.node() {
             return self.ranges.store.checksum(id, from, with_entries).await;
         }
-        self.call(node, RepairCall::Checksum { id, from, with_entries }).await.map_err(CheckError::Unknown)?
+        self.call(node, RepairCall::checksum(id, from, with_entries)).await.map_err(CheckError::Unknown)?
     }
 
-    async fn call<T: DeserializeOwned>(&self, node: NodeId, call: RepairCall) -> Result<T, String> {
-        let call = Call::Repair(call);
+    async fn call<T: DeserializeOwned>(&self, node: NodeId, call: Ask<T>) -> Result<T, String> {
         let answer = tokio::time::timeout(ANSWER_WITHIN, self.ranges.peers.call_around(node, &call)).await;
         answer.ok().and_then(Result::ok).ok_or_else(|| "the node gave no answer".to_owned())
     }
@@ -211,10 +209,7 @@ impl Repair {
             replica.rebuilt = Some(match refusal {
                 Some(why) => Err(why.to_owned()),
                 None if replica.node == store.node() => store.quarantine_differing(range, successor).await,
-                None => self
-                    .call(replica.node, RepairCall::Quarantine { range, successor })
-                    .await
-                    .unwrap_or_else(Err),
+                None => self.call(replica.node, RepairCall::quarantine(range, successor)).await.unwrap_or_else(Err),
             });
         }
     }
