@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::panic::Location;
+use std::sync::Arc;
 
 /// SQLSTATE codes in use. Five characters each, as PostgreSQL assigns them.
 pub mod sqlstate {
@@ -128,6 +129,8 @@ pub struct Fields {
     pub internal_query: Option<(String, usize)>,
     /// It comes from RAISE. Its code is the routine's choice, and says nothing about the transaction or the session.
     pub is_raised: bool,
+    /// The error of a lower layer behind it. No client gets it.
+    pub cause: Cause,
 }
 
 impl From<Fields> for Error {
@@ -142,6 +145,16 @@ pub struct Origin(pub Option<&'static Location<'static>>);
 
 impl PartialEq for Origin {
     fn eq(&self, _: &Origin) -> bool {
+        true
+    }
+}
+
+/// See [`Error::caused_by`]. It does not count when errors are compared.
+#[derive(Clone, Debug, Default)]
+pub struct Cause(Option<Arc<dyn std::error::Error + Send + Sync>>);
+
+impl PartialEq for Cause {
+    fn eq(&self, _: &Cause) -> bool {
         true
     }
 }
@@ -190,6 +203,23 @@ impl Error {
     /// All fields, mutable.
     pub fn fields_mut(&mut self) -> &mut Fields {
         &mut self.0
+    }
+
+    /// With the error of a lower layer, such as the conflict that a retry must wait for.
+    pub fn caused_by(mut self, cause: impl std::error::Error + Send + Sync + 'static) -> Error {
+        self.0.cause = Cause(Some(Arc::new(cause)));
+        self
+    }
+
+    /// Without its cause, which has been dealt with.
+    pub fn without_cause(mut self) -> Error {
+        self.0.cause = Cause(None);
+        self
+    }
+
+    /// Its cause, if that has this type.
+    pub fn cause_as<T: std::error::Error + 'static>(&self) -> Option<&T> {
+        self.0.cause.0.as_deref()?.downcast_ref()
     }
 
     /// With DETAIL.

@@ -333,12 +333,13 @@ impl Cx<'_> {
             AsyncOperation::Message => super::messages::emit(self).await?,
             AsyncOperation::ExactlyOnce => super::exactly_once::call(self).await?,
             AsyncOperation::Measure(_) => {
-                let measured = self.session().perform(operation).await;
-                if measured.as_ref().is_err_and(exec_state::error::is_retryable) {
+                match self.session().perform(operation).await {
                     // pg_current_snapshot() needs a later snapshot. Under READ COMMITTED the statement can take one.
-                    self.txn.conflict_at(catalog::keys::gateway_roll());
-                }
-                measured?;
+                    Err(error) if exec_state::error::is_retryable(&error) => {
+                        return Err(error.caused_by(self.txn.conflict(catalog::keys::gateway_roll())));
+                    }
+                    measured => measured?,
+                };
             }
             operation => {
                 self.session().perform(operation).await?;

@@ -60,7 +60,7 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
             .and_then(|key| catalog::Marker::Gate.beside(key, &[]))
             .unwrap_or_else(|| path.gate());
         match cx.txn.lock_guarded(gate, options(LockStrength::Update), &node.env).await {
-            Err(error) if is_lock_failure(&error) => drop(cx.txn.take_conflict()),
+            Err(error) if is_lock_failure(&error) => {}
             Err(error) => return Err(error),
             Ok(()) => node.counters.replays.gates.inc(),
         }
@@ -75,10 +75,7 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
             }
             Ok(values)
         }
-        Err(error) if is_lock_failure(&error) => {
-            cx.txn.take_conflict();
-            cx.txn.get(keys, None).await
-        }
+        Err(error) if is_lock_failure(&error) => cx.txn.get(keys, None).await,
         Err(error) => Err(error),
     }
 }

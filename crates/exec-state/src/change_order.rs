@@ -61,7 +61,7 @@ impl Node {
             };
             let new = DatabaseDescriptor { change_order, ..(*old).clone() };
             tx.put(database, Descriptor::Database(Arc::new(new)))?;
-            tx.commit(self).await.map(drop).map_err(|(error, _)| error)
+            tx.commit(self).await.map(drop)
         })
     }
 

@@ -44,9 +44,6 @@ pub enum Subject {
     NotCommitted,
 }
 
-/// An SQL error, and the error of the transaction layer that caused it.
-pub type Failure = (Error, Option<txn::Error>);
-
 impl Node {
     /// Adds a handle to an error 40003, if the node has the secret. The error gets a hint in any case.
     pub fn with_handle(&self, mut error: Error, subject: Option<&Subject>) -> Error {
@@ -66,15 +63,11 @@ impl Node {
         error
     }
 
-    /// After the commit of a client's transaction has failed: adds the handle, and keeps only a conflict as the cause.
-    pub fn commit_failure(&self, (error, cause): Failure) -> Failure {
-        match cause {
-            Some(txn::Error::Unknown { sent, .. }) => {
-                let subject = sent.map(|sent| Subject::Commit(*sent));
-                (self.with_handle(error, subject.as_ref()), None)
-            }
-            cause => (error, cause.filter(txn::Error::is_retryable)),
-        }
+    /// After the commit of a client's transaction has failed: adds the handle if its outcome is unknown.
+    pub fn commit_failure(&self, error: Error) -> Error {
+        let Some(txn::Error::Unknown { sent, .. }) = error.cause_as() else { return error };
+        let subject = sent.clone().map(|sent| Subject::Commit(*sent));
+        self.with_handle(error.without_cause(), subject.as_ref())
     }
 
     /// Before a client gets an error. A 40003 that has no hint yet is about a commit that only served its statement, such as

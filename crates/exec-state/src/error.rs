@@ -45,7 +45,17 @@ pub fn from_txn(error: &txn::Error) -> Error {
     }
 }
 
-/// The same for work outside of the client's transaction that can simply be asked for again. Its conflicts and unknown
+/// The same for an operation of a transaction. A conflict stays in the error, see [`conflict_of`].
+pub fn from_operation(error: txn::Error) -> Error {
+    if error.is_retryable() { from_commit(error) } else { from_txn(&error) }
+}
+
+/// The same for a commit. Each error stays as the cause, so that an unknown outcome can get its handle.
+pub fn from_commit(error: txn::Error) -> Error {
+    from_txn(&error).caused_by(error)
+}
+
+/// The same as [`from_txn`] for work outside of the client's transaction that can simply be asked for again. Its conflicts and unknown
 /// commits say nothing about the client's transaction.
 pub fn from_repeatable(error: &txn::Error) -> Error {
     match error.class() {
@@ -111,4 +121,9 @@ pub fn client_gone(_: crate::api::ClientGone) -> Error {
 /// Whether a retry of the transaction may succeed.
 pub fn is_retryable(error: &Error) -> bool {
     matches!(error.code(), code::SERIALIZATION_FAILURE | code::DEADLOCK_DETECTED) && !error.fields().is_raised
+}
+
+/// The conflict or the deadlock that has caused an error. A retry first waits for the other transaction.
+pub fn conflict_of(error: &Error) -> Option<&txn::Error> {
+    error.cause_as::<txn::Error>().filter(|cause| cause.is_retryable() && is_retryable(error))
 }

@@ -1,7 +1,7 @@
 //! [`Txn`]: a transaction whose operations return SQL errors.
 //!
-//! All errors of the transaction layer become SQL errors here. A conflict is also kept, so that a retry can first wait
-//! for the other transaction.
+//! All errors of the transaction layer become SQL errors here. A conflict travels in its error, see
+//! [`crate::error::conflict_of`].
 
 mod ahead;
 mod deferred;
@@ -26,7 +26,7 @@ use txn::{GetOptions, LeasedKey, OwnWrites, Savepoint, ScanOptions, ScanStream, 
 use self::postponed::Postponed;
 pub use self::postponed::{CheckOrigin, CheckScope, Constraint, SuspendedScope, TrySize};
 pub use self::span_scan::SpanScan;
-use crate::error::{from_txn, lock_timeout};
+use crate::error::{from_commit, from_operation, from_txn, lock_timeout};
 use crate::hot_rows::ReadKeys;
 use crate::table_usage::TableUsage;
 
@@ -64,7 +64,6 @@ pub struct Txn {
     inner: Transaction,
     /// The read timestamp, shared with the session.
     pub snapshot: Arc<SharedSnapshot>,
-    conflict: Option<txn::Error>,
     /// The number of puts and deletes.
     pub writes: u64,
     /// Some of them are deletes.
@@ -123,7 +122,6 @@ impl Txn {
                 catalog_queries: Mutex::default(),
             }),
             inner,
-            conflict: None,
             writes: 0,
             has_deleted: false,
             rollbacks: 0,
@@ -268,16 +266,10 @@ impl Txn {
         }
     }
 
-    fn note<T>(&mut self, result: txn::Result<T>) -> Result<T> {
+    fn note<T>(&self, result: txn::Result<T>) -> Result<T> {
         // Any read may move the snapshot.
         *self.snapshot.read_ts.lock() = self.read_ts();
-        result.map_err(|error| {
-            let sql = from_txn(&error);
-            if error.is_retryable() {
-                self.conflict = Some(error);
-            }
-            sql
-        })
+        result.map_err(from_operation)
     }
 
     /// Like `note`, for an operation with locks: a failed wait becomes a lock timeout.
@@ -307,16 +299,6 @@ impl Txn {
             }
         }
         Ok(rows)
-    }
-
-    /// Returns the conflict that the last operation failed with.
-    pub fn take_conflict(&mut self) -> Option<txn::Error> {
-        self.conflict.take()
-    }
-
-    /// Whether the last operation has failed because another transaction is still committing this key.
-    pub(crate) fn was_blocked_at(&self, at: &Key) -> bool {
-        matches!(&self.conflict, Some(txn::Error::Conflict { key, blocker: Some(_), .. }) if key == at)
     }
 
     /// A statement begins.
@@ -682,21 +664,11 @@ impl Txn {
         self.inner.commit_read_only();
     }
 
-    /// Commits. The error comes with the conflict that a retry should wait for, or with the unknown outcome.
-    pub async fn commit(self) -> std::result::Result<txn::Committed, (datum::Error, Option<txn::Error>)> {
+    /// Commits. An error has its [cause](from_commit).
+    pub async fn commit(self) -> Result<txn::Committed> {
         if self.has_postponed() {
-            return Err((
-                datum::Error::internal("a transaction commits before the checks of its keys"),
-                None,
-            ));
+            return Err(datum::Error::internal("a transaction commits before the checks of its keys"));
         }
-        match self.inner.commit().await {
-            Ok(committed) => Ok(committed),
-            Err(error) => {
-                let sql = from_txn(&error);
-                let is_needed = error.is_retryable() || error.class() == txn::Class::Unknown;
-                Err((sql, is_needed.then_some(error)))
-            }
-        }
+        self.inner.commit().await.map_err(from_commit)
     }
 }

@@ -76,7 +76,7 @@ async fn store_all(node: &Arc<Node>) -> Result<()> {
         }
         tx.note_impact(0, &|_| Dependence::Whole);
         let count = tx.changed().count();
-        tx.commit(node).await.map_err(|(error, _)| error)?;
+        tx.commit(node).await?;
         if count > 0 {
             tracing::info!(
                 count,

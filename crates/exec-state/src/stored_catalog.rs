@@ -434,10 +434,13 @@ pub(crate) async fn lock_version_within(txn: &mut Txn, wait: Duration) -> Result
             Err(error) => error,
         };
         // The intent of a large commit may stay for longer than a reader waits.
-        if !version.iter().any(|key| txn.was_blocked_at(key)) || start.elapsed() > wait {
+        let is_blocked = matches!(
+            crate::error::conflict_of(&error),
+            Some(txn::Error::Conflict { key, blocker: Some(_), .. }) if version.contains(key)
+        );
+        if !is_blocked || start.elapsed() > wait {
             return Err(error);
         }
-        txn.take_conflict();
     }
 }
 

@@ -61,7 +61,7 @@ pub async fn collect(node: &Arc<Node>) -> Result<Option<Duration>> {
         }
     }
     if dropped > 0
-        && let Err((error, _)) = tx.commit(node).await
+        && let Err(error) = tx.commit(node).await
     {
         return if is_retryable(&error) { Ok(Some(PAUSE)) } else { Err(error) };
     }

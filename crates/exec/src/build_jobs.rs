@@ -160,7 +160,7 @@ impl BuildWorker {
     }
 
     async fn commit(&self, tx: Tx) -> Result<()> {
-        tx.commit(&self.0).await.map(drop).map_err(|(error, _)| in_present(error.into()))
+        tx.commit(&self.0).await.map(drop).map_err(|error| in_present(error.into()))
     }
 }
 

@@ -7,7 +7,7 @@ use proto::{LockOptions, ScanRows};
 use txn::{GetOptions, GuardMark, RestartPoint, ScanStream};
 
 use super::Txn;
-use crate::conflict::serialization_failure;
+use crate::error::{conflict_of, from_operation};
 
 impl Txn {
     /// See [`txn::Transaction::set_read_committed`].
@@ -88,18 +88,20 @@ impl Txn {
     }
 
     /// The error for a key that has changed since the statement's snapshot.
-    pub fn conflict_at(&mut self, key: Key) -> Error {
-        self.conflict = Some(txn::Error::Conflict { key, read_ts: self.read_ts(), blocker: None });
-        serialization_failure()
+    pub fn conflict_at(&self, key: Key) -> Error {
+        from_operation(self.conflict(key))
     }
 
-    /// Forgets the last conflict if a new snapshot settles it, and returns whether it does. A deadlock needs more.
-    pub fn drop_conflict(&mut self) -> bool {
+    /// The cause of that error.
+    pub fn conflict(&self, key: Key) -> txn::Error {
+        txn::Error::Conflict { key, read_ts: self.read_ts(), blocker: None }
+    }
+
+    /// Whether the error is a conflict that a new run of the statement settles. A deadlock needs more.
+    pub fn is_settled_by_restart(&self, error: &Error) -> bool {
+        let Some(txn::Error::Conflict { blocker, .. }) = conflict_of(error) else { return false };
         // At a kept snapshot, another run helps only against a commit that was in the way.
-        let was_blocked = matches!(self.conflict, Some(txn::Error::Conflict { blocker: Some(_), .. }));
-        (was_blocked || !self.keeps_snapshot())
-            && !self.inner.has_refused_update()
-            && self.conflict.take_if(|conflict| matches!(conflict, txn::Error::Conflict { .. })).is_some()
+        (blocker.is_some() || !self.keeps_snapshot()) && !self.inner.has_refused_update()
     }
 
     pub fn restart_point(&mut self) -> RestartPoint {

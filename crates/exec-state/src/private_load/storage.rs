@@ -181,7 +181,7 @@ fn store(node: Arc<Node>, record: Bytes, reservation: Arc<Reservation>) -> BoxFu
         if !reservation.zones.is_empty() {
             tx.put(reservation.id, Descriptor::Reservation(reservation))?;
         }
-        tx.commit(&node).await.map(drop).map_err(|(error, _)| error)
+        tx.commit(&node).await.map(drop)
     })
 }
 
@@ -215,7 +215,7 @@ async fn abandon(node: &Arc<Node>, record: &LoadRecord) -> Result<()> {
     tx.remove(id)?;
     // The dropped data take care of blocks that arrive late, and of a crash before the spans are cleared.
     tx.discarded.extend(record.hulls.iter().flat_map(TableSpans::within));
-    tx.commit(node).await.map_err(|(error, _)| error)?;
+    tx.commit(node).await?;
     clear(node, &record.hulls).await.map_err(|error| from_txn(&error))?;
     if !record.hulls.is_empty() {
         node.counters.loads.abandoned.inc();

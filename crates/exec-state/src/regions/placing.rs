@@ -185,7 +185,7 @@ pub(crate) fn release_former_places(node: &Arc<Node>) -> BoxFuture<'_, Result<()
             }
         }
         cleared.into_values().try_for_each(|reservation| tx.remove(reservation))?;
-        tx.commit(node).await.map(drop).map_err(|(error, _)| error)
+        tx.commit(node).await.map(drop)
     })
 }
 

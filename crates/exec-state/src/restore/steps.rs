@@ -124,7 +124,7 @@ async fn begin(node: &Arc<Node>) -> Result<Tx> {
 
 async fn commit<T: Sync>(node: &Arc<Node>, mut tx: Tx, within: Within<'_, T>, value: &T) -> Result<()> {
     within(tx.txn.inner(), value).await.map_err(|error| from_txn(&error))?;
-    tx.commit(node).await.map(drop).map_err(|(error, _)| error)
+    tx.commit(node).await.map(drop)
 }
 
 async fn try_out(

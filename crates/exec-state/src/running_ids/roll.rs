@@ -91,7 +91,7 @@ impl StoredRoll {
         if new != old {
             txn.put(keys::gateway_roll(), encode(&new))?;
             stored_catalog::publish(&mut txn, version, &BTreeSet::new())?;
-            txn.commit().await.map_err(|(error, _)| error)?;
+            txn.commit().await?;
         }
         Ok(())
     }

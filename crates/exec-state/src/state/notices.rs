@@ -162,6 +162,7 @@ impl Notices {
                 origin,
                 internal_query,
                 is_raised,
+                cause: Default::default(),
             };
             notices.push((severity, Error::from(fields)));
         }

@@ -357,40 +357,30 @@ impl Tx {
     }
 
     /// COMMIT, after deferred constraints have been checked. An error comes with its cause, as from [`Txn::commit`].
-    pub async fn commit(
-        mut self,
-        node: &Arc<Node>,
-    ) -> std::result::Result<txn::Committed, (Error, Option<txn::Error>)> {
+    pub async fn commit(mut self, node: &Arc<Node>) -> Result<txn::Committed> {
         let mut published = None;
         for (key, value) in crate::dropped_data::notes(node, &self.discarded) {
-            self.txn.put(key, value).map_err(|error| (error, None))?;
+            self.txn.put(key, value)?;
         }
         let (mut has_schedules, mut lacks_choices) = (false, false);
         if self.has_ddl() {
-            self.check_cluster_version(node).map_err(|error| (error, None))?;
+            self.check_cluster_version(node)?;
             let lacks = |descriptor| crate::older_definitions::lacks_choices(&self.catalog, descriptor);
             lacks_choices = self.changed().filter_map(|id| self.catalog.get(id)).any(lacks);
-            match Box::pin(self.publish(node)).await {
-                Ok(catalog) => published = Some(catalog),
-                Err(error) => {
-                    let conflict = self.txn.take_conflict();
-                    return Err((error, conflict));
-                }
-            }
+            published = Some(Box::pin(self.publish(node)).await?);
             let written = Box::pin(crate::row_ttl::write_schedules(&mut self, node)).await;
-            has_schedules =
-                written.map_err(|error| (from_txn(&error), error.is_retryable().then_some(error)))?;
+            has_schedules = written.map_err(crate::error::from_operation)?;
         }
         let temporary = published.as_ref().filter(|it| it.shared_version < it.version).map(|it| it.version);
         let temporary = self.own.session.take().zip(temporary);
         let Tx { txn, notifications, dropped_databases, wakes_jobs, private_storage, .. } = self;
-        let outgoing = node.channels.admit(notifications).map_err(|error| (error, None))?;
+        let outgoing = node.channels.admit(notifications)?;
         if let Some((session, version)) = &temporary {
             session.temporary_commits.begin_commit(*version);
         }
         let committed = txn.commit().await;
         if let Some((session, _)) = &temporary {
-            session.temporary_commits.end_commit(committed.as_ref().err().map(|(error, _)| error));
+            session.temporary_commits.end_commit(committed.as_ref().err());
         }
         if has_schedules || wakes_jobs {
             // Also after an unknown outcome.

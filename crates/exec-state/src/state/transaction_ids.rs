@@ -95,13 +95,12 @@ impl SessionShared {
     }
 
     /// The commit has ended with this result.
-    pub fn note_commit_result(
-        &self,
-        result: &std::result::Result<txn::Committed, (Error, Option<txn::Error>)>,
-    ) {
+    pub fn note_commit_result(&self, result: &Result<txn::Committed>) {
         self.set_commit_state(match result {
             Ok(committed) => CommitState::Done(committed.commit_ts),
-            Err((_, Some(txn::Error::Unknown { .. }))) => CommitState::Unknown,
+            Err(error) if matches!(error.cause_as(), Some(txn::Error::Unknown { .. })) => {
+                CommitState::Unknown
+            }
             Err(_) => CommitState::None,
         });
     }

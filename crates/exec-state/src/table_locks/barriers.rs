@@ -130,7 +130,7 @@ impl StoredBarriers {
         }
         if txn.has_writes() {
             stored_catalog::publish(&mut txn, version, &BTreeSet::new())?;
-            txn.commit().await.map_err(|(error, _)| error)?;
+            txn.commit().await?;
         }
         Ok(None)
     }

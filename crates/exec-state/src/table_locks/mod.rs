@@ -294,10 +294,7 @@ impl Locker<'_> {
 
     async fn try_catch_up(&mut self) -> Result<()> {
         match self.tx.txn.catch_up().await {
-            Err(error) if is_retryable(&error) => {
-                self.tx.txn.take_conflict();
-                Ok(())
-            }
+            Err(error) if is_retryable(&error) => Ok(()),
             moved => moved,
         }
     }

@@ -216,7 +216,7 @@ impl Session {
     }
 
     /// Commits the current transaction, in a block or not. After an error the transaction is rolled back.
-    pub(super) async fn commit(&mut self) -> std::result::Result<(), (Error, Option<txn::Error>)> {
+    pub(super) async fn commit(&mut self) -> Result<()> {
         let result = self.commit_inner().await;
         match &result {
             Ok(()) => self.leave_block(true),
@@ -242,13 +242,13 @@ impl Session {
                 }
                 Err(failure) => failure,
             };
-            let again = if is_retryable(&failure.0) {
+            let again = if is_retryable(&failure) {
                 // Deferred triggers fire again. Their notices must not count as results of a replayed statement.
                 self.shared.notices.lock().truncate(earlier_notices);
                 // A cancel request is reported only now, because this commit is known to have failed.
                 guard(&cancel, deadline, Box::pin(self.replay(failure, None))).await
             } else {
-                Err(failure.0)
+                Err(failure)
             };
             if let Err(error) = again {
                 self.restore_portals();
@@ -260,19 +260,18 @@ impl Session {
         }
     }
 
-    async fn commit_inner(&mut self) -> std::result::Result<(), (Error, Option<txn::Error>)> {
-        if (self.has_deferred()
+    async fn commit_inner(&mut self) -> Result<()> {
+        if self.has_deferred()
             || self.has_cursors_to_hold()
             || self.shared.table_locks.may_have_barriers()
             || self.tx.as_ref().is_some_and(Tx::has_ddl)
             || self.tx.as_mut().is_some_and(PrivateLoad::is_worthwhile)
-            || self.shared.on_commit.load(Ordering::Relaxed))
-            && let Err(error) = Box::pin(self.before_commit()).await
+            || self.shared.on_commit.load(Ordering::Relaxed)
         {
-            return Err(self.with_conflict(error));
+            Box::pin(self.before_commit()).await?;
         }
         if self.must_check_row_locks() {
-            exec_operators::dml::erased(self.check_row_locks()).await.map_err(|error| (error, None))?;
+            exec_operators::dml::erased(self.check_row_locks()).await?;
         }
         if !self.waits_out_commits()
             && let Some(tx) = self.tx.take_if(|tx| tx.changes_nothing())
@@ -283,7 +282,7 @@ impl Session {
             return Ok(());
         }
         if let Some(id) = self.shared.shown_transaction_id() {
-            Box::pin(self.guard_transaction_id(id)).await.map_err(|error| (error, None))?;
+            Box::pin(self.guard_transaction_id(id)).await?;
         }
         Box::pin(self.commit_tx()).await
     }
@@ -356,7 +355,7 @@ impl Session {
         self.node.contention.rmw_prediction.learn_from(seen);
     }
 
-    async fn commit_tx(&mut self) -> std::result::Result<(), (Error, Option<txn::Error>)> {
+    async fn commit_tx(&mut self) -> Result<()> {
         match self.tx.take() {
             Some(mut tx) => {
                 let first_attempt = tx.txn.first_attempt();
@@ -364,12 +363,12 @@ impl Session {
                 let (seen, wrote) = (std::mem::take(&mut tx.txn.seen), tx.txn.has_writes());
                 if let Some(token) = self.shared.read_after().filter(|token| tx.txn.read_ts() < *token) {
                     // No statement has followed the one that set it (G2).
-                    Box::pin(wait_for_token(&self.node, token)).await.map_err(|error| (error, None))?;
+                    Box::pin(wait_for_token(&self.node, token)).await?;
                     tx.txn.forget_pause();
                 }
                 if !tx.changes_nothing() {
                     let fence = self.shared.advisory.commit_fence(&self.shared.cancel).await;
-                    if let Some(fence) = fence.map_err(|error| (error, None))? {
+                    if let Some(fence) = fence? {
                         tx.txn.add_read_with(fence, &self.node.catalog.version);
                     }
                 }
@@ -400,7 +399,7 @@ impl Session {
                     Err(failure) => {
                         self.first_attempt = Some(first_attempt);
                         self.log.seen = seen;
-                        self.shared.advisory.note_failed_commit(failure.1.as_ref());
+                        self.shared.advisory.note_failed_commit(failure.cause_as());
                         Err(self.node.commit_failure(failure))
                     }
                 }

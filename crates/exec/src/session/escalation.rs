@@ -14,6 +14,7 @@ use base::version::Version;
 use catalog::{DescriptorId, TableDescriptor};
 use datum::Result;
 use exec_operators::SHORT_DRAIN;
+use exec_state::error::conflict_of;
 use exec_state::locks::storage_of;
 use exec_state::state::{ReadsAt, Tx};
 use exec_state::table_locks::{Fence, Locker, Mode, Wait};
@@ -103,9 +104,9 @@ impl Session {
     }
 
     /// After a conflict: decides whether the next run locks tables. Such a run does not count towards the limits.
-    pub(super) fn escalate(&mut self, conflict: &Option<txn::Error>) -> bool {
+    pub(super) fn escalate(&mut self, error: &datum::Error) -> bool {
         self.note_usage();
-        let Some(txn::Error::Conflict { key, .. } | txn::Error::Deadlock { key }) = conflict else {
+        let Some(txn::Error::Conflict { key, .. } | txn::Error::Deadlock { key }) = conflict_of(error) else {
             return false;
         };
         let (tables, lost_in) = (&self.log.escalation.tables, storage_of(key));

@@ -562,8 +562,8 @@ impl<'a> Frame<'a> {
             (session.shared.is_read_only(), session.portals.values().any(|p| p.hold == Hold::AtCommit));
         if commit {
             session.note_usage();
-            if let Err((error, conflict)) = Box::pin(session.commit()).await {
-                session.escalate(&conflict);
+            if let Err(error) = Box::pin(session.commit()).await {
+                session.escalate(&error);
                 return Err(error);
             }
         } else {

@@ -95,7 +95,7 @@ impl Session {
     }
 
     /// The error of a conflict as PostgreSQL has it at the transaction's level.
-    pub(super) fn error_at_level(&self, mut error: Error, conflict: &Option<txn::Error>) -> Error {
+    pub(super) fn error_at_level(&self, mut error: Error, conflict: Option<&txn::Error>) -> Error {
         if self.shared.isolation() == IsolationLevel::Serializable || error.fields().is_raised {
             return error;
         }

@@ -11,7 +11,7 @@ use base::memory::Reservation;
 use datum::{Batch, Result};
 use exec_operators::{Cx, Running, batch_bytes};
 use exec_state::counters::SavedChanges;
-use exec_state::error::{is_retryable, out_of_memory};
+use exec_state::error::out_of_memory;
 use exec_state::remedies;
 use exec_state::state::deferred::DeferredMark;
 
@@ -46,10 +46,9 @@ pub(super) async fn first_rows(running: &mut Running, limit: RowLimit, cx: &mut 
     let rows = loop {
         match collect(running, limit, cx).await {
             Err(error)
-                if is_retryable(&error)
+                if cx.txn.is_settled_by_restart(&error)
                     && remedies::restarts_statement(has_own_snapshot, restarts)
-                    && start.can_return(cx)
-                    && cx.txn.drop_conflict() =>
+                    && start.can_return(cx) =>
             {
                 restarts += 1;
                 running.rewind();

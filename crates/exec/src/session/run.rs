@@ -33,7 +33,7 @@ use tokio::time::Instant;
 use super::output::Output;
 use super::portal::{Bound, Portal, Progress};
 use super::portal_rows::{PortalRows, Source, Tag, run_to_end};
-use super::replay::{Failure, Recorder, ReplayState};
+use super::replay::{Recorder, ReplayState};
 use super::{Block, Session};
 use crate::routines::Languages;
 
@@ -205,19 +205,19 @@ impl Session {
                             }
                             return Ok(completion);
                         }
-                        Err(error) => (error, None),
+                        Err(error) => error,
                     }
                 }
                 Err(failure) => failure,
             };
             if let StatementKind::Job(_) = kind {
-                return Err(self.job_error(failure.0));
+                return Err(self.job_error(failure));
             }
             if recorder.differs() {
                 return Err(self.results_differ());
             }
-            if !is_retryable(&failure.0) {
-                return Err(failure.0);
+            if !is_retryable(&failure) {
+                return Err(failure);
             }
             self.shared.notices.lock().clear();
             recorder.restart();
@@ -245,15 +245,15 @@ impl Session {
         run: Run,
         deadline: Option<Instant>,
         output: &mut Output<'_, '_>,
-    ) -> std::result::Result<Completion, Failure> {
+    ) -> Result<Completion> {
         let cancel = self.shared.cancel.clone();
         // A one-row change that is a transaction of its own runs at the leaseholder. Once it is sent, it cannot be
         // cancelled.
         if run.commit && self.may_push_down(portal, kind) {
-            let pushed = guard(&cancel, deadline, pin!(self.push_down(portal))).await;
-            match pushed {
-                Ok(Some(pushed)) => match Box::pin(self.run_pushed(portal, pushed, output)).await {
-                    Err((error, _))
+            let pushed = guard(&cancel, deadline, pin!(self.push_down(portal))).await?;
+            if let Some(pushed) = pushed {
+                match Box::pin(self.run_pushed(portal, pushed, output)).await {
+                    Err(error)
                         if super::single_row::must_run_at_gateway(&error)
                             && self.shared.advisory.rewind() =>
                     {
@@ -264,37 +264,23 @@ impl Session {
                         return Ok(completion);
                     }
                     failed => return failed,
-                },
-                Ok(None) => {}
-                Err(error) => return Err(self.with_conflict(error)),
+                }
             }
         }
         let done = guard(&cancel, deadline, pin!(self.start_portal(portal, kind, run, output))).await;
         self.leave_as_of(Some(&mut *portal));
-        let completion = match done {
-            Ok(completion) => completion,
-            Err(error) => return Err(self.with_conflict(error)),
-        };
+        let completion = done?;
         let ended = !matches!(completion, Completion::Suspended | Completion::CopyIn);
         if run.commit && ended && self.block == Block::Implicit {
             if output.sink.must_repeat() {
                 // The run that commits must repeat the results that an earlier run has sent.
                 let sent = output.flush().await;
-                sent.and_then(|()| output.sink.end_repeat().map_err(client_gone))
-                    .map_err(|error| (error, None))?;
+                sent.and_then(|()| output.sink.end_repeat().map_err(client_gone))?;
             }
             self.commit().await?;
             output.sink.stop();
         }
         Ok(completion)
-    }
-
-    pub(super) fn with_conflict(&mut self, error: Error) -> Failure {
-        let conflict = self.tx.as_mut().and_then(|tx| tx.txn.take_conflict());
-        if conflict.is_some() {
-            self.shared.count_if_deadlock(&error);
-        }
-        (error, conflict)
     }
 
     pub(super) async fn start_portal(

@@ -16,7 +16,7 @@ use exec_operators::dml::{RowWriter, violation};
 use exec_state::api::Completion;
 use exec_state::bounds::Preconditions;
 use exec_state::counters::{RowChange, ScanTarget};
-use exec_state::error::from_txn;
+use exec_state::error::from_commit;
 use exec_state::state::Tx;
 use exec_state::table_locks::WeakLocks;
 use sql::StatementKind;
@@ -168,7 +168,7 @@ impl Session {
         portal: &mut Portal,
         pushed: SingleRow,
         output: &mut Output<'_, '_>,
-    ) -> std::result::Result<Completion, (Error, Option<txn::Error>)> {
+    ) -> Result<Completion> {
         let Some(kind) = portal.prepared.parsed.as_ref().map(|parsed| parsed.kind()) else {
             return Ok(Completion::Empty);
         };
@@ -178,14 +178,11 @@ impl Session {
         };
         let mut reads = pushed.reads;
         let fence = self.shared.advisory.commit_fence(&self.shared.cancel).await;
-        reads.extend(fence.map_err(|error| (error, None))?);
+        reads.extend(fence?);
         let options = UpdateOptions { reads, read_ts, with: Some(self.node.catalog.version.clone()), age };
         let done = self.node.coordinator.update_row(pushed.key, pushed.update, options).await;
         self.shared.advisory.note_failed_commit(done.as_ref().err());
-        let answer = match done {
-            Ok(answer) => answer,
-            Err(error) => return Err(self.node.commit_failure((from_txn(&error), Some(error)))),
-        };
+        let answer = done.map_err(|error| self.node.commit_failure(from_commit(error)))?;
         if let Some(query) = &pushed.bound.query {
             self.count_pushed(&query.root.kind, &answer);
         }

@@ -9,7 +9,7 @@ use base::env::Env;
 use base::version::Version;
 use base::{NodeId, RangeId, Span};
 use catalog::{Descriptor, Snapshot, keys};
-use proto::replica_leases::{LeaseGrants};
+use proto::replica_leases::LeaseGrants;
 use replica::Store;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -10,7 +10,7 @@ use super::html::Column::{Long, Number, Word};
 use super::html::{Html, Tone, code, optional, table, text};
 use super::layout::{note, paged, tile};
 use super::{Visit, units};
-use crate::cluster::inspection::{Inspection};
+use crate::cluster::inspection::Inspection;
 
 const STATEMENT_BYTES_MAX: usize = 1024;
 /// The number of sessions that are named in one cell.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use base::NodeId;
 use base::env::Env;
 use bytes::Bytes;
-use external_storage::folder::{Upload};
+use external_storage::folder::Upload;
 use external_storage::{Entry, Error, Store};
 use proto::BoxFuture;
 use rpc::CallError;

@@ -209,7 +209,10 @@ impl Repair {
             replica.rebuilt = Some(match refusal {
                 Some(why) => Err(why.to_owned()),
                 None if replica.node == store.node() => store.quarantine_differing(range, successor).await,
-                None => self.call(replica.node, RepairCall::quarantine(range, successor)).await.unwrap_or_else(Err),
+                None => self
+                    .call(replica.node, RepairCall::quarantine(range, successor))
+                    .await
+                    .unwrap_or_else(Err),
             });
         }
     }

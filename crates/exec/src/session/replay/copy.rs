@@ -24,7 +24,7 @@ impl Session {
         let mut result = self.take(data).await;
         loop {
             let failure = match &result {
-                Err(error) if is_retryable(error) => self.with_conflict(error.clone()),
+                Err(error) if is_retryable(error) => error.clone(),
                 _ => break,
             };
             // The triggers of these rows fire again.

@@ -32,7 +32,7 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::api::Completion;
 use exec_state::conflict::{explain, serialization_failure};
-use exec_state::error::is_retryable;
+use exec_state::error::{conflict_of, is_retryable};
 use exec_state::hot_rows::ReadKeys;
 use exec_state::planted::{self, Bug};
 use exec_state::remedies::Situation;
@@ -51,15 +51,12 @@ use super::portal::{Portal, Progress};
 use super::run::Run;
 use super::{Block, Session};
 
-/// An SQL error, and the conflict that caused it, if any.
-pub(super) type Failure = (Error, Option<txn::Error>);
-
 /// Why a replay has stopped.
 enum Stop {
     /// It returned other results than the client has seen.
     Differs,
     /// It met an error.
-    Failed(Failure),
+    Failed(Error),
 }
 
 /// Errors that do not depend on the data: a cancelled statement, a lock timeout, a full disk.
@@ -187,7 +184,7 @@ impl Session {
             ReplayState::Lost => Err(self.lost_error()),
             ReplayState::Behind => {
                 let stopped = serialization_failure().detail("A retry of the transaction was stopped.");
-                self.replay((stopped, None), Some(next)).await
+                self.replay(stopped, Some(next)).await
             }
         }
     }
@@ -198,19 +195,19 @@ impl Session {
     ///
     /// # Errors
     /// The error for the client, if the transaction cannot be replayed or its results would differ.
-    pub(super) async fn replay(&mut self, failure: Failure, current: Option<&mut Portal>) -> Result<()> {
-        let (mut error, mut conflict) = failure;
+    pub(super) async fn replay(&mut self, mut error: Error, current: Option<&mut Portal>) -> Result<()> {
         // The transaction and its view of the catalog may be gone when a conflict is reported.
         let catalog = self.session_catalog();
-        self.count(&conflict);
+        self.count(&error);
         let keeps_locks = self.must_keep_table_locks(&error).then_some("a deadlock after LOCK TABLE");
         let lost_row = self.has_lost_row().then_some("a row has changed since the snapshot");
         if let Some(why) = self.log.barred.or(keeps_locks).or(lost_row) {
-            self.learn(&conflict, self.seen());
+            self.learn(&error, self.seen());
             self.node.counters.replays.ended(Outcome::Barred);
             tracing::debug!(why, "a transaction is not retried");
-            let error = self.error_for_client(error, &conflict, &catalog);
-            return Err(self.node.with_cycle(error, conflict.and(self.shared.txn())).await);
+            let txn = conflict_of(&error).and(self.shared.txn());
+            let error = self.error_for_client(error, &catalog);
+            return Err(self.node.with_cycle(error, txn).await);
         }
         // If it has only read so far and its results differ at a newer snapshot, it can continue at this one.
         let only_read = self.tx.as_ref().filter(|tx| tx.has_only_read() && !tx.txn.is_read_committed());
@@ -225,16 +222,16 @@ impl Session {
             self.log.replay_state = ReplayState::Behind;
         }
         loop {
-            if self.escalate(&conflict) {
+            if self.escalate(&error) {
                 self.log.since = None;
             } else if self.is_over_limit() {
-                self.learn(&conflict, self.seen());
+                self.learn(&error, self.seen());
                 self.give_up(Outcome::Limit);
-                return Err(self.error_for_client(error, &conflict, &catalog));
+                return Err(self.error_for_client(error, &catalog));
             }
             if self.must_keep_table_locks(&error) || !self.shared.advisory.rewind() {
                 self.give_up(Outcome::Barred);
-                return Err(self.error_for_client(error, &conflict, &catalog));
+                return Err(self.error_for_client(error, &catalog));
             }
             self.log.runs += 1;
             self.node.counters.retries.inc();
@@ -243,18 +240,18 @@ impl Session {
             tracing::debug!(run = self.log.runs, why = %error, at = ?self.log.stay_at, "a transaction is retried");
             self.drop_tx();
             self.rewind_table_locks(&error).await;
-            if let Some(conflict) = &conflict
+            if let Some(conflict) = conflict_of(&error)
                 && self.log.stay_at.is_none()
             {
                 self.node.coordinator.before_retry(conflict, self.log.runs - 1).await;
             }
             match self.replay_steps().await {
                 Ok(()) => break,
-                Err(Stop::Failed((next, by))) if is_retryable(&next) && self.log.stay_at.is_none() => {
-                    self.count(&by);
-                    (error, conflict) = (next, by);
+                Err(Stop::Failed(next)) if is_retryable(&next) && self.log.stay_at.is_none() => {
+                    self.count(&next);
+                    error = next;
                 }
-                Err(Stop::Failed((other, _))) if self.log.stay_at.is_none() => {
+                Err(Stop::Failed(other)) if self.log.stay_at.is_none() => {
                     self.give_up(Outcome::Failed);
                     return Err(other);
                 }
@@ -263,9 +260,11 @@ impl Session {
                     Some(at) => self.log.stay_at = Some(at),
                     None => {
                         // The reads of the attempt that met the conflict, not those of this one.
-                        self.learn(&conflict, &self.log.seen);
+                        self.learn(&error, &self.log.seen);
                         self.give_up(Outcome::Differs);
-                        let mut error = self.error_for_client(serialization_failure(), &conflict, &catalog);
+                        let mut failure = serialization_failure();
+                        failure.fields_mut().cause = error.fields().cause.clone();
+                        let mut error = self.error_for_client(failure, &catalog);
                         let sent = "The client has already received results that may differ now.";
                         let detail = &mut error.fields_mut().detail;
                         *detail =
@@ -288,14 +287,15 @@ impl Session {
 
     /// The same after a conflict while no statement runs: at Parse, Bind or Describe.
     pub(super) async fn replay_between_statements(&mut self, error: Error) -> Result<()> {
-        let (failure, cancel) = (self.with_conflict(error), self.shared.cancel.clone());
+        let cancel = self.shared.cancel.clone();
         let deadline = self.statement_deadline();
-        let replayed = super::guard(&cancel, deadline, Box::pin(self.replay(failure, None))).await;
+        let replayed = super::guard(&cancel, deadline, Box::pin(self.replay(error, None))).await;
         replayed.inspect_err(|_| self.leave_replay())
     }
 
-    fn count(&self, conflict: &Option<txn::Error>) {
-        if let Some(conflict) = conflict {
+    fn count(&self, error: &Error) {
+        if let Some(conflict) = conflict_of(error) {
+            self.shared.count_if_deadlock(error);
             let deadlock = matches!(conflict, txn::Error::Deadlock { .. });
             // A commit consumes its transaction.
             self.node.counters.replays.met(deadlock, self.tx.is_none());
@@ -349,41 +349,40 @@ impl Session {
     }
 
     /// Learns from a conflict that is returned to a client, to prevent the next one.
-    fn learn(&self, conflict: &Option<txn::Error>, seen: &ReadKeys) {
-        if let Some(txn::Error::Conflict { key, .. } | txn::Error::Deadlock { key }) = conflict {
+    fn learn(&self, error: &Error, seen: &ReadKeys) {
+        if let Some(txn::Error::Conflict { key, .. } | txn::Error::Deadlock { key }) = conflict_of(error) {
             self.node.contention.hot_rows.failed(key, seen, self.node.env.clock().monotonic());
         }
     }
 
     /// The error for a conflict that a retry cannot settle. A deadlock over locks that no statement of the client has
     /// requested is returned as a serialization failure.
-    fn error_for_client(
-        &self,
-        error: Error,
-        conflict: &Option<txn::Error>,
-        catalog: &SessionCatalog,
-    ) -> Error {
+    fn error_for_client(&self, error: Error, catalog: &SessionCatalog) -> Error {
+        let conflict = conflict_of(&error).cloned();
         let unrequested = self.seen().is_guarded() || self.log.runs > 0;
         let error = match error.code() {
             sqlstate::DEADLOCK_DETECTED if unrequested => serialization_failure(),
             _ => error,
         };
-        let error = self.error_at_level(error, conflict);
-        match conflict {
-            Some(conflict) => explain(error, conflict, catalog, self.shared.settings().format()),
-            None => error,
-        }
+        self.with_detail(error, conflict.as_ref(), catalog)
     }
 
     /// Explains an error that was returned without a retry.
     pub(in crate::session) fn explained(&mut self, error: Error) -> Error {
-        match self.with_conflict(error) {
-            (error, Some(conflict)) if is_retryable(&error) => {
-                let error = self.error_at_level(error, &Some(conflict.clone()));
-                let catalog = self.session_catalog();
-                explain(error, &conflict, &catalog, self.shared.settings().format())
-            }
-            (error, _) => self.error_at_level(self.node.explain_other_commit(error), &None),
+        let Some(conflict) = conflict_of(&error).cloned() else {
+            return self.error_at_level(self.node.explain_other_commit(error), None);
+        };
+        self.shared.count_if_deadlock(&error);
+        let catalog = self.session_catalog();
+        self.with_detail(error, Some(&conflict), &catalog)
+    }
+
+    /// Puts the conflict into words. It is no cause after that, so it is neither counted nor explained again.
+    fn with_detail(&self, error: Error, conflict: Option<&txn::Error>, catalog: &SessionCatalog) -> Error {
+        let error = self.error_at_level(error.without_cause(), conflict);
+        match conflict {
+            Some(conflict) => explain(error, conflict, catalog, self.shared.settings().format()),
+            None => error,
         }
     }
 
@@ -435,7 +434,7 @@ impl Session {
         self.autocommit = false;
         if let Err(error) = self.take_escalated_locks().await {
             self.autocommit = autocommit;
-            return Err(Stop::Failed((error, None)));
+            return Err(Stop::Failed(error));
         }
         // By position, not by draining: if this is stopped half way, the log stays complete.
         let mut at = 0;
@@ -464,7 +463,7 @@ impl Session {
             StepKind::Run { portal, run } => self.replay_run(portal, *run, &mut recorder).await,
             StepKind::Bound(spec) => {
                 let placed = self.place_portal(spec.portal()).await;
-                return placed.map_err(|error| Stop::Failed(self.with_conflict(error)));
+                return placed.map_err(Stop::Failed);
             }
             StepKind::Closed(name) => {
                 self.portals.remove(name);
@@ -483,7 +482,7 @@ impl Session {
         if let Err(error) = &result
             && (is_retryable(error) || is_outside(error))
         {
-            return Err(Stop::Failed(self.with_conflict(error.clone())));
+            return Err(Stop::Failed(error.clone()));
         }
         let same = recorder.finish(&result) == step.said;
         if !same && !planted::on(Bug::ReplayWithoutComparing) {
@@ -491,7 +490,7 @@ impl Session {
             // this step, unless the client could return to a savepoint.
             let is_final = self.tx.as_ref().is_none_or(|tx| tx.savepoints.is_empty());
             let refusal = result.err().filter(|error| is_final && exec_state::idempotency::is_refusal(error));
-            return Err(refusal.map_or(Stop::Differs, |error| Stop::Failed((error, None))));
+            return Err(refusal.map_or(Stop::Differs, Stop::Failed));
         }
         if result.is_err() {
             self.fail_block();
