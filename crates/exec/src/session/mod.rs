@@ -5,7 +5,7 @@
 //!                  │ statements and parameters       prepared statements, portals        portal.rs
 //!                  ▼
 //!                run.rs: execute, send results           planning: plan.rs, after a conflict: replay/
-//!                  │ transactions: control.rs              settings, cursors …: utility.rs, cursor.rs
+//!                  │ transactions: control.rs, commit.rs   settings, cursors …: utility.rs, cursor.rs
 //!                  ▼
 //!                operators, dml, ddl, copy
 //! ```
@@ -17,6 +17,7 @@ mod audit;
 mod backup_names;
 mod catalog_changes;
 mod causality;
+mod commit;
 mod connection_test;
 mod control;
 mod counted;

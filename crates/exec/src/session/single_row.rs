@@ -177,12 +177,10 @@ impl Session {
             None => Default::default(),
         };
         let mut reads = pushed.reads;
-        let fence = self.shared.advisory.commit_fence(&self.shared.cancel).await;
-        reads.extend(fence?);
+        reads.extend(self.commit_fence().await?);
         let options = UpdateOptions { reads, read_ts, with: Some(self.node.catalog.version.clone()), age };
         let done = self.node.coordinator.update_row(pushed.key, pushed.update, options).await;
-        self.shared.advisory.note_failed_commit(done.as_ref().err());
-        let answer = done.map_err(|error| self.node.commit_failure(from_commit(error)))?;
+        let answer = done.map_err(|error| self.commit_failed(from_commit(error)))?;
         if let Some(query) = &pushed.bound.query {
             self.count_pushed(&query.root.kind, &answer);
         }
