@@ -265,13 +265,13 @@ impl Binder<'_> {
         // Without keys and aggregates, the result does not depend on the rows.
         let is_rowless = group.is_empty() && aggs.calls.is_empty();
         let input = if is_rowless { Rel::unit() } else { project_sets(rel, aggs.sets, aggs.pending) };
-        let single = sets.len() == 1;
+        let (single, own_cols) = (sets.len() == 1, input.cols());
         let mut keys: Vec<(ColId, Expr)> = Vec::with_capacity(group.len());
         for (expr, _) in group {
             let id = match &expr {
                 // A plain column keeps its id, so subqueries that read it need no change. With a collation, the
-                // group may get another spelling than a row has.
-                Expr::Column(id, _) if single && !self.has_own_collations() => *id,
+                // group may get another spelling than a row has. The id of an outer query's column stays that query's.
+                Expr::Column(id, _) if single && !self.has_own_collations() && own_cols.contains(id) => *id,
                 _ => {
                     let (name, ty) = match &expr {
                         Expr::Column(id, _) => {
