@@ -411,7 +411,7 @@ impl Operator for Monitor<'_> {
                     return Err(dry_run::stopped());
                 }
                 cx.yield_point().await?;
-                let out = self.inner.next(cx).await?;
+                let out = crate::stack::with_room(self.inner.next(cx)).await?;
                 if let (Some(run), Some(batch)) = (&cx.state.dry_run, &out) {
                     run.spend(batch.len() as u64)?;
                 }
@@ -420,14 +420,14 @@ impl Operator for Monitor<'_> {
         }
         if cx.state.profile.is_none() {
             return match cx.state.session.cancel.check() {
-                Ok(()) => self.inner.next(cx),
+                Ok(()) => crate::stack::with_room(self.inner.next(cx)),
                 Err(error) => Box::pin(std::future::ready(Err(error))),
             };
         }
         Box::pin(async move {
             cx.yield_point().await?;
             let stopwatch = Stopwatch::start(cx);
-            let out = self.inner.next(cx).await;
+            let out = crate::stack::with_room(self.inner.next(cx)).await;
             let took = stopwatch.stop(node_id(shown_node(self.plan)), cx);
             if let Some(profile) = cx.profile_of(node_id(self.plan)) {
                 let rows = if let Ok(Some(batch)) = &out { batch.len() as u64 } else { 0 };

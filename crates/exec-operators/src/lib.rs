@@ -120,7 +120,11 @@ pub trait Operator: Send {
 pub(crate) type BoxOperator<'p> = Box<dyn Operator + 'p>;
 
 /// Builds the operator of a plan node, including its inputs.
-pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
+pub(crate) fn build(plan: &Plan) -> BoxOperator<'_> {
+    sql::with_stack(|| build_node(plan))
+}
+
+fn build_node<'p>(plan: &'p Plan) -> BoxOperator<'p> {
     let operator: BoxOperator<'p> = match &plan.kind {
         PlanKind::Values(rows) => Box::new(values::Values::new(plan.columns.len(), rows, plan.pace)),
         PlanKind::Scan(scan) if hashed_scan::fits(plan, scan) => Box::new(HashedScan::new(plan, scan)),

@@ -52,6 +52,16 @@ impl<T> Drop for Deep<'_, T> {
     }
 }
 
+/// The same future, as a [`Deep`] if the stack is nearly full. A plan can have thousands of levels.
+#[inline]
+pub(crate) fn with_room(next: crate::Next<'_>) -> crate::Next<'_> {
+    if stacker::remaining_stack().is_some_and(|left| left < NEEDED_BYTES / 2) {
+        Box::pin(Deep::new(next))
+    } else {
+        next
+    }
+}
+
 /// [`admission::yield_point`] for code that may run inside of a [`Deep`].
 pub async fn yield_point() {
     if DESCENT.get().is_none_or(|descent| Instant::now() >= descent.yields_from) {

@@ -29,6 +29,9 @@ const VIEWS_MAX: u32 = 5000;
 impl Binder<'_> {
     /// Binds the list of FROM, and puts its items into the scope of the query level.
     pub(crate) fn from_list(&mut self, list: &[TableRef]) -> Result<Rel> {
+        if list.len() > super::CHAIN_MAX {
+            return Err(too_deep());
+        }
         let mut rel: Option<Rel> = None;
         for item in list {
             let first = self.level().items.len();

@@ -454,7 +454,13 @@ pub(crate) fn missing_relation(name: &[Name]) -> Error {
         .at(name.first().map_or(ast::NO_POS, |n| n.pos) as usize)
 }
 
+/// The most subqueries of one query, and items of one FROM. Each makes the tree one level deeper, and `drop` recurses.
+const CHAIN_MAX: usize = 20_000;
+
 pub(crate) fn attach_all(mut rel: Rel, pending: Vec<PendingSubquery>) -> Rel {
+    if pending.len() > CHAIN_MAX {
+        base::interrupt::stop(base::interrupt::Interrupt::TooDeep);
+    }
     for PendingSubquery { inner, kind } in pending {
         rel = Rel::Apply { input: Box::new(rel), inner: Box::new(inner), kind };
     }

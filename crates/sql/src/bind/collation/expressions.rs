@@ -11,6 +11,7 @@ use sql_eval::{Expr, routine};
 
 use super::derivation::{Derivation, Purpose};
 use super::{Lowering, domain_collation, indeterminate};
+use crate::bind::expr::repeated::is_large;
 use crate::logical::{same_expr, volatile};
 use crate::stack::with_stack;
 
@@ -184,7 +185,7 @@ impl Lowering<'_> {
                 let like = function::operator(symbol.trim_end_matches('*'), Some(Type::Text), Type::Text);
                 let like = like.map(|like| Expr::call(like.function, lowered.into()));
                 // What matches by ASCII also does by Unicode, and that test can use an index of trigrams.
-                let is_narrower = case.is_ascii() && symbol == "~~*" && !volatile(call);
+                let is_narrower = case.is_ascii() && symbol == "~~*" && !volatile(call) && !is_large(call);
                 like.map(|like| if is_narrower { Expr::And(vec![call.clone(), like]) } else { like })
             }
             _ => None,

@@ -5,7 +5,7 @@ mod case;
 mod compare;
 mod conditional;
 mod predicate;
-mod repeated;
+pub(super) mod repeated;
 mod subquery;
 mod type_name;
 

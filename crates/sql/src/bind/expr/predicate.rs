@@ -2,6 +2,7 @@
 
 use datum::{Result, Type};
 use sql_eval::Expr;
+use sql_eval::operand::Operand;
 
 use super::compare::present_row;
 use crate::bind::Binder;
@@ -19,11 +20,19 @@ impl Binder<'_> {
         let value = present_row(value);
         if negated && let Some(types) = self.field_types(&value) {
             // IS NOT NULL is true if no field is NULL.
+            let row =
+                if self.is_too_large_to_copy(&value) { Operand::Once(value) } else { Operand::Copied(value) };
             let field = |(at, ty): (u32, Type)| {
-                let field = Expr::Field(Box::new(value.clone()), at, ty);
+                let field = Expr::Field(Box::new(row.compared()), at, ty);
                 Expr::Not(Box::new(Expr::is_null_value(field)))
             };
-            return Expr::And((0..).zip(types).map(field).collect());
+            let test = Expr::And((0..).zip(types).map(field).collect());
+            return match row {
+                Operand::Copied(_) => test,
+                once => {
+                    once.case(vec![(test, Expr::bool(true))], Some(Box::new(Expr::bool(false))), Type::Bool)
+                }
+            };
         }
         if let Expr::Row(items, _) = value {
             let tests = items

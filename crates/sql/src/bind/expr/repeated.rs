@@ -1,7 +1,7 @@
 //! Operands that a construct needs more than once.
 //!
 //! Each use gets a copy, because the optimiser understands that best. But the copies double with each level of nesting.
-//! So CASE, NULLIF and comparisons of rows evaluate a large operand once. BETWEEN and IN over rows copy it, as they do
+//! So CASE, NULLIF and the tests of rows evaluate a large operand once. BETWEEN and IN over rows copy it, as they do
 //! in PostgreSQL, and refuse to be nested very deeply.
 
 use datum::Result;
@@ -29,8 +29,7 @@ impl Binder<'_> {
 
     /// A stored expression is always copied: [`Operand::Once`] is volatile, which an index cannot be.
     pub(super) fn is_too_large_to_copy(&self, value: &Expr) -> bool {
-        let nodes = std::cell::Cell::new(0);
-        value.any(&|_| nodes.replace(nodes.get() + 1) >= COPIED_NODES_MAX) && !self.is_stored_expression()
+        is_large(value) && !self.is_stored_expression()
     }
 
     /// Binds one of several tests, each of which binds the same operand anew.
@@ -43,4 +42,10 @@ impl Binder<'_> {
         self.repetitions += 1;
         Ok(test)
     }
+}
+
+/// Whether copies of an expression could make a statement grow too fast.
+pub(in crate::bind) fn is_large(value: &Expr) -> bool {
+    let nodes = std::cell::Cell::new(0);
+    value.any(&|_| nodes.replace(nodes.get() + 1) >= COPIED_NODES_MAX)
 }
