@@ -20,6 +20,7 @@ use crate::shell::{cargo, root, run as run_command};
 const TARGETS: &[(&str, &str, &str)] = &[
     ("wire", "gateway", "a client's bytes: TLS, login, both protocols, COPY, cancel requests"),
     ("sql", "exec", "text: parser, printer, binder, planner, execution"),
+    ("sequences", "exec", "DDL, DML and catalog queries, one after the other on one database"),
     ("functions", "sql-eval", "built-in functions and operators with odd arguments"),
     ("decode", "exec", "what lies on disk, comes from another node or stands for a value"),
     ("backup", "backup-files", "forged files of a backup, with right checksums; URLs of stores"),

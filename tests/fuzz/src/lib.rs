@@ -17,6 +17,7 @@ mod login;
 pub mod replication;
 mod runtime;
 mod samples;
+pub mod sequences;
 pub mod sql;
 pub mod wire;
 mod world;

@@ -25,7 +25,7 @@ use super::check::judge;
 use super::runtime::runtime;
 
 /// What is busy for longer is told to stop, and then has to.
-const BUSY_MAX: Duration = Duration::from_millis(250);
+pub const BUSY_MAX: Duration = Duration::from_millis(250);
 const START_NANOS: u64 = 1_700_000_000_000_000_000;
 const LATER_NANOS: u64 = START_NANOS + 3_600_000_000_000;
 
@@ -45,23 +45,31 @@ const SCHEMA: &str = "
         (3, -1e300, NULL, '178000000 years', NULL);
     ANALYZE t";
 
-static FILLED: LazyLock<MemEngine> = LazyLock::new(|| {
+static FILLED: LazyLock<MemEngine> = LazyLock::new(|| filled(SCHEMA));
+
+/// An engine in which these statements have run.
+pub fn filled(schema: &str) -> MemEngine {
     let engine = MemEngine::new();
     runtime().block_on(async {
         let node = node(&engine, START_NANOS);
         node.bootstrap().await.expect("an empty engine can be filled");
         let mut session = open(&node).await;
-        session.simple(SCHEMA, &mut Answers).await.expect("the schema is right");
+        session.simple(schema, &mut Answers).await.expect("the schema is right");
         session.close().await;
         node.coordinator.settled().await;
     });
     engine.sync().expect("memory can be synced");
     engine
-});
+}
 
 /// Does something with a fresh node that has a few tables.
 pub fn with_node<T>(work: impl AsyncFnOnce(Arc<Node>) -> T) -> T {
-    let engine = FILLED.fork_crashed();
+    with_node_over(&FILLED, work)
+}
+
+/// The same with a copy of another engine.
+pub fn with_node_over<T>(filled: &MemEngine, work: impl AsyncFnOnce(Arc<Node>) -> T) -> T {
+    let engine = filled.fork_crashed();
     runtime().block_on(async { work(node(&engine, LATER_NANOS)).await })
 }
 
