@@ -21,7 +21,10 @@ from .transfers import ACCOUNTS, SCHEMA, SPLIT, Client, check_books
 # The cluster version of the new binary.
 NEW_VERSION = 8
 # Statements, by the cluster version that they need.
-FEATURES = {7: "ALTER DATABASE holdfast SET tcp_user_timeout = 60000"}
+FEATURES = {
+    7: "ALTER DATABASE holdfast SET tcp_user_timeout = 60000",
+    8: "ALTER DATABASE holdfast SET default_with_oids = false",
+}
 # A new node that stops must get along with old leaders.
 KEEP_QUORUM = ("--drain-quorum-timeout", "1h")
 # The planner of placement calls all nodes once in this many seconds.
