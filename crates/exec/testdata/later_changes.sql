@@ -28,3 +28,6 @@ ALTER TABLE note ALTER body TYPE text;
 CREATE TABLE stamped (day date DEFAULT CURRENT_DATE, at timestamp DEFAULT CURRENT_TIMESTAMP(3), who text DEFAULT CURRENT_USER);
 SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'stamped'::regclass ORDER BY adnum;
 INSERT INTO stamped DEFAULT VALUES RETURNING day = CURRENT_DATE, at IS NOT NULL, who = CURRENT_USER;
+CREATE TABLE graded (grade smallint CONSTRAINT is_grade CHECK (grade IN (1, 2) AND grade NOT IN (3, 4)));
+SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 'is_grade';
+INSERT INTO graded VALUES (1), (5);

@@ -3,7 +3,7 @@
 //! PostgreSQL prints these casts, and they keep the expression valid after the column has got another type.
 
 use catalog::{CatalogView, DescriptorId};
-use datum::ColumnType;
+use datum::{ColumnType, Type};
 use sql_eval::function::ArgType;
 use sql_eval::{Expr, routine};
 
@@ -44,7 +44,18 @@ pub(super) fn with_base_casts(
                 args.iter_mut().for_each(cast);
             }
             Expr::And(args) | Expr::Or(args) => args.iter_mut().for_each(cast),
-            Expr::In { left: value, .. } | Expr::AnyAll { left: value, .. } | Expr::Not(value) => cast(value),
+            Expr::In { left, .. } | Expr::AnyAll { left, .. } => {
+                // The text has `= ANY`, whose operator takes two sizes of integers as they are.
+                let is_integer = |ty: Type| matches!(ty, Type::Int2 | Type::Int4 | Type::Int8);
+                if let Expr::Cast { expr, to, explicit: false } = &**left
+                    && is_integer(expr.ty())
+                    && is_integer(to.ty)
+                {
+                    *left = expr.clone();
+                }
+                cast(left);
+            }
+            Expr::Not(value) => cast(value),
             _ => {}
         }
         part
