@@ -101,7 +101,8 @@ impl Coordinator {
         max_ts: Timestamp,
     ) -> BoxFuture<'a, LostSends> {
         Box::pin(async move {
-            if max_ts == Timestamp::MAX {
+            // Then the deadline ends the doubt sooner.
+            if commit.deadline.is_none_or(|deadline| max_ts >= deadline) {
                 return LostSends::Open;
             }
             let looking = async {
