@@ -148,7 +148,7 @@ const BESIDE: &[(&str, fn(u64) -> bool, Draw)] = &[
     ("turncoat", |seed| seed % 61 % 15 == 11, turncoat::draw),
     ("system-split", |seed| seed % 71 % 4 == 3, system_split::draw),
     ("lone-learner", |seed| seed % 67 % 16 == 13, lone_learner::draw),
-    ("hung-disk", |seed| seed % 73 % 5 == 0, hung_disk::draw),
+    ("hung-disk", |seed| (seed % 73).is_multiple_of(5), hung_disk::draw),
     // Each run with regions has these.
     ("region-cut", |_| false, lost_region::draw_cut),
     ("region-kill", |_| false, lost_region::draw_kill),
