@@ -99,7 +99,7 @@ def test_a_definition_of_the_mixed_cluster_has_no_new_format_and_keeps_its_meani
     view = "CREATE VIEW newer AS SELECT upper(login), date '01/02/2031' AS day FROM member WHERE id = 2"
     run(held.url(), "SET datestyle = 'ISO, MDY'", view)
     assert run(held.url(), "TABLE newer") == ["intruder|2031-01-02"]
-    assert to_review(held.url(), stored=False) == sorted([*TO_REVIEW, "public.newer|overloads"])
+    assert to_review(held.url(), stored=False) == TO_REVIEW
     refused = psql(held.url(), "-c", "CREATE VIEW v AS TABLE holdfast_definitions_to_review", check=False)
     assert "cluster version 8" in refused
     finish_upgrade(held)
