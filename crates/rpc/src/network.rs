@@ -788,7 +788,7 @@ impl Network {
         // Calls are answered only after the other node has reported what it remembers of this node. That comes with its
         // answer to this node's own greeting.
         let mut greeted = shared.greeted.subscribe();
-        let greeting = greeted.wait_for(|greeted| greeted.contains(&from.node));
+        let greeting = greeted.wait_for(|greeted| only_pings || greeted.contains(&from.node));
         tokio::time::timeout(shared.timing.silent_max, greeting).await?.map_err(io::Error::other)?;
         // The versions of a node do not change any more once its newest one is active.
         let may_change = answer.versions.active < answer.versions.newest;

@@ -564,7 +564,7 @@ impl<'a> Frame<'a> {
             session.note_usage();
             if let Err(error) = Box::pin(session.commit()).await {
                 session.escalate(&error);
-                return Err(error);
+                return Err(error.without_cause());
             }
         } else {
             if cursors {
