@@ -48,7 +48,7 @@ impl Ddl<'_> {
         let mut new = (**old).clone();
         new.columns[at].name = new_name.to_owned();
         // Bound expressions refer to columns by position, so deparsing them yields the new names.
-        print_expressions(&mut new, old, &|_| true, &self.state.session.catalog)?;
+        print_expressions(&mut new, old, &|_, _| true, &self.state.session.catalog)?;
         self.rename_in_conditions(old, &mut new)?;
         self.put_table(new)?;
         Ok(())
@@ -99,6 +99,15 @@ impl Ddl<'_> {
         self.put_table(new).map(drop)
     }
 
+    /// The stored expressions of a table in the job whose statement this session runs again, if there is one.
+    fn texts_of_inherited_job(&self, table: DescriptorId) -> Result<Vec<String>> {
+        let jobs = self.shared.builds.all();
+        let mut written = jobs.iter().filter(|job| job.is_inherited).flat_map(|job| &job.details.descriptors);
+        let Some((_, Some(bytes))) = written.find(|(id, _)| *id == table.0) else { return Ok(Vec::new()) };
+        let Descriptor::Table(mut table) = encoding::decode(bytes)? else { return Ok(Vec::new()) };
+        Ok(expression_texts(Arc::make_mut(&mut table)).map(std::mem::take).collect())
+    }
+
     /// SET DATA TYPE. `using` refers to the columns of `bound` by position.
     pub(super) async fn set_column_type(
         &mut self,
@@ -121,9 +130,15 @@ impl Ddl<'_> {
         new.columns[at].ty = ty;
         let catalog = self.state.session.catalog.clone();
         check_expressions(&new, at, &catalog)?;
-        // The new type may need other casts.
-        let retyped = new.clone();
-        print_expressions(&mut new, &retyped, &|expr| expr.columns().contains(&(at as u32)), &catalog)?;
+        // The new type may need other casts. Version 0.4.0 keeps the texts, and a job that goes on at a node of another
+        // release must get the same descriptor there.
+        if self.node.version.is_active(Version::RELEASE_0_5) {
+            let (retyped, kept) = (new.clone(), self.texts_of_inherited_job(old.id)?);
+            let is_chosen = |text: &str, expr: &Expr| {
+                expr.columns().contains(&(at as u32)) && kept.iter().all(|it| it != text)
+            };
+            print_expressions(&mut new, &retyped, &is_chosen, &catalog)?;
+        }
         retype_index_keys(&mut new, &catalog)?;
         check_exclusion_operators(&new, column, ty.ty)?;
         for (at, index) in old.indexes.iter().enumerate() {
@@ -252,23 +267,27 @@ impl Ddl<'_> {
 fn print_expressions(
     table: &mut TableDescriptor,
     bound: &TableDescriptor,
-    is_chosen: &dyn Fn(&Expr) -> bool,
+    is_chosen: &dyn Fn(&str, &Expr) -> bool,
     catalog: &SessionCatalog,
 ) -> Result<()> {
     let printed = table.clone();
+    for text in expression_texts(table) {
+        let expr = exec_state::expressions::over_table(text, bound, catalog)?;
+        if is_chosen(text, &expr) {
+            *text = exec_state::expressions::rewritten(text, &expr, &printed);
+        }
+    }
+    Ok(())
+}
+
+fn expression_texts(table: &mut TableDescriptor) -> impl Iterator<Item = &mut String> {
     let checks = table.checks.iter_mut().map(|check| &mut check.expr);
     let indexes = table.indexes.iter_mut().flat_map(IndexDescriptor::texts_mut);
     let generated = table.columns.iter_mut().filter_map(|column| match &mut column.generated {
         Generated::Stored { expr } => Some(expr),
         _ => None,
     });
-    for text in checks.chain(indexes).chain(generated).chain(table.ttl.expression_mut()) {
-        let expr = exec_state::expressions::over_table(text, bound, catalog)?;
-        if is_chosen(&expr) {
-            *text = exec_state::expressions::rewritten(text, &expr, &printed);
-        }
-    }
-    Ok(())
+    checks.chain(indexes).chain(generated).chain(table.ttl.expression_mut())
 }
 
 /// Checks that the expressions that use a column are still valid with its new type.
