@@ -25,6 +25,7 @@ def main() -> int:
         for seed in range(options.first, options.first + options.seeds):
             try:
                 servers.check(seed)
+                print(f"seed {seed} has passed", flush=True)
             except Difference as difference:
                 failed.append(seed)
                 print(f"seed {seed}: {difference}", *(difference.script if options.script else []), sep="\n", flush=True)
