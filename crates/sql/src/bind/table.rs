@@ -221,18 +221,25 @@ impl Binder<'_> {
     /// [`Binder::default_of`] for a new row of this table. Since PostgreSQL 17, a partition draws from the identity of
     /// its partitioned table.
     pub(crate) fn default_in(&mut self, table: &TableDescriptor, column: &ColumnDescriptor) -> Result<Expr> {
+        let identity = self.inherited_identity(table, column);
+        self.default_of(identity.as_ref().unwrap_or(column))
+    }
+
+    /// The identity column of a table above a partition, which this column of the partition stands for.
+    pub(crate) fn inherited_identity(
+        &self,
+        table: &TableDescriptor,
+        column: &ColumnDescriptor,
+    ) -> Option<ColumnDescriptor> {
         let may_inherit = column.default.is_none() && column.generated == Generated::No && !column.nullable;
         if !may_inherit || !table.is_partition() || !self.compatibility().is_18() {
-            return self.default_of(column);
+            return None;
         }
-        let catalog = self.catalog;
-        let parent = |child: &TableDescriptor| catalog.table_by_id(*child.inheritance.parents.first()?);
-        let identity =
-            std::iter::successors(parent(table), |child| parent(child.as_ref())).find_map(|above| {
-                let same = above.columns.get(above.column_named(&column.name)?)?;
-                matches!(same.generated, Generated::Identity { .. }).then(|| same.clone())
-            });
-        self.default_of(identity.as_ref().unwrap_or(column))
+        let parent = |child: &TableDescriptor| self.catalog.table_by_id(*child.inheritance.parents.first()?);
+        std::iter::successors(parent(table), |child| parent(child.as_ref())).find_map(|above| {
+            let same = above.columns.get(above.column_named(&column.name)?)?;
+            matches!(same.generated, Generated::Identity { .. }).then(|| same.clone())
+        })
     }
 
     /// The value of a column that a statement does not set: its default, the next value of its sequence, or NULL. The

@@ -167,7 +167,8 @@ impl Binder<'_> {
                 let expr = self.default_of(column)?;
                 spec.default = Some(BoundText { text: text.clone(), expr });
             }
-            match &column.generated {
+            let inherited = self.inherited_identity(source, column);
+            match &inherited.as_ref().unwrap_or(column).generated {
                 Generated::Identity { always, sequence } if wanted("identity") => {
                     spec.generated =
                         GeneratedSpec::Identity { always: *always, options: self.options_like(*sequence) };
