@@ -30,6 +30,8 @@ POSITION = re.compile(r"^(SELECT pg_catalog\.setval\('.*'), .*", re.MULTILINE)
 ROWS = re.compile(r"(FROM stdin;\n)((?:.*\n)*?)(\\\.\n)")
 # docs/reference/without-effect.md: each sequence is replicated through the log.
 PERSISTENCE = re.compile(r"(?<=^CREATE )UNLOGGED (?=SEQUENCE)|^    (UN)?LOGGED\n", re.MULTILINE)
+# docs/sql/postgresql-18.md: only PostgreSQL numbers a generated name that another table has. The dump omits a plain one.
+NUMBERED_NOT_NULL = re.compile(r' CONSTRAINT (\w+_not_null\d+|"[^"]+_not_null\d+")(?= NOT NULL)')
 
 Session = psycopg.Connection[Any]
 
@@ -76,11 +78,12 @@ class Servers:
                 raise
 
     def dump(self, session: Session) -> str:
-        """Without comments and the persistence of sequences, and with the rows of each table sorted."""
+        """Without comments and the documented differences, and with the rows of each table sorted."""
         done = self.run("pg_dump", session, "--restrict-key=key")
         if done.returncode or done.stderr:
             raise Difference(f"pg_dump fails: {done.stderr}")
         text = PERSISTENCE.sub("", re.sub(r"^(--.*)?\n", "", done.stdout, flags=re.MULTILINE))
+        text = NUMBERED_NOT_NULL.sub("", text)
         return ROWS.sub(lambda copy: copy[1] + "".join(sorted(copy[2].splitlines(True))) + copy[3], text)
 
     def restore(self, session: Session, dump: str, what: str) -> Session:
