@@ -224,7 +224,11 @@ class Generator:
         # Several rows would get their numbers in the order in which they are stored.
         if self.query(f"SELECT count(*) FROM {table}")[0] < 2:
             actions += [f"ADD {self.name('c')} serial", f"ADD {self.name('c')} integer {self.identity_clause()}"]
-        return f"ALTER TABLE {table} {self.pick(actions)}"
+        action = self.pick(actions)
+        # PostgreSQL cannot restore its own dump if the identity of a child has replaced a default of its parent.
+        if "DROP DEFAULT" in action and self.query("SELECT 1 FROM pg_inherits WHERE inhrelid = %s::regclass", table):
+            raise NothingFits
+        return f"ALTER TABLE {table} {action}"
 
     def alter_table(self) -> str:
         table = self.pick(self.relations("rp"))
