@@ -15,8 +15,6 @@ use datum::{Buckets, Datum, RowLayout, Shards};
 
 use crate::{ColumnId, IndexDescriptor, IndexId, IndexKey, IndexKeyKind, TableDescriptor};
 
-/// First byte of routing keys.
-pub const ROUTING_PREFIX: u8 = 0x01;
 /// First byte of system keys.
 pub const SYSTEM_PREFIX: u8 = 0x02;
 /// First byte of user tables' keys.

@@ -10,7 +10,7 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_operators::{Calls, Cx, RoutineRunner, StatementState};
 use exec_state::api::Startup;
-use exec_state::hot_rows::Guard;
+use exec_state::hot_rows::ReadLocking;
 use exec_state::node::Node;
 use exec_state::settings::{Identity, Settings};
 use exec_state::state::builds::records::{Details, Origin};
@@ -105,7 +105,7 @@ impl BuildContext {
         let tx = Tx::detached(&self.node.catalog, at, catalog.clone()).await?;
         let (began, begun) = self.details.origin.times;
         let (fast, identity, format) = self.shared.change_settings(|settings| {
-            (settings.fast().clone(), settings.identity().clone(), settings.format_at(began))
+            (settings.cached().clone(), settings.identity().clone(), settings.format_at(began))
         });
         let (user, database) = (identity.current(), self.shared.database);
         let rights =
@@ -121,7 +121,7 @@ impl BuildContext {
             format,
             began,
             begun,
-            Guard::Nothing,
+            ReadLocking::Nothing,
             Arc::default(),
         );
         let (session, calls) = (Arc::new(session), Calls::new(self.runner, 0));

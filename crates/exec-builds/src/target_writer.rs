@@ -114,7 +114,7 @@ async fn commit(context: &BuildContext, run: &PieceRun, entries: Entries) -> Res
     let pairs = entries.into_pairs();
     let mut batches = Vec::new();
     for batch in pairs.chunks(keys_max) {
-        batches.push(exec_operators::dml::erased(run.write(batch)));
+        batches.push(exec_operators::dml::boxed(run.write(batch)));
     }
     futures::stream::iter(batches).buffer_unordered(BATCHES_AT_ONCE.get()).try_collect::<()>().await?;
     Ok(())

@@ -252,7 +252,7 @@ impl<'c> Task<'c> {
         let rows = decode(&self.table, stored, cx)?;
         let rows: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
         let mut owner = AsOwner::restricted(&self.table, cx);
-        exec_operators::dml::erased(regional_keys::check_built(&self.table, *index, &rows, owner.cx())).await
+        exec_operators::dml::boxed(regional_keys::check_built(&self.table, *index, &rows, owner.cx())).await
     }
 
     async fn check_chunk(&self, stored: &[(Key, Bytes)], cx: &mut Cx<'_>) -> Result<()> {

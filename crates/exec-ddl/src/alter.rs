@@ -26,7 +26,7 @@ impl Ddl<'_> {
             }
             match action {
                 AlterAction::SetSharding(changes) => {
-                    exec_operators::dml::erased(self.alter_sharding(alter, changes)).await?
+                    exec_operators::dml::boxed(self.alter_sharding(alter, changes)).await?
                 }
                 _ => self.alter_with_descendants(alter, action).await?,
             }
@@ -75,7 +75,7 @@ impl Ddl<'_> {
             }
             AlterAction::ValidateConstraint(name) => self.validate_constraint(&old, name).await,
             AlterAction::AlterConstraint { name, deferrable, initially_deferred, enforced } => {
-                exec_operators::dml::erased(self.alter_constraint(
+                exec_operators::dml::boxed(self.alter_constraint(
                     &old,
                     name,
                     *deferrable,
@@ -85,7 +85,7 @@ impl Ddl<'_> {
                 .await
             }
             AlterAction::SetExpression { name, text } => {
-                exec_operators::dml::erased(self.set_column_expression(&old, name, text)).await
+                exec_operators::dml::boxed(self.set_column_expression(&old, name, text)).await
             }
             AlterAction::Name(change) => self.change_table_name(&old, change),
             AlterAction::SetOptions(options) => {

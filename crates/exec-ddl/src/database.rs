@@ -38,7 +38,7 @@ impl Ddl<'_> {
         let collation =
             self.database_collation(options, filled.as_ref().map(|it| it.name.as_str()).or(template));
         if let Some(template) = filled {
-            exec_operators::dml::erased(self.copy_database(&template, name, &owner, collation)).await?;
+            exec_operators::dml::boxed(self.copy_database(&template, name, &owner, collation)).await?;
             return self.set_database_options(name, options);
         }
         let id = self.next_id().await?;
@@ -93,7 +93,7 @@ impl Ddl<'_> {
             AlterDatabase::Name(NameChange::Schema(_)) => return Ok(()),
             AlterDatabase::Options(options) => return self.set_database_options(name, options),
             AlterDatabase::Regions(change) => {
-                return exec_operators::dml::erased(
+                return exec_operators::dml::boxed(
                     self.change_regions(&database, std::slice::from_ref(change)),
                 )
                 .await;

@@ -211,7 +211,7 @@ async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &mut Cx<'_>)
         }
         if table.region_column().is_some() {
             let rows: Vec<_> = rows.rows().collect();
-            exec_operators::dml::erased(exec_operators::dml::regional_keys::check_built(
+            exec_operators::dml::boxed(exec_operators::dml::regional_keys::check_built(
                 table, index, &rows, cx,
             ))
             .await?;

@@ -176,11 +176,11 @@ impl Ddl<'_> {
                 Statement::Grant(grant) => self.grant(grant).await?,
                 Statement::Extension(change) => self.change_extension(change).await?,
                 Statement::Auxiliary(change) => {
-                    exec_operators::dml::erased(self.change_auxiliary(change)).await?
+                    exec_operators::dml::boxed(self.change_auxiliary(change)).await?
                 }
                 Statement::Policy(change) => self.policy(change).await?,
                 Statement::Publication(change) => {
-                    exec_operators::dml::erased(self.publication(change)).await?
+                    exec_operators::dml::boxed(self.publication(change)).await?
                 }
                 Statement::Trigger(change) => self.trigger_with_partitions(change).await?,
                 Statement::Owned { roles, new_owner: Some(owner), .. } => {
@@ -251,7 +251,7 @@ impl Ddl<'_> {
     /// Makes the changes of the catalog so far visible to later reads and writes of this statement.
     pub fn refresh(&mut self) {
         let old = &self.state.session;
-        let path = self.shared.change_settings(|settings| settings.fast().search_path.clone());
+        let path = self.shared.change_settings(|settings| settings.cached().search_path.clone());
         let (database, temporary) = (old.catalog.database, self.shared.temporary());
         let catalog = SessionCatalog::new(self.tx.catalog.clone(), database, &old.user, &path, temporary)
             .with_compatibility(old.catalog.compatibility);
@@ -265,7 +265,7 @@ impl Ddl<'_> {
             old.format.clone(),
             old.transaction_ts,
             old.statement_ts,
-            old.guard,
+            old.read_locking,
             old.recorded.clone(),
         );
         next.join_transaction_of(old);

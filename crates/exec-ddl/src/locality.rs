@@ -7,7 +7,7 @@ use std::sync::Arc;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
-use exec_operators::dml::erased;
+use exec_operators::dml::boxed;
 use exec_state::api::Severity;
 use exec_state::expressions::{default_value, over_table, rewritten};
 use sql::statement::AlterTable;
@@ -30,7 +30,7 @@ impl Ddl<'_> {
         let changes: Vec<OptionChange> =
             options.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
         if names_locality(&changes) {
-            erased(self.choose_locality(table, &changes)).await?;
+            boxed(self.choose_locality(table, &changes)).await?;
             if value_of(&changes, LOCALITY_COLUMN).is_none() {
                 hide_region_column(table);
             }
@@ -76,7 +76,7 @@ impl Ddl<'_> {
             let mut new = (*old).clone();
             self.choose_locality(&mut new, changes).await?;
             if new.locality != old.locality {
-                erased(self.move_table(&old, new)).await?;
+                boxed(self.move_table(&old, new)).await?;
             }
         }
         Ok(())
@@ -102,7 +102,7 @@ impl Ddl<'_> {
         meanings.map_or(Ok(()), |meanings| self.check_meanings(&meanings))?;
         let hidden = old.region_ordinal().filter(|at| old.columns[*at].hidden).and(old.region_column());
         match hidden.filter(|id| new.region_column() != Some(*id)) {
-            Some(id) => erased(self.alter_drop_column(&new, id, false)).await,
+            Some(id) => boxed(self.alter_drop_column(&new, id, false)).await,
             None => Ok(()),
         }
     }

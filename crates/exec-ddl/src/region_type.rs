@@ -59,7 +59,7 @@ impl Ddl<'_> {
             && self.catalog().regions_of(database).is_some()
             && self.catalog().schema(database, "public").is_some()
         {
-            exec_operators::dml::erased(self.region_type(database)).await?;
+            exec_operators::dml::boxed(self.region_type(database)).await?;
         }
         Ok(())
     }

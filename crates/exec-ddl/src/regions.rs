@@ -10,7 +10,7 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::regions::REGIONS_MAX;
 use datum::{Error, Result};
-use exec_operators::dml::erased;
+use exec_operators::dml::boxed;
 use exec_state::api::Severity;
 use sql::statement::RegionChange;
 
@@ -25,7 +25,7 @@ impl Ddl<'_> {
         let changes: Vec<RegionChange> =
             options.iter().filter_map(|(name, value)| RegionChange::of_option(name, value)).collect();
         match self.catalog().database(name).cloned() {
-            Some(database) if !changes.is_empty() => erased(self.change_regions(&database, &changes)).await,
+            Some(database) if !changes.is_empty() => boxed(self.change_regions(&database, &changes)).await,
             _ => Ok(()),
         }
     }
@@ -56,7 +56,7 @@ impl Ddl<'_> {
             return old.map_or(Ok(()), |old| self.remove(old.enum_type));
         };
         if old.is_none_or(|old| old.regions != new.regions) {
-            erased(self.renew_region_type(database.id, &new)).await?;
+            boxed(self.renew_region_type(database.id, &new)).await?;
         }
         if new.is_restricted && !old.is_some_and(|old| old.is_restricted) {
             self.move_tables(database, |table| table.locality.is_none()).await?;
@@ -175,7 +175,7 @@ impl Ddl<'_> {
         }
         all.regions.retain(|other| *other != region);
         check_goal(&all)?;
-        erased(self.require_unused_region(database, &all, &region)).await?;
+        boxed(self.require_unused_region(database, &all, &region)).await?;
         all.dropped.push(region);
         Ok((!is_last).then_some(all))
     }
@@ -223,7 +223,7 @@ impl Ddl<'_> {
             if table.kind == RelationKind::Table && !self.is_temporary(table.schema) && is_moved(&table) {
                 self.require_connection(database, &table)?;
                 let old = self.table(table.id)?;
-                erased(self.move_table(&old, TableDescriptor { locality: None, ..(*old).clone() })).await?;
+                boxed(self.move_table(&old, TableDescriptor { locality: None, ..(*old).clone() })).await?;
             }
         }
         Ok(())

@@ -58,7 +58,7 @@ impl Ddl<'_> {
                     "changing the locality and the distribution column in one statement",
                 ));
             }
-            return exec_operators::dml::erased(self.alter_locality(alter, changes)).await;
+            return exec_operators::dml::boxed(self.alter_locality(alter, changes)).await;
         }
         let table = self.table(alter.table.id)?;
         let sharding = self.changed_sharding(&table, changes)?;

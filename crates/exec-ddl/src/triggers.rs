@@ -136,7 +136,7 @@ impl Ddl<'_> {
             let table = self.table(*id)?;
             if !table.triggers.is_empty() {
                 let operation = Operation { table: &table, event: TriggerEvent::Truncate, assigned: &[] };
-                exec_operators::dml::erased(operation.fire_statement(timing, &mut self.cx())).await?;
+                exec_operators::dml::boxed(operation.fire_statement(timing, &mut self.cx())).await?;
             }
         }
         Ok(())

@@ -6,7 +6,7 @@
 
 use base::Span;
 use catalog::Place;
-use exec_state::hot_rows::Guard;
+use exec_state::hot_rows::ReadLocking;
 use sql::plan::{Plan, PlanKind, Query};
 use txn::ScanOptions;
 
@@ -121,7 +121,9 @@ pub(super) fn gathers(
 
 /// Whether dry runs can tell what the statement reads, and their reads could save round trips.
 fn allows_dry_runs(cx: &Cx<'_>) -> bool {
-    cx.txn.may_batch_far_reads() && cx.session().guard != Guard::All && cx.state.substitutes.is_none()
+    cx.txn.may_batch_far_reads()
+        && cx.session().read_locking != ReadLocking::All
+        && cx.state.substitutes.is_none()
 }
 
 /// Whether a plan reads a table of which another node leads a range.

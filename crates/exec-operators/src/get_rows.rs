@@ -7,7 +7,7 @@ use base::Key;
 use bytes::Bytes;
 use datum::Result;
 use datum::error::sqlstate;
-use exec_state::hot_rows::{AccessPath, Guard, GuardPlan, KEYS_MAX};
+use exec_state::hot_rows::{AccessPath, GuardPlan, KEYS_MAX, ReadLocking};
 use exec_state::planted::{self, Bug};
 use exec_state::remedies::{self, ReadRemedy};
 use proto::{LockOptions, LockStrength, LockWait};
@@ -34,22 +34,22 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
     let is_one_of_many = cx.state.reads_in_batches || cx.txn.has_guessed_keys;
     let may_queue = keys.len() == 1 && !is_one_of_many && !planted::on(Bug::TakeNoTurns);
     let writes_back = || may_queue && node.contention.rmw_prediction.writes_back(path);
-    let guard = cx.session().guard;
+    let read_locking = cx.session().read_locking;
     if cx.state.dry_run.is_some() {
         // The real run would ask for its place in the queue, whatever is in memory.
-        let queues = remedies::for_read(guard, GuardPlan::default, writes_back) == ReadRemedy::Queue;
+        let queues = remedies::for_read(read_locking, GuardPlan::default, writes_back) == ReadRemedy::Queue;
         return if queues { Err(dry_run::stopped()) } else { cx.txn.get_plain(keys).await };
     }
-    match guard {
-        Guard::Nothing => return cx.txn.get_plain(keys).await,
-        Guard::Hot => cx.txn.seen.note(path, keys),
-        Guard::All => {}
+    match read_locking {
+        ReadLocking::Nothing => return cx.txn.get_plain(keys).await,
+        ReadLocking::Hot => cx.txn.seen.note(path, keys),
+        ReadLocking::All => {}
     }
     let hot = || match node.contention.hot_rows.is_cold() || keys.len() > KEYS_MAX {
         true => GuardPlan::default(),
         false => node.contention.hot_rows.guard_plan(path, keys, node.env.clock().monotonic()),
     };
-    let needs_gate = match remedies::for_read(guard, hot, writes_back) {
+    let needs_gate = match remedies::for_read(read_locking, hot, writes_back) {
         ReadRemedy::None => return cx.txn.get(keys, None).await,
         ReadRemedy::Queue => return Ok(vec![cx.txn.get_in_turn(&keys[0]).await?]),
         ReadRemedy::Lock { gate } => gate,

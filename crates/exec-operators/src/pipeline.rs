@@ -15,7 +15,7 @@ use base::Span;
 use base::version::Version;
 use datum::{Result, RowLayout, Type};
 use exec_state::counters::ScanTarget;
-use exec_state::hot_rows::Guard;
+use exec_state::hot_rows::ReadLocking;
 use exec_state::{bounds, pushdown};
 use proto::BoxFuture;
 use sql::plan::{Plan, Scan, SortKey};
@@ -142,7 +142,7 @@ impl Pipeline {
         let reads_plainly = !scan.skips_locked && scan.limit.is_none() && scan.early_end.is_none();
         let has_few_spans =
             scan.bounds.len() <= BOUNDS_MAX.get() && scan.bounds.iter().all(|b| b.any.is_none());
-        let may_lock = cx.session().guard == Guard::All || cx.state.substitutes.is_some();
+        let may_lock = cx.session().read_locking == ReadLocking::All || cx.state.substitutes.is_some();
         if !reads_plainly || !has_few_spans || may_lock || shards::is_merged(scan) {
             return Ok(None);
         }

@@ -19,7 +19,7 @@ use datum::row::Decoder;
 use datum::{Batch, Result};
 use exec_state::counters::ScanTarget;
 use exec_state::error::not_obtained_in;
-use exec_state::hot_rows::{AccessPath, Guard};
+use exec_state::hot_rows::{AccessPath, ReadLocking};
 use exec_state::{bounds, pushdown};
 use proto::{LockOptions, LockStrength, LockWait, ScanRows};
 use sql::plan::{self, LockWaitPolicy, RowLock};
@@ -123,7 +123,7 @@ impl Operator for Scan<'_> {
                 && !cx.txn.is_relaxed()
             {
                 // If the table cannot be locked, validation is left to protect the other rows.
-                crate::dml::erased(cx.lock_instead_of_rows(self.plan.table.id)).await?;
+                crate::dml::boxed(cx.lock_instead_of_rows(self.plan.table.id)).await?;
                 self.stop_locking();
             }
             let Some(open) = &mut self.open else { return Ok(None) };
@@ -200,7 +200,9 @@ impl Open {
         let lock = match lock {
             Some((lock, wait)) => Some(lock_options(lock, wait, cx)),
             // After many retries of the transaction, it locks its rows so that others wait.
-            None if cx.session().guard == Guard::All && plan.bounds.iter().all(|b| !b.eq.is_empty()) => {
+            None if cx.session().read_locking == ReadLocking::All
+                && plan.bounds.iter().all(|b| !b.eq.is_empty()) =>
+            {
                 Some(LockOptions::new(LockStrength::NoKeyUpdate, LockWait::Wait(LOCK_WAIT_MAX)))
             }
             None => None,
@@ -223,7 +225,7 @@ impl Open {
         let mut search = None;
         let points = match candidates {
             None if plan.finds_homes() => {
-                let found = crate::dml::erased(homes::row_keys(plan, &layout, filter.as_ref(), cx)).await?;
+                let found = crate::dml::boxed(homes::row_keys(plan, &layout, filter.as_ref(), cx)).await?;
                 search = found.1;
                 Some(found.0)
             }
@@ -657,7 +659,7 @@ impl Fetcher {
         };
         for regions in rounds {
             let Some(misses) = Misses::new(&regions, keys, &values) else { continue };
-            let Some(found) = crate::dml::erased(self.read(&misses.keys, keys.len(), cx)).await? else {
+            let Some(found) = crate::dml::boxed(self.read(&misses.keys, keys.len(), cx)).await? else {
                 return Ok(None);
             };
             misses.fill(found, &mut values);

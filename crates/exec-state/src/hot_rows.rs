@@ -47,7 +47,7 @@ base::threshold! {
 
 /// Which rows a statement locks before it returns them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Guard {
+pub enum ReadLocking {
     /// No rows.
     Nothing,
     /// Hot rows.

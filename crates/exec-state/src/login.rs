@@ -149,7 +149,7 @@ impl Node {
             // A subscriber chooses its commands by the version, and the replication protocol is that of PostgreSQL 15.
             settings.force(Compatibility::SETTING, Compatibility::Holdfast.name());
         }
-        let enforced = settings.fast().enforce_privileges;
+        let enforced = settings.cached().enforce_privileges;
         let rights = Rights::new(catalog.clone(), None, database.id, (role.id, &role.name), enforced);
         if startup.is_replication && !role.replication && !rights.user.unrestricted {
             return Err(denied("must be superuser or replication role to start walsender"));

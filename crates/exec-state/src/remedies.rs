@@ -15,7 +15,7 @@
 //! time or ends in 40001, but never gives a wrong result, because the commit validates the transaction in any case.
 //! `docs/internals/conflicts.md` explains the choices.
 
-use crate::hot_rows::{Guard, GuardPlan};
+use crate::hot_rows::{GuardPlan, ReadLocking};
 
 /// After this number of replays a transaction locks all rows that it reads by key, and defers no increments.
 const PESSIMISTIC_AFTER: u32 = 4;
@@ -71,16 +71,16 @@ impl Situation {
     }
 
     /// Which rows a statement locks before it returns them.
-    pub fn guard(self) -> Guard {
+    pub fn read_locking(self) -> ReadLocking {
         // Under READ COMMITTED, a row that was only shown causes no conflict.
         if self.is_read_only || !self.wants_replay || self.keeps_old_snapshot || self.is_read_committed {
-            Guard::Nothing
+            ReadLocking::Nothing
         } else if self.replays >= PESSIMISTIC_AFTER {
-            Guard::All
+            ReadLocking::All
         } else if self.is_autocommit {
-            Guard::Nothing
+            ReadLocking::Nothing
         } else {
-            Guard::Hot
+            ReadLocking::Hot
         }
     }
 
@@ -103,14 +103,14 @@ impl Situation {
 /// Chooses for one read by key. `hot` tells which locks recent conflicts suggest, and `writes_back` whether this is a
 /// single row that the transaction will probably write. Both take a mutex, so they are called only if they matter.
 pub fn for_read(
-    guard: Guard,
+    read_locking: ReadLocking,
     hot: impl FnOnce() -> GuardPlan,
     writes_back: impl FnOnce() -> bool,
 ) -> ReadRemedy {
-    match guard {
-        Guard::Nothing => ReadRemedy::None,
-        Guard::All => ReadRemedy::Lock { gate: false },
-        Guard::Hot => {
+    match read_locking {
+        ReadLocking::Nothing => ReadRemedy::None,
+        ReadLocking::All => ReadRemedy::Lock { gate: false },
+        ReadLocking::Hot => {
             let plan = hot();
             if plan.rows {
                 ReadRemedy::Lock { gate: plan.gate }
@@ -140,12 +140,12 @@ mod tests {
     #[test]
     fn remedies_get_stronger_with_the_replays() {
         let choices = |it: Situation| {
-            (it.guard(), it.defers_counters(), it.escalates(false), it.replays_again(32, false))
+            (it.read_locking(), it.defers_counters(), it.escalates(false), it.replays_again(32, false))
         };
-        assert_eq!(choices(block(3)), (Guard::Hot, true, false, true));
-        assert_eq!(choices(block(4)), (Guard::All, false, false, true));
-        assert_eq!(choices(block(8)), (Guard::All, false, true, true));
-        assert_eq!(choices(block(32)), (Guard::All, false, true, false));
+        assert_eq!(choices(block(3)), (ReadLocking::Hot, true, false, true));
+        assert_eq!(choices(block(4)), (ReadLocking::All, false, false, true));
+        assert_eq!(choices(block(8)), (ReadLocking::All, false, true, true));
+        assert_eq!(choices(block(32)), (ReadLocking::All, false, true, false));
         assert!(Situation { escalated_replays: 1, ..block(32) }.replays_again(32, false));
     }
 
@@ -159,7 +159,7 @@ mod tests {
     #[test]
     fn a_hot_row_is_locked_and_not_queued_for() {
         let read = |situation: Situation, rows: bool, writes_back: bool| {
-            for_read(situation.guard(), || GuardPlan { rows, gate: rows }, || writes_back)
+            for_read(situation.read_locking(), || GuardPlan { rows, gate: rows }, || writes_back)
         };
         assert_eq!(read(block(0), true, true), ReadRemedy::Lock { gate: true });
         assert_eq!(read(block(0), false, true), ReadRemedy::Queue);

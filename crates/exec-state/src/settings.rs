@@ -372,7 +372,7 @@ base::threshold! {
 
 /// Parsed values of the settings that every statement uses.
 #[derive(Clone, Debug, Default)]
-pub struct Fast {
+pub struct CachedSettings {
     /// compatibility
     pub compatibility: Compatibility,
     /// statement_timeout
@@ -429,7 +429,7 @@ pub struct Settings {
     format: Arc<FormatSettings>,
     /// `format` has them too while `compatibility` asks for that.
     tid_numbers: Option<Arc<TidNumbers>>,
-    fast: Arc<Fast>,
+    cached: Arc<CachedSettings>,
     identity: Arc<Identity>,
     /// Increases with every change: plans from before it are outdated.
     pub generation: u64,
@@ -443,11 +443,11 @@ impl Default for Settings {
             custom: Arc::default(),
             format: Arc::new(FormatSettings::default()),
             tid_numbers: None,
-            fast: Arc::default(),
+            cached: Arc::default(),
             identity: Arc::default(),
             generation: 0,
         };
-        settings.refresh_fast();
+        settings.refresh_cached();
         settings
     }
 }
@@ -525,12 +525,12 @@ impl Settings {
     }
 
     /// The settings that every statement uses.
-    pub fn fast(&self) -> &Arc<Fast> {
-        &self.fast
+    pub fn cached(&self) -> &Arc<CachedSettings> {
+        &self.cached
     }
 
-    fn refresh_fast(&mut self) {
-        self.fast = Arc::new(Fast {
+    fn refresh_cached(&mut self) {
+        self.cached = Arc::new(CachedSettings {
             compatibility: self.compatibility(),
             statement_timeout: self.timeout("statement_timeout"),
             lock_timeout: self.timeout("lock_timeout"),
@@ -652,7 +652,7 @@ impl Settings {
     /// Sets a value that comes from the node's configuration.
     pub fn force(&mut self, name: &str, value: &str) {
         self.show(name, value);
-        self.refresh_fast();
+        self.refresh_cached();
     }
 
     /// The same for a setting that is only shown.
@@ -676,7 +676,7 @@ impl Settings {
     pub fn with_chosen(values: &[(String, String)]) -> Result<Settings> {
         let mut settings =
             Settings { defaults: Arc::new(values.iter().cloned().collect()), ..Settings::default() };
-        settings.refresh_fast();
+        settings.refresh_cached();
         settings.refresh_format().map(|()| settings)
     }
 
@@ -696,7 +696,7 @@ impl Settings {
         Arc::make_mut(&mut self.values).retain(|name, _| !is_superuser && is_for_superusers(name));
         // The defaults were checked when they were set.
         let _ = self.refresh_format();
-        self.refresh_fast();
+        self.refresh_cached();
         self.generation += 1;
     }
 
@@ -738,7 +738,7 @@ impl Settings {
 
     fn changed(&mut self, key: &str) -> Result<()> {
         self.generation += 1;
-        self.refresh_fast();
+        self.refresh_cached();
         match key {
             "TimeZone"
             | "DateStyle"

@@ -23,7 +23,7 @@ impl Node {
     pub fn note_shown_conflict(&self, session: &SessionShared, asked: Option<IsolationLevel>) {
         let is_unasked = asked != Some(IsolationLevel::Serializable)
             && !session.is_read_committed()
-            && !session.change_settings(|settings| settings.fast().compatibility.is_18());
+            && !session.change_settings(|settings| settings.cached().compatibility.is_18());
         let mut databases = self.unasked_conflicts.lock();
         if is_unasked && databases.len() < DATABASES_MAX && databases.insert(session.database_name.clone()) {
             tracing::warn!("{}", advice(&session.database_name));

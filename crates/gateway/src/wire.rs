@@ -49,7 +49,7 @@ impl<W: AsyncWrite + Unpin + Send> Wire<W> {
     /// future can be dropped at any time.
     pub async fn pass_notices(&self, session: &SessionShared, encoding: Option<&'static Encoding>) {
         loop {
-            session.told().await;
+            session.progress_noticed().await;
             // A busy statement has used up the task's cooperative budget whenever this is polled.
             let written = Box::pin(tokio::task::coop::unconstrained(self.write_notices(session, encoding)));
             if written.await.is_err() {
@@ -65,7 +65,7 @@ impl<W: AsyncWrite + Unpin + Send> Wire<W> {
     ) -> std::io::Result<()> {
         let mut writer = self.0.lock().await;
         let mut out = Out { buf: BytesMut::new(), encoding };
-        for notice in session.take_told() {
+        for notice in session.take_progress_notices() {
             out.message(PgWireBackendMessage::NoticeResponse(notice_response(Severity::Notice, &notice)));
         }
         writer.notices.extend_from_slice(&out.buf);

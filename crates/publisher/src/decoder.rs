@@ -189,9 +189,9 @@ fn client(caller: &Caller) -> Client {
     let settings = caller.session.settings();
     Client {
         format: caller.format.clone(),
-        search_path: settings.fast().search_path.clone(),
+        search_path: settings.cached().search_path.clone(),
         user: caller.rights.user.role.name.clone(),
-        encoding: settings.fast().client_encoding,
+        encoding: settings.cached().client_encoding,
     }
 }
 

@@ -298,11 +298,6 @@ impl Leaseholder {
         futures::future::join(self.0.take_back_all(), self.0.take_back_replica_leases()).await;
     }
 
-    /// Other replicas may have served reads up to `mark`: no write at or below it will be accepted.
-    pub fn raise_low_water_mark(&self, mark: Timestamp) {
-        self.0.ts_cache.raise_low_water(mark);
-    }
-
     /// Forgets which keys were read at or below `upto`. From now on those reads count for all keys.
     pub fn trim_ts_cache(&self, upto: Timestamp) {
         self.0.ts_cache.trim(upto);

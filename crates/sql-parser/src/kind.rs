@@ -111,10 +111,4 @@ impl StatementKind {
             Ddl(tag) | Session(tag) | Utility(tag) | Job(tag) => tag,
         }
     }
-
-    /// Whether a count of rows follows the tag.
-    pub fn tag_has_count(self) -> bool {
-        use StatementKind::*;
-        matches!(self, Select | Insert | Update | Delete | Merge | Copy | Fetch | Move)
-    }
 }

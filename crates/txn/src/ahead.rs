@@ -3,8 +3,8 @@
 //!
 //! ```text
 //!   want_row, want_scan ──┐
-//!                         ├─► Wanted ── read_ahead ──► one batch ──► Memory ──► get, next_page: now it counts as read
-//!   a read in a dry run ──┘                                 └─ refused: the ordinary read sends its own request
+//!                         ├─► PendingReads ── read_ahead ──► one batch ──► Memory ──► get, next_page: now it counts as read
+//!   a read in a dry run ──┘                                       └─ refused: the ordinary read sends its own request
 //! ```
 //! Wanting the wrong reads costs time, and changes no result.
 
@@ -37,7 +37,7 @@ base::threshold! {
 
 /// The reads of the next batch, in the order in which they were wanted.
 #[derive(Default)]
-pub(crate) struct Wanted {
+pub(crate) struct PendingReads {
     keys: Vec<Key>,
     groups: Vec<Group>,
     /// The position of the group for a program, a direction, the limits, and whether the program runs here.
@@ -65,7 +65,7 @@ pub(crate) fn end_of_dry_run() -> Error {
     Error::Unavailable { waited: Duration::ZERO, why: "a dry run sends no request".into() }
 }
 
-impl Wanted {
+impl PendingReads {
     fn is_full(&self) -> bool {
         self.keys.len() + self.known_spans.len() >= READS_MAX.get() || self.code_bytes >= CODE_BYTES_MAX
     }
@@ -155,22 +155,22 @@ impl Transaction {
     }
 
     /// A read is wanted. Returns the next batch, if that has room for it.
-    fn note_miss(&mut self) -> Option<&mut Wanted> {
+    fn note_miss(&mut self) -> Option<&mut PendingReads> {
         if let Some(run) = &mut self.dry_run {
             run.misses = run.misses.wrapping_add(1);
         }
-        let wanted: &mut Wanted = self.wanted.get_or_insert_default();
+        let wanted: &mut PendingReads = self.pending_reads.get_or_insert_default();
         (!wanted.is_full()).then_some(wanted)
     }
 
     /// Whether the next batch has room for more reads.
     pub fn can_want_more(&self) -> bool {
-        self.wanted.as_ref().is_none_or(|wanted| !wanted.is_full())
+        self.pending_reads.as_ref().is_none_or(|wanted| !wanted.is_full())
     }
 
     /// Drops the wanted reads.
     pub fn forget_wanted(&mut self) {
-        self.wanted = None;
+        self.pending_reads = None;
     }
 
     /// Sends the wanted reads together, at the present snapshot, and returns whether any has got an answer. It waits for
@@ -181,12 +181,12 @@ impl Transaction {
             if self.is_dry_run() {
                 return false;
             }
-            let Some(wanted) = self.wanted.take() else { return false };
+            let Some(wanted) = self.pending_reads.take() else { return false };
             self.send_wanted(*wanted).await.unwrap_or(false)
         })
     }
 
-    async fn send_wanted(&mut self, Wanted { keys, groups, .. }: Wanted) -> Option<bool> {
+    async fn send_wanted(&mut self, PendingReads { keys, groups, .. }: PendingReads) -> Option<bool> {
         self.snapshot().ok()?;
         self.known_or_new()?.make_room();
         let scans = groups.iter().map(Group::scan).collect();

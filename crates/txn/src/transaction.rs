@@ -10,7 +10,7 @@ use base::{Key, Span, Timestamp, TxnId, round_trips};
 use bytes::Bytes;
 use proto::{GuardKind, Piece, Response, TxnRef, UnlockRequest};
 
-use crate::ahead::{DryRun, Wanted};
+use crate::ahead::{DryRun, PendingReads};
 use crate::buffer::{OwnWrites, Savepoint, WriteBuffer};
 use crate::claim::Claims;
 use crate::commit::shell;
@@ -102,7 +102,7 @@ pub struct Transaction {
     /// Answers that need no request: at the snapshot of the statement, and at that of a check.
     pub(crate) memory: Option<Box<Memory>>,
     pub(crate) check_memory: Option<Box<Memory>>,
-    pub(crate) wanted: Option<Box<Wanted>>,
+    pub(crate) pending_reads: Option<Box<PendingReads>>,
     pub(crate) dry_run: Option<DryRun>,
     /// See [`Transaction::refuse_wide_reads`].
     pub(crate) wide_read_refusal: Weak<AtomicBool>,
@@ -154,7 +154,7 @@ impl Transaction {
             rows_read: 0,
             memory: None,
             check_memory: None,
-            wanted: None,
+            pending_reads: None,
             dry_run: None,
             wide_read_refusal: Weak::new(),
             coordinator,

@@ -59,7 +59,7 @@ impl Arbiters {
         while self.ready <= position {
             let count = self.size.of(self.rows.len() - position);
             // A single row makes its own claim, and waits if it must.
-            if count == 1 || super::erased(self.claim(position, count, cx)).await? {
+            if count == 1 || super::boxed(self.claim(position, count, cx)).await? {
                 self.ready = position + count;
                 self.size.advanced();
             } else {

@@ -16,7 +16,7 @@ use super::insert::{conflicting_row, returning, updated_twice};
 use super::key_set::KeySet;
 use super::merge::{Change, merge_action};
 use super::target::Target;
-use super::{TargetRows, build_target, erased, postponed};
+use super::{TargetRows, boxed, build_target, postponed};
 use crate::scan::lock_options;
 use crate::triggers::lookups;
 use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
@@ -68,7 +68,7 @@ impl Operator for ByRow<'_> {
                 let is_many = batch.len() > 1 && cx.txn.may_batch_far_reads();
                 let mut arbiters = if is_many { running.arbiters(self.write, &batch, cx) } else { None };
                 if is_many && let PlanKind::Merge { steps, .. } = &self.write.kind {
-                    erased(running.lock_matched(steps, &batch, cx)).await?;
+                    boxed(running.lock_matched(steps, &batch, cx)).await?;
                 }
                 for (position, input) in batch.rows().enumerate() {
                     if let Some(arbiters) = &mut arbiters {
@@ -78,7 +78,7 @@ impl Operator for ByRow<'_> {
                     let written = running.write(self.write, input, cx).await?;
                     if let Some(watch) = watch {
                         let rows: Vec<&[Datum]> = batch.rows().collect();
-                        erased(lookups::read_ahead(watch, &rows, cx)).await;
+                        boxed(lookups::read_ahead(watch, &rows, cx)).await;
                     }
                     if let Some(row) = written {
                         cx.state.affected += 1;

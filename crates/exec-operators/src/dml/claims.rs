@@ -12,7 +12,7 @@ use proto::{LockOptions, LockPurpose};
 use sql::plan::{LockWaitPolicy, RowLock};
 use sql_eval::EvalContext;
 
-use super::{RowWriter, erased, postponed, violation};
+use super::{RowWriter, boxed, postponed, violation};
 use crate::Cx;
 use crate::scan::lock_options;
 
@@ -98,7 +98,7 @@ pub(super) async fn require_absent(
 ) -> Result<()> {
     if cx.txn.postpones(keys)
         && !writer.is_filling()
-        && erased(postponed::unique_keys(&writer.layout, keys, sources, rows, cx)).await?
+        && boxed(postponed::unique_keys(&writer.layout, keys, sources, rows, cx)).await?
     {
         return Ok(());
     }

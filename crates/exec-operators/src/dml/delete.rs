@@ -46,7 +46,7 @@ impl Operator for Delete<'_> {
                 writer.delete_all(&rows, cx).await?;
                 super::foreign_keys::deleted(self.table, &rows, cx).await?;
                 if many_references::has_many_deleted(cx) {
-                    super::erased(many_references::spill_deleted(cx)).await?;
+                    super::boxed(many_references::spill_deleted(cx)).await?;
                 }
                 cx.state.affected += rows.len() as u64;
                 super::insert::returning(batch.rows(), self.returning, &mut out, cx).await?;

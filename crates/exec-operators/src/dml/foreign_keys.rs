@@ -22,7 +22,7 @@ use sql::plan::{LockWaitPolicy, RowLock};
 use super::references::{self, Reference};
 use super::referencing::{assigned, convert, referencing};
 use super::{
-    RowWriter, erased, many_references, periods, postponed, regional_targets, routing, target, unique,
+    RowWriter, boxed, many_references, periods, postponed, regional_targets, routing, target, unique,
     violation,
 };
 use crate::homes::HomeSearch;
@@ -67,7 +67,7 @@ pub async fn inserted(table: &Arc<TableDescriptor>, rows: &[&[Datum]], cx: &mut 
     validate(table, rows, cx).await?;
     // The checks of a single row stay, because its caller may move them to the queue of triggers.
     if rows.len() > 1 && cx.state.triggers.checks.len() > many_references::WAITING_MAX.get() {
-        erased(many_references::spill_checks(cx)).await?;
+        boxed(many_references::spill_checks(cx)).await?;
     }
     Ok(())
 }
@@ -219,7 +219,7 @@ async fn refers(
     let deferred = cx.session().deferred.clone();
     let waiting = deferred.lock().checks.len() + cx.state.triggers.checks.len();
     if waiting > many_references::WAITING_MAX.get() && !follows_action && may_wait(table, key, cx) {
-        checks = erased(many_references::without_satisfied(checks, cx)).await?;
+        checks = boxed(many_references::without_satisfied(checks, cx)).await?;
     }
     if deferred.lock().is_deferred(key) {
         triggers::check_may_defer(cx)?;
@@ -317,7 +317,7 @@ pub(super) fn referenced_columns(table: &TableDescriptor, cx: &Cx<'_>) -> Result
 pub async fn finish(cx: &mut Cx<'_>) -> Result<()> {
     act_and_check(cx).await?;
     if !cx.state.triggers.queue.is_empty() {
-        erased(triggers::queue::fire(cx)).await?;
+        boxed(triggers::queue::fire(cx)).await?;
     }
     Ok(())
 }
@@ -328,7 +328,7 @@ pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
     loop {
         let is_large = cx.state.triggers.earlier_gone.is_used();
         let gone = match is_large {
-            true => erased(many_references::next_removed(cx)).await?,
+            true => boxed(many_references::next_removed(cx)).await?,
             false => std::mem::take(&mut cx.state.triggers.gone),
         };
         let earlier = unreferenced.len();
@@ -337,18 +337,18 @@ pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
             break;
         }
         for chunk in gone.chunks(references::AHEAD_MAX.get()) {
-            let are_locked = cx.txn.may_batch_far_reads() && erased(references::prepare(chunk, cx)).await?;
+            let are_locked = cx.txn.may_batch_far_reads() && boxed(references::prepare(chunk, cx)).await?;
             for gone in chunk {
-                erased(act(gone, are_locked, &mut unreferenced, cx)).await?;
+                boxed(act(gone, are_locked, &mut unreferenced, cx)).await?;
             }
         }
         if is_large {
-            erased(many_references::settle_unreferenced(&mut unreferenced, earlier, cx)).await?;
+            boxed(many_references::settle_unreferenced(&mut unreferenced, earlier, cx)).await?;
         }
     }
     unique::finish(cx).await?;
     if cx.state.triggers.earlier_checks.is_used() {
-        erased(check_earlier(cx)).await?;
+        boxed(check_earlier(cx)).await?;
     }
     let checks = std::mem::take(&mut cx.state.triggers.checks);
     check_present(&live(checks, cx).await?, cx).await?;
@@ -385,7 +385,7 @@ pub async fn check_deferred(at_commit: bool, cx: &mut Cx<'_>) -> Result<()> {
         check_unreferenced(&unreferenced, cx).await?;
         for event in &due.triggers {
             cx.yield_point().await?;
-            erased(triggers::queue::fire_deferred(event, cx)).await?;
+            boxed(triggers::queue::fire_deferred(event, cx)).await?;
         }
     }
 }
@@ -404,7 +404,7 @@ async fn live(checks: Vec<Check>, cx: &mut Cx<'_>) -> Result<Vec<Check>> {
             if now.storage_id != check.table.storage_id {
                 // The table was truncated or rewritten, so the row has another key, if any.
                 let before = (&*check.table, &key.columns[..]);
-                let found = erased(referencing(&check.values, before, (&now, &key.columns), 1, cx)).await?;
+                let found = boxed(referencing(&check.values, before, (&now, &key.columns), 1, cx)).await?;
                 let values = found.first().map(|row| values_of(&now, &key.columns, row));
                 out.extend(values.map(|values| Check { table: now, values, ..check.clone() }));
                 continue;
@@ -471,7 +471,7 @@ async fn check_present(mut checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
     while let [first, rest @ ..] = checks {
         let count = checks.iter().take(1024).take_while(|check| !periods::has_period(check)).count();
         if count == 0 {
-            erased(periods::check_covered(first, cx)).await?;
+            boxed(periods::check_covered(first, cx)).await?;
             checks = rest;
             continue;
         }
@@ -545,7 +545,7 @@ pub(super) async fn find_targets(checks: &[Check], keys: &[Key], cx: &mut Cx<'_>
         || cx.txn.is_relaxed() && cx.txn.locked_rows() < crate::recheck::LOCKED_ROWS_MAX.get();
     let lock = are_few.then(|| lock_options(RowLock::KeyShare, LockWaitPolicy::Block, cx));
     if keys.iter().any(|key| RegionPlace::of_key(key.as_bytes()).is_some()) {
-        return erased(regional_targets::find(checks, keys, lock, cx)).await;
+        return boxed(regional_targets::find(checks, keys, lock, cx)).await;
     }
     find_keys(checks, keys, lock, cx).await
 }
@@ -557,7 +557,7 @@ pub(super) async fn find_keys(
     lock: Option<LockOptions>,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<bool>> {
-    if cx.txn.postpones(keys) && erased(postponed::targets(checks, keys, lock.is_some(), cx)).await? {
+    if cx.txn.postpones(keys) && boxed(postponed::targets(checks, keys, lock.is_some(), cx)).await? {
         return Ok(vec![true; keys.len()]);
     }
 
@@ -579,8 +579,8 @@ pub(super) fn target_of(
 pub(super) async fn check_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result<()> {
     for chunk in keys.chunks(references::AHEAD_MAX.get()) {
         let is_many = chunk.len() > 1 && cx.txn.may_batch_far_reads();
-        if !(is_many && erased(references::are_unreferenced(chunk, cx)).await?) {
-            erased(check_each_unreferenced(chunk, cx)).await?;
+        if !(is_many && boxed(references::are_unreferenced(chunk, cx)).await?) {
+            boxed(check_each_unreferenced(chunk, cx)).await?;
         }
     }
     Ok(())
@@ -590,7 +590,7 @@ async fn check_each_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> R
     for gone in keys {
         let Some(key) = foreign_key(&gone.child, gone.constraint) else { continue };
         if key.period {
-            erased(periods::check_still_covered(gone, key, cx)).await?;
+            boxed(periods::check_still_covered(gone, key, cx)).await?;
             continue;
         }
         let target = target_of(key, cx.session())?;
@@ -629,7 +629,7 @@ async fn act(
     for reference in references::to(gone, cx)? {
         super::changed::require_same_tables(reference.child.id, cx)?;
         if !are_locked && let Some(entry) = reference.secondary_entry(cx)? {
-            erased(super::claims::lock_removed_targets(vec![entry], cx)).await?;
+            boxed(super::claims::lock_removed_targets(vec![entry], cx)).await?;
         }
         let Reference { child, position, old, new, .. } = reference;
         let key = &child.foreign_keys[position];
@@ -745,7 +745,7 @@ fn has_expressions(table: &TableDescriptor, sets_columns: bool, cx: &Cx<'_>) -> 
 
 async fn delete_rows(table: &Arc<TableDescriptor>, rows: &[Vec<Datum>], cx: &mut Cx<'_>) -> Result<()> {
     if has_triggers(table, cx) {
-        return erased(target::act_on(table, rows, None, cx)).await;
+        return boxed(target::act_on(table, rows, None, cx)).await;
     }
     let writer = RowWriter::new(table, cx)?;
     let rows: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
@@ -777,7 +777,7 @@ async fn set_columns(
     cx: &mut Cx<'_>,
 ) -> Result<()> {
     if has_triggers(table, cx) {
-        return erased(target::act_on(table, rows, Some((columns, values)), cx)).await;
+        return boxed(target::act_on(table, rows, Some((columns, values)), cx)).await;
     }
     let writer = RowWriter::new(table, cx)?;
     let catalog = cx.session().catalog.clone();

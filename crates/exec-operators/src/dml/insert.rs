@@ -93,7 +93,7 @@ async fn make_good_rows(
     let mut error = FirstError::default();
     error.note(made)?;
     if writer.table().home_key().is_some() {
-        super::erased(regional_targets::infer_homes(writer.table(), &mut rows, cx)).await?;
+        super::boxed(regional_targets::infer_homes(writer.table(), &mut rows, cx)).await?;
     }
     for i in 0..rows.len() {
         writer.complete_new(rows.row_mut(i), cx).await?;
@@ -213,8 +213,8 @@ pub(super) async fn conflicting_row(
     // A conflict in the row's own region spares the others (MR9). That look takes no lock, because all keys of a
     // new row must be claimed together.
     if writer.is_regional()
-        && super::erased(conflicts_at_home(writer, row, conflict, cx)).await?
-        && let Some(found) = super::erased(find_conflict(writer, row, conflict, false, cx)).await?
+        && super::boxed(conflicts_at_home(writer, row, conflict, cx)).await?
+        && let Some(found) = super::boxed(find_conflict(writer, row, conflict, false, cx)).await?
     {
         return Ok(Some(found));
     }
@@ -271,7 +271,7 @@ async fn find_conflict(
     let locks_only_row =
         cx.txn.is_relaxed() && purpose == LockPurpose::ClaimOrLock && !indexes.contains(&None);
     let found = match locks_only_row {
-        true => super::erased(claims::find_entries(&keys, cx)).await?,
+        true => super::boxed(claims::find_entries(&keys, cx)).await?,
         false => claims::find(&writer.layout, &keys, &indexes, purpose, cx).await?,
     };
     for ((_, at), value) in candidates.iter().zip(&found) {
@@ -301,14 +301,8 @@ async fn find_conflict(
             let row_key = std::slice::from_ref(&key);
             let mut values = match cx.txn.has_claimed(row_key, LockPurpose::ClaimOrLock) {
                 true => {
-                    super::erased(claims::find(
-                        &writer.layout,
-                        row_key,
-                        &[None],
-                        LockPurpose::ClaimOrLock,
-                        cx,
-                    ))
-                    .await?
+                    super::boxed(claims::find(&writer.layout, row_key, &[None], LockPurpose::ClaimOrLock, cx))
+                        .await?
                 }
                 false => cx.txn.get_now_locked(row_key, lock).await?,
             };

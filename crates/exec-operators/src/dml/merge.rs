@@ -76,7 +76,7 @@ impl<'p> Merge<'p> {
                 Change::Nothing => continue,
                 Change::Insert(new) => {
                     if self.table.home_key().is_some() {
-                        super::erased(super::regional_targets::infer_home(self.table, new, cx)).await?;
+                        super::boxed(super::regional_targets::infer_home(self.table, new, cx)).await?;
                     }
                     writer.complete_new(new, cx).await?;
                     cx.waiting(|cx| writer.check(new, self.checks, cx)).await?;

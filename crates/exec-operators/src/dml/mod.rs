@@ -70,7 +70,7 @@ pub(crate) enum TargetRows {
 
 /// Boxes the future of a rare step and hides its type. So the futures of all statements stay small, and so does the
 /// depth of their types, which the compiler limits.
-pub fn erased<'a, T>(future: impl Future<Output = T> + Send + 'a) -> proto::BoxFuture<'a, T> {
+pub fn boxed<'a, T>(future: impl Future<Output = T> + Send + 'a) -> proto::BoxFuture<'a, T> {
     Box::pin(future)
 }
 

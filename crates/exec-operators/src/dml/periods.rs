@@ -17,7 +17,7 @@ use exec_state::state::deferred::{Check, UnreferencedKey};
 
 use super::foreign_keys::{foreign_key, missing_target, target_of, values_of};
 use super::referencing::{ALL_UNCHANGED, Side, referencing};
-use super::{erased, violation};
+use super::{boxed, violation};
 use crate::Cx;
 
 pub(super) fn has_period(check: &Check) -> bool {
@@ -82,7 +82,7 @@ async fn periods(
 ) -> Result<Vec<Span>> {
     let (others, period) = columns.split_at(columns.len() - 1);
     let mut all = Vec::new();
-    for row in erased(referencing(&values[..others.len()], from, (table, others), ALL_UNCHANGED, cx)).await? {
+    for row in boxed(referencing(&values[..others.len()], from, (table, others), ALL_UNCHANGED, cx)).await? {
         for value in values_of(table, period, &row).iter().filter(|value| !value.is_null()) {
             all.extend(range::spans(value)?.list);
         }

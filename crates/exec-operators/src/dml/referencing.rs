@@ -121,7 +121,7 @@ pub(super) async fn referencing(
     let members = cx.session().catalog.snapshot.with_descendants(child.id);
     for member in members.iter().filter(|member| !member.is_partitioned()) {
         let own: Vec<ColumnId> = columns.iter().filter_map(|id| member.same_column(child, *id)).collect();
-        for row in super::erased(stored_rows(key, target, (member, &own), max, cx)).await? {
+        for row in super::boxed(stored_rows(key, target, (member, &own), max, cx)).await? {
             out.push(writer.row_of(member.id, row, cx)?);
         }
         if out.len() >= max {
@@ -187,7 +187,7 @@ async fn stored_rows(
     // Under READ COMMITTED a row may have gone, or got another key, before it was locked.
     let mut is_stable = !cx.txn.is_relaxed() || rows.len() == keys.len() && rows.iter().all(is_exact);
     while !is_stable {
-        let (again, now) = super::erased(search.run(cx)).await?;
+        let (again, now) = super::boxed(search.run(cx)).await?;
         is_stable = again == keys && now.len() == again.len();
         (keys, rows) = (again, now);
     }

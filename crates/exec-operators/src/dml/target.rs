@@ -213,7 +213,7 @@ impl<'p> Target<'p> {
         cx: &mut Cx<'_>,
     ) -> Result<bool> {
         if let Some(triggers) = self.tree_triggers() {
-            return super::erased(triggers.before(old, new, cx)).await;
+            return super::boxed(triggers.before(old, new, cx)).await;
         }
         let timing = if self.writer.is_some() { TriggerTiming::Before } else { TriggerTiming::InsteadOf };
         let continues = self.operation(event).before_row(timing, old, new, cx).await?;
@@ -229,7 +229,7 @@ impl<'p> Target<'p> {
         cx: &mut Cx<'_>,
     ) -> Result<()> {
         match self.tree_triggers() {
-            Some(triggers) => super::erased(triggers.after(self.operation(event), rows, keys, cx)).await,
+            Some(triggers) => super::boxed(triggers.after(self.operation(event), rows, keys, cx)).await,
             None => self.operation(event).after_row(rows, keys, cx).await,
         }
     }
@@ -246,7 +246,7 @@ impl<'p> Target<'p> {
             row[*at] = value;
         }
         if policy == RowStep::InsertPolicy && self.table.home_key().is_some() {
-            super::erased(super::regional_targets::infer_home(self.table, row, cx)).await?;
+            super::boxed(super::regional_targets::infer_home(self.table, row, cx)).await?;
         }
         writer.complete_new(row, cx).await?;
         self.run(policy, (row, &[]), cx).await?;

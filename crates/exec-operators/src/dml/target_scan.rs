@@ -99,7 +99,7 @@ impl Operator for TargetScan<'_> {
             }
             let Some(batch) = self.scan.next(cx).await? else { return Ok(None) };
             if self.locker != Some(Locker::Nobody) {
-                super::erased(self.note_locked(&batch, cx)).await?;
+                super::boxed(self.note_locked(&batch, cx)).await?;
             }
             Ok(Some(batch))
         })

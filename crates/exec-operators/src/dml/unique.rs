@@ -104,7 +104,7 @@ pub(crate) async fn written(
             cx.state.triggers.unique.push(pending);
             cx.state.triggers.unique_bytes += bytes;
             if cx.state.triggers.unique_bytes > WAITING_BYTES_MAX.get() {
-                super::erased(spill(cx)).await?;
+                super::boxed(spill(cx)).await?;
             }
         }
     }
@@ -118,7 +118,7 @@ fn is_violation(error: &Error) -> bool {
 /// At the end of a statement: checks deferrable keys, or passes them on to COMMIT.
 pub(crate) async fn finish(cx: &mut Cx<'_>) -> Result<()> {
     if cx.state.triggers.earlier_unique.is_used() {
-        super::erased(finish_earlier(cx)).await?;
+        super::boxed(finish_earlier(cx)).await?;
     }
     cx.state.triggers.unique_bytes = 0;
     for pending in std::mem::take(&mut cx.state.triggers.unique) {
@@ -126,7 +126,7 @@ pub(crate) async fn finish(cx: &mut Cx<'_>) -> Result<()> {
         if deferred.lock().defers(pending.constraint, pending.rules.initially_deferred) {
             deferred.lock().unique.push(Arc::new(pending));
         } else {
-            super::erased(check_waiting(&pending, cx)).await?;
+            super::boxed(check_waiting(&pending, cx)).await?;
         }
     }
     Ok(())
@@ -138,7 +138,7 @@ pub(crate) async fn check_deferred(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Res
     if now.is_some_and(|now| now.storage_id == pending.table.storage_id && now.index(pending.index).is_some())
     {
         match cx.txn.is_relaxed() {
-            true => super::erased(check_waiting(pending, cx)).await?,
+            true => super::boxed(check_waiting(pending, cx)).await?,
             false => check(pending, cx).await?,
         }
     }
@@ -188,8 +188,8 @@ async fn finish_earlier(cx: &mut Cx<'_>) -> Result<()> {
             let pending = read_keys(&mut block, cx)?;
             let is_deferred = deferred.lock().defers(pending.constraint, pending.rules.initially_deferred);
             let checked = match is_deferred {
-                true => super::erased(check_deferred(&pending, cx)).await,
-                false => super::erased(check_waiting(&pending, cx)).await,
+                true => super::boxed(check_deferred(&pending, cx)).await,
+                false => super::boxed(check_waiting(&pending, cx)).await,
             };
             match checked {
                 Err(error) if is_deferred && is_violation(&error) => {
@@ -228,7 +228,7 @@ async fn check_waiting(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
             announcing.await
         } else {
             // Beside the scan, so that it costs no round trip.
-            let checking = super::erased(check_key(table, index, key, row, cx));
+            let checking = super::boxed(check_key(table, index, key, row, cx));
             let (others, checked) = tokio::join!(biased; announcing, checking);
             checked.map(|()| others)?
         };
@@ -239,10 +239,10 @@ async fn check_waiting(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
             }
         }
         if !rivals.is_empty() {
-            super::erased(claims::wait_for_rivals(&announced, &rivals, cx)).await?;
+            super::boxed(claims::wait_for_rivals(&announced, &rivals, cx)).await?;
         }
         if is_relaxed || !rivals.is_empty() {
-            super::erased(check_key(table, index, key, row, cx)).await?;
+            super::boxed(check_key(table, index, key, row, cx)).await?;
         }
     }
     Ok(())

@@ -29,7 +29,7 @@ pub(super) async fn note_updates(
         keys.push((layout.row_key(old)?, layout.row_key(new)?));
     }
     let Order { updates, split } = if frees_keys && pairs.len() > 1 {
-        unique_order::order(&super::erased(key_moves(layout, pairs, &keys, cx)).await?)
+        unique_order::order(&super::boxed(key_moves(layout, pairs, &keys, cx)).await?)
     } else {
         Order { updates: (0..pairs.len()).collect(), split: Vec::new() }
     };

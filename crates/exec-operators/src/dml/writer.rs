@@ -302,7 +302,7 @@ impl RowWriter {
                 sources: uniques.iter().map(|&(index, row, _)| KeySource { row, index }).collect(),
             };
             checked =
-                super::erased(regional_keys::twins_to_check(self, &new, rows, Origin::Insert, cx)).await?;
+                super::boxed(regional_keys::twins_to_check(self, &new, rows, Origin::Insert, cx)).await?;
         }
         uniques.retain(|unique| unique.0.is_some() || self.may_be_taken(key(unique)));
         if !self.random.is_empty() {
@@ -333,7 +333,7 @@ impl RowWriter {
         cx.counters().changed(&self.layout.table, change, rows.len());
         if unique::is_needed(self.table()) {
             let rows = rows.iter().map(|row| (None, *row)).collect();
-            super::erased(unique::written(&self.layout, rows, is_filling, cx)).await?;
+            super::boxed(unique::written(&self.layout, rows, is_filling, cx)).await?;
         }
         Ok(())
     }
@@ -467,7 +467,7 @@ impl RowWriter {
             super::inverted::write_waiting(&self.layout, changes, cx).await?;
         }
         if cx.txn.tx().orders_changes(&self.layout.table) {
-            super::erased(super::update_order::note_updates(&self.layout, pairs, !deletes.is_empty(), cx))
+            super::boxed(super::update_order::note_updates(&self.layout, pairs, !deletes.is_empty(), cx))
                 .await?;
         }
         cx.require_home(&self.layout.table, puts.iter().map(|(key, _)| key), Access::Write)?;
@@ -476,7 +476,7 @@ impl RowWriter {
         }
         if !checks.is_empty() {
             let rows: Vec<&[Datum]> = pairs.iter().map(|(_, new)| *new).collect();
-            super::erased(self.check_changed_keys(&checks, &rows, &moved, cx)).await?;
+            super::boxed(self.check_changed_keys(&checks, &rows, &moved, cx)).await?;
         }
         for (key, value) in puts {
             cx.txn.put(key, value)?;
@@ -484,7 +484,7 @@ impl RowWriter {
         cx.counters().changed(&self.layout.table, RowChange::Update(in_place), pairs.len());
         if unique::is_needed(self.table()) {
             let rows = pairs.iter().map(|(old, new)| (Some(*old), *new)).collect();
-            super::erased(unique::written(&self.layout, rows, false, cx)).await?;
+            super::boxed(unique::written(&self.layout, rows, false, cx)).await?;
         }
         Ok(())
     }
@@ -503,7 +503,7 @@ impl RowWriter {
         };
         if self.is_regional() {
             let twins =
-                super::erased(regional_keys::twins_to_check(self, &new, rows, Origin::Update { moved }, cx))
+                super::boxed(regional_keys::twins_to_check(self, &new, rows, Origin::Update { moved }, cx))
                     .await?;
             new.keys.extend(twins.keys);
             new.sources.extend(twins.sources);

@@ -43,7 +43,7 @@ pub(crate) fn check_may_defer(cx: &Cx<'_>) -> Result<()> {
 
 /// Whether `session_replication_role` is `replica`.
 pub(crate) fn is_replica(cx: &Cx<'_>) -> bool {
-    cx.session().shared.change_settings(|settings| settings.fast().is_replica)
+    cx.session().shared.change_settings(|settings| settings.cached().is_replica)
 }
 
 impl Operation<'_> {

@@ -19,7 +19,7 @@ use sql_eval::Expr;
 
 use super::{Operation, call, lookups};
 use crate::dml::backlog::{Backlog, WAITING_BYTES_MAX};
-use crate::dml::{erased, foreign_keys, references};
+use crate::dml::{boxed, foreign_keys, references};
 use crate::{Cx, row_bytes};
 
 /// In PostgreSQL foreign keys are triggers whose names begin like this. Triggers with a smaller name fire before them.
@@ -153,7 +153,7 @@ impl Operation<'_> {
             queue.unspilled_bytes += added * change_bytes(old, new);
         }
         if queue.unspilled_bytes > WAITING_BYTES_MAX.get() {
-            erased(spilling::spill(cx)).await?;
+            boxed(spilling::spill(cx)).await?;
         }
         Ok(())
     }
@@ -206,7 +206,7 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
             left = cx.state.triggers.queue.events.len().min(references::AHEAD_MAX.get());
             watched.clear();
             if left > 1 && cx.txn.may_batch_far_reads() {
-                erased(search_ahead(left, cx)).await?;
+                boxed(search_ahead(left, cx)).await?;
             }
         }
         let Some(event) = cx.state.triggers.queue.events.pop_front() else { break };
@@ -214,7 +214,7 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
         cx.yield_point().await?;
         match event {
             Event::Spilled => {
-                erased(spilling::read_next(cx)).await?;
+                boxed(spilling::read_next(cx)).await?;
                 left = 0;
             }
             Event::Keys(checks, gone) => {
@@ -236,7 +236,7 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
                 let watch = if is_first { lookups::watch(cx) } else { None };
                 fire_row(&event, tables, cx).await?;
                 if let Some(watch) = watch {
-                    erased(look_up_ahead(watch, &event, left, cx)).await;
+                    boxed(look_up_ahead(watch, &event, left, cx)).await;
                 }
             }
             Event::Statement { table, trigger, group, end } => {

@@ -43,7 +43,7 @@ impl Tx {
             self.add_plan_markers(query);
         } else if query.writes {
             self.add_written_table_reads(&query.depends_on);
-        } else if !self.txn.is_relaxed() || self.has_passed {
+        } else if !self.txn.is_relaxed() || self.skipped_table_locks {
             self.add_table_reads(&query.depends_on);
         }
     }

@@ -51,7 +51,7 @@ impl SessionShared {
         triggers.retain(|trigger| {
             (trigger.tags.is_empty() || trigger.tags.iter().any(|own| own == tag))
                 && self.change_settings(|it| {
-                    it.is_on("event_triggers") && trigger.mode.fires(it.fast().is_replica)
+                    it.is_on("event_triggers") && trigger.mode.fires(it.cached().is_replica)
                 })
         });
         triggers.iter().map(|trigger| trigger.function).collect()

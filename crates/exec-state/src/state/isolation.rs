@@ -61,13 +61,13 @@ impl SessionShared {
     /// Sets the level. The caller has checked that it may.
     pub fn set_isolation(&self, level: IsolationLevel) {
         let is_snapshot = level == IsolationLevel::RepeatableRead
-            && self.change_settings(|settings| settings.fast().compatibility.is_18());
+            && self.change_settings(|settings| settings.cached().compatibility.is_18());
         *self.isolation.lock() = Isolation { level, is_snapshot };
     }
 
     /// The level of a transaction that asks for none. `None` if all levels run as SERIALIZABLE.
     pub fn default_isolation(&self, node: &Node) -> Option<IsolationLevel> {
-        let level = self.change_settings(|settings| settings.fast().default_isolation);
+        let level = self.change_settings(|settings| settings.cached().default_isolation);
         level.filter(|_| node.version.is_active(Version::RELEASE_0_3))
     }
 }

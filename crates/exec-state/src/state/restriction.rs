@@ -47,7 +47,7 @@ impl Drop for Restriction {
         }
         let mut restored = self.settings.clone();
         restored.generation = generation + 1;
-        shared.cancel.limit_transaction(restored.fast().transaction_timeout);
+        shared.cancel.limit_transaction(restored.cached().transaction_timeout);
         shared.change_settings(|settings| *settings = restored);
         if let Some(at_commit) = self.at_commit.take()
             && let Some(frame) = &mut *shared.frame.lock()

@@ -76,7 +76,7 @@ pub struct SessionShared {
     settings: Mutex<Settings>,
     pub notices: Mutex<super::notices::Notices>,
     pub(super) held_values: Mutex<super::variable_memory::HeldValues>,
-    pub(super) told: super::told::Told,
+    pub(super) progress_notices: super::progress_notices::ProgressNotices,
     pub(super) build: super::build_progress::ShownBuild,
     /// The settings at the start of the transaction, and those that apply if it commits.
     pub frame: Mutex<Option<SettingsFrame>>,
@@ -210,11 +210,11 @@ impl SessionShared {
             cancel: CancelHandle::new(),
             kept_memory: base::memory::Account::root("what a session keeps", u64::MAX),
             activity: Mutex::new(Activity { state: "idle", state_change: started, ..Activity::default() }),
-            audited: AtomicBool::new(settings.fast().audit != Classes::default()),
+            audited: AtomicBool::new(settings.cached().audit != Classes::default()),
             settings: Mutex::new(settings),
             notices: Mutex::default(),
             held_values: Mutex::default(),
-            told: Default::default(),
+            progress_notices: Default::default(),
             build: Default::default(),
             frame: Mutex::default(),
             sequences: SequenceValues::default(),
@@ -363,7 +363,7 @@ impl SessionShared {
             self.settings.lock().apply_to(&self.connection.socket);
         }
         if name == "transaction_timeout" {
-            self.cancel.limit_transaction(self.settings.lock().fast().transaction_timeout);
+            self.cancel.limit_transaction(self.settings.lock().cached().transaction_timeout);
         }
         if !local && let Some(frame) = &mut *self.frame.lock() {
             frame.at_commit.set(&name, value)?;
@@ -383,7 +383,7 @@ impl SessionShared {
         let settings = self.settings();
         let mut frame = self.frame.lock();
         if frame.is_none() {
-            self.cancel.transaction_begins(settings.fast().transaction_timeout);
+            self.cancel.transaction_begins(settings.cached().transaction_timeout);
             *frame = Some(SettingsFrame { at_start: settings.clone(), at_commit: settings, channels: None });
         }
     }

@@ -19,7 +19,7 @@ use super::measurements::{Measurement, Measurements};
 use super::{RecordedValues, SessionShared};
 use crate::builtins::void;
 use crate::cancel::CancelHandle;
-use crate::hot_rows::Guard;
+use crate::hot_rows::ReadLocking;
 use crate::node::Node;
 use crate::sequence::SequenceState;
 use crate::statement_stats::StatementKey;
@@ -110,7 +110,7 @@ pub struct StatementSession {
     /// Notifications that this statement sends.
     pub notifications: Mutex<Vec<Notification>>,
     /// Which rows are locked before they are returned.
-    pub guard: Guard,
+    pub read_locking: ReadLocking,
     /// The non-deterministic values that it got.
     pub recorded: Arc<RecordedValues>,
     /// The open cursors and portals, for queries that read pg_cursors.
@@ -134,7 +134,7 @@ impl StatementSession {
         format: Arc<FormatSettings>,
         transaction_ts: i64,
         statement_ts: i64,
-        guard: Guard,
+        read_locking: ReadLocking,
         recorded: Arc<RecordedValues>,
     ) -> StatementSession {
         recorded.row_done();
@@ -160,7 +160,7 @@ impl StatementSession {
             snapshot: None,
             only_reads: false,
             notifications: Mutex::default(),
-            guard,
+            read_locking,
             recorded,
             portals: Mutex::default(),
             measured: Mutex::default(),
@@ -180,7 +180,7 @@ impl StatementSession {
             self.format.clone(),
             self.transaction_ts,
             self.statement_ts,
-            self.guard,
+            self.read_locking,
             Arc::default(),
         );
         StatementSession { semantics: self.semantics, is_as_of: self.is_as_of, is_dry_run: true, ..copy }
@@ -212,7 +212,7 @@ impl StatementSession {
 
     /// How long to wait for a row lock.
     pub fn lock_timeout(&self) -> Option<Duration> {
-        self.shared.change_settings(|settings| settings.fast().lock_timeout)
+        self.shared.change_settings(|settings| settings.cached().lock_timeout)
     }
 
     /// The operation that an evaluation was stopped for, if it was.

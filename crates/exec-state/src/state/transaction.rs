@@ -58,8 +58,8 @@ pub struct Tx {
     pub(super) needs_grants: bool,
     /// The tables whose barriers are in the read set (K5).
     pub(crate) guarded: HashSet<u32>,
-    /// A pure reader may have gone without its table locks.
-    pub(crate) has_passed: bool,
+    /// A statement that only reads may have run without taking its table locks.
+    pub(crate) skipped_table_locks: bool,
     /// The commit follows the client's current statement at once, and a conflict would be retried.
     pub is_last_statement: bool,
     pub deferred: Arc<Mutex<Deferred>>,
@@ -215,7 +215,7 @@ impl Tx {
             linked: HashSet::default(),
             needs_grants: false,
             guarded: HashSet::default(),
-            has_passed: false,
+            skipped_table_locks: false,
             is_last_statement: false,
             deferred: Arc::default(),
             discarded: Vec::new(),

@@ -163,12 +163,12 @@ impl Locker<'_> {
     pub async fn finish_reading(&mut self, weak: &WeakLocks, noted: Noted) -> Result<()> {
         if noted == Noted::HeldLate {
             // The client may have been told the columns, and nothing has kept them from changing since.
-            return match self.tx.has_passed {
+            return match self.tx.skipped_table_locks {
                 true => Ok(()),
                 false => self.finish_weak(weak, noted, Wait::Block, false).await,
             };
         }
-        self.tx.has_passed = true;
+        self.tx.skipped_table_locks = true;
         let session = &self.shared.table_locks;
         if session.note_to_read(&weak.locks, self.tx.txn.read_ts()) != Noted::Blocked {
             return Ok(());
@@ -300,7 +300,11 @@ impl Locker<'_> {
     }
 
     fn options(&self, wait: Wait, fence: Fence) -> Options {
-        Options { wait, fence, timeout: self.shared.change_settings(|settings| settings.fast().lock_timeout) }
+        Options {
+            wait,
+            fence,
+            timeout: self.shared.change_settings(|settings| settings.cached().lock_timeout),
+        }
     }
 
     /// The error for the client.

@@ -10,7 +10,7 @@ use datum::{Batch, ColumnType, Datum, Error, Result};
 use exec_operators::dml::first_error::is_about_row;
 use exec_operators::dml::insert::make_rows;
 use exec_operators::dml::target::Target;
-use exec_operators::dml::{RowWriter, erased, foreign_keys};
+use exec_operators::dml::{RowWriter, boxed, foreign_keys};
 use exec_operators::triggers::Operation;
 use exec_operators::{Cx, StatementState, eval_rows};
 use exec_state::api::Sink as _;
@@ -21,7 +21,7 @@ use sql::statement::{Copy, CopyFormat, CopyWhat};
 use super::encoding_of;
 use super::reader::Reader;
 use super::skipping::{SkippedLines, check_domains};
-use crate::session::{Output, Session, guard, utf8};
+use crate::session::{Output, Session, cancellable, utf8};
 
 /// The maximum number of characters of a line or value in a message.
 const SHOWN_MAX: usize = 100;
@@ -119,7 +119,7 @@ impl Session {
             let mut cx = Cx::new(&mut *tx, &mut copy.state, node);
             let session = cx.session().clone();
             if let Some(operation) = triggered(&copy.copy, &cx) {
-                erased(operation.before_statement(&mut cx)).await?;
+                boxed(operation.before_statement(&mut cx)).await?;
             }
             loop {
                 let found = copy.reader.next(last, &copy.names).map_err(|error| {
@@ -134,7 +134,7 @@ impl Session {
                     values(types, copy.encoding, &copy.copy, &copy.reader, &*session, &mut copy.row);
                 if converted.is_ok() && copy.skipped.is_some() {
                     converted =
-                        erased(check_domains(&mut copy.row, &copy.types, &copy.reader.defaults, &mut cx))
+                        boxed(check_domains(&mut copy.row, &copy.types, &copy.reader.defaults, &mut cx))
                             .await;
                 }
                 if let Err(error) = converted {
@@ -172,13 +172,13 @@ impl Session {
                 copy.progress.add(texts.counts(rows));
                 copy.rows += rows;
                 if let Some(operation) = triggered(&copy.copy, &cx) {
-                    erased(operation.after_statement(&mut cx)).await?;
+                    boxed(operation.after_statement(&mut cx)).await?;
                 }
                 foreign_keys::finish(&mut cx).await?;
             }
             Ok(())
         };
-        guard(&cancel, deadline, work).await?;
+        cancellable(&cancel, deadline, work).await?;
         let rows = copy.rows;
         if last {
             self.parts()?.0.last_copy = Some(Box::new(copy.progress.status()));
@@ -349,7 +349,7 @@ async fn write_lines(copy: &Copy, batch: &Batch, texts: &Texts, cx: &mut Cx<'_>)
     let CopyWhat::From { table, checks, .. } = &copy.what else { return Ok(0) };
     let (target, mut count) = (Target::new(table, checks, &[], cx)?, 0);
     for (i, line) in batch.rows().enumerate() {
-        let written = erased(write_line(&target, copy, line, cx)).await.map_err(|mut error| {
+        let written = boxed(write_line(&target, copy, line, cx)).await.map_err(|mut error| {
             // The context of a trigger function comes first.
             let inner = error.fields_mut().context.take();
             let mut error = with_context(error, copy, texts.numbers[i], None, &texts.get(i));
@@ -378,7 +378,7 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, cx: &mut Cx<'_>) -> Res
             && value.volatility() == datum::volatility::Volatility::Volatile
     });
     if repeats_default || triggered(copy, cx).is_some() || exprs.any(sql_eval::Expr::may_write) {
-        return erased(write_lines(copy, &batch, texts, cx)).await;
+        return boxed(write_lines(copy, &batch, texts, cx)).await;
     }
     let at_line = |error: Error, i: usize| {
         let mut error = error;
@@ -392,7 +392,7 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, cx: &mut Cx<'_>) -> Res
         Ok(rows) => rows,
         // An earlier line may have a duplicate key, or WHERE may exclude the bad line.
         Err(error) if is_about_row(&error) => {
-            return erased(write_lines(copy, &batch, texts, cx)).await;
+            return boxed(write_lines(copy, &batch, texts, cx)).await;
         }
         // Converts the lines one by one to find the wrong one.
         Err(error) => {

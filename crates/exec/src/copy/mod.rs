@@ -14,6 +14,6 @@ use sql::statement::{CopyFormat, CopyOptions};
 fn encoding_of(options: &CopyOptions, session: &SessionShared) -> Option<&'static Encoding> {
     match options.encoding.filter(|_| options.format != CopyFormat::Binary) {
         Some(encoding) => encoding.converting(),
-        None => session.change_settings(|settings| settings.fast().client_encoding),
+        None => session.change_settings(|settings| settings.cached().client_encoding),
     }
 }

@@ -74,7 +74,7 @@ fn class_of(kind: StatementKind, bound: Option<&Bound>) -> Option<Class> {
 
 impl Session {
     fn audit_settings(&self) -> Start {
-        self.shared.change_settings(|s| Start { classes: s.fast().audit, identity: s.identity().clone() })
+        self.shared.change_settings(|s| Start { classes: s.cached().audit, identity: s.identity().clone() })
     }
 
     /// What the records of a statement need to know about its binding.

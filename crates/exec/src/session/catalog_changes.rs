@@ -11,7 +11,7 @@ use proto::BoxFuture;
 use sql::{Statement, StatementKind};
 
 use super::Session;
-use super::run::guard;
+use super::run::cancellable;
 
 impl Session {
     /// Begins a transaction whose catalog has the session's temporary tables.
@@ -74,14 +74,14 @@ impl Session {
         tx.txn.guard_all_reads();
         tx.set_session(&self.shared);
         self.log.contested = tx.contested_keys();
-        guard(&cancel, deadline, tx.queue_at(&self.log.contested, wait)).await?;
-        guard(&cancel, deadline, tx.lock_catalog(wait)).await?;
+        cancellable(&cancel, deadline, tx.queue_at(&self.log.contested, wait)).await?;
+        cancellable(&cancel, deadline, tx.lock_catalog(wait)).await?;
         let session = self.statement_session();
         let (tx, _) = self.parts()?;
         if tx.txn.is_read_committed() { Ok(()) } else { tx.check_catalog_queries(&session) }
     }
 
     fn catalog_wait(&self) -> Duration {
-        self.shared.change_settings(|settings| settings.fast().lock_timeout).unwrap_or(LOCK_WAIT_MAX)
+        self.shared.change_settings(|settings| settings.cached().lock_timeout).unwrap_or(LOCK_WAIT_MAX)
     }
 }

@@ -73,7 +73,7 @@ impl Session {
     }
 
     pub(super) fn waits_out_commits(&self) -> bool {
-        self.shared.change_settings(|settings| settings.fast().commit_wait)
+        self.shared.change_settings(|settings| settings.cached().commit_wait)
     }
 
     /// SHOW of a setting. The statements of one query string are one transaction, which is easy to miss.

@@ -26,7 +26,7 @@ use exec_state::state::tokens::wait_for_token;
 use sql::Statement;
 use tokio::time::Instant;
 
-use super::run::guard;
+use super::run::cancellable;
 use super::{Block, Session};
 
 impl Session {
@@ -46,7 +46,7 @@ impl Session {
     pub(super) async fn commit_log(&mut self) -> Result<()> {
         self.refuse_doomed_commit()?;
         let cancel = self.shared.cancel.clone();
-        let timeout = self.shared.change_settings(|settings| settings.fast().statement_timeout);
+        let timeout = self.shared.change_settings(|settings| settings.cached().statement_timeout);
         let deadline = timeout.map(|limit| Instant::now() + limit);
         loop {
             let earlier_notices = self.shared.notices.lock().len();
@@ -61,7 +61,7 @@ impl Session {
                 // Deferred triggers fire again. Their notices must not count as results of a replayed statement.
                 self.shared.notices.lock().truncate(earlier_notices);
                 // A cancel request is reported only now, because this commit is known to have failed.
-                guard(&cancel, deadline, Box::pin(self.replay(failure, None))).await
+                cancellable(&cancel, deadline, Box::pin(self.replay(failure, None))).await
             } else {
                 Err(failure)
             };
@@ -81,7 +81,7 @@ impl Session {
             Box::pin(self.finish_pending_work()).await?;
         }
         if self.must_check_row_locks() {
-            exec_operators::dml::erased(self.check_row_locks()).await?;
+            exec_operators::dml::boxed(self.check_row_locks()).await?;
         }
         if !self.waits_out_commits()
             && let Some(tx) = self.tx.take_if(|tx| tx.changes_nothing())
@@ -146,7 +146,7 @@ impl Session {
         if self.has_deferred() {
             // No part of the commit has been sent yet, so a time limit may still stop it.
             let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
-            guard(&cancel, deadline, Box::pin(self.check_deferred(true))).await?;
+            cancellable(&cancel, deadline, Box::pin(self.check_deferred(true))).await?;
         }
         self.hold_cursors().await?;
         self.release_snapshot().await?;
@@ -157,7 +157,7 @@ impl Session {
         }
         if present && self.has_online_changes() {
             let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
-            guard(&cancel, deadline, exec_operators::dml::erased(self.publish_builds())).await?;
+            cancellable(&cancel, deadline, exec_operators::dml::boxed(self.publish_builds())).await?;
         }
         let load = self.fill_private_load().await?;
         if present && !self.shared.table_locks.barriers().is_empty() {
@@ -168,7 +168,7 @@ impl Session {
             self.lock_catalog().await?;
         }
         if let (Some(load), Some(tx)) = (load, &mut self.tx) {
-            guard(&self.shared.cancel, None, load.publish(&self.node, &self.shared, tx)).await?;
+            cancellable(&self.shared.cancel, None, load.publish(&self.node, &self.shared, tx)).await?;
         }
         Ok(())
     }
@@ -179,7 +179,7 @@ impl Session {
         if !PrivateLoad::is_worthwhile(tx) {
             return Ok(None);
         }
-        guard(&self.shared.cancel, None, PrivateLoad::fill(&self.node, &self.shared, tx)).await
+        cancellable(&self.shared.cancel, None, PrivateLoad::fill(&self.node, &self.shared, tx)).await
     }
 
     fn has_deferred(&self) -> bool {
@@ -189,7 +189,7 @@ impl Session {
     /// Checks constraints that were deferred.
     pub(super) async fn check_deferred(&mut self, at_commit: bool) -> Result<()> {
         if self.has_online_changes() && self.has_deferred() {
-            exec_operators::dml::erased(self.resume_locks()).await?;
+            exec_operators::dml::boxed(self.resume_locks()).await?;
         }
         let mut state = self.statement_state(Arc::from([]))?;
         let Some(tx) = &mut self.tx else { return Ok(()) };
@@ -245,7 +245,7 @@ impl Session {
     /// After a commit that has changed regions. Ranges go on moving if this wait ends early, so that is no error.
     async fn wait_for_places(&mut self, places: &PendingPlaces) {
         let deadline = self.statement_deadline();
-        if let Err(cause) = guard(&self.shared.cancel, deadline, places.settle(&self.node)).await {
+        if let Err(cause) = cancellable(&self.shared.cancel, deadline, places.settle(&self.node)).await {
             let warning =
                 Error::new(sqlstate::WARNING, "the change is committed, but some ranges are still moving")
                     .detail(cause.fields().message.clone())

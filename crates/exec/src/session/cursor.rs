@@ -17,7 +17,7 @@ use super::plan::fields_of;
 use super::portal::{Bound, BoundVersions, Hold, Portal, Progress};
 use super::portal_rows::{PortalRows, Source, Tag};
 use super::replay::{NullSink, Recorder};
-use super::run::{Run, guard};
+use super::run::{Run, cancellable};
 use super::{Block, Session};
 
 fn undefined(name: &str) -> Error {
@@ -347,7 +347,7 @@ impl Session {
             cursor.resume(self.tx.as_mut());
             if let Progress::Open(rows) = &mut cursor.progress {
                 let rest = Box::pin(rows.hold(TxHandle::of(&mut self.tx, &mut self.portals), &self.node));
-                guard(&cancel, deadline, rest).await?;
+                cancellable(&cancel, deadline, rest).await?;
             }
             self.portals.insert(name, cursor);
         }

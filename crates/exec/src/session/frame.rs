@@ -206,7 +206,7 @@ impl<'a> Frame<'a> {
             let versions = self.session.versions();
             let bound = self.session.bind_with(parsed, params, versions, variables).await?;
             let is_outdated = self.session.lock_weakly(&bound).await?
-                || self.volatile && exec_operators::dml::erased(self.session.lock_for(&bound)).await?;
+                || self.volatile && exec_operators::dml::boxed(self.session.lock_for(&bound)).await?;
             if !is_outdated {
                 break Arc::new(bound);
             }

@@ -4,7 +4,7 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::error::from_txn;
 
-use super::run::guard;
+use super::run::cancellable;
 use super::{Block, Session};
 
 impl Session {
@@ -21,7 +21,7 @@ impl Session {
         let deadline = self.statement_deadline();
         let Some(tx) = &mut self.tx else { return Ok(()) };
         let checking = async { Ok::<_, Error>(tx.txn.inner().check_holds().await) };
-        let checked = guard(&cancel, deadline, Box::pin(checking)).await?;
+        let checked = cancellable(&cancel, deadline, Box::pin(checking)).await?;
         match checked {
             Err(txn::Error::Conflict { .. }) => {
                 // A replay would take the locks again, and hide that others could have them in between.

@@ -104,7 +104,7 @@ use portal::{Bound, BoundVersions, Portal, Prepared, Progress};
 use replay::Log;
 pub use replica::{ReplicaSession, ReplicaTable};
 use run::Run;
-pub(crate) use run::guard;
+pub(crate) use run::cancellable;
 
 /// The state of one client connection, without the connection itself.
 pub struct Session {
@@ -213,7 +213,7 @@ impl Session {
         settings: exec_state::settings::Settings,
     ) -> Session {
         let reported = (settings.generation, settings.reported());
-        let observer = observe::Observer::new(settings.fast());
+        let observer = observe::Observer::new(settings.cached());
         let shared = Arc::new(SessionShared::new(
             backend_pid,
             secret,
@@ -542,7 +542,7 @@ impl Session {
     ) -> Result<Vec<Datum>> {
         let (settings, encoding) = self
             .shared
-            .change_settings(|settings| (settings.format().clone(), settings.fast().client_encoding));
+            .change_settings(|settings| (settings.format().clone(), settings.cached().client_encoding));
         let mut values = Vec::with_capacity(params.len());
         for (i, (param, ty)) in params.iter().zip(types).enumerate() {
             let format = match formats {
@@ -833,7 +833,7 @@ impl Session {
 
     /// Sends collected notices and changed settings to the client.
     async fn flush_notices(&mut self, sink: &mut dyn Sink) {
-        for notice in self.shared.take_told() {
+        for notice in self.shared.take_progress_notices() {
             sink.tell(&notice);
         }
         if let Some(notices) = self.shared.take_notices() {
@@ -842,7 +842,7 @@ impl Session {
         let generation = self.shared.change_settings(|settings| settings.generation);
         if generation != self.reported.0 {
             let settings = self.shared.settings();
-            self.observer.follow(settings.fast());
+            self.observer.follow(settings.cached());
             settings.apply_to(&self.shared.connection.socket);
             let now = settings.reported();
             for ((name, value), (_, before)) in now.iter().zip(&self.reported.1) {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use base::map::HashMap;
 use datum::{Error, Result};
 use exec_operators::{Calls, Cx, TxHandle};
-use exec_state::hot_rows::Guard;
+use exec_state::hot_rows::ReadLocking;
 use exec_state::state::TransitionTable;
 
 use super::portal::Portal;
@@ -95,9 +95,9 @@ fn new_session(cx: &mut Cx<'_>) -> Result<Session> {
     session.began = outer.transaction_ts;
     session.read_at = tx.is_as_of.then(|| tx.txn.read_ts());
     session.recorded = outer.recorded.nested();
-    // Only what `Session::guard` reads: the client's session logs and replays the statement.
-    session.log.wanted = !matches!(outer.guard, Guard::Nothing);
-    session.log.runs = if matches!(outer.guard, Guard::All) { u32::MAX } else { 0 };
+    // Only what `Situation::read_locking` reads: the client's session logs and replays the statement.
+    session.log.wanted = !matches!(outer.read_locking, ReadLocking::Nothing);
+    session.log.runs = if matches!(outer.read_locking, ReadLocking::All) { u32::MAX } else { 0 };
     Ok(session)
 }
 

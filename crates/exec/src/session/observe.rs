@@ -10,7 +10,7 @@ use std::time::Duration;
 use base::trace::{self, Context, Kind, Recording, TraceParent};
 use datum::{Error, Result};
 use exec_state::api::Completion;
-use exec_state::settings::Fast;
+use exec_state::settings::CachedSettings;
 use exec_state::telemetry::{Report, SpanIds, shorten};
 use sql::StatementKind;
 
@@ -57,14 +57,14 @@ struct Observation {
 }
 
 impl Observer {
-    pub fn new(settings: &Fast) -> Observer {
+    pub fn new(settings: &CachedSettings) -> Observer {
         let mut observer = Observer::default();
         observer.follow(settings);
         observer
     }
 
     /// The settings may have changed.
-    pub fn follow(&mut self, settings: &Fast) {
+    pub fn follow(&mut self, settings: &CachedSettings) {
         (self.slow_after, self.setting) = (settings.slow_after, settings.trace_parent);
     }
 
@@ -160,7 +160,7 @@ impl Session {
         }
         if result.is_err() {
             // The rollback may have restored settings.
-            self.shared.change_settings(|settings| self.observer.follow(settings.fast()));
+            self.shared.change_settings(|settings| self.observer.follow(settings.cached()));
         }
     }
 

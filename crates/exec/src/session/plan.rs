@@ -148,7 +148,7 @@ impl Session {
         variables: Option<&(dyn sql::Variables + Sync)>,
     ) -> Result<Bound> {
         if matches!(parsed.kind(), StatementKind::Ddl(_)) {
-            exec_operators::dml::erased(self.load_temporary_tables()).await?;
+            exec_operators::dml::boxed(self.load_temporary_tables()).await?;
         }
         let _recording = self.record_binding(parsed.kind());
         let session = self.statement_session();

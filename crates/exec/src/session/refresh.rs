@@ -12,7 +12,7 @@ use datum::volatility::Volatility;
 use datum::{Datum, Error, Result};
 use exec_operators::PastQuery;
 use exec_state::error::from_txn;
-use exec_state::hot_rows::Guard;
+use exec_state::hot_rows::ReadLocking;
 use exec_state::state::{FixedRole, StatementSession};
 use sql::statement::Refresh;
 use sql::{Statement, Uses};
@@ -29,7 +29,7 @@ pub(super) fn bind_as_owner(
     let view = &refresh.view;
     let Some(mut owner) = caller.of_owner(view).filter(|_| refresh.with_data) else { return Ok(None) };
     let SessionCatalog { snapshot, database, temporary, .. } = &caller.catalog;
-    let path = caller.shared.change_settings(|settings| settings.fast().search_path.clone());
+    let path = caller.shared.change_settings(|settings| settings.cached().search_path.clone());
     owner.catalog = SessionCatalog::new(snapshot.clone(), *database, &owner.user, &path, *temporary)
         .with_rights(owner.rights.clone());
     // The name that the caller has written may mean another view to the owner.
@@ -108,7 +108,7 @@ impl Session {
         let mut session = self.statement_session();
         let own = Arc::get_mut(&mut session).ok_or_else(|| Error::internal("a new session is shared"))?;
         // Rows of the past cannot be locked.
-        (own.guard, own.is_as_of) = (Guard::Nothing, true);
+        (own.read_locking, own.is_as_of) = (ReadLocking::Nothing, true);
         Ok(Some(PastQuery { read_ts, query: Arc::new(refresh.query.clone()), session }))
     }
 }

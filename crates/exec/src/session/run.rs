@@ -16,12 +16,12 @@ use catalog::access::Rights;
 use catalog::layout::TABLE_PREFIX;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
-use exec_operators::dml::erased;
+use exec_operators::dml::boxed;
 use exec_operators::{Calls, Cx, Running, StatementState, TxHandle};
 use exec_state::api::{Completion, Format, Sink};
 use exec_state::cancel::CancelHandle;
 use exec_state::error::{client_gone, is_retryable};
-use exec_state::hot_rows::Guard;
+use exec_state::hot_rows::ReadLocking;
 use exec_state::state::{ReadsAt, StatementSession, Tx, read_only};
 use exec_state::time::to_postgres;
 use proto::FOLLOWER_READ_LAG;
@@ -48,8 +48,15 @@ pub(super) struct Run {
     pub max_rows: usize,
 }
 
+impl Run {
+    /// Whether more statements of the same query string follow. Only the simple protocol describes while it runs.
+    pub fn has_more_statements(self) -> bool {
+        self.describe && !self.commit
+    }
+}
+
 /// Stops `work` when its statement is cancelled or the deadline has passed, whether it waits or computes.
-pub(crate) async fn guard<T>(
+pub(crate) async fn cancellable<T>(
     cancel: &CancelHandle,
     deadline: Option<Instant>,
     work: impl Future<Output = Result<T>>,
@@ -117,7 +124,7 @@ impl Session {
         }
         self.read_sources = sources;
         let result = match result {
-            Err(error) if self.shared.builds.is_used() => Err(erased(self.stop_builds(error)).await),
+            Err(error) if self.shared.builds.is_used() => Err(boxed(self.stop_builds(error)).await),
             result => result,
         };
         let result = result
@@ -223,7 +230,8 @@ impl Session {
             recorder.restart();
             let cancel = self.shared.cancel.clone();
             let duplicate = self.take_duplicate();
-            let replayed = guard(&cancel, deadline, Box::pin(self.replay(failure, Some(&mut *portal)))).await;
+            let replayed =
+                cancellable(&cancel, deadline, Box::pin(self.replay(failure, Some(&mut *portal)))).await;
             replayed.map_err(|error| self.doom(error, duplicate))?;
         }
     }
@@ -250,7 +258,7 @@ impl Session {
         // A one-row change that is a transaction of its own runs at the leaseholder. Once it is sent, it cannot be
         // cancelled.
         if run.commit && self.may_push_down(portal, kind) {
-            let pushed = guard(&cancel, deadline, pin!(self.push_down(portal))).await?;
+            let pushed = cancellable(&cancel, deadline, pin!(self.push_down(portal))).await?;
             if let Some(pushed) = pushed {
                 match Box::pin(self.run_pushed(portal, pushed, output)).await {
                     Err(error)
@@ -267,7 +275,7 @@ impl Session {
                 }
             }
         }
-        let done = guard(&cancel, deadline, pin!(self.start_portal(portal, kind, run, output))).await;
+        let done = cancellable(&cancel, deadline, pin!(self.start_portal(portal, kind, run, output))).await;
         self.leave_as_of(Some(&mut *portal));
         let completion = done?;
         let ended = !matches!(completion, Completion::Suspended | Completion::CopyIn);
@@ -295,7 +303,7 @@ impl Session {
             self.begin_usage();
             let ended = self.open_portal(portal, kind, run, output).await?;
             if self.note_usage() {
-                erased(self.secure_result()).await?;
+                boxed(self.secure_result()).await?;
             }
             if let Some(completion) = ended {
                 portal.progress = Progress::Done;
@@ -346,7 +354,7 @@ impl Session {
                 true => self.bind_with_past_source(&portal.prepared, Some(&portal.params)).await?,
                 false => self.bind_prepared(&portal.prepared).await?,
             };
-            if bound.query.is_some() || !erased(self.lock_for(&bound)).await? {
+            if bound.query.is_some() || !boxed(self.lock_for(&bound)).await? {
                 break bound;
             }
         };
@@ -376,7 +384,7 @@ impl Session {
         self.lock_weakly_to_run(&bound).await?;
         self.expect_writes(kind);
         if self.situation().locks_before_scan() {
-            erased(self.lock_before_scan(&bound)).await?;
+            boxed(self.lock_before_scan(&bound)).await?;
         }
         let Some(query) = bound.query.clone() else {
             let watched = self.watch_command(&portal.prepared);
@@ -398,7 +406,7 @@ impl Session {
         }
         let is_alone = run.commit && run.max_rows == 0 && self.autocommit;
         if is_alone
-            && self.situation().guard() == Guard::Nothing
+            && self.situation().read_locking() == ReadLocking::Nothing
             && let Some(read) = self.point_read(&bound)
         {
             return self.run_point_read(read, &bound, portal, output).await.map(Some);
@@ -505,7 +513,7 @@ impl Session {
             self.began = self.node.now();
             self.shared.set_began(self.began);
             let (read_only, follower) =
-                self.shared.change_settings(|s| (s.fast().read_only, s.fast().follower_reads));
+                self.shared.change_settings(|s| (s.cached().read_only, s.cached().follower_reads));
             let follower = follower && !self.shared.is_logging_in();
             let a_little_ago = || Timestamp::new(self.node.env.clock().wall(), 0).sub(FOLLOWER_READ_LAG);
             self.read_at = follower.then(a_little_ago);
@@ -520,7 +528,7 @@ impl Session {
     /// Begins the transaction of the current block unless it has begun.
     pub(super) async fn ensure_tx(&mut self) -> Result<()> {
         if let Some(token) = self.unreached_token() {
-            erased(self.reach_token(token)).await?;
+            boxed(self.reach_token(token)).await?;
         }
         if self.tx.is_none() {
             let first = self.first_attempt.take();
@@ -579,7 +587,7 @@ impl Session {
 
     /// Before a transaction that reads the past: it has the privileges of the present.
     pub(super) async fn follow_privileges(&mut self) {
-        if self.shared.change_settings(|settings| settings.fast().enforce_privileges)
+        if self.shared.change_settings(|settings| settings.cached().enforce_privileges)
             && let Some(reading) = self.node.follow_catalog()
         {
             reading.await;
@@ -607,7 +615,7 @@ impl Session {
             None => (self.node.catalog.latest(), None),
         };
         let snapshot = past.as_ref().unwrap_or(&present).clone();
-        let (fast, identity) = self.shared.change_settings(|s| (s.fast().clone(), s.identity().clone()));
+        let (fast, identity) = self.shared.change_settings(|s| (s.cached().clone(), s.identity().clone()));
         let (user, database) = (identity.current(), self.shared.database);
         let rights = Rights::new(present, past, database, (user.id, &user.name), fast.enforce_privileges);
         let rights = Arc::new(rights.unforced(self.is_unforced));
@@ -638,7 +646,7 @@ impl Session {
             format,
             began,
             begun,
-            self.situation().guard(),
+            self.situation().read_locking(),
             self.recorded.clone(),
         );
         session.semantics = self.nesting.semantics;
@@ -659,7 +667,7 @@ impl Session {
     /// The state for the execution of a statement.
     pub(crate) fn statement_state(&mut self, params: Arc<[Datum]>) -> Result<StatementState> {
         let session = self.statement_session();
-        let work_mem = self.shared.change_settings(|settings| settings.fast().work_mem);
+        let work_mem = self.shared.change_settings(|settings| settings.cached().work_mem);
         let calls = Calls::new(&Languages, self.nesting.depth);
         let mut state = StatementState::new(params, session, self.memory.clone(), calls, work_mem);
         state.work = self.transition_rows();

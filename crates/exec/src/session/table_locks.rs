@@ -12,7 +12,7 @@ use sql::statement::CopyWhat;
 
 use super::portal::Bound;
 use super::replay::ReplayState;
-use super::run::guard;
+use super::run::cancellable;
 use super::{Block, Session};
 
 impl Session {
@@ -40,7 +40,7 @@ impl Session {
         if self.tx.as_ref().is_some_and(|tx| {
             tx.online.is_open() || self.shared.table_locks.has_suspendable() && !tx.is_as_of
         }) {
-            exec_operators::dml::erased(self.use_rows_of(bound)).await?;
+            exec_operators::dml::boxed(self.use_rows_of(bound)).await?;
         }
         Ok(())
     }
@@ -104,7 +104,7 @@ impl Session {
         } else {
             // Parse waits too, and can be stopped like a statement.
             cancel.begin();
-            let locked = guard(&cancel, deadline, locking).await;
+            let locked = cancellable(&cancel, deadline, locking).await;
             cancel.end();
             locked?;
         }

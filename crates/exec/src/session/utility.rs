@@ -48,7 +48,7 @@ impl Session {
                 output.no_columns();
             }
             // Several statements of one query string are a block, too.
-            let in_block = self.is_in_block() || run.describe && !run.commit;
+            let in_block = self.is_in_block() || run.has_more_statements();
             match statement {
                 Statement::Set { name, value, local } => {
                     if *local && !in_block {
@@ -113,7 +113,7 @@ impl Session {
                 }
                 Statement::Job(job) => {
                     let (prepared, params) = (portal.prepared.clone(), portal.params.clone());
-                    let rows = match exec_operators::dml::erased(self.job_statement(job, &prepared, &params))
+                    let rows = match exec_operators::dml::boxed(self.job_statement(job, &prepared, &params))
                         .await?
                     {
                         JobRows::Ready(rows) => rows,
@@ -246,7 +246,7 @@ impl Session {
                 },
                 Statement::Subscription(change) => {
                     let prepared = portal.prepared.clone();
-                    exec_operators::dml::erased(self.change_subscription(change, &prepared)).await?;
+                    exec_operators::dml::boxed(self.change_subscription(change, &prepared)).await?;
                     done(tag)
                 }
                 Statement::Do(block) => self.run_block(block).await.and_then(|()| done(tag)),
@@ -257,7 +257,7 @@ impl Session {
                     done(tag)
                 }
                 statement @ Statement::Refresh(refresh) => {
-                    exec_operators::dml::erased(self.refresh_as_owner(
+                    exec_operators::dml::boxed(self.refresh_as_owner(
                         statement,
                         refresh,
                         portal.params.clone(),
@@ -267,12 +267,8 @@ impl Session {
                 }
                 statement @ Statement::CreateSchema { name, owner, elements, .. } if !elements.is_empty() => {
                     self.ddl(statement, portal, tag).await?;
-                    exec_operators::dml::erased(self.create_schema_elements(
-                        name,
-                        owner.as_deref(),
-                        elements,
-                    ))
-                    .await?;
+                    exec_operators::dml::boxed(self.create_schema_elements(name, owner.as_deref(), elements))
+                        .await?;
                     done(tag)
                 }
                 other => self.ddl(other, portal, tag).await.map(Completion::Done),
@@ -295,7 +291,7 @@ impl Session {
                 }
                 if std::mem::take(&mut tx.online.is_chosen)
                     && let Some(tag) =
-                        exec_operators::dml::erased(self.run_online(statement, (&prepared, &params), tag))
+                        exec_operators::dml::boxed(self.run_online(statement, (&prepared, &params), tag))
                             .await?
                 {
                     return Ok(tag);

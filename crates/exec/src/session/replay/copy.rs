@@ -7,7 +7,7 @@ use exec_state::error::is_retryable;
 
 use super::log::StepKind;
 use super::{NullSink, Recorder, is_outside};
-use crate::session::run::guard;
+use crate::session::run::cancellable;
 use crate::session::{Block, Session, copied};
 
 impl Session {
@@ -31,7 +31,7 @@ impl Session {
             self.shared.notices.lock().clear();
             let cancel = self.shared.cancel.clone();
             // The last step of the log is the COPY statement, so after the replay it expects its data again.
-            if let Err(error) = guard(&cancel, None, Box::pin(self.replay(failure, None))).await {
+            if let Err(error) = cancellable(&cancel, None, Box::pin(self.replay(failure, None))).await {
                 self.leave_replay();
                 result = Err(error);
                 break;
@@ -46,7 +46,7 @@ impl Session {
         let data = std::mem::take(&mut self.log.copied);
         let open = self.block != Block::None;
         let completion = result.clone().map(copied);
-        let said = self.digest_of(&completion).await;
+        let result_digest = self.digest_of(&completion).await;
         self.audit_copy(completion.as_ref().err());
         match &completion {
             Ok(_) => self.copy_ended(),
@@ -55,7 +55,7 @@ impl Session {
         if open && self.block != Block::None {
             let outside = completion.as_ref().is_err_and(|error| is_outside(error) || is_retryable(error));
             let what = if outside { StepKind::Failed } else { StepKind::Copied { data, last } };
-            self.push_step(what, self.recorded.clone(), said);
+            self.push_step(what, self.recorded.clone(), result_digest);
         }
         result
     }

@@ -30,7 +30,7 @@ pub(in crate::session) struct Step {
     /// The non-deterministic values that it got.
     pub recorded: Arc<RecordedValues>,
     /// The digest of everything that was sent to the client.
-    pub said: u128,
+    pub result_digest: u128,
 }
 
 /// The kinds of steps.

@@ -88,7 +88,7 @@ impl Session {
         self.log = Log::default();
         self.log.block = self.block;
         (self.log.read_only, self.log.read_at) = (self.shared.is_read_only(), self.read_at);
-        self.log.wanted = self.shared.change_settings(|settings| settings.fast().replay);
+        self.log.wanted = self.shared.change_settings(|settings| settings.cached().replay);
         self.log.currval = self.shared.sequences.currval.lock().clone();
         self.log.lastval = *self.shared.sequences.lastval.lock();
         if !self.portals.is_empty() {
@@ -96,8 +96,12 @@ impl Session {
         }
     }
 
-    fn push_step(&mut self, what: StepKind, recorded: Arc<RecordedValues>, said: u128) {
-        self.log.push(Step { what, recorded, said }, self.node.config.replay_bytes_max, &self.memory);
+    fn push_step(&mut self, what: StepKind, recorded: Arc<RecordedValues>, result_digest: u128) {
+        self.log.push(
+            Step { what, recorded, result_digest },
+            self.node.config.replay_bytes_max,
+            &self.memory,
+        );
     }
 
     /// Logs that Bind made a named portal.
@@ -289,7 +293,7 @@ impl Session {
     pub(super) async fn replay_between_statements(&mut self, error: Error) -> Result<()> {
         let cancel = self.shared.cancel.clone();
         let deadline = self.statement_deadline();
-        let replayed = super::guard(&cancel, deadline, Box::pin(self.replay(error, None))).await;
+        let replayed = super::cancellable(&cancel, deadline, Box::pin(self.replay(error, None))).await;
         replayed.inspect_err(|_| self.leave_replay())
     }
 
@@ -484,7 +488,7 @@ impl Session {
         {
             return Err(Stop::Failed(error.clone()));
         }
-        let same = recorder.finish(&result) == step.said;
+        let same = recorder.finish(&result) == step.result_digest;
         if !same && !planted::on(Bug::ReplayWithoutComparing) {
             // Another attempt has taken its idempotency key meanwhile. That would have failed the whole transaction at
             // this step, unless the client could return to a savepoint.

@@ -12,7 +12,7 @@ use crate::api::Severity;
 
 /// The notices that the client has not got yet.
 #[derive(Default)]
-pub(super) struct Told {
+pub(super) struct ProgressNotices {
     notices: Mutex<Vec<Error>>,
     arrived: Notify,
 }
@@ -21,18 +21,18 @@ impl SessionShared {
     /// Sends a NOTICE as soon as possible, unless `client_min_messages` hides it.
     pub fn tell(&self, notice: Error) {
         if self.shows(Severity::Notice) {
-            self.told.notices.lock().push(notice);
-            self.told.arrived.notify_one();
+            self.progress_notices.notices.lock().push(notice);
+            self.progress_notices.arrived.notify_one();
         }
     }
 
-    /// Resolves when [`SessionShared::take_told`] may have something.
-    pub fn told(&self) -> impl Future<Output = ()> + Send {
-        self.told.arrived.notified()
+    /// Resolves when [`SessionShared::take_progress_notices`] may have something.
+    pub fn progress_noticed(&self) -> impl Future<Output = ()> + Send {
+        self.progress_notices.arrived.notified()
     }
 
     /// Takes the notices of [`SessionShared::tell`], to send them.
-    pub fn take_told(&self) -> Vec<Error> {
-        std::mem::take(&mut *self.told.notices.lock())
+    pub fn take_progress_notices(&self) -> Vec<Error> {
+        std::mem::take(&mut *self.progress_notices.notices.lock())
     }
 }
