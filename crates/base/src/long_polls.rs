@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak, mpsc};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;
 
@@ -55,6 +55,8 @@ static SHARED: Shared = Shared {
 /// The threads that have left their workers, and those of them that compute for a long time.
 static THREADS: AtomicUsize = AtomicUsize::new(0);
 static COMPUTING: AtomicUsize = AtomicUsize::new(0);
+/// One of these threads has finished.
+static CORE_FREED: (Mutex<()>, Condvar) = (Mutex::new(()), Condvar::new());
 static SLOTS: Mutex<Vec<Observed>> = Mutex::new(Vec::new());
 
 /// What a thread shows to the ticker: `IDLE`, `ALONE`, or the number of its poll.
@@ -190,6 +192,7 @@ impl Drop for Polling {
             current.is_polling.set(false);
             if current.is_alone.replace(false) {
                 COMPUTING.fetch_sub(1, Relaxed);
+                CORE_FREED.1.notify_one();
                 drop(ExtraThread);
             }
         });
@@ -247,9 +250,14 @@ pub(crate) fn take_turn(is_new_tick: bool) -> bool {
             return leave();
         }
         let pause = pause(used, COMPUTING.load(Relaxed), SHARED.cores.load(Relaxed));
-        block_in_place(|| std::thread::sleep(pause));
+        block_in_place(|| leave_core(pause));
         true
     })
+}
+
+/// Lets other threads have the core for this long, or until another computing thread has finished.
+fn leave_core(pause: Duration) {
+    CORE_FREED.1.wait_for(&mut CORE_FREED.0.lock(), pause);
 }
 
 /// How long each of so many threads sleeps after it has computed, so that together they use these cores.
@@ -274,7 +282,7 @@ fn leave() -> bool {
         let (ran, has_run) = mpsc::channel::<()>();
         drop(tokio::spawn(async move { drop(ran) }));
         let _ = has_run.recv_timeout(PAUSE_MAX);
-        std::thread::sleep(PAUSE_MIN);
+        leave_core(PAUSE_MIN);
     });
     true
 }
