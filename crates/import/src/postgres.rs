@@ -6,6 +6,7 @@ mod large_object;
 pub(crate) mod reduction;
 mod root_role;
 mod script;
+mod sequences;
 pub mod split;
 
 use std::collections::BTreeSet;
@@ -17,6 +18,7 @@ use self::definition::{CompositeTypes, Definition, list, name_len};
 use self::large_object::LargeObjects;
 use self::root_role::RootRole;
 use self::script::Script;
+use self::sequences::Sequences;
 use self::split::{Token, text_of, tokens};
 use crate::copy_row::CopyRow;
 use crate::input::Input;
@@ -102,13 +104,14 @@ fn run(input: &Input, progress: &Progress, out: &mut dyn Output, notes: &mut BTr
     let mut script = Script::new(input.read_script(progress)?);
     let (mut database, mut large_objects, mut types) =
         (None, LargeObjects::default(), CompositeTypes::default());
-    let mut root = RootRole::default();
+    let (mut root, mut sequences) = (RootRole::default(), Sequences::default());
     while let Some(statement) = script.statement()? {
         let (class, line, sql) = (classify(&statement), statement.line as u64, statement.text.trim_end());
         let mut note = |line, what| notes.insert(Note { line, what });
         let mut run = |sql, kind| out.statement(Statement { sql, line, kind });
         let context = || format!("line {line}");
         root.check(sql).with_context(context)?;
+        sequences.note(sql);
         if is_about_journal(sql) {
             note(
                 0,
@@ -148,6 +151,7 @@ fn run(input: &Input, progress: &Progress, out: &mut dyn Output, notes: &mut BTr
                 }
                 None => run(sql.to_owned(), Kind::Needed)?,
             },
+            StatementClass::Setval => run(sql.to_owned(), sequences.kind_of_setval(sql))?,
             StatementClass::Statement(kind) => run(sql.to_owned(), kind)?,
         }
     }
@@ -174,6 +178,7 @@ enum StatementClass {
     LargeObject,
     Type,
     Table,
+    Setval,
     Statement(Kind),
 }
 
@@ -219,9 +224,9 @@ fn classify(statement: &split::Statement) -> StatementClass {
         ["CREATE", "TYPE", ..] => StatementClass::Type,
         // Some versions of pg_dump create the schema that each database has.
         ["CREATE", "SCHEMA", "PUBLIC"] => StatementClass::Statement(Kind::Optional),
+        ["SELECT", "SETVAL", ..] => StatementClass::Setval,
         ["CREATE", "SCHEMA" | "SEQUENCE" | "DOMAIN", ..]
-        // Without its position, a sequence would give the keys of the imported rows again.
-        | ["SELECT", "SETVAL" | "LO_CREATE" | "LO_PUT" | "LO_FROM_BYTEA", ..]
+        | ["SELECT", "LO_CREATE" | "LO_PUT" | "LO_FROM_BYTEA", ..]
         | ["INSERT" | "UPDATE" | "DELETE", ..] => StatementClass::Statement(Kind::Needed),
         _ => StatementClass::Statement(Kind::Optional),
     }
