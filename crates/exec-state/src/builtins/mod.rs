@@ -210,6 +210,9 @@ impl sql_eval::expr::Session for StatementSession {
     }
 
     fn require_execute(&self, function: &sql_eval::function::Function) -> Result<()> {
+        if sql::is_identity_nextval(function) {
+            return Ok(());
+        }
         self.rights.require_built_in(function.oid, function.name)
     }
 

@@ -33,6 +33,11 @@ pub(super) static NEXT_IDENTITY: Function = Function {
 /// The name under which the session is asked for the next value of an identity column.
 pub const IDENTITY_NEXTVAL: &str = "nextval for identity";
 
+/// Whether this is the call behind an identity column. As in PostgreSQL, it needs no EXECUTE on nextval.
+pub fn is_identity_nextval(function: &Function) -> bool {
+    std::ptr::eq(function, &NEXT_IDENTITY)
+}
+
 /// The tables, columns and functions that a statement needs privileges for.
 #[derive(Clone, Debug, Default)]
 pub struct Uses {
@@ -159,6 +164,7 @@ fn functions_in(expr: &Expr, out: &mut Vec<(u32, &'static str)>) {
         // The privilege on a user's function is checked at each call.
         if let Expr::Call { function, .. } | Expr::AnyAll { function, .. } = part
             && function.name != sql_eval::routine::NAME
+            && !is_identity_nextval(function)
         {
             out.push((function.oid, function.name));
         }
