@@ -117,7 +117,7 @@ impl BuildContext {
             &self.shared,
             names.with_rights(rights.clone()),
             rights,
-            &tx.deferred,
+            &tx.effects.deferred,
             format,
             began,
             begun,
@@ -145,7 +145,7 @@ impl View<'_> {
     pub fn checked<T>(&self, result: Result<T>) -> Result<T> {
         let session = &self.state.session;
         session.shared.notices.lock().clear();
-        let has_written = !self.tx.notifications.is_empty()
+        let has_written = !self.tx.effects.notifications.is_empty()
             || !session.notifications.lock().is_empty()
             || result.as_ref().is_err_and(|error| error.code() == sqlstate::READ_ONLY_SQL_TRANSACTION);
         if result.as_ref().is_err_and(|error| MISSING_IN_JOB.contains(&error.code())) {

@@ -39,7 +39,6 @@ use base::version::Version;
 use catalog::{DescriptorId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_state::kv::Txn;
 use exec_state::node::Node;
 use exec_state::state::{SessionShared, Tx};
 use proto::ScanRows;
@@ -72,15 +71,15 @@ pub fn large_rows(shared: &SessionShared) -> Option<u64> {
 }
 
 /// Whether work on all rows of a table would hold up its writers for long.
-pub async fn is_large(txn: &mut Txn, table: &TableDescriptor, shared: &SessionShared) -> Result<bool> {
+pub async fn is_large(tx: &mut Tx, table: &TableDescriptor, shared: &SessionShared) -> Result<bool> {
     match large_rows(shared) {
-        Some(rows) => Ok(count_rows(txn, table, rows).await? == rows),
+        Some(rows) => Ok(count_rows(tx, table, rows).await? == rows),
         None => Ok(false),
     }
 }
 
 /// The rows of a table, but at most so many. Statistics may be missing or old, so this looks.
-pub async fn count_rows(txn: &mut Txn, table: &TableDescriptor, most: u64) -> Result<u64> {
+pub async fn count_rows(tx: &mut Tx, table: &TableDescriptor, most: u64) -> Result<u64> {
     if table.indexes.is_empty() || table.is_partitioned() {
         return Ok(0);
     }
@@ -90,10 +89,10 @@ pub async fn count_rows(txn: &mut Txn, table: &TableDescriptor, most: u64) -> Re
         if found >= most {
             break;
         }
-        txn.inner().read_spans_ahead(&spans[at..], at, &options).await;
-        let mut scan = txn.inner().scan(span.clone(), options.clone());
+        tx.txn.read_spans_ahead(&spans[at..], at, &options).await;
+        let mut scan = tx.txn.scan(span.clone(), options.clone());
         while found < most {
-            let Some(ScanRows::Raw(rows)) = txn.next_page(&mut scan).await? else { break };
+            let Some(ScanRows::Raw(rows)) = tx.next_page(&mut scan).await? else { break };
             found += rows.iter().map(|(_, value)| 1 + (value.len() / ROW_BYTES) as u64).sum::<u64>();
         }
     }
@@ -108,9 +107,9 @@ pub fn has_unused_rows(tx: &mut Tx, table: &TableDescriptor) -> bool {
             .get(spans.partition_point(|span| span.end <= read.start))
             .is_some_and(|span| span.overlaps(read))
     };
-    !tx.online.scanned.contains(&table.id)
+    !tx.effects.online.scanned.contains(&table.id)
         && !spans.iter().any(|span| tx.txn.has_writes_in(span))
-        && !tx.txn.inner().read_set().spans().any(|read| is_of_table(&read))
+        && !tx.txn.read_set().spans().any(|read| is_of_table(&read))
 }
 
 /// Whether other sessions can write a table.
@@ -141,7 +140,7 @@ pub fn obstacle(error: &Error) -> Option<String> {
 /// Tells the client, once for each table, that its writers wait for the transaction.
 pub fn tell_blocking(tx: &mut Tx, shared: &SessionShared, table: DescriptorId, why: &str) {
     let Some(name) = tx.catalog.table_by_id(table).map(|table| table.name.clone()) else { return };
-    if tx.online.told.insert(table) {
+    if tx.effects.online.told.insert(table) {
         let message = format!("writers of table \"{name}\" wait until this transaction ends");
         shared.tell(Error::new(sqlstate::SUCCESSFUL_COMPLETION, message).detail(why));
     }

@@ -133,7 +133,7 @@ impl<'a> Partner<'a> {
             if let Err(error) = self.wait_for_copy(job.id).await {
                 return Err(fail(self.node, self.shared, &job, error).await);
             }
-            self.tx.online.builds.push(Build {
+            self.tx.effects.online.builds.push(Build {
                 job,
                 settled_under: Vec::new(),
                 settled_at: base::Timestamp::ZERO,
@@ -174,7 +174,7 @@ impl<'a> Partner<'a> {
             kind: super::KIND,
             description,
             details: jobs::encode(&details),
-            protected: Some(start.min(self.tx.txn.read_ts())),
+            protected: Some(start.min(self.tx.read_ts())),
             is_routine: false,
         };
         let user = self.shared.identity().current().name.clone();
@@ -223,7 +223,7 @@ impl<'a> Partner<'a> {
     /// The jobs whose targets may lag behind their tables, in the order of their statements.
     pub(super) fn unsettled(&self) -> Vec<Arc<OwnedJob>> {
         let held = self.shared.table_locks.locks_against_writers();
-        let builds = self.tx.online.builds.iter().filter(|build| !build.is_settled(&held));
+        let builds = self.tx.effects.online.builds.iter().filter(|build| !build.is_settled(&held));
         builds.map(|build| build.job.clone()).collect()
     }
 
@@ -243,12 +243,12 @@ impl<'a> Partner<'a> {
                 return Ok(());
             }
             let jobs = self.unsettled();
-            self.first_locked = std::mem::take(&mut self.tx.online.first_locked);
+            self.first_locked = std::mem::take(&mut self.tx.effects.online.first_locked);
             self.resume().await?;
-            if !self.tx.online.may_suspend_later {
+            if !self.tx.effects.online.may_suspend_later {
                 self.shared.table_locks.keep_locks();
             }
-            if !self.tx.online.is_alone {
+            if !self.tx.effects.online.is_alone {
                 self.say(&jobs, "waiting for the end of its transaction", Vec::new()).await;
             }
             Ok(())
@@ -259,23 +259,23 @@ impl<'a> Partner<'a> {
     pub fn publish(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             for job in self.shared.builds.all() {
-                if self.tx.online.builds.iter().all(|build| build.job.id != job.id) {
+                if self.tx.effects.online.builds.iter().all(|build| build.job.id != job.id) {
                     give_up(self.node, self.shared, &job, None).await?;
                 }
             }
             self.tx.txn.guard_all_reads();
             self.resume().await?;
-            if self.tx.online.builds.is_empty() {
+            if self.tx.effects.online.builds.is_empty() {
                 return Ok(());
             }
             self.tx.txn.catch_up().await?;
             let barriers = self.shared.table_locks.barriers();
-            for build in self.tx.online.builds.clone() {
+            for build in self.tx.effects.online.builds.clone() {
                 let job = build.job.clone();
                 if !build.is_settled(&barriers) && !planted::on(Bug::PublishWithoutBarrier) {
                     return Err(serialization_failure());
                 }
-                match Jobs::commit_in(self.tx.txn.inner(), job.id).await.map_err(|error| from_txn(&error))? {
+                match Jobs::commit_in(&mut self.tx.txn, job.id).await.map_err(|error| from_txn(&error))? {
                     Standing::Running(_) | Standing::Paused(_) => {}
                     ended => {
                         let error = checkpoint_of(job.id, ended).err().map(jobs::Error::into_sql);

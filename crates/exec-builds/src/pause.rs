@@ -136,7 +136,7 @@ impl Partner<'_> {
             self.read_above(settled_at).await?;
             self.count_rows(&self.unsettled(), &round);
             let held = self.shared.table_locks.locks_against_writers();
-            for build in self.tx.online.builds.iter_mut().filter(|build| !build.is_settled(&held)) {
+            for build in self.tx.effects.online.builds.iter_mut().filter(|build| !build.is_settled(&held)) {
                 build.settled_under.clone_from(&held);
                 build.settled_at = settled_at;
             }
@@ -154,7 +154,7 @@ impl Partner<'_> {
         let lock_timeout = self.shared.change_settings(|settings| settings.cached().lock_timeout);
         // A short lock_timeout is meant to protect other sessions, and must not throw a long build away.
         let built_for =
-            self.tx.online.builds.iter().map(|it| it.job.began.elapsed()).max().unwrap_or_default();
+            self.tx.effects.online.builds.iter().map(|it| it.job.began.elapsed()).max().unwrap_or_default();
         Some(Pause {
             name: committed.table_by_id(DescriptorId(table)).map(|it| it.name.clone()).unwrap_or_default(),
             length: limit.unwrap_or(FIRST_PAUSE),
@@ -172,10 +172,10 @@ impl Partner<'_> {
 
     /// Moves the snapshot to this time at least.
     pub(super) async fn read_above(&mut self, at: Timestamp) -> Result<()> {
-        if self.tx.txn.read_ts() < at {
+        if self.tx.read_ts() < at {
             self.tx.move_to_present().await?;
         }
-        if self.tx.txn.read_ts() < at { Err(serialization_failure()) } else { Ok(()) }
+        if self.tx.read_ts() < at { Err(serialization_failure()) } else { Ok(()) }
     }
 
     fn note_failure(&self, pause: &mut Pause) -> Result<()> {
@@ -282,7 +282,14 @@ impl Partner<'_> {
     /// Counts the rows of new storages, when their builds are settled for the first time.
     fn count_rows(&self, jobs: &[Arc<OwnedJob>], round: &Round) {
         for (job, counts) in jobs.iter().zip(&round.keys) {
-            if self.tx.online.builds.iter().any(|it| it.job.id == job.id && !it.settled_under.is_empty()) {
+            if self
+                .tx
+                .effects
+                .online
+                .builds
+                .iter()
+                .any(|it| it.job.id == job.id && !it.settled_under.is_empty())
+            {
                 continue;
             }
             let tables =

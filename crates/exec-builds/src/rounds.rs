@@ -22,7 +22,7 @@ use exec_state::state::SessionShared;
 use exec_state::state::builds::OwnedJob;
 use exec_state::state::builds::records::{Checkpoint, Following, OpenRound, Work};
 use jobs::{JobId, Jobs, Result, Standing, decode, encode};
-use txn::{ExportOptions, ExportStream, TxnOptions};
+use txn::{ExportOptions, ExportStream, OwnWrites, Read, TxnOptions};
 
 use super::context::BuildContext;
 use super::task::{Entry, Moment, Task};
@@ -298,7 +298,7 @@ impl JobRound<'_> {
                 let task = Task::new(context, at)?;
                 let mut view = task.view(after).await?;
                 let keys: Vec<Key> = batch.iter().map(|(key, _)| key.clone()).collect();
-                let old = view.cx().txn.get_untracked(&keys).await?;
+                let old = view.cx().tx.get(&keys, Read::Untracked(OwnWrites::BeforeStatement)).await?;
                 let pairs =
                     batch.into_iter().zip(old).filter_map(|((key, new), old)| Some(((key, old?), new)));
                 let pairs: Vec<_> = pairs.collect();
@@ -363,7 +363,7 @@ async fn delta(
 ) -> datum::Result<Delta> {
     let mut view = task.view(after).await?;
     let keys: Vec<Key> = changes.iter().map(|(key, _)| key.clone()).collect();
-    let stored = view.cx().txn.get_untracked(&keys).await?;
+    let stored = view.cx().tx.get(&keys, Read::Untracked(OwnWrites::BeforeStatement)).await?;
     let old_rows: Vec<_> =
         keys.into_iter().zip(stored).filter_map(|(key, value)| Some((key, value?))).collect();
     let rows: Vec<_> = changes.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();

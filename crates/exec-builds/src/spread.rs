@@ -60,10 +60,10 @@ async fn range_starts(context: &BuildContext, step: usize, moment: Moment) -> Re
     let sample_bytes = SAMPLE_BYTES_MAX.min(SAMPLE_ROWS * row_bytes);
     let share = (sample_bytes * source.scale / source.table_bytes as f64).min(1.0);
     let mut view = pages.view;
-    let mut scan = source.scan(&mut view.cx().txn, share);
+    let mut scan = source.scan(&mut view.cx().tx, share);
     let mut keys = Vec::new();
     loop {
-        let page = scan.next_page(&mut view.cx().txn).await?;
+        let page = scan.next_page(&mut view.cx().tx).await?;
         let Some(page) = page else { break };
         keys.extend(task.sample_keys(&stored_rows(page)?, &mut view).await?);
     }

@@ -26,9 +26,9 @@ pub fn split_locks(node: &Node, tx: &mut Tx, locks: &mut [(DescriptorId, Mode)])
         }
         // A statement that commits at once also lets those finish that have locked rows to write them next. In a block
         // that would be a lasting wait which PostgreSQL does not have.
-        let needed = if tx.online.is_alone { Mode::Exclusive } else { Mode::Exclusive.min(*mode) };
+        let needed = if tx.effects.online.is_alone { Mode::Exclusive } else { Mode::Exclusive.min(*mode) };
         strong.push(StrongLock { table: id.0, mode: needed, spares_readers: false });
-        tx.online.tables.insert(*id);
+        tx.effects.online.tables.insert(*id);
         *mode = Mode::ShareUpdateExclusive;
     }
     strong
@@ -49,7 +49,7 @@ impl Partner<'_> {
         why: &'a str,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            if tables.iter().any(|(table, _)| self.tx.online.is_drafted(*table)) {
+            if tables.iter().any(|(table, _)| self.tx.effects.online.is_drafted(*table)) {
                 return Err(super::needs_blocking("The statement reads rows that it has changed itself."));
             }
             if !tables.iter().any(|(table, _)| super::is_shared(self.node, *table)) {
@@ -58,14 +58,17 @@ impl Partner<'_> {
             self.resume().await?;
             self.shared.table_locks.keep_locks();
             for &(table, is_direct) in tables {
-                if self.tx.online.has_build(table) || is_direct && self.tx.online.tables.contains(&table) {
+                if self.tx.effects.online.has_build(table)
+                    || is_direct && self.tx.effects.online.tables.contains(&table)
+                {
                     super::tell_blocking(self.tx, self.shared, table, why);
                 }
             }
             // Under READ COMMITTED an outer statement may have a snapshot from before the last round.
             let is_used =
                 |build: &&Build| tables.iter().any(|(table, _)| build.job.details.tables.contains(&table.0));
-            let settled_at = self.tx.online.builds.iter().filter(is_used).map(|build| build.settled_at).max();
+            let settled_at =
+                self.tx.effects.online.builds.iter().filter(is_used).map(|build| build.settled_at).max();
             match settled_at {
                 Some(at) => self.read_above(at).await,
                 None => Ok(()),
@@ -100,7 +103,7 @@ impl Partner<'_> {
     /// Tells the client whose writers wait for the build that begins.
     pub(super) fn tell_kept_locks(&mut self) {
         let earlier = "An earlier statement has locked it, and the transaction relies on that lock.";
-        let why = self.tx.online.obstacle.clone().unwrap_or_else(|| earlier.to_owned());
+        let why = self.tx.effects.online.obstacle.clone().unwrap_or_else(|| earlier.to_owned());
         for table in self.shared.table_locks.kept_tables() {
             super::tell_blocking(self.tx, self.shared, DescriptorId(table), &why);
         }

@@ -72,7 +72,7 @@ impl Pages<'_> {
     pub async fn next(&mut self) -> Result<Option<Vec<(Key, Bytes)>>> {
         let mut cx = self.view.cx();
         cx.yield_point().await?;
-        match self.scan.next_page(&mut cx.txn).await? {
+        match self.scan.next_page(&mut cx.tx).await? {
             Some(ScanRows::Raw(rows)) => Ok(Some(rows)),
             Some(_) => Err(corrupt("a scan without a program returned rows of a program")),
             None => Ok(None),
@@ -106,7 +106,7 @@ impl<'c> Task<'c> {
     pub async fn pages(&self, span: Span, at: Timestamp) -> Result<Pages<'c>> {
         let mut view = self.view(at).await?;
         let options = ScanOptions { untracked: true, ..ScanOptions::default() };
-        let scan = view.cx().txn.scan_spans(TableSpans::within(&span), options);
+        let scan = view.cx().tx.scan_spans(TableSpans::within(&span), options);
         Ok(Pages { view, scan })
     }
 
@@ -330,8 +330,8 @@ impl<'c> Task<'c> {
     async fn check_foreign_key(&self, span: &Span, source: &mut Cx<'_>, lookups: &mut Cx<'_>) -> Result<()> {
         let mut check = ForeignKeyCheck::new(&self.table, source);
         let options = ScanOptions { untracked: true, ..check.distinct_values(source)? };
-        let mut scan = source.txn.scan_spans(TableSpans::within(span), options);
-        while let Some(page) = scan.next_page(&mut source.txn).await? {
+        let mut scan = source.tx.scan_spans(TableSpans::within(span), options);
+        while let Some(page) = scan.next_page(&mut source.tx).await? {
             let ScanRows::Program(values) = page else {
                 return Err(corrupt("a program returned stored rows"));
             };
@@ -351,9 +351,8 @@ impl<'c> Task<'c> {
         };
         let Some(condition) = condition else { return Ok(false) };
         let Some(options) = checks::first_violation(&self.table, &condition, cx)? else { return Ok(false) };
-        let mut scan =
-            cx.txn.scan_spans(TableSpans::within(span), ScanOptions { untracked: true, ..options });
-        while let Some(page) = scan.next_page(&mut cx.txn).await? {
+        let mut scan = cx.tx.scan_spans(TableSpans::within(span), ScanOptions { untracked: true, ..options });
+        while let Some(page) = scan.next_page(&mut cx.tx).await? {
             if !matches!(page, ScanRows::Program(rows) if rows.is_empty()) {
                 return Ok(false);
             }

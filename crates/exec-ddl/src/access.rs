@@ -42,7 +42,7 @@ impl Ddl<'_> {
         }
         match access == Access::default() {
             true => self.tx.remove(Access::id(of))?,
-            false => self.tx.put(Access::id(of), Descriptor::Access(of, Arc::new(access)))?,
+            false => self.tx.put_descriptor(Access::id(of), Descriptor::Access(of, Arc::new(access)))?,
         }
         // The new version conflicts with transactions that write the table under the old rules.
         if let Some(Descriptor::Table(table)) = self.catalog().get(of) {

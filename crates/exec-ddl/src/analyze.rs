@@ -79,8 +79,7 @@ impl Ddl<'_> {
             let layout = cx.layout(&table)?;
             let session = cx.session().clone();
             let sample =
-                Sample::draw(cx.node, &mut cx.txn, &layout.primary, &cx.state.memory, Some(&*session))
-                    .await?;
+                Sample::draw(cx.node, &mut cx.tx, &layout.primary, &cx.state.memory, Some(&*session)).await?;
             let mut statistics = sample.statistics(&table, self.node.env.clock().wall());
             if !self.node.version.is_active(Version::PLACEMENT) {
                 (statistics.taken, statistics.distributions) = Default::default();

@@ -791,7 +791,7 @@ impl Ddl<'_> {
         }
         self.refuse_subscribed(&database).await?;
         self.refuse_other_sessions(&database, "database", force).await?;
-        self.tx.dropped_databases.push(database.id);
+        self.tx.effects.dropped_databases.push(database.id);
         self.keep_places(&database).await?;
         self.discard_large_objects(database.id).await?;
         let search = self.catalog().search(database.id);

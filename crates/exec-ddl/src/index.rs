@@ -14,6 +14,7 @@ use exec_operators::dml::{RowWriter, exclusion, unique};
 use exec_operators::{AsOwner, Cx};
 use exec_state::state::BlockingBuild;
 use sql::statement::*;
+use txn::Read;
 
 use super::Ddl;
 use super::create::{not_indexable, undefined_key_column};
@@ -194,7 +195,7 @@ async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &mut Cx<'_>)
             let mut seen: HashSet<&Key> = HashSet::default();
             let twice = unique.iter().find(|(key, _)| !seen.insert(key)).map(|(_, i)| *i);
             let keys: Vec<Key> = unique.iter().map(|(key, _)| key.clone()).collect();
-            let found = cx.txn.get_now(&keys).await?;
+            let found = cx.tx.get(&keys, Read::ConstraintCheck).await?;
             let taken = found.iter().position(Option::is_some).map(|at| unique[at].1);
             if let Some(i) = twice.or(taken) {
                 return Err(cx.waiting(|cx| duplicated(table, index, rows.row(i), cx)).await?);
@@ -203,7 +204,7 @@ async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &mut Cx<'_>)
         for (entry, _) in entries {
             let value: Bytes = entry.value;
             let checked = is_exclusion.then(|| entry.key.clone());
-            cx.txn.put(entry.key, value)?;
+            cx.tx.put(entry.key, value)?;
             if let Some(key) = checked {
                 let result = exclusion::check(table, &layout.secondary[at], &key, cx).await;
                 result.map_err(exclusion::in_existing_rows)?;

@@ -281,7 +281,7 @@ impl Ddl<'_> {
     /// has the same purpose.
     pub(crate) async fn next_id_for(&self, purpose: &str) -> Result<DescriptorId> {
         let recorded = &self.state.session.recorded;
-        let (draft, again) = (self.tx.online.draft.as_ref(), recorded.id(purpose));
+        let (draft, again) = (self.tx.effects.online.draft.as_ref(), recorded.id(purpose));
         let earlier = draft.and_then(|draft| draft.lock().earlier_id(purpose)).or(again);
         let id = match earlier.filter(|id| self.tx.take_id(*id)) {
             Some(id) => id,
@@ -356,12 +356,12 @@ impl Ddl<'_> {
 
     /// Marks the rows of a span for deletion once no reader needs them any more.
     pub fn discard(&mut self, span: Span) {
-        self.tx.discarded.push(span);
+        self.tx.effects.discarded.push(span);
     }
 
     /// The same for a table or an index.
     pub(crate) fn discard_all(&mut self, spans: TableSpans) {
-        self.tx.discarded.extend(spans.iter());
+        self.tx.effects.discarded.extend(spans.iter());
     }
 
     /// Adds a table to the list of those that reference another, or removes it.
@@ -402,7 +402,7 @@ impl Ddl<'_> {
     /// Writes a descriptor. The privileges on an object follow its owner.
     pub fn put(&mut self, id: DescriptorId, descriptor: Descriptor) -> Result<()> {
         let before = self.owner_of(id);
-        self.tx.put(id, descriptor)?;
+        self.tx.put_descriptor(id, descriptor)?;
         self.follow_owner(id, before)
     }
 }

@@ -231,8 +231,8 @@ fn mode_of(statement: &Statement) -> Mode {
 /// Before a statement reads the rows of tables itself. See [`Partner::use_rows`].
 pub(super) async fn use_rows(tables: &[(DescriptorId, bool)], cx: &mut Cx<'_>) -> Result<()> {
     let (shared, runner) = (cx.session().shared.clone(), cx.state.calls.runner);
-    let tx = cx.txn.tx();
-    if tx.is_as_of || !tx.online.is_open() && !shared.table_locks.has_suspendable() {
+    let tx = cx.tx.tx();
+    if tx.is_as_of() || !tx.effects.online.is_open() && !shared.table_locks.has_suspendable() {
         return Ok(());
     }
     let why = why_blocking(tx);
@@ -241,18 +241,22 @@ pub(super) async fn use_rows(tables: &[(DescriptorId, bool)], cx: &mut Cx<'_>) -
 
 /// Why the current statement reads rows itself.
 pub(super) fn why_blocking(tx: &Tx) -> String {
-    tx.online.obstacle.clone().unwrap_or_else(|| "This kind of statement has no online form.".to_owned())
+    tx.effects
+        .online
+        .obstacle
+        .clone()
+        .unwrap_or_else(|| "This kind of statement has no online form.".to_owned())
 }
 
 /// Keeps the writers of a table out, unless the transaction does so already. One that reads the past cannot conflict.
 pub(super) async fn lock_for_scan(table: DescriptorId, cx: &mut Cx<'_>) -> Result<()> {
     use_rows(&[(table, true)], cx).await?;
-    cx.txn.tx().online.scanned.insert(table);
+    cx.tx.effects.online.scanned.insert(table);
     let shared = cx.session().shared.clone();
-    if cx.txn.tx().is_as_of || shared.keeps_writers_out(table) {
+    if cx.tx.is_as_of() || shared.keeps_writers_out(table) {
         return Ok(());
     }
-    let mut locker = Locker { node: cx.node, shared: &shared, tx: cx.txn.tx() };
+    let mut locker = Locker { node: cx.node, shared: &shared, tx: cx.tx.tx() };
     Box::pin(locker.lock(&[(table, Share)], Wait::Block, Fence::Never)).await.map(drop)
 }
 
@@ -265,7 +269,7 @@ impl Ddl<'_> {
     pub(super) async fn lock_destroyed(&mut self) -> Result<()> {
         let mut tables = std::mem::take(&mut self.destroyed);
         tables.retain(|table| exec_builds::is_shared(self.node, *table));
-        if tables.is_empty() || !self.tx.online.is_in_block {
+        if tables.is_empty() || !self.tx.effects.online.is_in_block {
             return Ok(());
         }
         let locks: Vec<_> = tables.iter().map(|table| (*table, AccessExclusive)).collect();
@@ -323,9 +327,9 @@ impl Ddl<'_> {
         if locks.is_empty() {
             return Ok(());
         }
-        if self.tx.online.draft.is_some() && self.tx.online.may_suspend {
+        if self.tx.effects.online.draft.is_some() && self.tx.effects.online.may_suspend {
             self.shared.table_locks.announce(&exec_builds::split_locks(self.node, self.tx, &mut locks));
-        } else if self.tx.online.may_suspend_later
+        } else if self.tx.effects.online.may_suspend_later
             && super::commutes(statement, self.tx) == super::Commutes::Always
         {
             self.shared.table_locks.announce(&exec_builds::locks_against_writers(self.node, &locks));

@@ -79,7 +79,7 @@ impl Ddl<'_> {
         let _role = table.materialized.is_some().then(|| FixedRole::current(self.shared).restricted());
         if self.tx.catalog.is_publishable(table) {
             // Nobody else can lock the new table. But a first replication slot finds the writers to wait for by their locks.
-            self.shared.table_locks.note(&[(table.id.0, Mode::RowExclusive)], self.tx.txn.read_ts());
+            self.shared.table_locks.note(&[(table.id.0, Mode::RowExclusive)], self.tx.read_ts());
         }
         self.fill_from(table, query, None).await
     }

@@ -185,7 +185,7 @@ fn has_entries(index: &IndexDescriptor) -> bool {
 impl Ddl<'_> {
     /// Whether a job can do work on the rows of a table for this statement.
     pub(super) fn can_defer(&mut self, table: &TableDescriptor) -> bool {
-        if self.tx.online.draft.is_none() || !exec_builds::is_shared(self.node, table.id) {
+        if self.tx.effects.online.draft.is_none() || !exec_builds::is_shared(self.node, table.id) {
             return false;
         }
         // A replay already has the locks of later statements, and goes on with its job.
@@ -197,13 +197,15 @@ impl Ddl<'_> {
         } else {
             return true;
         };
-        self.tx.online.obstacle = Some(format!("{obstacle} \"{}\".", table.name));
+        self.tx.effects.online.obstacle = Some(format!("{obstacle} \"{}\".", table.name));
         false
     }
 
     /// An id for the keys of a target (S6).
     async fn target_id(&self) -> Result<u32> {
-        let Some(draft) = self.tx.online.draft.clone() else { return self.node.catalog.next_id().await };
+        let Some(draft) = self.tx.effects.online.draft.clone() else {
+            return self.node.catalog.next_id().await;
+        };
         let earlier = draft.lock().earlier_target_ids.pop_front();
         let id = match earlier {
             Some(id) => id,
@@ -216,9 +218,14 @@ impl Ddl<'_> {
     /// `None` if a span has published rows. Otherwise the level of the step that writes it, or 0 for an earlier job.
     fn writer_of(&self, span: &Span) -> Option<u8> {
         let writes = |step: &&Step| step.targets.contains(span);
-        let own =
-            self.tx.online.draft.as_ref().and_then(|it| Some(it.lock().steps.iter().find(writes)?.level));
-        let mut earlier = self.tx.online.builds.iter().flat_map(|build| &build.job.details.steps);
+        let own = self
+            .tx
+            .effects
+            .online
+            .draft
+            .as_ref()
+            .and_then(|it| Some(it.lock().steps.iter().find(writes)?.level));
+        let mut earlier = self.tx.effects.online.builds.iter().flat_map(|build| &build.job.details.steps);
         own.or_else(|| earlier.find(writes).map(|_| 0))
     }
 
@@ -251,7 +258,7 @@ impl Ddl<'_> {
             return Err(exec_builds::needs_blocking("The statement rewrites the table too many times."));
         }
         let step = Step { descriptor: table_bytes(table)?, work, source, targets, derived, level: level + 1 };
-        if let Some(draft) = &self.tx.online.draft {
+        if let Some(draft) = &self.tx.effects.online.draft {
             let mut draft = draft.lock();
             draft.steps.push(step);
             draft.tables.insert(table.id);
@@ -287,7 +294,9 @@ impl Ddl<'_> {
 
     fn add_index_steps(&mut self, table: &TableDescriptor, mut indexes: Vec<&IndexDescriptor>) -> Result<()> {
         indexes.retain(|index| has_entries(index));
-        let (Some(first), Some(draft)) = (indexes.first(), &self.tx.online.draft) else { return Ok(()) };
+        let (Some(first), Some(draft)) = (indexes.first(), &self.tx.effects.online.draft) else {
+            return Ok(());
+        };
         draft.lock().index.get_or_insert((table.id, first.oid));
         let span = |index: &&IndexDescriptor| table.index_spans(index.id).hull();
         let work = Work::Indexes(indexes.iter().map(|index| index.id).collect());
@@ -310,7 +319,7 @@ impl Ddl<'_> {
             return Err(exec_builds::needs_blocking("The setting mistyped_columns is not empty."));
         }
         let storage = self.target_id().await?;
-        self.tx.online.draft.iter().for_each(|draft| draft.lock().storages.push((old.id, storage)));
+        self.tx.effects.online.draft.iter().for_each(|draft| draft.lock().storages.push((old.id, storage)));
         Ok(Some(storage))
     }
 
@@ -391,7 +400,7 @@ impl Ddl<'_> {
             members.into_iter().filter(|member| member.id == target.id || target.is_partitioned()).collect();
         if !members.iter().all(|member| self.can_defer(member)) {
             let why = || format!("The transaction has created table \"{}\".", target.name);
-            self.tx.online.obstacle.get_or_insert_with(why);
+            self.tx.effects.online.obstacle.get_or_insert_with(why);
             return Ok(false);
         }
         let (mut rows, mut lookups) = (Vec::new(), Vec::new());
@@ -412,6 +421,7 @@ impl Ddl<'_> {
         let tables = members.iter().map(|member| table_bytes(member)).collect::<Result<_>>()?;
         self.add_step(&table, Work::ForeignKey { tables, rows }, Vec::new(), (&lookups, &referenced))?;
         self.tx
+            .effects
             .online
             .draft
             .iter()
@@ -432,6 +442,7 @@ impl Ddl<'_> {
 
     /// Whether the committed rows of one of these tables are not all that the transaction has of it.
     pub(super) fn is_building(&self, mut tables: impl Iterator<Item = DescriptorId>) -> bool {
-        tables.any(|table| self.tx.online.has_build(table) || self.tx.online.is_drafted(table))
+        tables
+            .any(|table| self.tx.effects.online.has_build(table) || self.tx.effects.online.is_drafted(table))
     }
 }

@@ -113,7 +113,7 @@ impl Ddl<'_> {
     }
 
     fn put_publication(&mut self, publication: PublicationDescriptor) -> Result<()> {
-        self.tx.put(publication.id, Descriptor::Publication(Arc::new(publication)))
+        self.tx.put_descriptor(publication.id, Descriptor::Publication(Arc::new(publication)))
     }
 
     fn set_publication_options(

@@ -45,7 +45,7 @@ impl Ddl<'_> {
             check_goal(new)?;
             self.warn_of_few_nodes(old, new).await;
             // Also without a change: the same statement again waits until the ranges have moved.
-            self.tx.places.get_or_insert_default().prepare(self.node, database.id, new).await?;
+            self.tx.effects.places.get_or_insert_default().prepare(self.node, database.id, new).await?;
         }
         if old == new.as_ref() {
             return Ok(());
@@ -80,7 +80,7 @@ impl Ddl<'_> {
             return Ok(());
         };
         let id = self.next_id().await?;
-        self.tx.put(
+        self.tx.put_descriptor(
             id,
             Descriptor::Reservation(Arc::new(exec_state::regions::former_places(id, database.id, regions))),
         )
@@ -241,7 +241,7 @@ impl Ddl<'_> {
                     TableStatistics { distributions: Vec::new(), taken, ..(*old).clone() },
                 )?;
             }
-            keys::background_statistics(table.id).into_iter().try_for_each(|key| self.tx.txn.delete(key))?;
+            keys::background_statistics(table.id).into_iter().try_for_each(|key| self.tx.delete(key))?;
         }
         Ok(())
     }

@@ -58,9 +58,9 @@ impl TableScan {
         let options = ScanOptions { own_writes: OwnWrites::All, ..options };
         let earlier = EarlierTypes::new(table, cx)?;
         cx.counters().scanned(ScanTarget::Table(table.id), 1, 0);
-        let blocks = exec_builds::is_available(cx.node) && !cx.txn.tx().is_as_of;
+        let blocks = exec_builds::is_available(cx.node) && !cx.tx.is_as_of();
         let until_large = blocks.then(|| exec_builds::large_rows(&cx.session().shared)).flatten();
-        let stream = cx.txn.scan_spans(table.row_spans().to_vec(), options);
+        let stream = cx.tx.scan_spans(table.row_spans().to_vec(), options);
         Ok(TableScan { stream, layout, earlier, must_lock: true, until_large })
     }
 
@@ -73,15 +73,15 @@ impl TableScan {
         if std::mem::take(&mut self.must_lock) {
             super::locks::lock_for_scan(self.layout.table.id, cx).await?;
         }
-        let before = cx.txn.rows_read();
-        let Some(page) = self.stream.next_page(&mut cx.txn).await? else { return Ok(None) };
-        let examined = cx.txn.rows_read() - before;
+        let before = cx.tx.txn.rows_read();
+        let Some(page) = self.stream.next_page(&mut cx.tx).await? else { return Ok(None) };
+        let examined = cx.tx.txn.rows_read() - before;
         let table = self.layout.table.id;
         cx.counters().scanned(ScanTarget::Table(table), 0, examined);
         self.until_large = self.until_large.map(|left| left.saturating_sub(examined));
         if self.until_large.take_if(|left| *left == 0).is_some() && exec_builds::is_shared(cx.node, table) {
-            let (shared, why) = (cx.session().shared.clone(), super::locks::why_blocking(cx.txn.tx()));
-            exec_builds::tell_blocking(cx.txn.tx(), &shared, table, &why);
+            let (shared, why) = (cx.session().shared.clone(), super::locks::why_blocking(cx.tx.tx()));
+            exec_builds::tell_blocking(cx.tx.tx(), &shared, table, &why);
         }
         let rows = match page {
             ScanRows::Raw(rows) => rows,

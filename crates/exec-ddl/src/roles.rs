@@ -285,7 +285,7 @@ impl Ddl<'_> {
         // Owners are stored by name. The owner stays the same role, so the privileges do not change.
         for id in self.owned_by(role.id) {
             if let Some(descriptor) = self.with_owner(id, new_name) {
-                self.tx.put(id, descriptor)?;
+                self.tx.put_descriptor(id, descriptor)?;
             }
         }
         self.put_role(RoleDescriptor { name: new_name.to_owned(), ..(*role).clone() })

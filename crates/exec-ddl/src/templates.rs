@@ -65,8 +65,8 @@ impl Ddl<'_> {
         let moves = &copy.plan.moves;
         let spans: Vec<base::Span> = moves.iter().map(|moved| moved.from.clone()).collect();
         let mut cx = self.cx();
-        let mut scan = cx.txn.scan_spans(spans, ScanOptions::default());
-        while let Some(page) = scan.next_page(&mut cx.txn).await? {
+        let mut scan = cx.tx.scan_spans(spans, ScanOptions::default());
+        while let Some(page) = scan.next_page(&mut cx.tx).await? {
             let ScanRows::Raw(rows) = page else {
                 return Err(Error::internal("a scan without a program has returned computed rows"));
             };
@@ -74,7 +74,7 @@ impl Ddl<'_> {
                 let at = moves.partition_point(|moved| moved.from.end <= key);
                 let (key, value) = rewriter.rewrite(at, key.as_bytes(), value)?;
                 let (key, value) = copy.oids.rewrite(key, value)?;
-                cx.txn.put(key, value)?;
+                cx.tx.put(key, value)?;
             }
             cx.yield_point().await?;
         }

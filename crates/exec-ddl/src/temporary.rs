@@ -112,7 +112,7 @@ impl Ddl<'_> {
                 rest = Some(Span::new(last.next(), end.clone()));
             }
             for key in keys {
-                self.tx.txn.delete(key)?;
+                self.tx.delete(key)?;
             }
         }
         Ok(())

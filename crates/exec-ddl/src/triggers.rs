@@ -144,7 +144,7 @@ impl Ddl<'_> {
 
     /// Returns 55006 if deferred triggers of a table have not fired yet.
     pub(super) fn require_no_pending_events(&self, table: &TableDescriptor, command: &str) -> Result<()> {
-        if !self.tx.deferred.lock().triggers.iter().any(|event| event.table() == table.id) {
+        if !self.tx.effects.deferred.lock().triggers.iter().any(|event| event.table() == table.id) {
             return Ok(());
         }
         Err(pending_events(table, command))
@@ -155,7 +155,7 @@ impl Ddl<'_> {
         let Some(key) = table.foreign_keys.iter().find(|key| key.name == name) else { return Ok(()) };
         let mut oids = Vec::new();
         exec_state::state::deferred::add_with_parts(&self.tx.catalog, table, key.oid, &mut oids);
-        let deferred = self.tx.deferred.lock();
+        let deferred = self.tx.effects.deferred.lock();
         if let Some(check) = deferred.checks.iter().find(|check| oids.contains(&check.constraint)) {
             return Err(pending_events(&check.table, "ALTER TABLE"));
         }

@@ -137,7 +137,7 @@ impl Ddl<'_> {
     async fn has_no_keys(&mut self, spans: &[base::Span]) -> Result<bool> {
         let first = ScanOptions { own_writes: OwnWrites::All, row_limit: 1, ..ScanOptions::default() };
         for (at, span) in spans.iter().enumerate() {
-            self.tx.txn.inner().read_spans_ahead(&spans[at..], at, &first).await;
+            self.tx.txn.read_spans_ahead(&spans[at..], at, &first).await;
             if !self.tx.txn.scan_keys(span.clone(), first.clone()).await?.is_empty() {
                 return Ok(false);
             }

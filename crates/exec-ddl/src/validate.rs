@@ -67,7 +67,7 @@ impl Ddl<'_> {
         {
             return Ok(false);
         }
-        let read_ts = self.tx.txn.read_ts();
+        let read_ts = self.tx.read_ts();
         let mut past =
             Tx::begin(&self.node.catalog, &self.state.memory, None, ReadsAt::AsOf(read_ts)).await?;
         let is_committed = past.catalog.table_by_id(table.id).is_some_and(|old| {

@@ -371,10 +371,10 @@ impl<'p> PushedAggregate<'p> {
             let options =
                 ScanOptions { program: Some(self.program.clone()), plain: true, ..ScanOptions::default() };
             if want_spans(&mut window, &span, spans.as_slice(), &options, cx) {
-                cx.txn.read_ahead().await;
+                cx.tx.txn.read_ahead().await;
             }
-            let mut stream = cx.txn.scan(span, options);
-            while let Some(page) = cx.txn.next_page(&mut stream).await? {
+            let mut stream = cx.tx.scan(span, options);
+            while let Some(page) = cx.tx.next_page(&mut stream).await? {
                 cx.counters().scanned(self.target, 0, stream.last_examined());
                 let ScanRows::Program(batch) = page else {
                     return Err(corrupt("a scan with a program returned raw rows"));

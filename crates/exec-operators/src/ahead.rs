@@ -89,13 +89,13 @@ pub(super) fn want_spans(
     let rows_wanted = limits.into_iter().filter(|rows| *rows > 0).min().unwrap_or(u64::MAX);
     let pays = cx.state.dry_run.is_some()
         || (rest.len() + 1 >= NEAR_SPANS_MIN.get() && rows_wanted >= BATCH_ROWS.get() as u64)
-        || cx.txn.is_far((&span.start).min(&last.start), (&span.end).max(&last.end));
-    if !pays || !cx.txn.want_scan(span, options) {
+        || cx.tx.is_far((&span.start).min(&last.start), (&span.end).max(&last.end));
+    if !pays || !cx.tx.txn.want_scan(span, options) {
         return false;
     }
     let count = window.miss(rest.len() + 1, rows_wanted);
     for span in &rest[..count - 1] {
-        cx.txn.want_scan(span, options);
+        cx.tx.txn.want_scan(span, options);
     }
     true
 }
@@ -116,12 +116,12 @@ pub(super) fn gathers(
     if options.row_limit > 0 {
         options.row_limit = limit - rows;
     }
-    cx.txn.inner().knows_scan(next, options)
+    cx.tx.txn.knows_scan(next, options)
 }
 
 /// Whether dry runs can tell what the statement reads, and their reads could save round trips.
 fn allows_dry_runs(cx: &Cx<'_>) -> bool {
-    cx.txn.may_batch_far_reads()
+    cx.tx.may_batch_far_reads()
         && cx.session().read_locking != ReadLocking::All
         && cx.state.substitutes.is_none()
 }
@@ -130,7 +130,7 @@ fn allows_dry_runs(cx: &Cx<'_>) -> bool {
 fn reads_far(plan: &Plan, cx: &Cx<'_>) -> bool {
     plan.subtree().into_iter().any(|plan| match &plan.kind {
         PlanKind::Scan(scan) | PlanKind::LookupJoin { right: scan, .. } => {
-            let is_far = |span: Span| cx.txn.is_far(&span.start, &span.end);
+            let is_far = |span: Span| cx.tx.is_far(&span.start, &span.end);
             is_far(Span::prefix(Place::Unsharded.prefix(scan.table.storage_id, None)))
                 || scan.table.shard_group().is_some_and(|group| is_far(group.span()))
         }
@@ -200,7 +200,7 @@ impl Scout {
                 next += 1;
             }
             drop(dry);
-            if !cx.txn.read_ahead().await {
+            if !cx.tx.txn.read_ahead().await {
                 break;
             }
         }
@@ -232,9 +232,9 @@ pub(super) async fn begin_together(mut sources: Vec<&Plan>, cx: &mut Cx<'_>) {
         }
         drop(dry);
         if lacking.len() < 2 {
-            return cx.txn.inner().forget_wanted();
+            return cx.tx.txn.forget_wanted();
         }
-        if !cx.txn.read_ahead().await {
+        if !cx.tx.txn.read_ahead().await {
             return;
         }
         sources = lacking;

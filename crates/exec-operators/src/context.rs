@@ -167,7 +167,7 @@ impl Stopwatch {
 /// The context of operators: the statement, its transaction, its node.
 pub struct Cx<'e> {
     /// The transaction.
-    pub txn: TxHandle<'e>,
+    pub tx: TxHandle<'e>,
     /// The statement.
     pub state: &'e mut StatementState,
     /// The node.
@@ -176,7 +176,7 @@ pub struct Cx<'e> {
 
 impl<'e> Cx<'e> {
     pub fn new(tx: impl Into<TxHandle<'e>>, state: &'e mut StatementState, node: &'e Arc<Node>) -> Cx<'e> {
-        Cx { txn: tx.into(), state, node }
+        Cx { tx: tx.into(), state, node }
     }
 
     /// The context for evaluating expressions.
@@ -219,7 +219,7 @@ impl<'e> Cx<'e> {
     fn unprofiled_reads(&self) -> ReadCounts {
         let round_trips = self.state.session.shared.round_trips.count();
         let far_round_trips = self.state.session.shared.round_trips.far_count();
-        ReadCounts { rows: self.txn.rows_read(), round_trips, far_round_trips }
+        ReadCounts { rows: self.tx.txn.rows_read(), round_trips, far_round_trips }
             .since(self.state.profiled_reads)
     }
 
@@ -314,7 +314,7 @@ impl Cx<'_> {
             && !matches!(operation, AsyncOperation::Routine | AsyncOperation::Next(_))
         {
             // It may wait, or do what no rollback undoes (W4).
-            self.txn.settle_checks().await?;
+            self.tx.settle_checks().await?;
         }
         if !matches!(
             operation,
@@ -327,7 +327,7 @@ impl Cx<'_> {
             _ if self.state.dry_run.is_some() => return Err(dry_run::stopped()),
             AsyncOperation::Routine => self.state.calls.runner.call_function(self).await?,
             AsyncOperation::LargeObject => {
-                self.txn.tx().has_used_large_objects = true;
+                self.tx.open_objects.is_used = true;
                 crate::large_objects::call(self).await?;
             }
             AsyncOperation::Message => super::messages::emit(self).await?,
@@ -336,7 +336,7 @@ impl Cx<'_> {
                 match self.session().perform(operation).await {
                     // pg_current_snapshot() needs a later snapshot. Under READ COMMITTED the statement can take one.
                     Err(error) if exec_state::error::is_retryable(&error) => {
-                        return Err(error.caused_by(self.txn.conflict(catalog::keys::gateway_roll())));
+                        return Err(error.caused_by(self.tx.conflict_at(catalog::keys::gateway_roll())));
                     }
                     measured => measured?,
                 };
@@ -345,9 +345,9 @@ impl Cx<'_> {
                 self.session().perform(operation).await?;
                 // Under READ COMMITTED the next statement sees what the last holder has committed.
                 if matches!(operation, AsyncOperation::Advisory(call) if call.takes())
-                    && !self.txn.is_read_committed()
+                    && self.tx.txn.rules().moves_snapshot()
                 {
-                    self.txn.catch_up().await?;
+                    self.tx.txn.catch_up().await?;
                 }
             }
         }

@@ -138,12 +138,12 @@ impl Tasks<'_> {
     pub async fn want(self, at: usize, cx: &mut Cx<'_>) -> bool {
         match self {
             Tasks::Rows(subqueries, rows) => {
-                let (before, wanted) = (cx.txn.inner().dry_run_misses(), cx.state.rows_wanted);
+                let (before, wanted) = (cx.tx.txn.dry_run_misses(), cx.state.rows_wanted);
                 for subquery in subqueries {
                     drop(subquery.run(rows.row(at), cx).await);
                     cx.state.rows_wanted = wanted;
                 }
-                cx.txn.inner().dry_run_misses() != before
+                cx.tx.txn.dry_run_misses() != before
             }
             Tasks::Plans(plans) => {
                 let sources = sources([&plans[at]]);
@@ -155,13 +155,13 @@ impl Tasks<'_> {
 }
 
 async fn want_first_rows(plans: &[&Plan], cx: &mut Cx<'_>) -> bool {
-    let (before, wanted) = (cx.txn.inner().dry_run_misses(), cx.state.rows_wanted);
+    let (before, wanted) = (cx.tx.txn.dry_run_misses(), cx.state.rows_wanted);
     for plan in plans {
         let mut operator = build(plan);
         drop(operator.next(cx).await);
         cx.state.rows_wanted = wanted;
     }
-    cx.txn.inner().dry_run_misses() != before
+    cx.tx.txn.dry_run_misses() != before
 }
 
 /// The most parts of a plan that begin together.
@@ -235,9 +235,9 @@ impl Stage {
         state.subqueries.clone_from(&real.state.subqueries);
         state.work.clone_from(&real.state.work);
         (state.rows_wanted, state.reads_in_batches) = (real.state.rows_wanted, real.state.reads_in_batches);
-        let usage = std::mem::take(&mut real.txn.usage);
-        real.txn.inner().begin_dry_run();
-        Entered { cx: Cx::new(real.txn.reborrow(), state, real.node), usage }
+        let usage = std::mem::take(&mut real.tx.usage);
+        real.tx.txn.begin_dry_run();
+        Entered { cx: Cx::new(real.tx.reborrow(), state, real.node), usage }
     }
 }
 
@@ -261,7 +261,7 @@ impl Entered<'_> {
 
     /// Whether another dry run is likely to add reads to the next batch.
     pub fn can_want_more(&mut self) -> bool {
-        self.cx.txn.inner().can_want_more() && !is_hopeless(self.cx.state)
+        self.cx.tx.txn.can_want_more() && !is_hopeless(self.cx.state)
     }
 }
 
@@ -271,7 +271,7 @@ fn is_hopeless(state: &StatementState) -> bool {
 
 impl Drop for Entered<'_> {
     fn drop(&mut self) {
-        self.cx.txn.inner().end_dry_run();
-        self.cx.txn.usage = std::mem::take(&mut self.usage);
+        self.cx.tx.txn.end_dry_run();
+        self.cx.tx.usage = std::mem::take(&mut self.usage);
     }
 }

@@ -14,7 +14,7 @@ use exec_state::idempotency::IdempotencyKey;
 use exec_state::planted::{self, Bug};
 use exec_state::state::{StatementSession, read_only};
 use proto::{BoxFuture, LockWait};
-use txn::CommitStatus;
+use txn::{CommitStatus, OwnWrites, Read};
 
 use super::Cx;
 use super::scan::LOCK_WAIT_MAX;
@@ -47,21 +47,21 @@ fn shown(status: CommitStatus) -> Datum {
 
 /// Inserts the entry of a key, as an INSERT does with a unique key (G3).
 async fn once(argument: &Datum, session: &StatementSession, cx: &mut Cx<'_>) -> Result<()> {
-    let (database, tx) = (session.shared.database, cx.txn.tx());
+    let (database, tx) = (session.shared.database, cx.tx.tx());
     // A build evaluates a row several times. After this error its statement runs in the blocking way.
-    if session.shared.is_read_only() || tx.is_as_of || tx.is_detached {
+    if session.shared.is_read_only() || tx.is_as_of() || tx.is_detached {
         return Err(read_only::refused("holdfast_once()"));
     }
     // DROP DATABASE and RESTORE would not see the entry.
     tx.add_table_reads(&[(database, 0)]);
     let storage = tx.catalog.large_object_storage(database);
     let key = IdempotencyKey::new(session, storage, argument).await?;
-    if cx.txn.is_written_after(&key.entry, 0)? {
+    if cx.tx.txn.is_written_after(&key.entry, 0)? {
         let warning = key.error(sqlstate::WARNING, "the transaction already has this idempotency key");
         session.shared.notice(Severity::Warning, warning);
         return Ok(());
     }
-    let had_only_keys = cx.txn.has_only_keys();
+    let had_only_keys = cx.tx.has_only_keys();
     if let Some(entry) = claim(&key, session, cx).await? {
         base::sometimes!("an idempotency key was refused");
         return Err(key.refusal(&entry));
@@ -69,9 +69,9 @@ async fn once(argument: &Datum, session: &StatementSession, cx: &mut Cx<'_>) -> 
     if key.may_have_expired(&session.node).await.map_err(|error| from_repeatable(&error))? {
         return Err(key.too_old());
     }
-    cx.txn.put(key.entry.clone(), key.new_entry(true))?;
+    cx.tx.put(key.entry.clone(), key.new_entry(true))?;
     if had_only_keys {
-        cx.txn.note_only_keys();
+        cx.tx.note_only_keys();
     }
     Ok(())
 }
@@ -81,14 +81,14 @@ async fn claim(key: &IdempotencyKey, session: &StatementSession, cx: &mut Cx<'_>
     let keys = std::slice::from_ref(&key.entry);
     let lock = IdempotencyKey::claim(LockWait::Wait(session.lock_timeout().unwrap_or(LOCK_WAIT_MAX)));
     let found = match planted::on(Bug::OnceWithoutClaim) {
-        true => cx.txn.peek(keys).await,
-        false => cx.txn.claim(keys, lock, &|_, _| None).await,
+        true => cx.tx.get(keys, Read::Untracked(OwnWrites::All)).await,
+        false => cx.tx.claim(keys, lock, &|_, _| None).await,
     };
     // The snapshot cannot move past the entry. If no replay can either, the client is told of it all the same (K2).
     let is_conflict = found.as_ref().is_err_and(|error| error.code() == sqlstate::SERIALIZATION_FAILURE);
     if is_conflict && !cx.state.calls.is_nested() {
         let entry = Box::pin(key.stored_entry(&session.node)).await;
-        cx.txn.duplicate = entry.ok().flatten().map(|entry| key.refusal(&entry));
+        *cx.tx.duplicate() = entry.ok().flatten().map(|entry| key.refusal(&entry));
     }
     found?.pop().flatten().map(|bytes| Entry::decode(&bytes)).transpose()
 }
@@ -97,7 +97,7 @@ async fn claim(key: &IdempotencyKey, session: &StatementSession, cx: &mut Cx<'_>
 async fn outcome(argument: &Datum, session: &StatementSession, cx: &mut Cx<'_>) -> Result<CommitStatus> {
     let storage = session.node.newest_catalog().await?.large_object_storage(session.shared.database);
     let key = IdempotencyKey::new(session, storage, argument).await?;
-    if cx.txn.is_written_after(&key.entry, 0)? {
+    if cx.tx.txn.is_written_after(&key.entry, 0)? {
         let message = "idempotency key is in use by this transaction";
         return Err(key.error(sqlstate::OBJECT_IN_USE, message).hint("Ask when the transaction has ended."));
     }

@@ -11,6 +11,7 @@ use exec_state::hot_rows::{AccessPath, GuardPlan, KEYS_MAX, ReadLocking};
 use exec_state::planted::{self, Bug};
 use exec_state::remedies::{self, ReadRemedy};
 use proto::{LockOptions, LockStrength, LockWait};
+use txn::Read;
 
 use super::{Cx, dry_run};
 
@@ -31,18 +32,18 @@ fn is_lock_failure(error: &datum::Error) -> bool {
 /// Reads rows by key. Locks them first if that prevents conflicts.
 pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<Option<Bytes>>> {
     let node = cx.node;
-    let is_one_of_many = cx.state.reads_in_batches || cx.txn.has_guessed_keys;
+    let is_one_of_many = cx.state.reads_in_batches || cx.tx.reads.has_guessed_keys;
     let may_queue = keys.len() == 1 && !is_one_of_many && !planted::on(Bug::TakeNoTurns);
     let writes_back = || may_queue && node.contention.rmw_prediction.writes_back(path);
     let read_locking = cx.session().read_locking;
     if cx.state.dry_run.is_some() {
         // The real run would ask for its place in the queue, whatever is in memory.
         let queues = remedies::for_read(read_locking, GuardPlan::default, writes_back) == ReadRemedy::Queue;
-        return if queues { Err(dry_run::stopped()) } else { cx.txn.get_plain(keys).await };
+        return if queues { Err(dry_run::stopped()) } else { cx.tx.get(keys, Read::Query).await };
     }
     match read_locking {
-        ReadLocking::Nothing => return cx.txn.get_plain(keys).await,
-        ReadLocking::Hot => cx.txn.seen.note(path, keys),
+        ReadLocking::Nothing => return cx.tx.get(keys, Read::Query).await,
+        ReadLocking::Hot => cx.tx.reads.seen.note(path, keys),
         ReadLocking::All => {}
     }
     let hot = || match node.contention.hot_rows.is_cold() || keys.len() > KEYS_MAX {
@@ -50,32 +51,32 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
         false => node.contention.hot_rows.guard_plan(path, keys, node.env.clock().monotonic()),
     };
     let needs_gate = match remedies::for_read(read_locking, hot, writes_back) {
-        ReadRemedy::None => return cx.txn.get(keys, None).await,
-        ReadRemedy::Queue => return Ok(vec![cx.txn.get_in_turn(&keys[0]).await?]),
+        ReadRemedy::None => return cx.tx.get(keys, Read::ForWrite).await,
+        ReadRemedy::Queue => return Ok(vec![cx.tx.queue_for(&keys[0]).await?]),
         ReadRemedy::Lock { gate } => gate,
     };
-    if needs_gate && !cx.txn.seen.has_guarded_table(path) {
+    if needs_gate && !cx.tx.reads.seen.has_guarded_table(path) {
         let gate = keys
             .first()
             .and_then(|key| catalog::Marker::Gate.beside(key, &[]))
             .unwrap_or_else(|| path.gate());
-        match cx.txn.lock_guarded(gate, options(LockStrength::Update), &node.env).await {
+        match cx.tx.lock_unasked(gate, options(LockStrength::Update)).await {
             Err(error) if is_lock_failure(&error) => {}
             Err(error) => return Err(error),
             Ok(()) => node.counters.replays.gates.inc(),
         }
     }
-    cx.txn.seen.note_guard(path, keys);
-    let before = cx.txn.read_ts();
-    match cx.txn.get_guarded(keys, options(LockStrength::NoKeyUpdate), &node.env).await {
+    cx.tx.reads.seen.note_guard(path, keys);
+    let before = cx.tx.read_ts();
+    match cx.tx.lock_rows_unasked(keys, options(LockStrength::NoKeyUpdate)).await {
         Ok(values) => {
             node.counters.replays.guards.inc();
-            if cx.txn.read_ts() != before {
+            if cx.tx.read_ts() != before {
                 node.contention.hot_rows.renew(path, keys, node.env.clock().monotonic());
             }
             Ok(values)
         }
-        Err(error) if is_lock_failure(&error) => cx.txn.get(keys, None).await,
+        Err(error) if is_lock_failure(&error) => cx.tx.get(keys, Read::ForWrite).await,
         Err(error) => Err(error),
     }
 }

@@ -14,6 +14,7 @@ use exec_state::node::Node;
 use exec_state::planted::{self, Bug};
 use sql::plan::Scan;
 use sql_eval::Expr;
+use txn::{OwnWrites, Read};
 
 use crate::Cx;
 
@@ -125,7 +126,11 @@ async fn read_entries(plan: &Scan, keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<
         return Ok(Vec::new());
     }
     cx.require_home(&plan.table, keys, Access::Read)?;
-    if plan.skips_locked { cx.txn.get_untracked(keys).await } else { cx.txn.get_plain(keys).await }
+    if plan.skips_locked {
+        cx.tx.get(keys, Read::Untracked(OwnWrites::BeforeStatement)).await
+    } else {
+        cx.tx.get(keys, Read::Query).await
+    }
 }
 
 /// The same key in each of the other regions.
@@ -160,7 +165,7 @@ impl Cx<'_> {
             return Ok(());
         }
         // Each region has a replica for reads of the past.
-        if self.txn.tx().is_as_of && !self.session().catalog.snapshot.is_restricted(table) {
+        if self.tx.is_as_of() && !self.session().catalog.snapshot.is_restricted(table) {
             return Ok(());
         }
         keys.into_iter()

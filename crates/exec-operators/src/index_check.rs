@@ -24,13 +24,13 @@ use datum::{Datum, Result};
 use exec_state::error::from_txn;
 use exec_state::key_sums::hash;
 pub use exec_state::key_sums::{CheckPart, PartSums};
-use exec_state::kv::Txn;
 use exec_state::node::Node;
 use exec_state::range_parts::RangeMap;
+use exec_state::state::Tx;
 use exec_state::table_key::TableKey;
 use proto::BoxFuture;
 use sql_eval::EvalContext;
-use txn::ScanOptions;
+use txn::{OwnWrites, Read, ScanOptions};
 
 use crate::dml::RowWriter;
 
@@ -150,9 +150,9 @@ pub fn legacy_objects(node: &Node) -> BoxFuture<'_, Result<Vec<(String, system_v
 /// If a range cannot be read, or an expression of an index fails. The message may contain values of rows.
 pub fn check_indexes(node: &Node, table: u32, bytes_per_second: u64) -> BoxFuture<'_, Result<IndexCheck>> {
     Box::pin(async move {
-        let (txn, snapshot) = node.read_now().await?;
+        let (tx, snapshot) = node.read_now().await?;
         let Some((catalog, layout)) = bind(snapshot, table)? else { return Ok(IndexCheck::default()) };
-        let mut check = Checker::new(txn, catalog, &layout, bytes_per_second);
+        let mut check = Checker::new(tx, catalog, &layout, bytes_per_second);
         let indexes = checked_indexes(&layout);
         let expected = check.expected_sums(&indexes, layout.primary.spans().into()).await?;
         for (index, expected) in indexes.into_iter().zip(expected) {
@@ -175,8 +175,8 @@ pub fn parts_of_check(
     bytes_per_second: u64,
 ) -> BoxFuture<'_, Result<(Timestamp, Vec<(Option<NodeId>, CheckPart)>)>> {
     Box::pin(async move {
-        let (txn, snapshot) = node.read_now().await?;
-        let read_ts = txn.read_ts();
+        let (tx, snapshot) = node.read_now().await?;
+        let read_ts = tx.read_ts();
         let Some((_, layout)) = bind(snapshot, table)? else { return Ok((read_ts, Vec::new())) };
         let mut ids = vec![layout.table.indexes[0].id];
         ids.extend(checked_indexes(&layout).into_iter().map(StoredIndex::id));
@@ -201,9 +201,9 @@ pub fn parts_of_check(
 /// As [`check_indexes`].
 pub fn sum_part<'a>(node: &'a Node, part: &'a CheckPart) -> BoxFuture<'a, Result<PartSums>> {
     Box::pin(async move {
-        let (txn, snapshot) = node.read_at(part.read_ts).await?;
+        let (tx, snapshot) = node.read_at(part.read_ts).await?;
         let Some((catalog, layout)) = bind(snapshot, part.table)? else { return Ok(PartSums::default()) };
-        let mut check = Checker::new(txn, catalog, &layout, part.bytes_per_second);
+        let mut check = Checker::new(tx, catalog, &layout, part.bytes_per_second);
         let spans = VecDeque::from(part.spans.clone());
         // A key names its index, so one sum serves all indexes.
         let balance = if part.index == layout.table.indexes[0].id {
@@ -236,7 +236,7 @@ fn checked_indexes(layout: &TableLayout) -> Vec<StoredIndex<'_>> {
 
 /// The check of one table.
 struct Checker<'a> {
-    txn: Txn,
+    tx: Tx,
     catalog: SessionCatalog,
     table: &'a TableDescriptor,
     layout: &'a TableLayout,
@@ -246,10 +246,10 @@ struct Checker<'a> {
 }
 
 impl<'a> Checker<'a> {
-    fn new(txn: Txn, catalog: SessionCatalog, layout: &'a TableLayout, bytes_per_second: u64) -> Checker<'a> {
+    fn new(tx: Tx, catalog: SessionCatalog, layout: &'a TableLayout, bytes_per_second: u64) -> Checker<'a> {
         let rows = layout.primary.decoder(None);
         Checker {
-            txn,
+            tx,
             catalog,
             table: &layout.table,
             layout,
@@ -361,7 +361,7 @@ impl<'a> Checker<'a> {
             return Ok(None);
         }
         let options = ScanOptions { byte_limit: PAGE_BYTES.get(), untracked: true, ..ScanOptions::default() };
-        let page = self.txn.inner().next_rows(scan, &options).await.map_err(|error| from_txn(&error))?;
+        let page = self.tx.txn.next_rows(scan, &options).await.map_err(|error| from_txn(&error))?;
         if self.bytes_per_second > 0 {
             let bytes: usize = page.iter().map(|(key, value)| key.as_bytes().len() + value.len()).sum();
             tokio::time::sleep(Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64)).await;
@@ -370,7 +370,11 @@ impl<'a> Checker<'a> {
     }
 
     async fn get(&mut self, keys: Vec<Key>) -> Result<Vec<Option<Bytes>>> {
-        if keys.is_empty() { Ok(Vec::new()) } else { self.txn.get_untracked(&keys).await }
+        if keys.is_empty() {
+            Ok(Vec::new())
+        } else {
+            self.tx.get(&keys, Read::Untracked(OwnWrites::BeforeStatement)).await
+        }
     }
 
     /// `position` is that of the index in the table's descriptor.

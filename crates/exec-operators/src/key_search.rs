@@ -98,8 +98,8 @@ impl Search<'_> {
         for limit in LIMITS {
             (self.limit, self.is_cut) = (limit.min(self.keys_max), false);
             self.memory.clear();
-            if limit == LIMITS[0] && cx.txn.may_batch_far_reads() && self.want(query, cx) {
-                cx.txn.read_ahead().await;
+            if limit == LIMITS[0] && cx.tx.may_batch_far_reads() && self.want(query, cx) {
+                cx.tx.txn.read_ahead().await;
             }
             let found = self.rows(query, None, cx).await?;
             if found.is_some() || !self.is_cut || self.limit == self.keys_max {
@@ -119,7 +119,7 @@ impl Search<'_> {
                 let options = ScanOptions { row_limit: limit as u64 + 1, ..ScanOptions::default() };
                 let shards = entries.layout.shards.map_or(1, |shards| usize::from(shards.count));
                 for span in entries.spans.iter().take(PARTS_MAX * shards) {
-                    is_wanted |= cx.txn.is_far(&span.start, &span.end) && cx.txn.want_scan(span, &options);
+                    is_wanted |= cx.tx.is_far(&span.start, &span.end) && cx.tx.txn.want_scan(span, &options);
                 }
             }
             KeyQuery::And(parts) | KeyQuery::Or(parts) => {
@@ -210,9 +210,9 @@ impl Search<'_> {
     ) -> Result<Option<usize>> {
         cx.require_home(&self.table.table, [&span.start], crate::homes::Access::Read)?;
         let mut stream =
-            cx.txn.scan(span.clone(), ScanOptions { untracked: self.untracked, plain: true, ..options });
+            cx.tx.scan(span.clone(), ScanOptions { untracked: self.untracked, plain: true, ..options });
         let (decoder, mut entry, mut count) = (entries.layout.decoder(None), Vec::new(), 0);
-        while let Some(page) = cx.txn.next_page(&mut stream).await? {
+        while let Some(page) = cx.tx.next_page(&mut stream).await? {
             let ScanRows::Raw(page) = page else {
                 return Err(corrupt("a scan without a program returned rows of a program"));
             };

@@ -18,6 +18,7 @@ use datum::{Batch, Datum, Result};
 use exec_state::error::not_obtained_in;
 use proto::LockWait;
 use sql::plan::{LockTarget, LockWaitPolicy, Pace, Plan, PlanKind, Scan};
+use txn::Read;
 
 use super::context::Monitor;
 use super::project::Project;
@@ -57,7 +58,7 @@ async fn open<'p>(
     cx: &mut Cx<'_>,
 ) -> Result<Stage<'p>> {
     let skips = targets.iter().any(|target| target.wait == LockWaitPolicy::SkipLocked);
-    if !skips && cx.txn.is_relaxed() {
+    if !skips && cx.tx.txn.rules().rechecks_after_wait {
         return newest_rows(plan, targets, wanted, cx).map(Stage::Direct);
     }
     if let [target] = targets
@@ -67,9 +68,9 @@ async fn open<'p>(
         return Ok(Stage::Direct(input));
     }
     if skips {
-        cx.txn.catch_up_if_possible().await?;
+        cx.tx.catch_up_if_possible().await?;
     }
-    Ok(Stage::Open { input: build(plan), rest: None, as_of: cx.txn.read_ts() })
+    Ok(Stage::Open { input: build(plan), rest: None, as_of: cx.tx.read_ts() })
 }
 
 /// The locked rows under READ COMMITTED.
@@ -110,7 +111,7 @@ fn locking<'p>(plan: &'p Plan, target: &LockTarget, wanted: u64, cx: &Cx<'_>) ->
         PlanKind::Scan(scan) if scan.table.id == target.table.id && !target.table.is_tree() => {
             // A transaction with writes of its own filters rows at the gateway, and would lock rows that the filter
             // then drops.
-            let all = wanted == u64::MAX && scan.limit.is_none() && !scan.reverse && !cx.txn.has_writes();
+            let all = wanted == u64::MAX && scan.limit.is_none() && !scan.reverse && !cx.tx.txn.has_writes();
             // A search also finds rows that the filter drops.
             let all = all && !scan.searches();
             // A merge would lock a page of one shard after the other, in an order that depends on the rows.
@@ -154,7 +155,7 @@ impl Operator for LockRows<'_> {
             let (input, rest, as_of) = match &mut self.stage {
                 Stage::Unopened => return Ok(None),
                 Stage::Direct(input) => {
-                    if cx.txn.is_relaxed() {
+                    if cx.tx.txn.rules().rechecks_after_wait {
                         cx.state.rows_wanted = wanted;
                     }
                     let rows = input.next(cx).await;
@@ -172,7 +173,7 @@ impl Operator for LockRows<'_> {
                     None => {
                         let Some(batch) = input.next(cx).await? else { return Ok(None) };
                         if is_one_snapshot(self.plan) {
-                            *as_of = cx.txn.read_ts();
+                            *as_of = cx.tx.read_ts();
                         }
                         batch
                     }
@@ -204,7 +205,7 @@ fn note_holds(rows: &Batch, targets: &[LockTarget], cx: &mut Cx<'_>) -> Result<(
         let layout = (!target.table.is_tree()).then(|| cx.layout(&target.table)).transpose()?;
         let keys = rows.rows().filter_map(|row| row_key(row, target, layout.as_deref(), cx).transpose());
         let keys = keys.collect::<Result<Vec<Key>>>()?;
-        cx.txn.note_holds(&keys)?;
+        cx.tx.note_holds(&keys)?;
     }
     Ok(())
 }
@@ -242,7 +243,7 @@ async fn lock_first_free(
         return Ok(super::split(batch, 1));
     }
     let strength = lock_options(target.lock, target.wait, cx).strength;
-    let keep = cx.txn.lock_unchanged(&keys, strength, as_of, wanted).await?;
+    let keep = cx.tx.txn.lock_unchanged(&keys, strength, as_of, wanted).await?;
     let (tried, later) = super::split(batch, keep.len());
     Ok((retain(tried, keep), later))
 }
@@ -278,12 +279,12 @@ async fn lock(batch: Batch, targets: &[LockTarget], as_of: Timestamp, cx: &mut C
             continue;
         }
         if lock.wait == LockWait::SkipLocked {
-            let locked = cx.txn.lock_unchanged(&keys, lock.strength, as_of, keys.len()).await?;
+            let locked = cx.tx.txn.lock_unchanged(&keys, lock.strength, as_of, keys.len()).await?;
             for (keep, at) in keep.iter_mut().zip(&of_row) {
                 *keep &= at.is_none_or(|at| locked[at]);
             }
         } else {
-            let locked = cx.txn.get(&keys, Some(lock)).await;
+            let locked = cx.tx.get(&keys, Read::Lock(lock)).await;
             locked.map_err(|error| not_obtained_in(error, &target.table.name))?;
         }
     }

@@ -199,7 +199,7 @@ impl Open {
                     }
                 }
                 cx.state.reads_in_batches = true;
-                cx.txn.read_ahead().await;
+                cx.tx.txn.read_ahead().await;
             }
             scan.restart(spans, *limit, limit.unwrap_or(0));
         }
@@ -228,7 +228,7 @@ fn spans_of(index: &RowLayout, key: &[Datum], options: &ScanOptions) -> Result<V
 fn want_scans(spans: &[Span], options: &ScanOptions, cx: &mut Cx<'_>) -> bool {
     let mut is_wanted = false;
     for span in spans {
-        is_wanted |= cx.txn.want_scan(span, options);
+        is_wanted |= cx.tx.txn.want_scan(span, options);
     }
     is_wanted
 }

@@ -20,7 +20,7 @@ impl Cx<'_> {
             return Ok(false);
         }
         let shared = self.state.session.shared.clone();
-        let mut locker = Locker { node: self.node, shared: &shared, tx: self.txn.tx() };
+        let mut locker = Locker { node: self.node, shared: &shared, tx: &mut self.tx };
         locker.lock(&[(table, Mode::Exclusive)], Wait::Drain(SHORT_DRAIN), Fence::Never).await?;
         Ok(true)
     }

@@ -23,11 +23,10 @@ pub(super) fn emit<'a>(cx: &'a mut Cx<'_>) -> BoxFuture<'a, Result<()>> {
             return Err(Error::internal("no message is pending"));
         };
         let message = Message::new(is_transactional.as_bool() == Some(true), prefix, content)?;
-        let (database, tx) = (session.shared.database, cx.txn.tx());
-        let is_exported =
-            session.shared.is_read_only() && tx.txn.snapshot.is_exported.load(Ordering::Relaxed);
+        let (database, tx) = (session.shared.database, cx.tx.tx());
+        let is_exported = session.shared.is_read_only() && tx.snapshot.is_exported.load(Ordering::Relaxed);
         // A build evaluates a row several times. After this error its statement runs in the blocking way.
-        if tx.is_detached || message.is_transactional && (tx.is_as_of || is_exported) {
+        if tx.is_detached || message.is_transactional && (tx.is_as_of() || is_exported) {
             return Err(read_only::refused("pg_logical_emit_message()"));
         }
         if message.is_transactional {

@@ -175,7 +175,7 @@ impl Pipeline {
         let mut spans = narrow_spans(spans, &layout, &key_filters, &cx.eval())?;
         spans.retain(|span| shards::is_read(&span.start, cx));
         cx.require_home_spans(&scan.table, &spans, crate::homes::Access::Read)?;
-        let is_far = spans.iter().any(|span| cx.txn.is_far(&span.start, &span.end));
+        let is_far = spans.iter().any(|span| cx.tx.is_far(&span.start, &span.end));
         Ok(Some(Box::new(Pipeline {
             span_rows: plan.cost / spans.len().max(1) as f64,
             reverse: scan.reverse,

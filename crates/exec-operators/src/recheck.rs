@@ -107,18 +107,18 @@ impl<'p> LockNewest<'p> {
             let table = &self.tables[at];
             let keys = batch.rows().filter_map(|row| (table.key)(row, cx).transpose());
             let keys = keys.collect::<Result<Vec<Key>>>()?;
-            let has_too_many = cx.txn.locked_rows() > LOCKED_ROWS_MAX.get();
+            let has_too_many = cx.tx.txn.locked_rows() > LOCKED_ROWS_MAX.get();
             let is_bulk = self.purpose == Purpose::Change && self.rows_found >= BATCH_ROWS.get();
             // Joined guards also cover the rows in between, so any writer of the table could fail the commit.
-            if is_bulk && !self.has_table_lock && (has_too_many || cx.txn.inner().is_short_of_guards()) {
+            if is_bulk && !self.has_table_lock && (has_too_many || cx.tx.txn.is_short_of_guards()) {
                 self.has_table_lock = cx.lock_instead_of_rows(table.table.id).await?;
             }
             if self.has_table_lock && has_too_many {
-                cx.txn.require_snapshot_versions(&keys).await?;
-                keys.into_iter().for_each(|key| cx.txn.add_read(base::Span::point(key)));
+                crate::dml::boxed(cx.tx.txn.require_snapshot_versions(&keys)).await?;
+                keys.into_iter().for_each(|key| cx.tx.txn.add_read(base::Span::point(key)));
                 continue;
             }
-            let changed = cx.txn.lock_and_compare(&keys, table.lock).await;
+            let changed = cx.tx.lock_and_compare(&keys, table.lock).await;
             let mut changed = changed.map_err(|error| not_obtained_in(error, &table.table.name))?;
             if changed.is_empty() || self.stale.is_some() || planted::on(Bug::SkipRecheck) {
                 continue;
@@ -167,8 +167,8 @@ impl<'p> LockNewest<'p> {
             }
         }
         // Only a new snapshot shows where a row has moved to. A change that cannot restart fails, rather than miss it.
-        let follows = cx.state.may_restart || self.purpose == Purpose::Change && cx.txn.all_nodes_mark_rows();
-        if follows && cx.txn.may_have_moved(&gone).await? {
+        let follows = cx.state.may_restart || self.purpose == Purpose::Change && cx.tx.all_nodes_mark_rows();
+        if follows && cx.tx.may_have_moved(&gone).await? {
             self.stale = gone.pop();
             return Ok(batch);
         }
@@ -268,7 +268,7 @@ impl Operator for LockNewest<'_> {
                 }
             }
             let rest = self.joined.take().and_then(JoinedRows::into_rest);
-            self.stale.take().map_or(Ok(rest), |key| Err(cx.txn.conflict_at(key)))
+            self.stale.take().map_or(Ok(rest), |key| Err(cx.tx.conflict_at(key).into()))
         })
     }
 }

@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use catalog::{DescriptorId, RoutineDescriptor};
 use datum::{Datum, Result};
-use exec_state::kv::Txn;
 use exec_state::state::{StatementSession, TriggerData, Tx};
 use parking_lot::Mutex;
 use proto::BoxFuture;
@@ -80,7 +79,7 @@ impl Calls {
     }
 }
 
-/// The transaction as operators have it. They use its [`Txn`]; only routines get the rest.
+/// The transaction as operators have it. Only routines get the cursors.
 pub struct TxHandle<'e> {
     tx: &'e mut Tx,
     /// The session's cursors. Without them, the cursors that a routine opens end with the statement. The mutex is never
@@ -116,15 +115,15 @@ impl<'e> TxHandle<'e> {
 }
 
 impl Deref for TxHandle<'_> {
-    type Target = Txn;
+    type Target = Tx;
 
-    fn deref(&self) -> &Txn {
-        &self.tx.txn
+    fn deref(&self) -> &Tx {
+        self.tx
     }
 }
 
 impl DerefMut for TxHandle<'_> {
-    fn deref_mut(&mut self) -> &mut Txn {
-        &mut self.tx.txn
+    fn deref_mut(&mut self) -> &mut Tx {
+        self.tx
     }
 }

@@ -45,13 +45,13 @@ impl Running {
         let session = &cx.state.session;
         let may_write = self.query.writes || self.may_call(&session.catalog.snapshot);
         let scope =
-            if may_write { cx.txn.begin_checks(|| session.shared.routines.call_stack.depth()) } else { None };
+            if may_write { cx.tx.begin_checks(|| session.shared.routines.call_stack.depth()) } else { None };
         // A caller that takes all rows counts down from the greatest number.
         cx.state.is_fetched_in_parts = cx.state.rows_wanted < u64::MAX / 2;
         let out = self.advance(cx).await;
         if let Some(scope) = scope {
             let failure = out.as_ref().err().cloned();
-            cx.txn.end_checks(scope, failure).await?;
+            cx.tx.end_checks(scope, failure).await?;
         }
         out
     }

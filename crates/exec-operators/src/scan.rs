@@ -25,7 +25,7 @@ use proto::{LockOptions, LockStrength, LockWait, ScanRows};
 use sql::plan::{self, LockWaitPolicy, RowLock};
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
-use txn::{PartSize, ScanOptions, ScanStream};
+use txn::{OwnWrites, PartSize, Read, ScanOptions, ScanStream};
 
 use super::ahead::{Window, gathers, want_spans};
 use super::filter::filter_batch;
@@ -120,7 +120,7 @@ impl Operator for Scan<'_> {
             if self.rows >= RANGE_LOCKS_MAX.get()
                 && self.lock.is_some()
                 && !self.only_holds
-                && !cx.txn.is_relaxed()
+                && !cx.tx.txn.rules().rechecks_after_wait
             {
                 // If the table cannot be locked, validation is left to protect the other rows.
                 crate::dml::boxed(cx.lock_instead_of_rows(self.plan.table.id)).await?;
@@ -507,15 +507,15 @@ impl Open {
                         continue;
                     }
                     if want_spans(&mut self.window, &span, left.as_slice(), &options, cx) {
-                        cx.txn.read_ahead().await;
+                        cx.tx.txn.read_ahead().await;
                     }
-                    *stream = Some(cx.txn.scan(span, options.clone()));
+                    *stream = Some(cx.tx.scan(span, options.clone()));
                 }
                 let Some(current) = stream.as_mut() else { return Ok(None) };
                 if let Some(watch) = self.watch.as_ref().filter(|_| current.remaining().is_some()) {
                     watch.check(cx)?;
                 }
-                let page = cx.txn.next_page(current).await?;
+                let page = cx.tx.next_page(current).await?;
                 let Some(page) = page else {
                     *stream = None;
                     continue;
@@ -684,14 +684,14 @@ impl Fetcher {
         cx.require_home(&self.table, keys, Access::of_lock(self.lock))?;
         let may_have_moved = rows < self.listed_keys || self.search.is_some();
         // A lock settles postponed checks first, whose reads must not be refused.
-        let may_refuse = rows > 1 && !(self.lock.is_some() && cx.txn.has_postponed());
-        let refusal = may_refuse.then(|| cx.txn.inner().refuse_wide_reads());
+        let may_refuse = rows > 1 && !(self.lock.is_some() && cx.tx.has_postponed());
+        let refusal = may_refuse.then(|| cx.tx.txn.refuse_wide_reads());
         let values = match self.lock {
-            Some(lock) if cx.txn.is_relaxed() => {
-                Box::pin(cx.txn.lock_newest(keys, lock, may_have_moved)).await
+            Some(lock) if cx.tx.txn.rules().rechecks_after_wait => {
+                Box::pin(cx.tx.lock_newest(keys, lock, may_have_moved)).await
             }
-            Some(_) => cx.txn.get(keys, self.lock).await,
-            None if self.untracked => cx.txn.get_untracked(keys).await,
+            Some(_) => cx.tx.get(keys, self.lock.map_or(Read::ForWrite, Read::Lock)).await,
+            None if self.untracked => cx.tx.get(keys, Read::Untracked(OwnWrites::BeforeStatement)).await,
             None => get_rows(self.path, keys, cx).await,
         };
         if values.is_err() && refusal.is_some_and(|refusal| refusal.has_happened()) {

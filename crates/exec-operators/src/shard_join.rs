@@ -169,7 +169,7 @@ impl<'p> ShardJoin<'p> {
         let shards: Vec<u16> = self.waiting.drain(..count).collect();
         let joins: Vec<_> = shards.iter().map(|shard| Arc::new(self.plan.in_shard(*shard))).collect();
         let (sent, work_mem) = (cx.node.env.clock().monotonic(), cx.state.work_mem);
-        let answers = cx.txn.inner().join_colocated(&joins, work_mem).await;
+        let answers = cx.tx.txn.join_colocated(&joins, work_mem).await;
         self.took += cx.node.env.clock().monotonic().saturating_sub(sent);
         let refused = Arc::make_mut(&mut self.refused);
         let mut has_progress = false;

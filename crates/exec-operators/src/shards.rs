@@ -59,16 +59,16 @@ pub(super) fn is_read(key: &Key, cx: &Cx<'_>) -> bool {
 
 /// If the first page of `span` is not in memory, reads ahead for it and for the `later` spans.
 async fn read_ahead(span: &Span, later: &[Span], options: &ScanOptions, cx: &mut Cx<'_>) {
-    if later.is_empty() || !cx.txn.want_scan(span, options) {
+    if later.is_empty() || !cx.tx.txn.want_scan(span, options) {
         return;
     }
     for span in later {
-        if !cx.txn.inner().can_want_more() {
+        if !cx.tx.txn.can_want_more() {
             break;
         }
-        cx.txn.want_scan(span, options);
+        cx.tx.txn.want_scan(span, options);
     }
-    cx.txn.read_ahead().await;
+    cx.tx.txn.read_ahead().await;
 }
 
 /// A locking scan needs a request for each span. So one batch first finds the spans at other nodes that have no row to
@@ -80,11 +80,11 @@ pub(super) async fn pass_if_empty(
     cx: &mut Cx<'_>,
 ) -> Option<u64> {
     let first_row = ScanOptions { lock: None, row_limit: 0, first_rows: 1, ..options.clone() };
-    if cx.txn.is_far(&span.start, &span.end) {
+    if cx.tx.is_far(&span.start, &span.end) {
         read_ahead(span, later, &first_row, cx).await;
     }
-    let examined = cx.txn.inner().pass_if_empty(span, &first_row)?;
-    cx.txn.usage.scan(span);
-    cx.txn.usage.read(&span.start, examined);
+    let examined = cx.tx.txn.pass_if_empty(span, &first_row)?;
+    cx.tx.usage.scan(span);
+    cx.tx.usage.read(&span.start, examined);
     Some(examined)
 }

@@ -66,7 +66,7 @@ impl Operator for VirtualScan<'_> {
             })?;
             if system_views::SUBSCRIPTION_TABLES.iter().any(|it| it.table.oid == table.table.oid) {
                 let Some(subscriptions) = cx.node.subscriptions() else { return Ok(None) };
-                let caller = Caller::new(cx.txn.inner(), &cx.state.session);
+                let caller = Caller::new(&mut cx.tx.txn, &cx.state.session);
                 let batch = subscriptions.rows(caller, table.table.name, self.used).await?;
                 return Ok((!batch.is_empty()).then(|| table.complete(&batch)));
             }

@@ -9,7 +9,6 @@ use txn::Transaction;
 
 use crate::cancel::{CancelHandle, Reason};
 use crate::error::{from_txn, lock_timeout};
-use crate::kv::Txn;
 use crate::stored_catalog;
 
 pub(crate) struct AdvisoryHost;
@@ -23,13 +22,12 @@ impl Host for AdvisoryHost {
         lock_timeout()
     }
 
-    fn raise_catalog_version(&self, txn: Transaction) -> BoxFuture<'_, Result<Transaction>> {
+    fn raise_catalog_version(&self, mut txn: Transaction) -> BoxFuture<'_, Result<Transaction>> {
         Box::pin(async move {
-            let mut txn = Txn::new(txn);
             txn.begin_statement()?;
             let version = stored_catalog::lock_version(&mut txn).await?;
             stored_catalog::publish(&mut txn, version, &BTreeSet::new())?;
-            Ok(txn.into_inner())
+            Ok(txn)
         })
     }
 }

@@ -15,7 +15,7 @@ use catalog::{DescriptorId, RelationKind, SessionCatalog, Snapshot, TableLayout,
 use datum::Result;
 use parking_lot::RwLock;
 use proto::BoxFuture;
-use txn::TxnOptions;
+use txn::{OwnWrites, Read, TxnOptions};
 
 use crate::counters::Analysis;
 use crate::error::{corrupt, from_txn};
@@ -111,7 +111,7 @@ impl Node {
 
     async fn analyze_table(&self, id: DescriptorId) -> Result<()> {
         let taken = self.env.clock().wall();
-        let (mut txn, snapshot) = self.read_now().await?;
+        let (mut tx, snapshot) = self.read_now().await?;
         let Some(table) = snapshot.table_by_id(id).cloned() else { return Ok(()) };
         let is_temporary =
             snapshot.schema_by_id(table.schema).is_none_or(|schema| schema.temporary.is_some());
@@ -123,7 +123,7 @@ impl Node {
         let is_first = snapshot.statistics(id).is_none();
         let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
         let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
-        let sample = Sample::draw(self, &mut txn, &layout.primary, &self.memory, None).await?;
+        let sample = Sample::draw(self, &mut tx, &layout.primary, &self.memory, None).await?;
         let mut statistics = sample.statistics(&table, taken);
         if catalog.snapshot.is_restricted(&table) {
             statistics.distributions.clear();
@@ -141,16 +141,17 @@ impl Node {
 
     /// Reads the statistics that are newer than the known ones, and deletes those of dropped tables.
     async fn read_statistics(&self) -> Result<()> {
-        let (mut txn, snapshot) = self.read_now().await?;
+        let (mut tx, snapshot) = self.read_now().await?;
         self.catalog.forget_dropped_statistics();
-        for (key, time) in txn.scan_now(keys::background_statistics_times()).await? {
+        for (key, time) in tx.txn.scan_now(keys::background_statistics_times()).await? {
             let id = keys::statistics_table(&key).ok_or_else(|| corrupt("statistics have an invalid key"))?;
             let [time_key, values] = keys::background_statistics(id);
             let known = self.catalog.latest().statistics(id).map_or(0, |known| known.taken);
             if snapshot.table_by_id(id).is_none() {
                 self.write(vec![(time_key, None), (values, None)]).await?;
             } else if keys::decode_u64(&time)? > known
-                && let Some(bytes) = txn.get_untracked(&[values]).await?.pop().flatten()
+                && let Some(bytes) =
+                    tx.get(&[values], Read::Untracked(OwnWrites::BeforeStatement)).await?.pop().flatten()
             {
                 self.catalog.add_statistics(id, Arc::new(encoding::decode_statistics(&bytes)?));
             }
@@ -173,12 +174,12 @@ impl Node {
     /// Writes and deletes system keys in one transaction.
     pub fn write(&self, writes: Vec<(Key, Option<Vec<u8>>)>) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            let done = self.coordinator.run(TxnOptions::default(), |txn| {
+            let done = self.coordinator.run(TxnOptions::default(), |tx| {
                 let writes = writes.clone();
                 Box::pin(async move {
                     writes.into_iter().try_for_each(|(key, value)| match value {
-                        Some(value) => txn.put(key, value.into()),
-                        None => txn.delete(key),
+                        Some(value) => tx.put(key, value.into()),
+                        None => tx.delete(key),
                     })
                 })
             });

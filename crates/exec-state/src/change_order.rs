@@ -47,7 +47,7 @@ impl Node {
                 ChangeOrder::Net => ChangeOrder::Preparing,
                 ChangeOrder::Preparing => {
                     if !planted::on(Bug::SlotOvertakesWriters) {
-                        tx.txn.delete(keys::change_order_marker(database))?;
+                        tx.delete(keys::change_order_marker(database))?;
                     }
                     ChangeOrder::Statements(tx.catalog.version)
                 }
@@ -60,7 +60,7 @@ impl Node {
                 }
             };
             let new = DatabaseDescriptor { change_order, ..(*old).clone() };
-            tx.put(database, Descriptor::Database(Arc::new(new)))?;
+            tx.put_descriptor(database, Descriptor::Database(Arc::new(new)))?;
             tx.commit(self).await.map(drop)
         })
     }

@@ -19,7 +19,9 @@ use security::sealing::Secret;
 use serde::{Deserialize, Serialize};
 use txn::{CommitStatus, SentCommit, TxnOptions};
 
-use crate::error::{UNKNOWN_COMMIT, corrupt, from_repeatable};
+use txn::sql_error::UNKNOWN_COMMIT;
+
+use crate::error::{corrupt, from_repeatable};
 use crate::node::Node;
 
 /// In the DETAIL, the handle follows this.

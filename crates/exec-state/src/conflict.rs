@@ -2,24 +2,13 @@
 
 use base::Key;
 use catalog::{Descriptor, SessionCatalog, keys, layout::SYSTEM_PREFIX};
-use datum::error::sqlstate;
 use datum::{Error, FormatSettings};
+pub use txn::sql_error::serialization_failure;
 
 use crate::table_key::{TableKey, may_see_index};
 
 /// The hint of 40001 at a weaker level than SERIALIZABLE.
 pub const RETRY_HINT: &str = "Retry the transaction from its first statement.";
-/// The hint of 40001 under SERIALIZABLE.
-pub(crate) const SERIALIZABLE_HINT: &str = "Retry the transaction from its first statement. With isolation_levels = 'postgresql', transactions run as READ COMMITTED by default.";
-
-/// The error 40001. Its detail may be added by [`explain`].
-pub fn serialization_failure() -> Error {
-    Error::new(
-        sqlstate::SERIALIZATION_FAILURE,
-        "could not serialize access due to read/write dependencies among transactions",
-    )
-    .hint(SERIALIZABLE_HINT)
-}
 
 /// Adds the detail to the error of a conflict: which row or table it is about, as far as the catalog knows it.
 pub fn explain(

@@ -16,9 +16,9 @@ use catalog::{DescriptorId, corrupt, keys, layout};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use proto::ScanRows;
-use txn::{OwnWrites, ScanOptions, ScanStream};
+use txn::{OwnWrites, Read, ScanOptions, ScanStream};
 
-use crate::kv::Txn;
+use crate::state::Tx;
 
 /// The size of a page. Programs that read pg_largeobject expect this one.
 const PAGE: u64 = 2048;
@@ -66,8 +66,8 @@ pub(crate) fn is_metadata(key: &Key) -> bool {
 }
 
 /// The next keys and values of a scan.
-pub async fn next_entries(txn: &mut Txn, scan: &mut ScanStream) -> Result<Option<Vec<(Key, Bytes)>>> {
-    match txn.next_page(scan).await? {
+pub async fn next_entries(tx: &mut Tx, scan: &mut ScanStream) -> Result<Option<Vec<(Key, Bytes)>>> {
+    match tx.next_page(scan).await? {
         Some(ScanRows::Raw(entries)) => Ok(Some(entries)),
         Some(ScanRows::Program(_)) => Err(Error::internal("a scan of large objects has a program")),
         None => Ok(None),
@@ -138,14 +138,14 @@ impl Metadata {
 
 /// The large objects of a database, as a transaction sees them with all of its own writes. It checks no privileges.
 pub struct Store<'t> {
-    pub txn: &'t mut Txn,
+    pub tx: &'t mut Tx,
     /// [`catalog::DatabaseDescriptor::large_objects`].
     pub storage: u32,
 }
 
 impl Store<'_> {
     async fn value(&mut self, key: Key) -> Result<Option<Bytes>> {
-        Ok(self.txn.get_shown(&[key]).await?.pop().flatten())
+        Ok(self.tx.get(&[key], Read::OwnData).await?.pop().flatten())
     }
 
     async fn visit(
@@ -154,8 +154,8 @@ impl Store<'_> {
         mut each: impl FnMut(Key, Bytes) -> Result<()> + Send,
     ) -> Result<()> {
         let options = ScanOptions { own_writes: OwnWrites::All, ..ScanOptions::default() };
-        let mut scan = self.txn.scan(span, options);
-        while let Some(entries) = next_entries(self.txn, &mut scan).await? {
+        let mut scan = self.tx.scan(span, options);
+        while let Some(entries) = next_entries(self.tx, &mut scan).await? {
             entries.into_iter().try_for_each(|(key, value)| each(key, value))?;
         }
         Ok(())
@@ -173,7 +173,7 @@ impl Store<'_> {
 
     pub async fn is_empty(&mut self) -> Result<bool> {
         let options = ScanOptions { own_writes: OwnWrites::All, row_limit: 1, ..ScanOptions::default() };
-        Ok(self.txn.scan_keys(Part::Metadata.span(self.storage, None), options).await?.is_empty())
+        Ok(self.tx.txn.scan_keys(Part::Metadata.span(self.storage, None), options).await?.is_empty())
     }
 
     pub async fn find(&mut self, oid: u32) -> Result<Option<Metadata>> {
@@ -202,7 +202,7 @@ impl Store<'_> {
     }
 
     pub fn put(&mut self, object: &Metadata) -> Result<()> {
-        self.txn.put(Part::Metadata.key(self.storage, &[object.oid]), object.encode())
+        self.tx.put(Part::Metadata.key(self.storage, &[object.oid]), object.encode())
     }
 
     pub async fn comment(&mut self, oid: u32) -> Result<Option<Bytes>> {
@@ -212,8 +212,8 @@ impl Store<'_> {
     pub fn set_comment(&mut self, oid: u32, text: Option<&str>) -> Result<()> {
         let key = Part::Comment.key(self.storage, &[oid]);
         match text {
-            Some(text) => self.txn.put(key, text.as_bytes().to_vec()),
-            None => self.txn.delete(key),
+            Some(text) => self.tx.put(key, text.as_bytes().to_vec()),
+            None => self.tx.delete(key),
         }
     }
 
@@ -222,7 +222,7 @@ impl Store<'_> {
             self.delete_pages(object.oid, 0).await?;
         }
         self.set_comment(object.oid, None)?;
-        self.txn.delete(Part::Metadata.key(self.storage, &[object.oid]))
+        self.tx.delete(Part::Metadata.key(self.storage, &[object.oid]))
     }
 
     async fn delete_pages(&mut self, oid: u32, first: u64) -> Result<()> {
@@ -230,7 +230,7 @@ impl Store<'_> {
         let mut pages = Vec::new();
         // A key would keep the whole response in memory.
         self.visit(span, |key, _| numbers(&key).map(|(_, page)| pages.push(page))).await?;
-        pages.into_iter().try_for_each(|page| self.txn.delete(self.page_key(oid, page.into())))
+        pages.into_iter().try_for_each(|page| self.tx.delete(self.page_key(oid, page.into())))
     }
 
     /// The bytes from `start` to `end`, which is not above the size.
@@ -261,7 +261,7 @@ impl Store<'_> {
             let mut page = old.map(|old| old.to_vec()).unwrap_or_default();
             page.resize(page.len().max((end - first).min(PAGE) as usize), 0);
             copy_overlap((start, bytes), (first, &mut page));
-            self.txn.put(key, page)?;
+            self.tx.put(key, page)?;
         }
         if end <= object.size {
             return Ok(());
@@ -276,7 +276,7 @@ impl Store<'_> {
             self.delete_pages(object.oid, size.div_ceil(PAGE)).await?;
             let (last, kept) = (self.page_key(object.oid, size / PAGE), (size % PAGE) as usize);
             if let Some(page) = self.value(last.clone()).await?.filter(|page| page.len() > kept) {
-                self.txn.put(last, page.slice(..kept))?;
+                self.tx.put(last, page.slice(..kept))?;
             }
         }
         object.size = size;

@@ -10,8 +10,8 @@ use proto::BoxFuture;
 use txn::TxnOptions;
 
 use crate::error::from_txn;
-use crate::kv::Txn;
 use crate::node::Node;
+use crate::state::Tx;
 use crate::state::transaction;
 
 /// A read of the past may use privileges that are this old.
@@ -23,7 +23,7 @@ const CATALOG_PAUSE: Duration = Duration::from_secs(10);
 
 impl Node {
     /// A transaction whose snapshot never moves, and its catalog.
-    pub fn read_now(&self) -> BoxFuture<'_, Result<(Txn, Arc<Snapshot>)>> {
+    pub fn read_now(&self) -> BoxFuture<'_, Result<(Tx, Arc<Snapshot>)>> {
         Box::pin(async move {
             let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
             self.read_at(now).await
@@ -31,10 +31,11 @@ impl Node {
     }
 
     /// The same at a timestamp that this node's clock has passed.
-    pub fn read_at(&self, read_ts: base::Timestamp) -> BoxFuture<'_, Result<(Txn, Arc<Snapshot>)>> {
+    pub fn read_at(&self, read_ts: base::Timestamp) -> BoxFuture<'_, Result<(Tx, Arc<Snapshot>)>> {
         Box::pin(async move {
             let options = TxnOptions { read_at: Some(read_ts), read_only: true, ..TxnOptions::default() };
-            transaction::begin_exactly(&self.catalog, options).await
+            let (txn, catalog) = transaction::begin_exactly(&self.catalog, options).await?;
+            Ok((Tx::detached_from(txn, catalog.clone(), &self.catalog), catalog))
         })
     }
 

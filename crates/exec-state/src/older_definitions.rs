@@ -70,7 +70,7 @@ async fn store_all(node: &Arc<Node>) -> Result<()> {
         for id in batch {
             match with_choices(&tx.catalog, *id) {
                 Some(Descriptor::Table(view)) => drop(tx.put_table(Arc::unwrap_or_clone(view))?),
-                Some(descriptor) => tx.put(*id, descriptor)?,
+                Some(descriptor) => tx.put_descriptor(*id, descriptor)?,
                 None => {}
             }
         }

@@ -28,7 +28,7 @@ const RESTARTS_MAX: u32 = 1000;
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Situation {
     pub is_read_only: bool,
-    pub is_read_committed: bool,
+    pub isolation: txn::Isolation,
     /// The statement is the whole transaction.
     pub is_autocommit: bool,
     /// The statement runs in a routine that another statement has called.
@@ -73,7 +73,11 @@ impl Situation {
     /// Which rows a statement locks before it returns them.
     pub fn read_locking(self) -> ReadLocking {
         // Under READ COMMITTED, a row that was only shown causes no conflict.
-        if self.is_read_only || !self.wants_replay || self.keeps_old_snapshot || self.is_read_committed {
+        if self.is_read_only
+            || !self.wants_replay
+            || self.keeps_old_snapshot
+            || !self.isolation.rules().validates_reads
+        {
             ReadLocking::Nothing
         } else if self.replays >= PESSIMISTIC_AFTER {
             ReadLocking::All
@@ -164,6 +168,9 @@ mod tests {
         assert_eq!(read(block(0), true, true), ReadRemedy::Lock { gate: true });
         assert_eq!(read(block(0), false, true), ReadRemedy::Queue);
         assert_eq!(read(block(0), false, false), ReadRemedy::None);
-        assert_eq!(read(Situation { is_read_committed: true, ..block(4) }, true, true), ReadRemedy::None);
+        assert_eq!(
+            read(Situation { isolation: txn::Isolation::ReadCommitted, ..block(4) }, true, true),
+            ReadRemedy::None
+        );
     }
 }

@@ -32,7 +32,7 @@ pub(crate) async fn write_schedules(tx: &mut Tx, node: &Node) -> txn::Result<boo
     }
     let mut has_changes = false;
     for (id, schedule) in changes {
-        has_changes |= node.durable_jobs.set_owned_schedule(tx.txn.inner(), id.0, schedule).await?;
+        has_changes |= node.durable_jobs.set_owned_schedule(&mut tx.txn, id.0, schedule).await?;
     }
     Ok(has_changes)
 }

@@ -15,10 +15,11 @@ use tokio::time::{Instant, sleep};
 use txn::{OwnWrites, ScanOptions};
 
 use crate::error::out_of_memory;
-use crate::kv::{SpanScan, Txn};
+use crate::kv::SpanScan;
 use crate::node::Node;
 use crate::sample_source::{SampleSource, stored_rows};
 use crate::state::StatementSession;
+use crate::state::Tx;
 
 /// In the background, a scan pauses after each page for this many times as long as the page took.
 const PAUSE_FACTOR: u32 = 9;
@@ -54,7 +55,7 @@ impl Sample {
     /// Statistics are estimates, so a commit does not validate these reads.
     pub fn draw<'a>(
         node: &'a Node,
-        txn: &'a mut Txn,
+        tx: &'a mut Tx,
         layout: &'a Arc<RowLayout>,
         memory: &'a Account,
         session: Option<&'a StatementSession>,
@@ -69,16 +70,15 @@ impl Sample {
                 ..ScanOptions::default()
             };
             let mut sample = Sample::new(layout, memory);
-            let fetched =
-                sample.read(txn.scan_spans(layout.spans(), options), row_limit, txn, session).await?;
+            let fetched = sample.read(tx.scan_spans(layout.spans(), options), row_limit, tx, session).await?;
             if row_limit == 0 || fetched < row_limit {
                 return Ok(sample);
             }
             sample = Sample::new(layout, memory);
             let source = SampleSource::choose(node, layout.clone()).await?;
-            let rows = sample.read(source.scan(txn, 0.0), 0, txn, session).await?;
+            let rows = sample.read(source.scan(tx, 0.0), 0, tx, session).await?;
             let share = sample.rows_max as f64 / rows.max(1) as f64;
-            sample.read(source.scan(txn, share), 0, txn, session).await?;
+            sample.read(source.scan(tx, share), 0, tx, session).await?;
             sample.table_rows = Some((rows as f64 * source.scale).round());
             Ok(sample)
         })
@@ -102,14 +102,14 @@ impl Sample {
         &mut self,
         mut scan: SpanScan,
         row_limit: u64,
-        txn: &mut Txn,
+        tx: &mut Tx,
         session: Option<&StatementSession>,
     ) -> Result<u64> {
-        let before = txn.rows_read();
+        let before = tx.txn.rows_read();
         let mut row = vec![Datum::Null; self.decoder.width()];
-        while row_limit == 0 || txn.rows_read() - before < row_limit {
+        while row_limit == 0 || tx.txn.rows_read() - before < row_limit {
             let begun = Instant::now();
-            let Some(page) = scan.next_page(txn).await? else { break };
+            let Some(page) = scan.next_page(tx).await? else { break };
             for (key, value) in stored_rows(page)? {
                 match self.decoder.decode_over(key.as_bytes(), &value, &mut row) {
                     Ok(()) if self.add(&row) => {
@@ -127,7 +127,7 @@ impl Sample {
                 None => sleep((begun.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await,
             }
         }
-        Ok(txn.rows_read() - before)
+        Ok(tx.txn.rows_read() - before)
     }
 
     /// The size of a row in the sample, in bytes.

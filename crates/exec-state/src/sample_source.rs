@@ -13,9 +13,10 @@ use sql_eval::program::Output;
 use txn::{OwnWrites, ScanOptions};
 
 use crate::error::{corrupt, from_kv};
-use crate::kv::{SpanScan, Txn};
+use crate::kv::SpanScan;
 use crate::node::Node;
 use crate::range_parts::RangeMap;
+use crate::state::Tx;
 
 /// A sample skips ranges only as far as it still reads so many bytes …
 const READ_BYTES_MIN: u64 = 2 << 30;
@@ -46,14 +47,14 @@ impl SampleSource {
         Ok(SampleSource { layout, spans, table_bytes, scale: scale.max(1.0) })
     }
 
-    /// A scan whose pages have about this share of the rows, for [`stored_rows`]. [`Txn::rows_read`] counts all rows.
-    pub fn scan(&self, txn: &mut Txn, share: f64) -> SpanScan {
+    /// A scan whose pages have about this share of the rows, for [`stored_rows`]. `rows_read` counts all rows.
+    pub fn scan(&self, tx: &mut Tx, share: f64) -> SpanScan {
         // The cast saturates.
         let output = Output::Sample((share * f64::from(u32::MAX)).ceil() as u32);
         let program = Some(Arc::new(Program { layout: self.layout.clone(), filter: None, output }));
         let options =
             ScanOptions { program, own_writes: OwnWrites::All, untracked: true, ..ScanOptions::default() };
-        txn.scan_spans(self.spans.clone(), options)
+        tx.scan_spans(self.spans.clone(), options)
     }
 }
 

@@ -27,14 +27,13 @@ use std::time::Duration;
 
 use base::env::Env;
 use base::{Key, Span, Timestamp};
-use catalog::{Descriptor, DescriptorId, FIRST_USER_ID, Snapshot, TableStatistics, encoding, keys};
+use catalog::{DescriptorId, FIRST_USER_ID, Snapshot, TableStatistics, encoding, keys};
 use datum::{Error, Result};
 use parking_lot::Mutex;
 use proto::{LockOptions, LockStrength, LockWait};
-use txn::{Coordinator, LeasedKey, TxnOptions};
+use txn::{Coordinator, LeasedKey, OwnWrites, Read, Transaction, TxnOptions};
 
 use crate::error::{corrupt, from_txn};
-use crate::kv::Txn;
 use crate::planted::{self, Bug};
 
 /// Entries kept in the change log. A node that is further behind reads the whole catalog.
@@ -170,23 +169,25 @@ impl StoredCatalog {
 
     /// The committed catalog as of the transaction's snapshot. The reads for it do not go into the read set.
     /// Its temporary tables are those that this node knows, which may be of an earlier or a later time.
-    pub async fn at(&self, txn: &mut Txn) -> Result<Arc<Snapshot>> {
-        let version = match self.version.read_nearby(txn.read_ts()).await {
+    pub async fn at(&self, txn: &mut Transaction) -> Result<Arc<Snapshot>> {
+        let version = match self.version.read_nearby(txn.snapshot_ts()).await {
             Some(value) => read_version(Some(value))?,
-            None => read_version(txn.peek(&[keys::catalog_version()]).await?.pop())?,
+            None => read_version(
+                txn.get_for(&[keys::catalog_version()], Read::Untracked(OwnWrites::All)).await?.pop(),
+            )?,
         };
         match self.of_shared_version(version) {
             Some(snapshot) => Ok(snapshot),
-            None => Box::pin(self.read(txn.read_ts())).await,
+            None => Box::pin(self.read(txn.snapshot_ts())).await,
         }
     }
 
     /// The same with exactly the temporary tables of that time. It always sends a request.
-    pub(crate) async fn exactly_at(&self, txn: &mut Txn) -> Result<Arc<Snapshot>> {
-        let version = newest_version(&txn.peek(&version_keys()).await?)?;
+    pub(crate) async fn exactly_at(&self, txn: &mut Transaction) -> Result<Arc<Snapshot>> {
+        let version = newest_version(&txn.get_for(&version_keys(), Read::Untracked(OwnWrites::All)).await?)?;
         match self.of_version(version) {
             Some(snapshot) => Ok(snapshot),
-            None => Box::pin(self.read(txn.read_ts())).await,
+            None => Box::pin(self.read(txn.snapshot_ts())).await,
         }
     }
 
@@ -205,9 +206,9 @@ impl StoredCatalog {
     /// the descriptors that the caller has written.
     async fn read(&self, read_ts: Timestamp) -> Result<Arc<Snapshot>> {
         let options = TxnOptions { read_at: Some(read_ts), read_only: true, ..TxnOptions::default() };
-        let mut txn = Txn::new(self.coordinator.wait_begin(options).await.map_err(|error| from_txn(&error))?);
+        let mut txn = self.coordinator.wait_begin(options).await?;
         txn.begin_statement()?;
-        let mut counters = txn.peek(&version_keys()).await?;
+        let mut counters = txn.get_for(&version_keys(), Read::Untracked(OwnWrites::All)).await?;
         let version = newest_version(&counters)?;
         if let Some(snapshot) = self.of_version(version) {
             return Ok(snapshot);
@@ -231,7 +232,7 @@ impl StoredCatalog {
     }
 
     /// Applies the changes since `base`. `None` if the log does not reach back that far, or the whole catalog is smaller.
-    async fn advance(base: &Snapshot, version: u64, txn: &mut Txn) -> Result<Option<Snapshot>> {
+    async fn advance(base: &Snapshot, version: u64, txn: &mut Transaction) -> Result<Option<Snapshot>> {
         if base.version == 0 || base.version > version || version - base.version > CHANGES_KEPT {
             return Ok(None);
         }
@@ -241,14 +242,14 @@ impl StoredCatalog {
         }
         let wanted: Vec<Key> = (base.version + 1..=version).map(keys::change).collect();
         let mut changed = BTreeSet::new();
-        for entry in txn.peek(&wanted).await? {
+        for entry in txn.get_for(&wanted, Read::Untracked(OwnWrites::All)).await? {
             let Some(entry) = entry else { return Ok(None) };
             changed.extend(encoding::decode_change(&entry)?);
         }
         let ids: Vec<DescriptorId> = changed.into_iter().collect();
         let mut wanted: Vec<Key> = ids.iter().map(|id| keys::descriptor(*id)).collect();
         wanted.extend(ids.iter().map(|id| keys::statistics(*id)));
-        let mut found = txn.peek(&wanted).await?;
+        let mut found = txn.get_for(&wanted, Read::Untracked(OwnWrites::All)).await?;
         let statistics = found.split_off(ids.len());
         let mut next = base.clone();
         next.version = version;
@@ -271,7 +272,7 @@ impl StoredCatalog {
         Ok(Some(next))
     }
 
-    async fn load(version: u64, txn: &mut Txn) -> Result<Snapshot> {
+    async fn load(version: u64, txn: &mut Transaction) -> Result<Snapshot> {
         let mut snapshot = Snapshot::default();
         snapshot.version = version;
         let mut descriptors = Vec::new();
@@ -403,36 +404,29 @@ fn read_version(bytes: Option<Option<bytes::Bytes>>) -> Result<u64> {
     }
 }
 
-/// Writes a descriptor into the transaction.
-pub(crate) fn write(txn: &mut Txn, id: DescriptorId, descriptor: Option<&Descriptor>) -> Result<()> {
-    match descriptor {
-        Some(descriptor) => txn.put(keys::descriptor(id), encoding::encode(descriptor)?),
-        None => txn.delete(keys::descriptor(id)),
-    }
-}
-
 /// The error for a DDL transaction that conflicts with another one.
 pub(crate) fn changed_concurrently() -> Error {
     Error::new(
         datum::error::sqlstate::SERIALIZATION_FAILURE,
         "could not serialize access due to a concurrent change of the catalog",
     )
-    .hint(crate::conflict::SERIALIZABLE_HINT)
+    .hint(txn::sql_error::SERIALIZABLE_HINT)
 }
 
 /// Before COMMIT of a transaction with DDL: waits for others that commit DDL, and returns the newest version. It is in
 /// the read set, so the commit fails if it changes. Returns 55P03 if that takes longer than `wait`.
-pub(crate) async fn lock_version_within(txn: &mut Txn, wait: Duration) -> Result<u64> {
+pub(crate) async fn lock_version_within(txn: &mut Transaction, wait: Duration) -> Result<u64> {
     let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(wait));
     // The snapshot must move with the lock.
     txn.guard_all_reads();
     let (version, start) = (version_keys(), tokio::time::Instant::now());
     loop {
-        let error = match txn.get_now_locked(&version, lock).await {
-            Ok(mut found) if planted::on(Bug::VersionUsedTwice) => return read_version(found.pop()),
-            Ok(found) => return newest_version(&found),
-            Err(error) => error,
-        };
+        let error =
+            match crate::kv::after_wait(txn.get_for(&version, Read::LockingCheck(lock)).await, Some(lock)) {
+                Ok(mut found) if planted::on(Bug::VersionUsedTwice) => return read_version(found.pop()),
+                Ok(found) => return newest_version(&found),
+                Err(error) => error,
+            };
         // The intent of a large commit may stay for longer than a reader waits.
         let is_blocked = matches!(
             crate::error::conflict_of(&error),
@@ -445,7 +439,7 @@ pub(crate) async fn lock_version_within(txn: &mut Txn, wait: Duration) -> Result
 }
 
 /// The same for a transaction that no client can cancel. Returns 40001 after [`VERSION_WAIT_MAX`].
-pub(crate) async fn lock_version(txn: &mut Txn) -> Result<u64> {
+pub(crate) async fn lock_version(txn: &mut Transaction) -> Result<u64> {
     match lock_version_within(txn, VERSION_WAIT_MAX).await {
         Err(error) if error.code() == datum::error::sqlstate::LOCK_NOT_AVAILABLE => {
             Err(changed_concurrently())
@@ -455,21 +449,21 @@ pub(crate) async fn lock_version(txn: &mut Txn) -> Result<u64> {
 }
 
 /// After [`lock_version`]: publishes the changes as the version after this one, and returns the new version.
-pub(crate) fn publish(txn: &mut Txn, version: u64, changed: &BTreeSet<DescriptorId>) -> Result<u64> {
+pub(crate) fn publish(txn: &mut Transaction, version: u64, changed: &BTreeSet<DescriptorId>) -> Result<u64> {
     publish_at(txn, keys::catalog_version(), version, changed)
 }
 
 /// The same with one of the [`version_keys`].
 pub(crate) fn publish_at(
-    txn: &mut Txn,
+    txn: &mut Transaction,
     counter: Key,
     version: u64,
     changed: &BTreeSet<DescriptorId>,
 ) -> Result<u64> {
     let next = version + 1;
-    txn.put(counter, keys::encode_u64(next))?;
+    txn.put(counter, keys::encode_u64(next).into())?;
     let ids: Vec<DescriptorId> = changed.iter().copied().collect();
-    txn.put(keys::change(next), encoding::encode_change(&ids))?;
+    txn.put(keys::change(next), encoding::encode_change(&ids).into())?;
     if next > CHANGES_KEPT {
         txn.delete(keys::change(next - CHANGES_KEPT))?;
     }

@@ -16,7 +16,7 @@ use base::Span;
 use base::encoding::{put_u64, take_u64};
 use catalog::{Descriptor, DescriptorId, RelationKind, TemporaryOwner, constraint_of, keys};
 use datum::Result;
-use txn::TxnOptions;
+use txn::{Read, TxnOptions};
 
 use crate::error::{corrupt, from_txn, is_retryable};
 use crate::node::Node;
@@ -81,7 +81,7 @@ async fn is_alive(
         let here = owner.process == node.coordinator.process().0;
         return Ok(here && node.sessions().iter().any(|session| session.temporary() == Some(schema)));
     }
-    let heard = match tx.txn.get_now(&[keys::gateway(owner.node)]).await?.pop().flatten() {
+    let heard = match tx.get(&[keys::gateway(owner.node)], Read::ConstraintCheck).await?.pop().flatten() {
         Some(bytes) => {
             let (process, at) = decode(&bytes)?;
             // The heartbeat of an earlier run stays until the present one writes its first.
@@ -152,7 +152,7 @@ pub fn remove_content(tx: &mut Tx, schema: DescriptorId) -> Result<()> {
     drop(search);
     comments.extend(&inside);
     inside.extend(comments.iter().flat_map(|on| tx.catalog.attachments(*on)));
-    tx.discarded.extend(rows);
+    tx.effects.discarded.extend(rows);
     for id in inside {
         tx.remove(id)?;
     }

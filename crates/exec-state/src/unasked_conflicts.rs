@@ -22,7 +22,7 @@ impl Node {
     /// A client gets 40001. `asked` is the level that it has asked for.
     pub fn note_shown_conflict(&self, session: &SessionShared, asked: Option<IsolationLevel>) {
         let is_unasked = asked != Some(IsolationLevel::Serializable)
-            && !session.is_read_committed()
+            && session.rules().validates_reads
             && !session.change_settings(|settings| settings.cached().compatibility.is_18());
         let mut databases = self.unasked_conflicts.lock();
         if is_unasked && databases.len() < DATABASES_MAX && databases.insert(session.database_name.clone()) {

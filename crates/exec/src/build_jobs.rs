@@ -127,7 +127,7 @@ impl BuildWorker {
         let Some((id, reservation)) = reservation(details)? else { return Ok(()) };
         let mut tx = self.begin(job).await?;
         if tx.catalog.get(id).is_none() {
-            tx.put(id, reservation)?;
+            tx.put_descriptor(id, reservation)?;
         }
         self.commit(tx).await
     }
@@ -141,7 +141,7 @@ impl BuildWorker {
         let mut tx = self.begin(job).await?;
         if discards {
             let targets = details.steps.iter().flat_map(|step| &step.targets);
-            tx.discarded.extend(targets.flat_map(catalog::TableSpans::within));
+            tx.effects.discarded.extend(targets.flat_map(catalog::TableSpans::within));
         }
         reservation.into_iter().try_for_each(|(id, _)| tx.remove(id))?;
         self.commit(tx).await?;
@@ -155,7 +155,7 @@ impl BuildWorker {
         let mut tx = Tx::begin(&self.0.catalog, &memory, None, ReadsAt::Now)
             .await
             .map_err(|error| in_present(error.into()))?;
-        job.hold_in(tx.txn.inner()).await.map_err(|error| in_present(error.into()))?;
+        job.hold_in(&mut tx.txn).await.map_err(|error| in_present(error.into()))?;
         Ok(tx)
     }
 

@@ -23,9 +23,9 @@ pub fn leftovers(node: &Node) -> BoxFuture<'_, Result<Vec<String>>> {
     Box::pin(async move {
         // Otherwise the load of a node that is gone for good would be found only after minutes.
         node.garbage.notify_one();
-        let (mut txn, snapshot) = node.read_now().await?;
-        let notes = txn.scan_now(keys::all_garbage()).await?;
-        let rows = txn.scan_now(keys::all_rows()).await?;
+        let (mut tx, snapshot) = node.read_now().await?;
+        let notes = tx.txn.scan_now(keys::all_garbage()).await?;
+        let rows = tx.txn.scan_now(keys::all_rows()).await?;
         let mut known = Vec::new();
         for (_, note) in &notes {
             known.extend(exec_state::dropped_data::Record::read(note)?.spans());

@@ -26,8 +26,11 @@ pub fn is_event_tag(tag: &str) -> bool {
 impl Parsed {
     /// The tag that event triggers see, if they fire for this statement.
     pub fn event_tag(&self) -> Option<&'static str> {
-        let (StatementKind::Ddl(tag) | StatementKind::Utility(tag @ "REINDEX")) = self.kind() else {
-            return None;
+        let tag = match self.kind() {
+            kind @ (StatementKind::Ddl(_) | StatementKind::Utility(crate::Utility::Reindex)) => {
+                kind.command_tag()
+            }
+            _ => return None,
         };
         match &*self.statement {
             Statement::Query(_) => Some("SELECT INTO"),

@@ -45,10 +45,67 @@ pub enum StatementKind {
     Fetch,
     /// MOVE.
     Move,
-    /// ANALYZE, VACUUM, REINDEX, CHECKPOINT, LOCK TABLE … With its tag.
-    Utility(&'static str),
+    /// Another statement that runs in a transaction.
+    Utility(Utility),
     /// BACKUP, SHOW JOBS, CREATE SCHEDULE …: they do not use the session's transaction. With its tag.
     Job(&'static str),
+}
+
+/// See [`StatementKind::Utility`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Utility {
+    /// CALL.
+    Call,
+    /// DO.
+    Do,
+    /// The triggers of a login.
+    Login,
+    /// ALTER TABLE … SPLIT AT or UNSPLIT.
+    ChangeTableRanges,
+    /// The same for an index.
+    ChangeIndexRanges,
+    /// SHOW RANGES.
+    ShowRanges,
+    /// SHOW RANGE LOG.
+    ShowRangeLog,
+    /// SHOW REGIONS.
+    ShowRegions,
+    /// SHOW ZONE CONFIGURATION.
+    ShowZone,
+    /// ANALYZE.
+    Analyze,
+    /// VACUUM.
+    Vacuum,
+    /// REINDEX.
+    Reindex,
+    /// CLUSTER.
+    Cluster,
+    /// LOCK TABLE.
+    LockTable,
+    /// A statement that has nothing to do here, such as CHECKPOINT. With its tag.
+    Nothing(&'static str),
+}
+
+impl Utility {
+    fn tag(self) -> &'static str {
+        match self {
+            Utility::Call => "CALL",
+            Utility::Do => "DO",
+            Utility::Login => "LOGIN",
+            Utility::ChangeTableRanges => "ALTER TABLE",
+            Utility::ChangeIndexRanges => "ALTER INDEX",
+            Utility::ShowRanges => "SHOW RANGES",
+            Utility::ShowRangeLog => "SHOW RANGE LOG",
+            Utility::ShowRegions => "SHOW REGIONS",
+            Utility::ShowZone => "SHOW ZONE CONFIGURATION",
+            Utility::Analyze => "ANALYZE",
+            Utility::Vacuum => "VACUUM",
+            Utility::Reindex => "REINDEX",
+            Utility::Cluster => "CLUSTER",
+            Utility::LockTable => "LOCK TABLE",
+            Utility::Nothing(tag) => tag,
+        }
+    }
 }
 
 impl StatementKind {
@@ -108,7 +165,8 @@ impl StatementKind {
             Declare => "DECLARE CURSOR",
             Fetch => "FETCH",
             Move => "MOVE",
-            Ddl(tag) | Session(tag) | Utility(tag) | Job(tag) => tag,
+            Utility(utility) => utility.tag(),
+            Ddl(tag) | Session(tag) | Job(tag) => tag,
         }
     }
 }

@@ -56,7 +56,7 @@ use clause::{Discard, PolicyAction};
 use lexer::Tok;
 use parser::Parser;
 
-pub use kind::StatementKind;
+pub use kind::{StatementKind, Utility};
 pub use redact::{comments, is_sensitive, redact, without_constants};
 pub use secrets::{error_without_secrets, without_secrets};
 
@@ -297,7 +297,7 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
         S::Merge(_) => StatementKind::Merge,
         S::Explain(_) => StatementKind::Explain,
         S::Auxiliary(statement) => StatementKind::Ddl(statement.tag()),
-        S::LoginTriggers => StatementKind::Utility("LOGIN"),
+        S::LoginTriggers => StatementKind::Utility(Utility::Login),
         S::Routine(routine) => routine.kind(),
         S::CreateTable(_) => StatementKind::Ddl("CREATE TABLE"),
         S::CreateTableAs(_) | S::CreateMaterializedView(_) => StatementKind::Ddl("SELECT"),
@@ -385,27 +385,29 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
         S::AlterLargeObject { .. } => StatementKind::Ddl("ALTER LARGE OBJECT"),
         S::Owned { new_owner: Some(_), .. } => StatementKind::Ddl("REASSIGN OWNED"),
         S::Owned { .. } => StatementKind::Ddl("DROP OWNED"),
-        S::SplitAt { of, .. } | S::Unsplit { of, .. } => {
-            StatementKind::Utility(if of.index { "ALTER INDEX" } else { "ALTER TABLE" })
-        }
-        S::ShowRanges { .. } => StatementKind::Utility("SHOW RANGES"),
-        S::ShowRangeLog => StatementKind::Utility("SHOW RANGE LOG"),
+        S::SplitAt { of, .. } | S::Unsplit { of, .. } => StatementKind::Utility(if of.index {
+            Utility::ChangeIndexRanges
+        } else {
+            Utility::ChangeTableRanges
+        }),
+        S::ShowRanges { .. } => StatementKind::Utility(Utility::ShowRanges),
+        S::ShowRangeLog => StatementKind::Utility(Utility::ShowRangeLog),
         S::ConfigureZone { .. } => StatementKind::Ddl("CONFIGURE ZONE"),
-        S::ShowRegions(_) => StatementKind::Utility("SHOW REGIONS"),
-        S::ShowZone(_) => StatementKind::Utility("SHOW ZONE CONFIGURATION"),
+        S::ShowRegions(_) => StatementKind::Utility(Utility::ShowRegions),
+        S::ShowZone(_) => StatementKind::Utility(Utility::ShowZone),
         S::Job(job) => StatementKind::Job(job.command.tag()),
-        S::Analyze(_) => StatementKind::Utility("ANALYZE"),
-        S::Vacuum { .. } => StatementKind::Utility("VACUUM"),
-        S::Reindex(_) => StatementKind::Utility("REINDEX"),
-        S::Cluster(_) => StatementKind::Utility("CLUSTER"),
-        S::Nothing(tag) => StatementKind::Utility(tag),
+        S::Analyze(_) => StatementKind::Utility(Utility::Analyze),
+        S::Vacuum { .. } => StatementKind::Utility(Utility::Vacuum),
+        S::Reindex(_) => StatementKind::Utility(Utility::Reindex),
+        S::Cluster(_) => StatementKind::Utility(Utility::Cluster),
+        S::Nothing(tag) => StatementKind::Utility(Utility::Nothing(tag)),
         S::Discard(what) => StatementKind::Session(match what {
             Discard::All => "DISCARD ALL",
             Discard::Plans => "DISCARD PLANS",
             Discard::Sequences => "DISCARD SEQUENCES",
             Discard::Temp => "DISCARD TEMP",
         }),
-        S::Lock { .. } => StatementKind::Utility("LOCK TABLE"),
+        S::Lock { .. } => StatementKind::Utility(Utility::LockTable),
         S::Listen(_) => StatementKind::Session("LISTEN"),
         S::Notify(..) => StatementKind::Session("NOTIFY"),
         S::Unlisten(_) => StatementKind::Session("UNLISTEN"),

@@ -36,7 +36,8 @@ pub use sql_optimizer::{TermSearch, effects, plan};
 use sql_optimizer::{logical, optimize};
 pub use sql_parser as parse;
 pub use sql_parser::{
-    Parsed, comments, error_without_secrets, is_sensitive, parse, redact, without_constants, without_secrets,
+    Parsed, Utility, comments, error_without_secrets, is_sensitive, parse, redact, without_constants,
+    without_secrets,
 };
 use sql_parser::{stack, to_characters};
 

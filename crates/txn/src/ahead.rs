@@ -116,6 +116,16 @@ impl Group {
 /// A clean page that is not in memory yet, with the keys of its rows.
 type Arrived = (PageRead, BatchPage, Vec<Key>);
 
+/// What a transaction has read ahead, or is about to.
+#[derive(Default)]
+pub(crate) struct ReadsAhead {
+    /// Answers that need no request: at the snapshot of the statement, and at that of a check.
+    pub memory: Option<Box<Memory>>,
+    pub check_memory: Option<Box<Memory>>,
+    pending_reads: Option<Box<PendingReads>>,
+    dry_run: Option<DryRun>,
+}
+
 impl Transaction {
     /// Whether all leaseholders know batches. If not, nothing is ever wanted.
     pub fn can_read_ahead(&self) -> bool {
@@ -156,21 +166,21 @@ impl Transaction {
 
     /// A read is wanted. Returns the next batch, if that has room for it.
     fn note_miss(&mut self) -> Option<&mut PendingReads> {
-        if let Some(run) = &mut self.dry_run {
+        if let Some(run) = &mut self.ahead.dry_run {
             run.misses = run.misses.wrapping_add(1);
         }
-        let wanted: &mut PendingReads = self.pending_reads.get_or_insert_default();
+        let wanted: &mut PendingReads = self.ahead.pending_reads.get_or_insert_default();
         (!wanted.is_full()).then_some(wanted)
     }
 
     /// Whether the next batch has room for more reads.
     pub fn can_want_more(&self) -> bool {
-        self.pending_reads.as_ref().is_none_or(|wanted| !wanted.is_full())
+        self.ahead.pending_reads.as_ref().is_none_or(|wanted| !wanted.is_full())
     }
 
     /// Drops the wanted reads.
     pub fn forget_wanted(&mut self) {
-        self.pending_reads = None;
+        self.ahead.pending_reads = None;
     }
 
     /// Sends the wanted reads together, at the present snapshot, and returns whether any has got an answer. It waits for
@@ -181,7 +191,7 @@ impl Transaction {
             if self.is_dry_run() {
                 return false;
             }
-            let Some(wanted) = self.pending_reads.take() else { return false };
+            let Some(wanted) = self.ahead.pending_reads.take() else { return false };
             self.send_wanted(*wanted).await.unwrap_or(false)
         })
     }
@@ -212,7 +222,7 @@ impl Transaction {
 
     /// Sends a batch, and puts the rows that have come with index entries into memory.
     async fn send_batch(&mut self, keys: &[Key], scans: Vec<BatchScan>) -> Option<BatchResponse> {
-        let mut read = self.read_options(self.snapshot?);
+        let mut read = self.read_options(self.view.snapshot?);
         if planted::on(Bug::AheadIgnoresUncertainty) {
             read.uncertainty_limit = read.read_ts;
         }
@@ -278,23 +288,23 @@ impl Transaction {
     /// would need a request is wanted instead, and fails (RA5). The caller must neither write nor lock meanwhile, and
     /// must drop all that it computes.
     pub fn begin_dry_run(&mut self) {
-        self.dry_run = Some(DryRun { rows_read: self.rows_read, misses: 0 });
+        self.ahead.dry_run = Some(DryRun { rows_read: self.rows_read, misses: 0 });
     }
 
     /// Reads count again.
     pub fn end_dry_run(&mut self) {
-        if let Some(run) = self.dry_run.take() {
+        if let Some(run) = self.ahead.dry_run.take() {
             self.rows_read = run.rows_read;
         }
     }
 
     pub(crate) fn is_dry_run(&self) -> bool {
-        self.dry_run.is_some()
+        self.ahead.dry_run.is_some()
     }
 
     /// A number that changes whenever a read is wanted in the present dry run.
     pub fn dry_run_misses(&self) -> u32 {
-        self.dry_run.map_or(0, |run| run.misses)
+        self.ahead.dry_run.map_or(0, |run| run.misses)
     }
 }
 

@@ -69,7 +69,7 @@ impl Transaction {
             }
             // The claim of one of the rows meets the same, and reports it.
             Ok(None) | Err(Error::Locked { .. } | Error::Conflict { .. }) => {
-                self.rules.has_lost_row = false;
+                self.level.has_lost_row = false;
                 self.give_up_locks(locked, lock.number).await;
                 Ok(false)
             }
@@ -130,7 +130,7 @@ impl Transaction {
                 None => absent.push(key.clone()),
                 Some(_) if claimed.is_locked => self.track_locked(&key, lock.strength),
                 // Under READ COMMITTED no write depends on such a key.
-                Some(_) if self.is_relaxed() => {}
+                Some(_) if !self.validates_statement() => {}
                 Some(_) => self.note_duplicate(&key),
             }
             self.locks.claims.ahead.insert(key, claimed);

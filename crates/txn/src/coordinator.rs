@@ -179,6 +179,11 @@ impl Coordinator {
         &self.partition
     }
 
+    /// The environment of its tasks.
+    pub fn env(&self) -> &Env {
+        &self.env
+    }
+
     /// How many transactions have committed here, with those that only read.
     pub fn commits(&self) -> u64 {
         let metrics = &self.metrics;

@@ -131,13 +131,13 @@ impl Transaction {
     ) -> Result<bool, Error> {
         let is_known = self.coordinator.settings.version.is_active(Version::RELEASE_0_3);
         let fits = self.deferred.bytes + keys.len() * UPDATE_BYTES <= BYTES_MAX.get();
-        if self.read_only || self.stays || self.keeps_snapshot() || !is_known || !fits {
+        if self.read_only || self.is_replaying_shown() || self.keeps_snapshot() || !is_known || !fits {
             return Ok(false);
         }
         let sequence = self.buffer.read_sequence(OwnWrites::All);
         let (mut provisional, mut unknown) = (Vec::with_capacity(keys.len()), Vec::new());
         for key in keys {
-            let is_read = !self.is_read_committed() && self.reads.contains(key);
+            let is_read = self.rules().validates_reads && self.reads.contains(key);
             match (self.deferred.rows.get(key), self.buffer.get(key, sequence)?) {
                 (Some(row), Some(Some(value))) if !row.has_undone() => provisional.push(Some(value)),
                 (None, None) if !is_read => {
@@ -178,7 +178,7 @@ impl Transaction {
     /// finds what an uncertainty interval would, and a caller of [`Transaction::defer_update`] that gets `false` reads again.
     async fn read_for_trial(&mut self, keys: &[Key]) -> Result<Vec<Option<Bytes>>, Error> {
         // Under READ COMMITTED the statement has just taken its snapshot.
-        if !self.is_read_committed() {
+        if self.rules().moves_snapshot() {
             self.read_latest(false)?;
         }
         let stored = self.read_exactly(keys, None).await;
@@ -265,7 +265,7 @@ impl Transaction {
             self.buffer.rewrite(key.clone(), versions)?;
             self.deferred.rows.remove(key);
             // The read set does not reach the commit then.
-            if self.is_read_committed() || self.is_checking() {
+            if !self.rules().validates_reads || self.is_checking() {
                 self.guard_for_good(key.clone(), read_ts);
             }
             self.coordinator.metrics.deferred_locks.inc();
@@ -283,7 +283,7 @@ impl Transaction {
     /// The writes after this savepoint are void.
     pub(crate) fn undo_deferred(&mut self, savepoint: Savepoint) {
         // Under READ COMMITTED no commit depends on what a statement has only seen.
-        let forgets = self.is_read_committed();
+        let forgets = !self.rules().validates_reads;
         self.deferred.rows.retain(|_, row| {
             let older = row.updates.partition_point(|(sequence, _)| *sequence <= savepoint.sequence());
             row.live = row.live.min(older);

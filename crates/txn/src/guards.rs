@@ -203,7 +203,7 @@ impl Transaction {
 
     /// Under READ COMMITTED: drops the guards since the mark, because no write depends on these reads.
     pub fn forget_guards(&mut self, mark: GuardMark) {
-        if self.is_read_committed() {
+        if !self.rules().validates_reads {
             self.guards.exact.truncate(mark.0);
             self.locks.claims.forget_last();
         }
@@ -211,7 +211,7 @@ impl Transaction {
 
     /// The guards since the mark serve an earlier write. Only a rollback of that write may drop them (W5).
     pub(crate) fn backdate_guards(&mut self, mark: GuardMark, write: Sequence) {
-        if self.is_read_committed() {
+        if !self.rules().validates_reads {
             let Guards { exact, late, .. } = &mut self.guards;
             let first = mark.0.min(exact.len());
             late.extend(exact.drain(first..).map(|(_, guard)| (write, guard)));
@@ -228,12 +228,12 @@ impl Transaction {
 
     /// Under SERIALIZABLE: the guards that a refresh validates beside the read set.
     pub(crate) fn guards_to_refresh(&self) -> Vec<Guard> {
-        if self.is_read_committed() || self.is_checking() { Vec::new() } else { self.guards.all() }
+        if !self.rules().validates_reads || self.is_checking() { Vec::new() } else { self.guards.all() }
     }
 
     /// The commit begins. From now on the read set only says where the guards lie.
     pub(crate) fn seal_guards(&mut self) -> Result<(), Error> {
-        if self.guards.sealed.is_some() || !self.is_read_committed() && self.guards.is_empty() {
+        if self.guards.sealed.is_some() || self.rules().validates_reads && self.guards.is_empty() {
             return Ok(());
         }
         let mut all = Vec::new();
@@ -249,7 +249,7 @@ impl Transaction {
         }
         let mut all = joined(all);
         all.append(&mut locks);
-        if self.is_read_committed() {
+        if !self.rules().validates_reads {
             self.reads = ReadSet::new(self.coordinator.settings.read_set_spans_max);
         }
         let read_ts = self.read_ts().unwrap_or(self.start_ts);

@@ -18,7 +18,8 @@ use crate::buffer::{OwnWrites, Savepoint, Sequence};
 use crate::claim::RowOf;
 use crate::error::Error;
 use crate::read::Tries;
-use crate::transaction::{Snapshot, Transaction};
+use crate::transaction::Transaction;
+use crate::view::Snapshot;
 
 /// How often a try is sent while it meets the intents of commits.
 const SENDS_MAX: u32 = 3;
@@ -67,9 +68,9 @@ impl Transaction {
     pub fn can_gather_checks(&self) -> bool {
         self.states_locks()
             && !self.read_only
-            && !self.stays
+            && !self.is_replaying_shown()
             && !self.is_dry_run()
-            && (self.is_relaxed() || !self.is_read_committed())
+            && (self.rules().checks_latest || self.rules().validates_reads)
     }
 
     /// Whether another node is thought to lead the range of a key.

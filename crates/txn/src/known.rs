@@ -13,7 +13,8 @@ use crate::memory::{Memory, page_bytes};
 use crate::planted::{self, Bug};
 use crate::read::unexpected;
 use crate::scan::{PageRead, ScanOptions};
-use crate::transaction::{Snapshot, Transaction};
+use crate::transaction::Transaction;
+use crate::view::Snapshot;
 
 /// Keys in more ranges than this go out as a batch, which is one message to each node.
 const SCATTERED_RANGES: usize = 4;
@@ -44,7 +45,7 @@ impl Transaction {
         }
         let is_old =
             |read_ts: Timestamp| read_ts.add(FOLLOWER_READ_LAG).wall <= self.coordinator.clock.physical();
-        self.coordinator.sender.far_ranges(first, end, self.fixed && self.read_ts().is_some_and(is_old))
+        self.coordinator.sender.far_ranges(first, end, self.is_fixed() && self.read_ts().is_some_and(is_old))
     }
 
     fn far_ranges_among<'k>(&self, keys: impl Iterator<Item = &'k Key> + Clone) -> usize {
@@ -56,18 +57,18 @@ impl Transaction {
 
     /// A check has a memory of its own, so that it does not displace that of its statement.
     fn memory_slot(&mut self) -> &mut Option<Box<Memory>> {
-        if self.is_checking() { &mut self.check_memory } else { &mut self.memory }
+        if self.is_checking() { &mut self.ahead.check_memory } else { &mut self.ahead.memory }
     }
 
     /// The memory, if it is that of the present snapshot (RA1).
     pub(crate) fn known(&mut self) -> Option<&mut Memory> {
-        let snapshot = self.snapshot?;
+        let snapshot = self.view.snapshot?;
         self.memory_slot().as_deref_mut().filter(|memory| memory.snapshot == snapshot)
     }
 
     /// The same, or else an empty one.
     pub(crate) fn known_or_new(&mut self) -> Option<&mut Memory> {
-        let snapshot = self.snapshot?;
+        let snapshot = self.view.snapshot?;
         if self.known().is_none() {
             let memory = Box::new(Memory::new(snapshot, &self.coordinator.memory));
             *self.memory_slot() = Some(memory);
@@ -78,8 +79,10 @@ impl Transaction {
     /// The read set was validated up to this snapshot, which is about to be the present one.
     pub(crate) fn carry_memory_to(&mut self, moved: Snapshot) {
         // A check validates nothing when its snapshot moves.
-        let present = self.snapshot.filter(|_| !self.is_checking());
-        if let Some(memory) = self.memory.as_deref_mut().filter(|memory| Some(memory.snapshot) == present) {
+        let present = self.view.snapshot.filter(|_| !self.is_checking());
+        if let Some(memory) =
+            self.ahead.memory.as_deref_mut().filter(|memory| Some(memory.snapshot) == present)
+        {
             if !planted::on(Bug::MemorySurvivesRefresh) {
                 memory.retain(&self.reads);
             }
@@ -89,7 +92,7 @@ impl Transaction {
 
     /// Some locks of the transaction may be released before its end. The next locking reads are sent again.
     pub fn forget_locks(&mut self) {
-        self.memory.iter_mut().for_each(|memory| memory.forget_locks());
+        self.ahead.memory.iter_mut().for_each(|memory| memory.forget_locks());
     }
 
     /// Whether all these keys are in memory.
@@ -140,7 +143,7 @@ impl Transaction {
             Request::Get(GetRequest { keys: asked.iter().map(|i| keys[*i].clone()).collect(), read })
         };
         let response = self.read(None, false, request).await?;
-        if self.snapshot != Some(known_at) {
+        if self.view.snapshot != Some(known_at) {
             (found, missing) = (Vec::new(), which.to_vec());
         }
         let read: Values = match response {
@@ -179,7 +182,7 @@ impl Transaction {
             return;
         }
         // RC4 needs a guard from the time of the grant, and statements drop their guards.
-        let held = lock.filter(|_| !self.is_read_committed() && !self.is_checking());
+        let held = lock.filter(|_| self.rules().validates_reads && !self.is_checking());
         let Some(memory) = self.known_or_new() else { return };
         memory.make_room();
         for (i, value) in found {

@@ -12,7 +12,8 @@
 //!                     intent_resolver: resolves intents in the background
 //! ```
 //!
-//! A transaction knows keys and opaque pieces of the keyspace. It knows nothing of ranges, nodes, leases and SQL.
+//! A transaction knows keys and opaque pieces of the keyspace. It knows nothing of ranges, nodes and leases, and of SQL
+//! only the SQLSTATEs of its errors.
 
 mod ahead;
 mod as_of;
@@ -31,6 +32,7 @@ mod footprint;
 mod guards;
 mod holds;
 mod intent_resolver;
+mod isolation;
 mod key_checks;
 mod known;
 mod leased;
@@ -55,10 +57,12 @@ mod skip_locked;
 mod snapshot_isolation;
 mod sort;
 mod span_list;
+pub mod sql_error;
 mod temp_room;
 mod transaction;
 mod unlisted_claims;
 mod update;
+mod view;
 mod wide_rows;
 
 pub use buffer::{OwnWrites, Savepoint, WriteBuffer};
@@ -70,6 +74,7 @@ pub use error::Error;
 pub use export::{ExportOptions, ExportStream};
 pub use footprint::FootprintSample;
 pub use guards::GuardMark;
+pub use isolation::{Isolation, Read, Rules, SnapshotRule};
 pub use key_checks::{CheckKind, KeyCheck};
 pub use leased::LeasedKey;
 pub use loader::{LOAD_DEADLINE, LoadError, LoadGuard, LoadOptions, LoadSplits, Loader};
@@ -89,6 +94,7 @@ pub use sort::{Entries, Sorted, SortedReader, Sorter};
 pub use temp_room::{TempFile, TempRoom};
 pub use transaction::{Committed, FirstAttempt, Transaction, TxnOptions};
 pub use update::UpdateOptions;
+pub use view::{Pin, SharedView};
 pub use wide_rows::{PartSize, WideReadRefusal};
 
 /// The result of an operation of a transaction.

@@ -21,7 +21,7 @@ use sql_eval::Program;
 
 use crate::read_set::ReadSet;
 use crate::scan::{PageRead, examined};
-use crate::transaction::Snapshot;
+use crate::view::Snapshot;
 
 /// The node's account is charged in steps of this size. The first one is free, so small transactions never touch it.
 const STEP_BYTES: u64 = 64 << 10;

@@ -10,8 +10,8 @@ use proto::{Guard, GuardKind, LockOptions, LockPurpose};
 use crate::buffer::OwnWrites;
 use crate::error::Error;
 use crate::read::GetOptions;
-use crate::read_committed::ReadMode;
 use crate::transaction::Transaction;
+use crate::view::ReadMode;
 
 base::threshold! {
     /// The referenced rows whose locks a transaction remembers. Further ones are asked for each time.
@@ -34,7 +34,7 @@ impl Transaction {
         own_writes: OwnWrites,
     ) -> Result<Vec<bool>, Error> {
         // A transaction that reads the past takes no locks.
-        let lock = lock.filter(|_| !self.fixed);
+        let lock = lock.filter(|_| !self.is_fixed());
         let mut found = Vec::with_capacity(keys.len());
         for key in keys {
             found.push(self.known_presence(key, own_writes)?);
@@ -44,7 +44,7 @@ impl Transaction {
         };
         let mut stored = unknown(&found);
         let has_guards = self.coordinator.settings.version.is_active(Version::RELEASE_0_3);
-        if !stored.is_empty() && !self.fixed && !self.stays && has_guards {
+        if !stored.is_empty() && !self.is_fixed() && !self.is_replaying_shown() && has_guards {
             stored.sort_unstable();
             stored.dedup();
             let present = self.guard_present(stored, lock).await?;
@@ -95,20 +95,20 @@ impl Transaction {
             self.note_locks(keys.iter().cloned()).await;
             self.count_locks(keys.len());
         }
-        if self.is_relaxed() {
+        if self.rules().checks_latest {
             self.begin_locking_check()?;
         } else {
-            self.mode = ReadMode::Pinned;
+            self.level.mode = ReadMode::Pinned;
         }
         let since = self.snapshot()?.read_ts;
         let mut present = self.existing(&keys, lock).await;
         self.end_check();
-        if !self.is_relaxed() && lock.is_some() && matches!(present, Err(Error::Conflict { .. })) {
+        if !self.rules().checks_latest && lock.is_some() && matches!(present, Err(Error::Conflict { .. })) {
             // A row was deleted above the snapshot.
             self.read_latest(false)?;
             let newest = Box::pin(self.existing(&keys, lock)).await;
             self.end_check();
-            self.mode = ReadMode::Pinned;
+            self.level.mode = ReadMode::Pinned;
             present = match newest {
                 Ok(newest) if !newest.is_empty() => Box::pin(self.existing(&newest, None)).await,
                 other => other,

@@ -22,11 +22,12 @@ use crate::ahead::end_of_dry_run;
 use crate::buffer::OwnWrites;
 use crate::coordinator::Coordinator;
 use crate::error::Error;
+use crate::isolation::{Read, ReadAt};
 use crate::planted::{self, Bug};
 use crate::push::Waiter;
-use crate::read_committed::ReadMode;
 use crate::read_set::{ReadSet, is_successor};
-use crate::transaction::{Snapshot, Transaction};
+use crate::transaction::Transaction;
+use crate::view::Snapshot;
 
 /// Options of point reads.
 #[derive(Clone, Copy, Debug, Default)]
@@ -55,6 +56,22 @@ impl Transaction {
         lock: Option<LockOptions>,
     ) -> Result<Vec<Option<Bytes>>, Error> {
         self.get_with(keys, GetOptions { lock, ..GetOptions::default() }).await
+    }
+
+    /// The values of these keys, read as the isolation level demands for this purpose.
+    ///
+    /// # Errors
+    /// As [`Transaction::get`].
+    pub async fn get_for(&mut self, keys: &[Key], read: Read) -> Result<Vec<Option<Bytes>>, Error> {
+        let (at, options) = self.rules().of(read);
+        if at == ReadAt::Latest {
+            self.read_latest(true)?;
+        }
+        let values = self.get_with(keys, options).await;
+        if at == ReadAt::Latest {
+            self.end_check();
+        }
+        values
     }
 
     /// The same as [`Transaction::get`], with a choice of own writes.
@@ -206,7 +223,7 @@ impl Transaction {
     pub async fn get_in_turn(&mut self, key: &Key, patience: Duration) -> Result<Option<Bytes>, Error> {
         let keys = std::slice::from_ref(key);
         let plain = async |txn: &mut Transaction| Ok(txn.get(keys, None).await?.pop().flatten());
-        if self.fixed
+        if self.is_fixed()
             || (self.reads.contains(key) && self.knows(keys))
             || !self.buffer.is_empty()
                 && self.buffer.get(key, self.buffer.read_sequence(OwnWrites::default()))?.is_some()
@@ -312,17 +329,11 @@ impl Transaction {
                 self.coordinator.metrics.refreshes.inc();
                 let snapshot = Snapshot { read_ts: to, limit: limit.max(to) };
                 self.carry_memory_to(snapshot);
-                self.snapshot = Some(snapshot);
+                self.set_snapshot(snapshot);
             }
             Err(_) => self.coordinator.metrics.refreshes_failed.inc(),
         }
         moved
-    }
-
-    /// Whether read_ts can move.
-    fn can_move(&self) -> bool {
-        let is_frozen = self.rules.is_frozen && !self.is_checking();
-        !self.fixed && !self.stays && !is_frozen && !matches!(self.mode, ReadMode::Pinned)
     }
 
     /// Moves read_ts to now, if there is a snapshot and it can move. The transaction then sees all commits so far.
@@ -330,7 +341,7 @@ impl Transaction {
     /// # Errors
     /// As [`Transaction::refresh`].
     pub async fn catch_up(&mut self) -> Result<(), Error> {
-        if !self.can_move() || self.snapshot.is_none() {
+        if !self.can_move() || self.view.snapshot.is_none() {
             return Ok(());
         }
         let now = self.coordinator.clock.wait_now().await?;
@@ -342,14 +353,14 @@ impl Transaction {
     /// # Errors
     /// If the node's clock has failed.
     pub fn renew_if_unread(&mut self) -> Result<(), Error> {
-        if let Some(Snapshot { read_ts, limit }) = self.snapshot
+        if let Some(Snapshot { read_ts, limit }) = self.view.snapshot
             && self.can_move()
             && self.reads.is_empty()
             && self.guards.is_empty()
         {
             let now = self.coordinator.clock.now()?;
             if self.reads_between(read_ts, now).is_empty() {
-                self.snapshot = Some(Snapshot { read_ts: now, limit: limit.max(now) });
+                self.set_snapshot(Snapshot { read_ts: now, limit: limit.max(now) });
             }
         }
         Ok(())
@@ -429,7 +440,7 @@ impl Transaction {
                 Ok(response) => return Ok(response),
                 Err(KvError::Uncertain { key, at } | KvError::Conflict { key, at }) => {
                     refreshes += 1;
-                    self.rules.has_lost_row = is_kept && lock.is_some();
+                    self.level.has_lost_row = is_kept && lock.is_some();
                     if is_kept || !self.can_move() || refreshes > self.coordinator.settings.refresh_count_max
                     {
                         return Err(Error::Conflict { key, read_ts, blocker: None });
@@ -466,14 +477,14 @@ impl Transaction {
 
     /// The options of a read without a lock at this snapshot.
     pub(crate) fn read_options(&self, Snapshot { read_ts, limit }: Snapshot) -> ReadOptions {
-        let begun = self.stays.then_some(read_ts).or(self.statement_began());
+        let begun = self.is_replaying_shown().then_some(read_ts).or(self.statement_began());
         ReadOptions {
             txn: Some(self.txn.clone()),
             read_ts,
             uncertainty_limit: limit,
             lock: None,
             // A fixed snapshot lies in the past, so any replica that has caught up can serve it.
-            stale_ok: self.fixed,
+            stale_ok: self.is_fixed(),
             turn: None,
             begun: begun.map(|ts| Reading { clock: self.coordinator.clock.id(), ts }),
         }

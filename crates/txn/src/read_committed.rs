@@ -6,7 +6,7 @@
 //!   any other          the statement's    yes                       by a guard
 //!   within a check     now                no                        by a guard
 //! ```
-//! The fields `snapshot` and `reads` of a [`Transaction`] are those of its current statement. Those of cursors and of
+//! The fields `view` and `reads` of a [`Transaction`] are those of its current statement. Those of cursors and of
 //! outer statements wait in [`Statements`].
 
 use std::collections::BTreeMap;
@@ -19,7 +19,8 @@ use crate::buffer;
 use crate::error::Error;
 use crate::memory::Memory;
 use crate::read_set::{ReadSet, is_successor};
-use crate::transaction::{Snapshot, Transaction};
+use crate::transaction::Transaction;
+use crate::view::{ReadMode, View};
 
 /// What a statement sees, kept for later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,67 +65,29 @@ struct Statement {
     memory: Option<Box<Memory>>,
 }
 
-/// A snapshot, with what is needed to keep its uncertainty interval right.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct View {
-    snapshot: Option<Snapshot>,
-    limit: Option<Timestamp>,
-    boot_time: Option<u64>,
-}
+impl Statements {
+    /// `began` is the snapshot of a statement that is under way.
+    pub fn begun_at(began: Option<Timestamp>) -> Statements {
+        Statements { current: Statement { began, ..Statement::default() }, ..Statements::default() }
+    }
 
-/// How reads treat the snapshot.
-#[derive(Clone, Copy, Default)]
-pub(crate) enum ReadMode {
-    /// It moves if the earlier reads allow that.
-    #[default]
-    Refreshing,
-    /// It does not move: a read that needs that fails with a conflict.
-    Pinned,
-    /// It is set aside for one that moves freely.
-    Latest {
-        own: View,
-        /// Whether the absence of a row is guarded.
-        is_check: bool,
-    },
+    /// See [`Transaction::guard_all_reads`].
+    pub fn guards_all(&self) -> bool {
+        self.current.guards_all
+    }
 }
 
 impl Transaction {
-    /// Chooses the isolation level. Call it before the transaction reads or writes. READ COMMITTED needs cluster
-    /// version 6. A transaction that reads the past keeps its one snapshot.
-    pub fn set_read_committed(&mut self, is_wanted: bool) {
-        let is_wanted = is_wanted && !self.fixed && !self.stays;
-        if is_wanted == self.is_read_committed() {
-            return;
-        }
-        let began = self.read_ts();
-        let current = Statement { began, ..Statement::default() };
-        self.statements = is_wanted.then(|| Box::new(Statements { current, ..Statements::default() }));
-        // Binding a statement may have added some.
-        let since = began.filter(|_| is_wanted);
-        self.guards.leased_since = since.map_or_else(Vec::new, |since| vec![since; self.leased_count()]);
-    }
-
-    /// Whether guards take the place of the read set. Each statement then has a snapshot of its own, unless the
-    /// transaction [keeps one](Transaction::keep_snapshot).
-    pub fn is_read_committed(&self) -> bool {
-        self.statements.is_some()
-    }
-
     /// The current statement reads as under SERIALIZABLE: at one snapshot, and the commit validates all of its reads.
     pub fn guard_all_reads(&mut self) {
-        if let Some(statements) = &mut self.statements {
+        if let Some(statements) = &mut self.level.statements {
             statements.current.guards_all = true;
         }
     }
 
-    /// Whether the current statement follows the rules of READ COMMITTED.
-    pub fn is_relaxed(&self) -> bool {
-        self.statements.as_ref().is_some_and(|statements| !statements.current.guards_all)
-    }
-
     /// Marks the current statement, so that a cursor can later continue with what it sees now.
     pub fn mark_statement(&mut self) -> StatementMark {
-        let statement = self.statements.as_mut().map(|statements| {
+        let statement = self.level.statements.as_mut().map(|statements| {
             statements.current.marks += 1;
             statements.current.number
         });
@@ -135,7 +98,7 @@ impl Transaction {
     pub fn return_to(&mut self, mark: StatementMark) {
         self.buffer.return_to(mark.writes);
         self.switch_to(mark.statement);
-        if let Some(statements) = &mut self.statements
+        if let Some(statements) = &mut self.level.statements
             && mark.statement == Some(statements.current.number)
         {
             statements.current.marks = statements.current.marks.saturating_sub(1);
@@ -149,9 +112,9 @@ impl Transaction {
 
     /// Under READ COMMITTED: the next read takes a new snapshot.
     pub(crate) fn next_statement(&mut self) {
-        self.rules.has_lost_row = false;
+        self.level.has_lost_row = false;
         self.end_check();
-        let Some(statements) = &mut self.statements else { return };
+        let Some(statements) = &mut self.level.statements else { return };
         statements.last_number += 1;
         let next = Statement { number: statements.last_number, ..Statement::default() };
         self.replace_statement(
@@ -163,10 +126,12 @@ impl Transaction {
 
     fn switch_to(&mut self, number: Option<u64>) {
         self.end_check();
-        let found =
-            number.zip(self.statements.as_mut()).and_then(|(number, all)| all.suspended.remove(&number));
+        let found = number
+            .zip(self.level.statements.as_mut())
+            .and_then(|(number, all)| all.suspended.remove(&number));
         if let Some((statement, view, reads)) = found {
             self.replace_statement(statement, view, reads);
+            self.publish_view();
         }
     }
 
@@ -174,34 +139,33 @@ impl Transaction {
         let is_shared = self.keeps_snapshot();
         let (view, reads) = match is_shared {
             true => (View::default(), reads),
-            false => (self.replace_view(view), std::mem::replace(&mut self.reads, reads)),
+            false => (std::mem::replace(&mut self.view, view), std::mem::replace(&mut self.reads, reads)),
         };
-        let Some(statements) = &mut self.statements else { return };
+        let Some(statements) = &mut self.level.statements else { return };
         let mut last = std::mem::replace(&mut statements.current, next);
         if !is_shared {
-            last.memory = std::mem::replace(&mut self.memory, statements.current.memory.take());
+            last.memory = std::mem::replace(&mut self.ahead.memory, statements.current.memory.take());
         }
         if last.marks > 0 {
             statements.suspended.insert(last.number, (last, view, reads));
         }
     }
 
-    fn replace_view(&mut self, view: View) -> View {
-        let last = View { snapshot: self.snapshot, limit: self.limit, boot_time: self.boot_time };
-        (self.snapshot, self.limit, self.boot_time) = (view.snapshot, view.limit, view.boot_time);
-        last
-    }
-
     /// A snapshot was taken.
     pub(crate) fn note_snapshot(&mut self, read_ts: Timestamp) {
-        if let Some(statements) = &mut self.statements {
+        if let Some(statements) = &mut self.level.statements {
             statements.current.began.get_or_insert(read_ts);
         }
     }
 
     /// When the statement began, if leaseholders are to ignore versions that they know to be newer.
     pub(crate) fn statement_began(&self) -> Option<Timestamp> {
-        self.statements.as_ref().filter(|_| !self.is_checking() && !self.keeps_snapshot())?.current.began
+        self.level
+            .statements
+            .as_ref()
+            .filter(|_| !self.is_checking() && !self.keeps_snapshot())?
+            .current
+            .began
     }
 
     /// Until [`Transaction::end_check`], a READ COMMITTED transaction reads the latest commits, as the check of a
@@ -210,35 +174,35 @@ impl Transaction {
     /// # Errors
     /// If the node's clock has failed.
     pub fn begin_check(&mut self) -> Result<(), Error> {
-        if self.is_relaxed() { self.read_latest(true) } else { Ok(()) }
+        if self.rules().checks_latest { self.read_latest(true) } else { Ok(()) }
     }
 
     pub(crate) fn read_latest(&mut self, is_check: bool) -> Result<(), Error> {
         self.end_check();
         self.snapshot()?;
-        self.mode = ReadMode::Latest { own: self.replace_view(View::default()), is_check };
+        self.level.mode = ReadMode::Latest { own: std::mem::take(&mut self.view), is_check };
         self.snapshot().map(drop).inspect_err(|_| self.end_check())
     }
 
     /// Returns to the statement's snapshot.
     pub fn end_check(&mut self) {
-        if let ReadMode::Latest { own, .. } = std::mem::take(&mut self.mode) {
-            self.replace_view(own);
+        if let ReadMode::Latest { own, .. } = std::mem::take(&mut self.level.mode) {
+            self.view = own;
         }
     }
 
     pub(crate) fn is_checking(&self) -> bool {
-        matches!(self.mode, ReadMode::Latest { .. })
+        matches!(self.level.mode, ReadMode::Latest { .. })
     }
 
     /// Records a read, with the guard that it needs under READ COMMITTED.
     pub(crate) fn track(&mut self, span: Span, guard: Option<GuardKind>) {
-        if self.fixed || self.is_dry_run() {
+        if self.is_fixed() || self.is_dry_run() {
             return;
         }
         self.footprint.note(&span.start);
-        if self.is_read_committed() {
-            let guard = if self.is_relaxed() { guard } else { Some(GuardKind::Unchanged) };
+        if !self.rules().validates_reads {
+            let guard = if self.validates_statement() { Some(GuardKind::Unchanged) } else { guard };
             if let Some(kind) = guard {
                 self.guard(span.clone(), kind);
             }
@@ -253,7 +217,7 @@ impl Transaction {
         // Others may change such a row, but not its key.
         let kind = if strength == LockStrength::KeyShare { GuardKind::Present } else { GuardKind::Unchanged };
         self.track(Span::point(key.clone()), Some(kind));
-        if self.is_relaxed() {
+        if !self.validates_statement() {
             self.guard_lock(key);
         }
     }
@@ -262,7 +226,7 @@ impl Transaction {
     pub(crate) fn track_all_locked(&mut self, keys: &[&Key], strength: LockStrength) {
         for run in keys.chunk_by(|a, b| is_successor(a, b)) {
             match run {
-                [first, .., last] if strength != LockStrength::KeyShare && self.is_relaxed() => {
+                [first, .., last] if strength != LockStrength::KeyShare && !self.validates_statement() => {
                     self.track(Span::new(Key::clone(first), last.next()), Some(GuardKind::Unchanged));
                     run.iter().for_each(|key| self.guard_lock(key));
                 }
@@ -273,7 +237,7 @@ impl Transaction {
 
     /// Records that a locking read has found no row. Only a check depends on that.
     pub(crate) fn track_absent(&mut self, key: &Key) {
-        let is_check = matches!(self.mode, ReadMode::Latest { is_check: true, .. });
+        let is_check = matches!(self.level.mode, ReadMode::Latest { is_check: true, .. });
         self.track(Span::point(key.clone()), is_check.then_some(GuardKind::Unchanged));
     }
 
@@ -310,7 +274,7 @@ impl Transaction {
         keys: &[Key],
         lock: LockOptions,
     ) -> Result<Option<Vec<Option<Bytes>>>, Error> {
-        self.mode = ReadMode::Pinned;
+        self.level.mode = ReadMode::Pinned;
         let got = self.get(keys, Some(lock)).await;
         self.end_check();
         match got {
@@ -367,7 +331,7 @@ impl Transaction {
         self.forget_guards_since(point.savepoint);
         if !self.keeps_snapshot() {
             self.reads = ReadSet::new(self.coordinator.settings.read_set_spans_max);
-            self.snapshot = None;
+            self.view.snapshot = None;
         }
         self.coordinator.metrics.statement_restarts.inc();
         base::sometimes!("a statement ran again under READ COMMITTED");

@@ -183,6 +183,22 @@ impl Transaction {
         }
         Ok(rows)
     }
+
+    /// The same with all own writes.
+    ///
+    /// # Errors
+    /// As [`ScanStream::next_page`].
+    pub async fn scan_now(&mut self, span: Span) -> Result<Vec<(Key, Bytes)>, Error> {
+        self.scan_all(span, ScanOptions { own_writes: OwnWrites::All, ..ScanOptions::default() }).await
+    }
+
+    /// The keys of [`Transaction::scan_all`].
+    ///
+    /// # Errors
+    /// As [`ScanStream::next_page`].
+    pub async fn scan_keys(&mut self, span: Span, options: ScanOptions) -> Result<Vec<Key>, Error> {
+        Ok(self.scan_all(span, options).await?.into_iter().map(|(key, _)| key).collect())
+    }
 }
 
 impl ScanStream {

@@ -76,7 +76,7 @@ impl Transaction {
     /// leaseholder may divide among threads, and these go out together. One that fails is left to its scan (RA3).
     pub fn scan_ahead<'a>(&'a mut self, spans: Vec<Span>, options: &'a ScanOptions) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let Some(snapshot) = self.snapshot.filter(|_| !self.is_dry_run()) else { return };
+            let Some(snapshot) = self.view.snapshot.filter(|_| !self.is_dry_run()) else { return };
             let mut pages: Vec<PageRead> = spans.iter().map(|span| self.first_page(span, options)).collect();
             let Some(memory) = self.known_or_new() else { return };
             if !pages.first().is_some_and(|first| memory.lacks_page(first)) {

@@ -17,20 +17,11 @@ use proto::{LockOptions, LockPurpose, LockStrength};
 use crate::buffer::OwnWrites;
 use crate::claim::RowOf;
 use crate::error::Error;
+use crate::isolation::Isolation;
 use crate::planted::{self, Bug};
 use crate::read::GetOptions;
-use crate::transaction::{Snapshot, Transaction};
-
-/// What holds the snapshot of a transaction in place.
-#[derive(Default)]
-pub(crate) struct SnapshotRules {
-    /// See [`Transaction::keep_snapshot`].
-    is_kept: bool,
-    /// See [`Transaction::freeze_snapshot`].
-    pub is_frozen: bool,
-    /// See [`Transaction::has_lost_row`].
-    pub has_lost_row: bool,
-}
+use crate::transaction::Transaction;
+use crate::view::{Pin, Snapshot};
 
 impl Transaction {
     /// Takes the snapshot for all further statements of a READ COMMITTED transaction. It lies above all acknowledged
@@ -43,56 +34,40 @@ impl Transaction {
             is_alone || planted::on(Bug::SnapshotWithoutRound) || self.coordinator.pass_all_commits().await?;
         self.next_statement();
         // A wait relies on this node's clock, which may yet turn out to be too far behind.
-        self.boot_time = self.coordinator.clock.boot_time().filter(|_| !is_exact);
+        self.view.boot_time = self.coordinator.clock.boot_time().filter(|_| !is_exact);
         let read_ts = self.coordinator.clock.wait_now().await?;
-        self.snapshot = Some(Snapshot { read_ts, limit: read_ts });
-        self.limit = Some(read_ts);
-        self.rules.is_kept = true;
+        self.set_snapshot(Snapshot { read_ts, limit: read_ts });
+        self.view.limit = Some(read_ts);
+        self.set_keeps_snapshot(true);
         Ok(())
     }
 
     /// Makes the snapshot of a transaction that reads the past a kept and frozen one, so that it can write. Call it
     /// before the transaction reads a row.
     pub fn keep_fixed_snapshot(&mut self) {
-        (self.fixed, self.read_only) = (false, false);
-        self.set_read_committed(true);
-        self.rules.is_kept = true;
+        (self.level.pin, self.read_only) = (None, false);
+        self.set_isolation(Isolation::Snapshot);
+        self.set_keeps_snapshot(true);
         self.freeze_snapshot();
-    }
-
-    /// Whether all its statements read the snapshot of [`Transaction::keep_snapshot`].
-    pub fn keeps_snapshot(&self) -> bool {
-        self.rules.is_kept
-    }
-
-    /// Other transactions read at exactly its snapshot, so that no longer moves. It may still write.
-    pub fn freeze_snapshot(&mut self) {
-        self.end_check();
-        if let Some(snapshot) = &mut self.snapshot {
-            snapshot.limit = snapshot.read_ts;
-            self.boot_time = None;
-            self.rules.is_frozen = true;
-        }
-    }
-
-    /// Whether [`Transaction::freeze_snapshot`] is in effect.
-    pub fn is_frozen(&self) -> bool {
-        self.rules.is_frozen
     }
 
     /// The client reads nothing more. The steps before the commit may work in the present.
     pub fn release_snapshot(&mut self) {
-        self.rules = SnapshotRules::default();
+        self.set_keeps_snapshot(false);
+        if let Some(Pin::Exported { was_shown }) = self.level.pin {
+            self.level.pin = was_shown.then_some(Pin::ShownToClient);
+        }
+        self.level.has_lost_row = false;
     }
 
     /// Whether the statement has failed because a row that it needs has changed since the kept snapshot (SI2).
     pub fn has_lost_row(&self) -> bool {
-        self.rules.has_lost_row
+        self.level.has_lost_row
     }
 
     /// Whether reads now go to the kept snapshot, and must not move it. That is not so in checks and in DDL.
     pub fn reads_kept_snapshot(&self) -> bool {
-        self.keeps_snapshot() && self.is_relaxed() && !self.is_checking()
+        self.keeps_snapshot() && !self.validates_statement() && !self.is_checking()
     }
 
     /// The kept snapshot must not move past a change of this span (SI4). The commit does not depend on it.
@@ -119,7 +94,7 @@ impl Transaction {
         lock: LockOptions,
     ) -> Result<Vec<Option<Bytes>>, Error> {
         match self.get(keys, Some(lock)).await {
-            Err(Error::Conflict { .. }) => self.rules.has_lost_row = false,
+            Err(Error::Conflict { .. }) => self.level.has_lost_row = false,
             got => return got,
         }
         // The newer version may be that of a row which the snapshot does not have.
@@ -176,7 +151,7 @@ impl Transaction {
         row_of: RowOf<'_>,
         own_writes: OwnWrites,
     ) -> Result<Vec<Option<Bytes>>, Error> {
-        self.rules.has_lost_row = false;
+        self.level.has_lost_row = false;
         self.begin_check()?;
         let values = self.claim_with(keys, lock, row_of, own_writes).await;
         self.end_check();
@@ -213,7 +188,7 @@ impl Transaction {
     /// Fails the statement if there is a changed key.
     fn lose_any(&mut self, changed: Vec<Key>) -> Result<(), Error> {
         let Some(key) = changed.into_iter().next() else { return Ok(()) };
-        self.rules.has_lost_row = true;
+        self.level.has_lost_row = true;
         Err(Error::Conflict { key, read_ts: self.read_ts().unwrap_or(self.start_ts), blocker: None })
     }
 }

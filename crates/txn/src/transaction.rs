@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use base::memory::Account;
 use base::{Key, Span, Timestamp, TxnId, round_trips};
 use bytes::Bytes;
 use proto::{GuardKind, Piece, Response, TxnRef, UnlockRequest};
 
-use crate::ahead::{DryRun, PendingReads};
+use crate::ahead::ReadsAhead;
 use crate::buffer::{OwnWrites, Savepoint, WriteBuffer};
 use crate::claim::Claims;
 use crate::commit::shell;
@@ -20,14 +19,14 @@ use crate::error::Error;
 use crate::footprint::Footprint;
 use crate::guards::Guards;
 use crate::holds::Holds;
+use crate::isolation::Level;
 use crate::leased::{CommitLease, LeasedKey};
 use crate::lock_numbers::Numbering;
-use crate::memory::Memory;
 use crate::planted::{self, Bug};
-use crate::read_committed::{ReadMode, StatementMark, Statements};
+use crate::read_committed::StatementMark;
 use crate::read_set::ReadSet;
 use crate::registry::Registration;
-use crate::snapshot_isolation::SnapshotRules;
+use crate::view::{Pin, SharedView, Snapshot, View};
 
 /// Options of a new transaction.
 #[derive(Clone, Default)]
@@ -73,18 +72,11 @@ pub struct Transaction {
     pub(crate) coordinator: Arc<Coordinator>,
     pub(crate) txn: TxnRef,
     pub(crate) start_ts: Timestamp,
-    pub(crate) snapshot: Option<Snapshot>,
-    pub(crate) limit: Option<Timestamp>,
-    /// See [`FirstAttempt::boot_time`].
-    pub(crate) boot_time: Option<u64>,
-    pub(crate) mode: ReadMode,
-    /// Only under READ COMMITTED.
-    pub(crate) statements: Option<Box<Statements>>,
-    pub(crate) rules: SnapshotRules,
+    /// The snapshot of the current statement, or of a check.
+    pub(crate) view: View,
+    pub(crate) shared_view: Option<Arc<SharedView<dyn Send + Sync>>>,
+    pub(crate) level: Level,
     pub(crate) guards: Guards,
-    pub(crate) fixed: bool,
-    /// See [`TxnOptions::stay_at`].
-    pub(crate) stays: bool,
     pub(crate) read_only: bool,
     pub(crate) buffer: WriteBuffer,
     pub(crate) deferred: Deferred,
@@ -99,22 +91,9 @@ pub struct Transaction {
     /// See [`Transaction::note_pause`].
     pub(crate) paused_at: Option<Timestamp>,
     pub(crate) rows_read: u64,
-    /// Answers that need no request: at the snapshot of the statement, and at that of a check.
-    pub(crate) memory: Option<Box<Memory>>,
-    pub(crate) check_memory: Option<Box<Memory>>,
-    pub(crate) pending_reads: Option<Box<PendingReads>>,
-    pub(crate) dry_run: Option<DryRun>,
+    pub(crate) ahead: ReadsAhead,
     /// See [`Transaction::refuse_wide_reads`].
     pub(crate) wide_read_refusal: Weak<AtomicBool>,
-}
-
-/// The snapshot that a transaction reads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Snapshot {
-    pub read_ts: Timestamp,
-    /// The end of the uncertainty interval. It stays when read_ts moves: everything committed before the transaction
-    /// began lies below it.
-    pub limit: Timestamp,
 }
 
 impl Transaction {
@@ -128,23 +107,23 @@ impl Transaction {
         let limit = options.first_attempt.and_then(|first| first.limit);
         let end = |at: Timestamp| limit.unwrap_or_else(|| at.add(coordinator.clock.max_offset())).max(at);
         let stays = options.stay_at.map(|at| Snapshot { read_ts: at, limit: end(at) });
+        let pin = options.read_at.map(|_| Pin::Historical).or(stays.map(|_| Pin::ShownToClient));
         let txn = coordinator.fresh_ref(options.first_attempt.map_or(start_ts, |first| first.age));
         Transaction {
             footprint: Footprint::new(txn.id),
             txn,
-            limit,
-            boot_time: options.first_attempt.and_then(|first| first.boot_time),
             start_ts,
-            snapshot: options.read_at.map(|at| Snapshot { read_ts: at, limit: at }).or(stays),
-            fixed: options.read_at.is_some(),
-            stays: stays.is_some(),
+            view: View {
+                snapshot: options.read_at.map(|at| Snapshot { read_ts: at, limit: at }).or(stays),
+                limit,
+                boot_time: options.first_attempt.and_then(|first| first.boot_time),
+            },
+            shared_view: None,
+            level: Level { pin, ..Level::default() },
             read_only: options.read_only || options.read_at.is_some(),
             buffer: WriteBuffer::new(account, settings.write_buffer_bytes_max, coordinator.spill_dir.clone()),
             reads: ReadSet::new(settings.read_set_spans_max),
             leased: None,
-            mode: ReadMode::default(),
-            statements: None,
-            rules: SnapshotRules::default(),
             guards: Guards::default(),
             deferred: Deferred::default(),
             is_counted: false,
@@ -152,10 +131,7 @@ impl Transaction {
             holds: Holds::new(account),
             paused_at: None,
             rows_read: 0,
-            memory: None,
-            check_memory: None,
-            pending_reads: None,
-            dry_run: None,
+            ahead: ReadsAhead::default(),
             wide_read_refusal: Weak::new(),
             coordinator,
         }
@@ -173,31 +149,7 @@ impl Transaction {
 
     /// The state that a retry needs.
     pub fn first_attempt(&self) -> FirstAttempt {
-        FirstAttempt { age: self.txn.age, limit: self.limit, boot_time: self.boot_time }
-    }
-
-    /// The timestamp of the snapshot, once a statement has begun.
-    pub fn read_ts(&self) -> Option<Timestamp> {
-        self.snapshot.map(|s| s.read_ts)
-    }
-
-    /// From now on reads at exactly the present read_ts, as with [`TxnOptions::read_at`]. Does nothing if the
-    /// transaction has written: its commit must validate its reads.
-    pub fn fix_snapshot(&mut self) {
-        if let Some(snapshot) = &mut self.snapshot
-            && self.buffer.is_empty()
-        {
-            snapshot.limit = snapshot.read_ts;
-            (self.fixed, self.stays, self.read_only) = (true, false, true);
-        }
-    }
-
-    /// Moves a fixed snapshot forward, to a timestamp that the clock has passed. Such a transaction has no read set,
-    /// so the caller must know that no earlier read matters.
-    pub fn move_fixed_snapshot(&mut self, read_ts: Timestamp) {
-        if self.fixed && self.read_ts() < Some(read_ts) {
-            self.snapshot = Some(Snapshot { read_ts, limit: read_ts });
-        }
+        FirstAttempt { age: self.txn.age, limit: self.view.limit, boot_time: self.view.boot_time }
     }
 
     /// The coordinator that it belongs to.
@@ -228,7 +180,7 @@ impl Transaction {
     /// A statement has ended, and the client could commit now. If it does that next, and a read has changed only
     /// meanwhile, the transaction may commit at the present time.
     pub fn note_pause(&mut self) {
-        if self.has_writes() && !self.is_read_committed() {
+        if self.has_writes() && self.rules().validates_reads {
             self.paused_at = self.coordinator.clock.now().ok();
         }
     }
@@ -293,7 +245,7 @@ impl Transaction {
 
     /// A transaction that reads the past takes no locks.
     pub(crate) fn check_lockable(&self) -> Result<(), Error> {
-        if self.fixed { Err(Error::ReadOnly) } else { Ok(()) }
+        if self.is_fixed() { Err(Error::ReadOnly) } else { Ok(()) }
     }
 
     fn check_writable(&self) -> Result<(), Error> {
@@ -334,9 +286,9 @@ impl Transaction {
     /// The same for a span that changes only in transactions that also write `with`. While that key is leased, the
     /// span need not be validated.
     pub fn add_read_with(&mut self, span: Span, with: &Arc<LeasedKey>) {
-        if !self.fixed {
+        if !self.is_fixed() {
             self.leased.get_or_insert_with(|| (with.clone(), Vec::new())).1.push(span);
-            if self.is_read_committed() {
+            if !self.rules().validates_reads {
                 self.guards.leased_since.push(self.read_ts().unwrap_or(self.start_ts));
             }
         }
@@ -344,7 +296,7 @@ impl Transaction {
 
     /// [`Transaction::add_read_with`] for a span that was read at a later timestamp than the snapshot.
     pub fn add_later_read(&mut self, span: Span, with: &Arc<LeasedKey>, since_ts: Timestamp) {
-        if self.is_read_committed() {
+        if !self.rules().validates_reads {
             self.leased.get_or_insert_with(|| (with.clone(), Vec::new())).1.push(span);
             self.guards.leased_since.push(since_ts);
         } else if self.read_ts().is_some_and(|read_ts| with.covers(read_ts, since_ts))
@@ -367,7 +319,8 @@ impl Transaction {
             return Vec::new();
         }
         // Under READ COMMITTED they may belong to earlier statements, and only the commit validates them.
-        let leased = self.leased.iter().filter(|(key, _)| !self.is_read_committed() && !key.covers(from, to));
+        let leased =
+            self.leased.iter().filter(|(key, _)| self.rules().validates_reads && !key.covers(from, to));
         self.reads.spans().chain(leased.flat_map(|(_, spans)| spans).cloned()).collect()
     }
 
@@ -375,7 +328,7 @@ impl Transaction {
     /// validated like all others from now on.
     pub(crate) fn commit_lease(&mut self, plainly: bool) -> Result<Option<CommitLease>, Error> {
         let Some((key, spans)) = &mut self.leased else { return Ok(None) };
-        let read_ts = self.snapshot.map_or(self.start_ts, |snapshot| snapshot.read_ts);
+        let read_ts = self.view.snapshot.map_or(self.start_ts, |snapshot| snapshot.read_ts);
         let read_ts = self.guards.leased_since.iter().min().copied().unwrap_or(read_ts);
         // A transaction that writes the key itself would wait for its own lease.
         let writes = self.buffer.get(key.key(), self.buffer.read_sequence(OwnWrites::All))?.is_some();
@@ -434,7 +387,7 @@ impl Transaction {
         if !self.deferred.is_empty() {
             self.settle_undone().await?;
         }
-        if self.is_read_committed() && self.guards.omits_locks() {
+        if !self.rules().validates_reads && self.guards.omits_locks() {
             Box::pin(self.check_holds()).await?;
         }
         self.seal_guards()?;
@@ -455,48 +408,6 @@ impl Transaction {
     /// Rolls back: discards all writes and releases all locks. The same as dropping it.
     pub fn rollback(self) {
         drop(self);
-    }
-
-    pub(crate) fn snapshot(&mut self) -> Result<Snapshot, Error> {
-        if let Some(snapshot) = self.snapshot {
-            return Ok(snapshot);
-        }
-        let clock = &self.coordinator.clock;
-        if self.limit.is_none() {
-            // Before read_ts, so that no step of the clock is missed.
-            self.boot_time = clock.boot_time();
-        }
-        let read_ts = clock.now()?;
-        let limit = *self.limit.get_or_insert_with(|| read_ts.add(clock.max_offset()));
-        let snapshot = Snapshot { read_ts, limit: limit.max(read_ts) };
-        self.snapshot = Some(snapshot);
-        self.note_snapshot(read_ts);
-        Ok(snapshot)
-    }
-
-    /// Extends the uncertainty interval by as much as the clock was set forward since the interval was computed. Returns
-    /// whether it did.
-    ///
-    /// A node whose clock is too far behind gets no answers from other nodes (T12). If the clock is corrected while a
-    /// transaction waits for one, the old interval ends below commits that were acknowledged before it began.
-    pub(crate) fn follow_clock_step(&mut self) -> bool {
-        let clock = &self.coordinator.clock;
-        let Some(before) = self.boot_time.filter(|_| !self.fixed) else { return false };
-        let (Some(now), Some(limit), Some(snapshot)) =
-            (clock.boot_time(), &mut self.limit, &mut self.snapshot)
-        else {
-            return false;
-        };
-        let step = Duration::from_nanos(now.saturating_sub(before));
-        // The clocks of serving nodes differ by at most four fifths of max_offset, so the interval has room for the rest.
-        if step <= (clock.max_offset() / 5).max(CLOCK_STEP_MIN) {
-            return false;
-        }
-        base::sometimes!("the clock was set forward during a transaction");
-        *limit = limit.add(step);
-        snapshot.limit = snapshot.limit.max(*limit);
-        self.boot_time = Some(now);
-        true
     }
 
     /// Releases the locks in the background ([`Coordinator::unlocked`] waits for that).
@@ -593,8 +504,6 @@ impl Drop for Transaction {
     }
 }
 
-/// Smaller changes of the boot time are errors of measurement: its two clocks are read one after the other.
-const CLOCK_STEP_MIN: Duration = Duration::from_millis(1);
 /// The piece of keys whose piece is not known.
 const UNKNOWN_PIECE: Piece = Piece(u64::MAX);
 

@@ -44,7 +44,7 @@ impl Transaction {
         for run in keys.chunk_by(is_successor) {
             let span = || Span::new(run[0].clone(), run[run.len() - 1].next());
             // Exact guards let a later statement update a row between these keys that another transaction has changed.
-            let has_guards_left = self.is_read_committed() && !self.is_short_of_guards();
+            let has_guards_left = !self.rules().validates_reads && !self.is_short_of_guards();
             // MR10 also claims keys of other regions, which are never written.
             let is_regional = datum::regions::home_of(run[0].as_bytes()).is_some();
             let claims = &mut self.locks.claims;
@@ -75,7 +75,7 @@ impl Transaction {
     pub(crate) fn guard_claims_since(&mut self, savepoint: Savepoint) {
         let is_undone =
             self.guards.unlisted.as_ref().is_some_and(|unlisted| unlisted.last > savepoint.sequence());
-        if is_undone && !self.is_read_committed() {
+        if is_undone && self.rules().validates_reads {
             self.guard_claims_in(&Span::all());
             self.guards.unlisted = None;
             self.locks.claims.listed = 0;

@@ -46,7 +46,7 @@ impl Arbiters {
         let mut all = Vec::new();
         for row in rows {
             let keys = cx.guess(|cx| keys_of(writer, row, arbiter, cx)).unwrap_or_default();
-            if all.is_empty() && !keys.iter().any(|it| cx.txn.may_claim_ahead(&it.key)) {
+            if all.is_empty() && !keys.iter().any(|it| cx.tx.may_claim_ahead(&it.key)) {
                 return None;
             }
             all.push(keys);
@@ -70,14 +70,14 @@ impl Arbiters {
     }
 
     pub fn end(cx: &mut Cx<'_>) {
-        cx.txn.inner().forget_claims_ahead();
+        cx.tx.txn.forget_claims_ahead();
     }
 
     /// The same locks as [`super::insert::conflicting_row`] takes for each of these rows.
     async fn claim(&self, first: usize, count: usize, cx: &mut Cx<'_>) -> Result<bool> {
         let all: Vec<&ArbiterKey> = self.rows[first..first + count].iter().flatten().collect();
         let keys: Vec<Key> = all.iter().map(|it| it.key.clone()).collect();
-        let locks_only_rows = cx.txn.is_relaxed() && all.iter().any(|it| it.index.is_some());
+        let locks_only_rows = cx.tx.txn.rules().checks_latest && all.iter().any(|it| it.index.is_some());
         let purpose =
             if self.updates && !locks_only_rows { LockPurpose::ClaimOrLock } else { LockPurpose::Claim };
         let lock = claims::options(RowLock::NoKeyUpdate, cx).with_purpose(purpose);
@@ -85,7 +85,7 @@ impl Arbiters {
             let (layout, index) = all[at].index.as_ref()?;
             claims::row_of_entry(layout, *index, &keys[at], value).ok()
         };
-        cx.txn.claim_ahead(&keys, lock, &row_of, self.updates).await
+        cx.tx.claim_ahead(&keys, lock, &row_of, self.updates).await
     }
 }
 

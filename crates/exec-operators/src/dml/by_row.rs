@@ -9,6 +9,7 @@ use sql::plan::{
     LockWaitPolicy, MergeAction, MergeStep, OnConflict, Plan, PlanKind, RowLock, RowPlan, RowStep,
 };
 use sql_eval::Expr;
+use txn::Read;
 
 use super::arbiters::Arbiters;
 use super::changed::{ReadAt, is_upserted_twice};
@@ -65,7 +66,7 @@ impl Operator for ByRow<'_> {
                     batch =
                         super::update::targets(batch, writer, found, lock, &mut running.touched, cx).await?;
                 }
-                let is_many = batch.len() > 1 && cx.txn.may_batch_far_reads();
+                let is_many = batch.len() > 1 && cx.tx.may_batch_far_reads();
                 let mut arbiters = if is_many { running.arbiters(self.write, &batch, cx) } else { None };
                 if is_many && let PlanKind::Merge { steps, .. } = &self.write.kind {
                     boxed(running.lock_matched(steps, &batch, cx)).await?;
@@ -146,7 +147,7 @@ impl<'p> Running<'p> {
         let mut target = Target::new(table, checks, plans, cx)?;
         target.assign(assigned.into_iter());
         if let PlanKind::Insert { row, .. } = &write.kind
-            && (cx.txn.may_batch_far_reads() || table.region_column().is_some())
+            && (cx.tx.may_batch_far_reads() || table.region_column().is_some())
             && !target.may_replace_inserted(cx)
             && let Some(writer) = &mut target.writer
         {
@@ -185,9 +186,9 @@ impl<'p> Running<'p> {
                 keys.push(writer.key(&input[..self.target.table.columns.len()], cx)?);
             }
         }
-        if keys.first().is_some_and(|key| cx.txn.may_claim_ahead(key)) {
+        if keys.first().is_some_and(|key| cx.tx.may_claim_ahead(key)) {
             let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
-            cx.txn.get(&keys, Some(lock)).await?;
+            cx.tx.get(&keys, Read::Lock(lock)).await?;
             self.locked.extend(keys);
         }
         Ok(())
@@ -286,7 +287,7 @@ impl<'p> Running<'p> {
             }
             if !self.locked.contains(key) {
                 let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
-                cx.txn.get(std::slice::from_ref(key), Some(lock)).await?;
+                cx.tx.get(std::slice::from_ref(key), Read::Lock(lock)).await?;
             }
         }
         let change = match new {

@@ -25,12 +25,12 @@ pub struct ReadAt(u64);
 impl ReadAt {
     /// The rows that the statement scans.
     pub(crate) fn statement(cx: &Cx<'_>) -> ReadAt {
-        ReadAt(cx.txn.read_sequence(OwnWrites::BeforeStatement))
+        ReadAt(cx.tx.txn.read_sequence(OwnWrites::BeforeStatement))
     }
 
     /// Rows that were read just now, with the statement's own writes.
     pub(crate) fn now(cx: &Cx<'_>) -> ReadAt {
-        ReadAt(cx.txn.read_sequence(OwnWrites::All))
+        ReadAt(cx.tx.txn.read_sequence(OwnWrites::All))
     }
 
     /// Returns 27000 if a routine has changed one of these rows. `verb` is `updated` or `deleted`.
@@ -45,7 +45,7 @@ impl ReadAt {
             return Ok(());
         }
         for row in rows {
-            if cx.txn.is_written_after(&writer.key(row, cx)?, self.0)? {
+            if cx.tx.txn.is_written_after(&writer.key(row, cx)?, self.0)? {
                 let message = format!(
                     "tuple to be {verb} was already modified by an operation triggered by the current command"
                 );
@@ -63,7 +63,7 @@ pub(super) fn is_own_change(key: &Key, cx: &Cx<'_>) -> Result<bool> {
     match &cx.state.triggers.written {
         None => Ok(false),
         Some(written) if cx.state.calls.wrote => Ok(written.contains(key)),
-        Some(_) => cx.txn.is_written_after(key, ReadAt::statement(cx).0),
+        Some(_) => Ok(cx.tx.txn.is_written_after(key, ReadAt::statement(cx).0)?),
     }
 }
 
@@ -112,7 +112,7 @@ pub(crate) fn require_same_layout(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>)
     if !cx.state.calls.wrote {
         return Ok(());
     }
-    let (before, now) = (&cx.state.session.catalog.snapshot, &cx.txn.tx().catalog);
+    let (before, now) = (&cx.state.session.catalog.snapshot, &cx.tx.catalog);
     if now.table_by_id(table.id).is_some_and(is_same) && has_same_bounds(table, before, now) {
         return Ok(());
     }
@@ -149,7 +149,7 @@ fn has_same_bounds(table: &Arc<TableDescriptor>, before: &Snapshot, now: &Snapsh
 
 /// [`require_same_layout`] for a table and all of its descendants.
 pub(super) fn require_same_tables(root: DescriptorId, cx: &mut Cx<'_>) -> Result<()> {
-    if !cx.state.calls.wrote || cx.state.session.catalog.snapshot.local == cx.txn.tx().catalog.local {
+    if !cx.state.calls.wrote || cx.state.session.catalog.snapshot.local == cx.tx.catalog.local {
         return Ok(());
     }
     let tables = with_descendants(vec![root], &cx.state.session.catalog.snapshot);

@@ -11,6 +11,7 @@ use exec_state::state::StatementSession;
 use proto::{LockOptions, LockPurpose};
 use sql::plan::{LockWaitPolicy, RowLock};
 use sql_eval::EvalContext;
+use txn::Read;
 
 use super::{RowWriter, boxed, postponed, violation};
 use crate::Cx;
@@ -39,14 +40,14 @@ pub(super) async fn find(
 ) -> Result<Vec<Option<Bytes>>> {
     let lock = options(RowLock::NoKeyUpdate, cx).with_purpose(purpose);
     let row_of = |at: usize, value: &Bytes| row_of_entry(layout, indexes[at]?, &keys[at], value).ok();
-    cx.txn.claim(keys, lock, &row_of).await
+    cx.tx.claim(keys, lock, &row_of).await
 }
 
 /// [`find`] for a caller that locks the row of an entry itself. A lock on the entry too would be a deadlock with a
 /// transaction that has locked the row to delete it.
 pub(super) async fn find_entries(keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<Option<Bytes>>> {
     let lock = options(RowLock::NoKeyUpdate, cx).with_purpose(LockPurpose::Claim);
-    cx.txn.claim(keys, lock, &|_, _| None).await
+    cx.tx.claim(keys, lock, &|_, _| None).await
 }
 
 /// The key of the row that an entry of the index at this position in `layout.secondary` refers to.
@@ -65,12 +66,12 @@ pub(super) async fn require_visible(
     value: &Bytes,
     cx: &mut Cx<'_>,
 ) -> Result<()> {
-    if !cx.txn.keeps_snapshot() || cx.txn.has_claimed(std::slice::from_ref(key), LockPurpose::Claim) {
+    if !cx.tx.txn.keeps_snapshot() || cx.tx.txn.has_claimed(std::slice::from_ref(key), LockPurpose::Claim) {
         return Ok(());
     }
     let row = index.and_then(|index| row_of_entry(layout, index, key, value).ok());
     let keys = [row.unwrap_or_else(|| key.clone())];
-    cx.txn.require_snapshot_versions(&keys).await
+    Ok(crate::dml::boxed(cx.tx.txn.require_snapshot_versions(&keys)).await?)
 }
 
 /// The error 23505 for a row and one of its indexes (a position in `layout.secondary`; `None`: the primary index).
@@ -96,7 +97,7 @@ pub(super) async fn require_absent(
     rows: &[&[Datum]],
     cx: &mut Cx<'_>,
 ) -> Result<()> {
-    if cx.txn.postpones(keys)
+    if cx.tx.postpones(keys)
         && !writer.is_filling()
         && boxed(postponed::unique_keys(&writer.layout, keys, sources, rows, cx)).await?
     {
@@ -104,7 +105,7 @@ pub(super) async fn require_absent(
     }
     let indexes: Vec<Option<usize>> = sources.iter().map(|source| source.index).collect();
     let found = match writer.is_filling() {
-        true => cx.txn.get_now(keys).await,
+        true => cx.tx.get(keys, Read::ConstraintCheck).await,
         false => find(&writer.layout, keys, &indexes, LockPurpose::Claim, cx).await,
     };
     let found = match found {
@@ -113,10 +114,10 @@ pub(super) async fn require_absent(
             // In a routine the conflict stays one: its handler for 23505 would have run (K2).
             if error.code() == sqlstate::SERIALIZATION_FAILURE
                 && !cx.state.calls.is_nested()
-                && let Some(at) = cx.txn.taken_since(keys).await
+                && let Some(at) = super::boxed(cx.tx.txn.taken_since(keys, txn::OwnWrites::All)).await
             {
                 let KeySource { row, index } = sources[at];
-                cx.txn.duplicate = writer.unique_violation(rows[row], index, cx).ok();
+                *cx.tx.duplicate() = writer.unique_violation(rows[row], index, cx).ok();
             }
             return Err(error);
         }
@@ -130,7 +131,7 @@ pub(super) async fn require_absent(
 /// See [`txn::Transaction::announce`].
 pub(super) async fn announce(key: &Key, span: Span, cx: &mut Cx<'_>) -> proto::BoxFuture<'static, Vec<Key>> {
     let lock = options(RowLock::Update, cx);
-    cx.txn.announce(key.clone(), span, lock).await
+    cx.tx.announce(key.clone(), span, lock).await
 }
 
 /// Waits for the transactions that have announced keys which conflict with `key`, and moves the snapshot past them.
@@ -138,11 +139,11 @@ pub(super) async fn wait_for_rivals(key: &Key, rivals: &[Key], cx: &mut Cx<'_>) 
     let lock = options(RowLock::Update, cx);
     if rivals.contains(key) {
         // The announcement could not take it.
-        cx.txn.lock(std::slice::from_ref(key), lock).await?;
+        cx.tx.lock(std::slice::from_ref(key), lock).await?;
     }
-    cx.txn.wait_for_claims(rivals, lock).await?;
+    cx.tx.wait_for_claims(rivals, lock).await?;
     // Under READ COMMITTED the next check reads the latest commits anyway.
-    if cx.txn.is_relaxed() { Ok(()) } else { cx.txn.catch_up().await }
+    if cx.tx.txn.rules().checks_latest { Ok(()) } else { Ok(cx.tx.txn.catch_up().await?) }
 }
 
 /// Locks entries of secondary indexes that foreign keys refer to, and that the transaction has removed. The check of a
@@ -150,9 +151,9 @@ pub(super) async fn wait_for_rivals(key: &Key, rivals: &[Key], cx: &mut Cx<'_>) 
 pub(super) async fn lock_removed_targets(mut entries: Vec<Key>, cx: &mut Cx<'_>) -> Result<()> {
     entries.sort_unstable();
     entries.dedup();
-    if cx.txn.reserve_claims(entries.len()) {
+    if cx.tx.txn.reserve_claims(entries.len()) {
         let lock = options(RowLock::Update, cx);
-        cx.txn.get_now_locked(&entries, lock).await?;
+        cx.tx.get(&entries, Read::LockingCheck(lock)).await?;
     }
     Ok(())
 }

@@ -16,6 +16,7 @@ use exec_state::state::RowWrite;
 use sql::plan::{KeyBounds, LockWaitPolicy, Plan, PlanKind, Query, RowLock, Scan};
 use sql_eval::program::OnRow;
 use sql_eval::{Expr, RowUpdate};
+use txn::Read;
 
 use super::claims::row_of_entry;
 use super::row_update::{add_xmin, assignments, pushed_filter, row_checks};
@@ -132,7 +133,7 @@ impl<'p> Increment<'p> {
 
     /// Leaves the statement to the commit. Returns `false` if the ordinary operator must run.
     async fn defer(&self, cx: &mut Cx<'_>) -> Result<bool> {
-        if !cx.txn.may_defer || cx.state.triggers.written.is_some() {
+        if cx.tx.writes.defers_nothing || cx.state.triggers.written.is_some() {
             return Ok(false);
         }
         let Ok(sources) = self.sources() else { return Ok(false) };
@@ -146,7 +147,7 @@ impl<'p> Increment<'p> {
         }
         let Some((source, mut keys)) = found else { return Ok(false) };
         let Ok(mut update) = self.row_update(source, cx)? else { return Ok(false) };
-        let (scan, mark) = (source.scan, cx.txn.guard_mark());
+        let (scan, mark) = (source.scan, cx.tx.txn.guard_mark());
         let layout = cx.layout(&scan.table)?;
         if let Some(xmin) = cx.session().stored_xmin() {
             add_xmin(&mut update, layout.primary_with_xmin.clone(), xmin);
@@ -154,7 +155,7 @@ impl<'p> Increment<'p> {
         let index = layout.secondary.iter().position(|index| index.id == scan.index);
         if let Some(index) = index {
             // The entry has no counter, so the commit may depend on it.
-            let entries = cx.txn.get(&keys, None).await?;
+            let entries = cx.tx.get(&keys, Read::ForWrite).await?;
             let mut rows = Vec::with_capacity(keys.len());
             for (key, entry) in keys.iter().zip(entries) {
                 rows.extend(entry.map(|entry| row_of_entry(&layout, index, key, &entry)).transpose()?);
@@ -163,17 +164,16 @@ impl<'p> Increment<'p> {
         }
         let (wait, update) =
             (lock_options(RowLock::NoKeyUpdate, LockWaitPolicy::Block, cx).wait, Arc::new(update));
-        let is_noted = cx.txn.tx().orders_changes(&scan.table);
+        let is_noted = cx.tx.orders_changes(&scan.table);
         if keys.is_empty()
             || (is_noted && has_written_any(&keys, cx)?)
-            || !cx.txn.defer_update(&keys, &update, wait).await?
+            || !cx.tx.defer_update(&keys, &update, wait).await?
         {
-            cx.txn.forget_guards(mark);
+            cx.tx.txn.forget_guards(mark);
             return Ok(false);
         }
         if is_noted {
-            keys.iter()
-                .try_for_each(|key| cx.txn.tx().note_row(&scan.table, RowWrite::DeferredUpdate(key)))?;
+            keys.iter().try_for_each(|key| cx.tx.note_row(&scan.table, RowWrite::DeferredUpdate(key)))?;
         }
         let rows = keys.len();
         cx.counters().scanned(ScanTarget::lookup(scan), rows as u64, rows as u64);
@@ -291,7 +291,7 @@ impl<'p> Source<'p> {
 /// SO5: a slot gets the value between two updates of a row, so the second one must read it.
 fn has_written_any(keys: &[Key], cx: &Cx<'_>) -> Result<bool> {
     for key in keys {
-        if cx.txn.is_written_after(key, 0)? && !planted::on(Bug::CounterDeferredTwice) {
+        if cx.tx.txn.is_written_after(key, 0)? && !planted::on(Bug::CounterDeferredTwice) {
             return Ok(true);
         }
     }

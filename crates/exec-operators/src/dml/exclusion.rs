@@ -22,7 +22,7 @@ use exec_state::error::corrupt;
 use sql_eval::function::Function;
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
-use txn::{OwnWrites, ScanOptions};
+use txn::{OwnWrites, Read, ScanOptions};
 
 use super::{RowWriter, violation};
 use crate::{Cx, eval_rows};
@@ -43,7 +43,7 @@ pub(crate) async fn entry_key(index: &IndexLayout, row: &[Datum], cx: &mut Cx<'_
 /// Returns 23P01 if an entry that was written still exists, and conflicts with another one.
 pub async fn check(table: &TableDescriptor, index: &IndexLayout, entry: &Key, cx: &mut Cx<'_>) -> Result<()> {
     let Some(other) = conflict(table, index, entry, false, cx).await? else { return Ok(()) };
-    if cx.txn.get_now(std::slice::from_ref(entry)).await?.iter().all(Option::is_none) {
+    if cx.tx.get(std::slice::from_ref(entry), Read::ConstraintCheck).await?.iter().all(Option::is_none) {
         return Ok(());
     }
     let descriptor = &table.indexes[index.position];
@@ -158,7 +158,7 @@ pub(crate) async fn conflict(
     cx.require_home_spans(table, &spans, crate::homes::Access::Read)?;
     let by_neighbours = probe.is_by_neighbours();
     // Each scan is a span, its direction and its limit. The entry itself is the first one at or after its key.
-    let predecessors = if cx.txn.is_relaxed() { PREDECESSORS } else { 1 };
+    let predecessors = if cx.tx.txn.rules().checks_latest { PREDECESSORS } else { 1 };
     let mut scans = Vec::new();
     for all in spans {
         if by_neighbours {
@@ -172,7 +172,7 @@ pub(crate) async fn conflict(
     while let Some((span, reverse, row_limit)) = scans.pop() {
         cx.yield_point().await?;
         // Under READ COMMITTED, new entries that do not conflict must not fail the commit.
-        let unmatched = cx.txn.is_relaxed().then(|| probe.program(cx)).flatten();
+        let unmatched = cx.tx.txn.rules().checks_latest.then(|| probe.program(cx)).flatten();
         let options = ScanOptions {
             reverse,
             row_limit,
@@ -180,15 +180,15 @@ pub(crate) async fn conflict(
             unmatched,
             ..ScanOptions::default()
         };
-        cx.txn.begin_check()?;
-        let keys = cx.txn.scan_keys(span.clone(), options).await;
+        cx.tx.txn.begin_check()?;
+        let keys = cx.tx.txn.scan_keys(span.clone(), options).await;
         if let (true, Ok(found @ [.., before])) = (reverse, keys.as_deref())
             && found.len() as u64 == row_limit
         {
             // While it stays, no range that begins before it can reach this one.
-            cx.txn.add_read(Span::point(before.clone()));
+            cx.tx.txn.add_read(Span::point(before.clone()));
         }
-        cx.txn.end_check();
+        cx.tx.txn.end_check();
         let keys = keys?;
         let counted = exec_state::counters::ScanTarget::Index(table.indexes[index.position].oid);
         cx.counters().scanned(counted, 1, keys.len() as u64);

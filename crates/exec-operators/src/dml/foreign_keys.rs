@@ -18,6 +18,7 @@ use exec_state::state::StatementSession;
 use exec_state::state::deferred::{Check, RemovedKey, UnreferencedKey};
 use proto::LockOptions;
 use sql::plan::{LockWaitPolicy, RowLock};
+use txn::Read;
 
 use super::references::{self, Reference};
 use super::referencing::{assigned, convert, referencing};
@@ -337,7 +338,7 @@ pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
             break;
         }
         for chunk in gone.chunks(references::AHEAD_MAX.get()) {
-            let are_locked = cx.txn.may_batch_far_reads() && boxed(references::prepare(chunk, cx)).await?;
+            let are_locked = cx.tx.may_batch_far_reads() && boxed(references::prepare(chunk, cx)).await?;
             for gone in chunk {
                 boxed(act(gone, are_locked, &mut unreferenced, cx)).await?;
             }
@@ -395,7 +396,7 @@ async fn live(checks: Vec<Check>, cx: &mut Cx<'_>) -> Result<Vec<Check>> {
     let mut out = Vec::with_capacity(checks.len());
     for chunk in checks.chunks(1024) {
         let keys: Vec<Key> = chunk.iter().map(|check| check.row.clone()).collect();
-        let rows = cx.txn.get_now(&keys).await?;
+        let rows = cx.tx.get(&keys, Read::ConstraintCheck).await?;
         for (check, value) in chunk.iter().zip(rows) {
             let Some(key) = foreign_key(&check.table, check.constraint) else { continue };
             let now = cx.session().catalog.snapshot.table_by_id(check.table.id).cloned();
@@ -542,7 +543,7 @@ pub(super) async fn find_targets(checks: &[Check], keys: &[Key], cx: &mut Cx<'_>
     distinct.sort_unstable();
     distinct.dedup();
     let are_few = distinct.len() <= LOCKED_TARGETS_MAX.get()
-        || cx.txn.is_relaxed() && cx.txn.locked_rows() < crate::recheck::LOCKED_ROWS_MAX.get();
+        || cx.tx.txn.rules().checks_latest && cx.tx.txn.locked_rows() < crate::recheck::LOCKED_ROWS_MAX.get();
     let lock = are_few.then(|| lock_options(RowLock::KeyShare, LockWaitPolicy::Block, cx));
     if keys.iter().any(|key| RegionPlace::of_key(key.as_bytes()).is_some()) {
         return boxed(regional_targets::find(checks, keys, lock, cx)).await;
@@ -557,11 +558,11 @@ pub(super) async fn find_keys(
     lock: Option<LockOptions>,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<bool>> {
-    if cx.txn.postpones(keys) && boxed(postponed::targets(checks, keys, lock.is_some(), cx)).await? {
+    if cx.tx.postpones(keys) && boxed(postponed::targets(checks, keys, lock.is_some(), cx)).await? {
         return Ok(vec![true; keys.len()]);
     }
 
-    cx.txn.are_present(keys, lock).await
+    cx.tx.are_present(keys, lock).await
 }
 
 pub(super) fn target_of(
@@ -578,7 +579,7 @@ pub(super) fn target_of(
 /// Checks that no row references keys that were deleted, unless another row has the key again.
 pub(super) async fn check_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result<()> {
     for chunk in keys.chunks(references::AHEAD_MAX.get()) {
-        let is_many = chunk.len() > 1 && cx.txn.may_batch_far_reads();
+        let is_many = chunk.len() > 1 && cx.tx.may_batch_far_reads();
         if !(is_many && boxed(references::are_unreferenced(chunk, cx)).await?) {
             boxed(check_each_unreferenced(chunk, cx)).await?;
         }
@@ -596,7 +597,7 @@ async fn check_each_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> R
         let target = target_of(key, cx.session())?;
         if let Some((entry, index)) = target_key(&target, &key.target_columns, &gone.values, cx)? {
             let entries = regional_targets::successors(entry, &target, key, cx);
-            let found = cx.txn.get_now(&entries).await?.iter().flatten().count();
+            let found = cx.tx.get(&entries, Read::ConstraintCheck).await?.iter().flatten().count();
             cx.counters().looked_up(index, 1, found);
             if found > 0 {
                 continue;

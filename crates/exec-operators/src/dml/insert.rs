@@ -10,6 +10,7 @@ use exec_state::error::corrupt;
 use proto::LockPurpose;
 use sql::plan::{OnConflict, Plan, RowLock};
 use sql_eval::Expr;
+use txn::{OwnWrites, Read};
 
 use super::arbiters::Arbiters;
 use super::first_error::FirstError;
@@ -127,7 +128,7 @@ impl Operator for Insert<'_> {
             if self.writer.is_none() {
                 let writer = self.writer.insert(RowWriter::new(self.table, cx)?);
                 writer.is_plain_insert = self.on_conflict.is_none() && self.table.triggers.is_empty();
-                if cx.txn.may_batch_far_reads() || writer.is_regional() {
+                if cx.tx.may_batch_far_reads() || writer.is_regional() {
                     writer.random = postponed::random_columns(self.row, self.source);
                 }
             }
@@ -146,7 +147,7 @@ impl Operator for Insert<'_> {
                         returning(all.into_iter(), self.returning, &mut out, cx).await?;
                     }
                     Some(conflict) => {
-                        let is_many = rows.len() > 1 && cx.txn.may_batch_far_reads();
+                        let is_many = rows.len() > 1 && cx.tx.may_batch_far_reads();
                         let mut arbiters =
                             if is_many { Arbiters::of(writer, rows.rows(), conflict, cx) } else { None };
                         for (position, row) in rows.rows().enumerate() {
@@ -236,11 +237,11 @@ async fn conflicts_at_home(
 ) -> Result<bool> {
     let keys = cx.waiting(|cx| arbiter_keys(writer, row, arbiter_of(conflict), cx)).await?;
     let keys: Vec<Key> = keys.into_iter().map(|(key, _)| key).collect();
-    if cx.txn.has_claimed(&keys, LockPurpose::Claim) {
+    if cx.tx.txn.has_claimed(&keys, LockPurpose::Claim) {
         // A batch of rows has claimed its keys ahead, in all regions.
         return Ok(false);
     }
-    Ok(cx.txn.peek(&keys).await?.iter().any(Option::is_some))
+    Ok(cx.tx.get(&keys, Read::Untracked(OwnWrites::All)).await?.iter().any(Option::is_some))
 }
 
 async fn find_conflict(
@@ -252,7 +253,7 @@ async fn find_conflict(
 ) -> Result<Option<Vec<Datum>>> {
     let table = writer.table();
     let arbiter = arbiter_of(conflict);
-    let mark = cx.txn.guard_mark();
+    let mark = cx.tx.txn.guard_mark();
     let mut candidates = cx.waiting(|cx| arbiter_keys(writer, row, arbiter, cx)).await?;
     if in_all_regions {
         let twins = regional_keys::arbiter_twins(&writer.layout, &candidates, cx)?;
@@ -269,7 +270,7 @@ async fn find_conflict(
         OnConflict::Update { .. } => LockPurpose::ClaimOrLock,
     };
     let locks_only_row =
-        cx.txn.is_relaxed() && purpose == LockPurpose::ClaimOrLock && !indexes.contains(&None);
+        cx.tx.txn.rules().checks_latest && purpose == LockPurpose::ClaimOrLock && !indexes.contains(&None);
     let found = match locks_only_row {
         true => super::boxed(claims::find_entries(&keys, cx)).await?,
         false => claims::find(&writer.layout, &keys, &indexes, purpose, cx).await?,
@@ -285,7 +286,7 @@ async fn find_conflict(
     let Some(hit) = found.iter().position(Option::is_some) else { return Ok(None) };
     if locks_only_row || purpose == LockPurpose::Claim {
         // No write depends on these keys.
-        cx.txn.forget_guards(mark);
+        cx.tx.txn.forget_guards(mark);
     }
     let value = found[hit].as_ref().ok_or_else(|| corrupt("a row that was found does not exist"))?;
     if let OnConflict::Nothing(_) = conflict {
@@ -299,12 +300,12 @@ async fn find_conflict(
             let key = claims::row_of_entry(&writer.layout, at, &keys[hit], value)?;
             let lock = lock_options(RowLock::NoKeyUpdate, sql::plan::LockWaitPolicy::Block, cx);
             let row_key = std::slice::from_ref(&key);
-            let mut values = match cx.txn.has_claimed(row_key, LockPurpose::ClaimOrLock) {
+            let mut values = match cx.tx.txn.has_claimed(row_key, LockPurpose::ClaimOrLock) {
                 true => {
                     super::boxed(claims::find(&writer.layout, row_key, &[None], LockPurpose::ClaimOrLock, cx))
                         .await?
                 }
-                false => cx.txn.get_now_locked(row_key, lock).await?,
+                false => cx.tx.get(row_key, Read::LockingCheck(lock)).await?,
             };
             let value = values.pop().flatten();
             if let Some(value) = &value {
@@ -319,8 +320,8 @@ async fn find_conflict(
             // The row may have gone, or got another key, before it was locked.
             if locks_only_row && (value.is_none() || !cx.waiting(has_entry).await?) {
                 // Or a duplicate whose check still waits has replaced it. The next run would do the same.
-                cx.txn.settle_checks().await?;
-                return Err(cx.txn.conflict_at(key));
+                cx.tx.settle_checks().await?;
+                return Err(cx.tx.conflict_at(key).into());
             }
         }
     }

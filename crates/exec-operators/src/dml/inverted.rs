@@ -65,17 +65,17 @@ pub fn write_index<'r>(
         moved.extend(new.filter(|_| has_moved));
         let find = |all: &[(Key, Bytes)], key: &Key| all.binary_search_by(|(own, _)| own.cmp(key)).ok();
         for (key, _) in before.iter().filter(|(key, _)| find(&after, key).is_none()) {
-            cx.txn.delete(key.clone())?;
+            cx.tx.delete(key.clone())?;
         }
         for entry in after {
             if find(&before, &entry.0).and_then(|at| before.get(at)) != Some(&entry) {
-                cx.txn.put(entry.0, entry.1)?;
+                cx.tx.put(entry.0, entry.1)?;
             }
         }
     }
     for row in moved {
         for (key, value) in entries(index, row, &cx.eval())? {
-            cx.txn.put(key, value)?;
+            cx.tx.put(key, value)?;
         }
     }
     Ok(())

@@ -7,6 +7,7 @@
 use datum::Result;
 use datum::error::sqlstate;
 use exec_state::state::deferred::{Check, RemovedKey, UnreferencedKey};
+use txn::{OwnWrites, Read};
 
 use super::backlog::{BlockWriter, WAITING_BYTES_MAX};
 use super::foreign_keys::{check_unreferenced, find_targets, foreign_key, target_key, target_of};
@@ -81,7 +82,7 @@ pub(super) async fn without_satisfied(checks: Vec<Check>, cx: &mut Cx<'_>) -> Re
         return Ok(checks);
     };
     // A missing target must stay out of the read set, because another transaction may still insert it.
-    let values = cx.txn.peek(&keys).await?;
+    let values = cx.tx.get(&keys, Read::Untracked(OwnWrites::All)).await?;
     let mut waiting = Vec::new();
     let mut satisfied = Vec::new();
     let mut targets = Vec::new();

@@ -8,6 +8,7 @@ use datum::{Batch, Datum, Error, Result};
 use sql::plan::{LockWaitPolicy, MergeAction, MergeStep, RowLock};
 use sql_eval::Expr;
 use sql_eval::expr::EvalContext;
+use txn::Read;
 
 use super::key_set::KeySet;
 use super::{RowWriter, foreign_keys};
@@ -96,7 +97,7 @@ impl<'p> Merge<'p> {
         }
         if !keys.is_empty() {
             let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
-            cx.txn.get(&keys, Some(lock)).await?;
+            cx.tx.get(&keys, Read::Lock(lock)).await?;
         }
         let (mut deleted, mut updated, mut inserted) = (Vec::new(), Vec::new(), Vec::new());
         for (row, change) in batch.rows().zip(changes.iter()) {

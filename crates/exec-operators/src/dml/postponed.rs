@@ -80,7 +80,7 @@ pub(super) async fn unique_keys(
         Box::new(UniqueRows { layout: layout.clone(), keys: keys.to_vec(), sources: sources.to_vec(), rows })
     };
     let origin = origin(cx);
-    cx.txn.postpone((CheckKind::Unique, keys), constraint, origin).await
+    cx.tx.postpone((CheckKind::Unique, keys), constraint, origin).await
 }
 
 /// Lets the search for the targets of foreign keys wait. Each check has one key. Returns whether it does.
@@ -88,7 +88,7 @@ pub(super) async fn targets(checks: &[Check], keys: &[Key], locks: bool, cx: &mu
     let kind = if locks { CheckKind::LockedTarget } else { CheckKind::Target };
     let constraint = || -> Box<dyn Constraint> { Box::new(ReferencingRows(checks.to_vec())) };
     let origin = origin(cx);
-    cx.txn.postpone((kind, keys), constraint, origin).await
+    cx.tx.postpone((kind, keys), constraint, origin).await
 }
 
 /// The positions of the columns for which an INSERT draws a random UUID for each row of its input.

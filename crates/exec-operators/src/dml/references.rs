@@ -9,6 +9,7 @@ use datum::regions::{in_region, region_of_rank};
 use datum::{Datum, Result};
 use exec_state::counters::ScanTarget;
 use exec_state::state::deferred::{RemovedKey, UnreferencedKey};
+use txn::Read;
 
 use super::claims;
 use super::foreign_keys::{are_identical, children, foreign_key, target_key, target_of, values_of};
@@ -96,7 +97,7 @@ pub(super) async fn prepare(gone: &[RemovedKey], cx: &mut Cx<'_>) -> Result<bool
     for reference in &all {
         entries.extend(reference.secondary_entry(cx)?);
     }
-    let locks = entries.len() > 1 && cx.txn.may_claim_ahead(&entries[0]);
+    let locks = entries.len() > 1 && cx.tx.may_claim_ahead(&entries[0]);
     if locks {
         claims::lock_removed_targets(entries, cx).await?;
     }
@@ -106,7 +107,7 @@ pub(super) async fn prepare(gone: &[RemovedKey], cx: &mut Cx<'_>) -> Result<bool
 
 /// Sends the searches of these references together. Under READ COMMITTED each search has its own snapshot.
 pub(crate) async fn read_ahead(references: &[Reference], cx: &mut Cx<'_>) {
-    if references.len() < 2 || cx.txn.is_relaxed() {
+    if references.len() < 2 || cx.tx.txn.rules().checks_latest {
         return;
     }
     let mut is_wanted = false;
@@ -116,12 +117,12 @@ pub(crate) async fn read_ahead(references: &[Reference], cx: &mut Cx<'_>) {
         }
     }
     if is_wanted {
-        cx.txn.read_ahead().await;
+        cx.tx.txn.read_ahead().await;
     }
 }
 
 fn want(scan: &ReferenceScan, cx: &mut Cx<'_>) -> bool {
-    cx.txn.is_far(&scan.span.start, &scan.span.end) && cx.txn.want_scan(&scan.span, &scan.options)
+    cx.tx.is_far(&scan.span.start, &scan.span.end) && cx.tx.txn.want_scan(&scan.span, &scan.options)
 }
 
 /// Whether it is certain that no row references one of these keys. If not, each one needs its own check.
@@ -137,18 +138,18 @@ pub(super) async fn are_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) 
         let sides = ((&*target, &key.target_columns[..]), (&gone.child, &key.columns[..]));
         all.extend(scans(&gone.values, sides.0, sides.1, 1, cx)?);
     }
-    let is_far = all.first().is_some_and(|scan| cx.txn.is_far(&scan.span.start, &scan.span.end));
+    let is_far = all.first().is_some_and(|scan| cx.tx.is_far(&scan.span.start, &scan.span.end));
     let (entries, indexes): (Vec<Key>, Vec<ScanTarget>) = entries.into_iter().unzip();
     // Another row may have a key again.
-    if !is_far || cx.txn.get_now(&entries).await?.iter().any(Option::is_some) {
+    if !is_far || cx.tx.get(&entries, Read::ConstraintCheck).await?.iter().any(Option::is_some) {
         return Ok(false);
     }
-    let mark = cx.txn.guard_mark();
-    cx.txn.begin_check()?;
+    let mark = cx.tx.txn.guard_mark();
+    cx.tx.txn.begin_check()?;
     let are_empty = scan_together(&all, cx).await;
-    cx.txn.end_check();
+    cx.tx.txn.end_check();
     if !are_empty? {
-        cx.txn.forget_guards(mark);
+        cx.tx.txn.forget_guards(mark);
         return Ok(false);
     }
     indexes.into_iter().for_each(|index| cx.counters().looked_up(index, 1, 0));
@@ -161,10 +162,10 @@ async fn scan_together(scans: &[ReferenceScan], cx: &mut Cx<'_>) -> Result<bool>
     for scan in scans {
         want(scan, cx);
     }
-    cx.txn.read_ahead().await;
+    cx.tx.txn.read_ahead().await;
     for scan in scans {
-        let mut stream = cx.txn.scan(scan.span.clone(), scan.options.clone());
-        while let Some(page) = cx.txn.next_page(&mut stream).await? {
+        let mut stream = cx.tx.scan(scan.span.clone(), scan.options.clone());
+        while let Some(page) = cx.tx.next_page(&mut stream).await? {
             cx.counters().scanned(scan.counted, 0, stream.last_examined());
             if !page.is_empty() {
                 return Ok(false);

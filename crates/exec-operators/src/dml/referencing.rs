@@ -20,7 +20,7 @@ use sql_eval::function::Comparison;
 use sql_eval::inverted::TermClass;
 use sql_eval::program::Output;
 use sql_eval::{Expr, Program};
-use txn::{OwnWrites, ScanOptions};
+use txn::{OwnWrites, Read, ScanOptions};
 
 use super::tree_writer::TreeWriter;
 use crate::Cx;
@@ -185,7 +185,8 @@ async fn stored_rows(
         wanted.iter().all(|column| table.column_ordinal(column.id).is_some_and(|at| row[at] == column.value))
     };
     // Under READ COMMITTED a row may have gone, or got another key, before it was locked.
-    let mut is_stable = !cx.txn.is_relaxed() || rows.len() == keys.len() && rows.iter().all(is_exact);
+    let mut is_stable =
+        !cx.tx.txn.rules().checks_latest || rows.len() == keys.len() && rows.iter().all(is_exact);
     while !is_stable {
         let (again, now) = super::boxed(search.run(cx)).await?;
         is_stable = again == keys && now.len() == again.len();
@@ -243,7 +244,7 @@ fn scan_options(layout: &TableLayout, program: &Arc<Program>, max: usize, cx: &C
         row_limit: if max >= ALL_UNCHANGED { 0 } else { max as u64 },
         own_writes: OwnWrites::All,
         // A check mostly finds no row. Under READ COMMITTED an action locks its rows, and reads them only then.
-        table: (max == usize::MAX && !cx.txn.is_relaxed()).then(|| layout.primary.clone()),
+        table: (max == usize::MAX && !cx.tx.txn.rules().checks_latest).then(|| layout.primary.clone()),
         ..ScanOptions::default()
     }
 }
@@ -282,25 +283,27 @@ impl Search<'_> {
         let ahead = if layout.primary.regions().is_some() { self.spans.len() } else { 0 };
         for (at, span) in self.spans.iter().enumerate() {
             let options = scan_options(layout, &self.program, max, cx);
-            if !cx.txn.is_relaxed() {
-                cx.txn.inner().read_spans_ahead(&self.spans[at..], at.max(ahead), &options).await;
+            if !cx.tx.txn.rules().checks_latest {
+                cx.tx.txn.read_spans_ahead(&self.spans[at..], at.max(ahead), &options).await;
             }
-            let mut stream = cx.txn.scan(span.clone(), options);
-            while let Some(page) = cx.txn.next_checked_page(&mut stream).await? {
+            let mut stream = cx.tx.scan(span.clone(), options);
+            while let Some(page) = cx.tx.next_checked_page(&mut stream).await? {
                 let ScanRows::Program(batch) = page else {
                     return Err(corrupt("a scan with a program returned raw rows"));
                 };
                 cx.counters().scanned(counted, 0, stream.last_examined());
                 cx.counters().fetched(counted, batch.len());
                 let keys = batch.rows().map(|row| layout.key_of(row)).collect::<Result<Vec<Key>>>()?;
-                let found = match cx.txn.is_relaxed() && cx.txn.locked_rows() <= LOCKED_ROWS_MAX.get() {
-                    true => cx.txn.get_now_locked(&keys, lock).await?,
-                    false if max == usize::MAX && cx.txn.keeps_snapshot() => {
-                        let found = cx.txn.get_now(&keys).await?;
-                        cx.txn.require_snapshot_versions(&keys).await?;
+                let found = match cx.tx.txn.rules().checks_latest
+                    && cx.tx.txn.locked_rows() <= LOCKED_ROWS_MAX.get()
+                {
+                    true => cx.tx.get(&keys, Read::LockingCheck(lock)).await?,
+                    false if max == usize::MAX && cx.tx.txn.keeps_snapshot() => {
+                        let found = cx.tx.get(&keys, Read::ConstraintCheck).await?;
+                        crate::dml::boxed(cx.tx.txn.require_snapshot_versions(&keys)).await?;
                         found
                     }
-                    false => cx.txn.get_now(&keys).await?,
+                    false => cx.tx.get(&keys, Read::ConstraintCheck).await?,
                 };
                 for (key, value) in keys.iter().zip(found) {
                     if let Some(value) = value {

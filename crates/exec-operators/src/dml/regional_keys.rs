@@ -19,6 +19,7 @@ use datum::regions::{RegionSet, in_region};
 use datum::row::KeyColumn;
 use datum::{Datum, Result, RowLayout, Type};
 use exec_state::planted::{self, Bug};
+use txn::{OwnWrites, Read};
 
 use super::claims::KeySource;
 use super::existing_rows::duplicated;
@@ -85,7 +86,7 @@ pub(super) async fn twins_to_check(
     let may_assume = writer.is_plain_insert
         && rows.len() <= ASSUMED_ROWS_MAX
         && cx.state.affected == 0
-        && cx.txn.tx().is_last_statement
+        && cx.tx.table_locks.is_last_statement
         && !cx.state.calls.is_nested();
     // ON CONFLICT DO UPDATE has the writer of its INSERT, but not its values.
     let random: &[usize] = if matches!(origin, Origin::Insert) { &writer.random } else { &[] };
@@ -96,9 +97,9 @@ pub(super) async fn twins_to_check(
             if writer.is_filling() { vec![false; keys.len()] } else { index.mark(random, &keys, cx).await? };
         for (RowKey { key, source, .. }, is_new) in keys.into_iter().zip(are_new) {
             let mut others = twins(key, index.regions);
-            others.retain(|twin| !is_new || cx.txn.has_writes_in(&Span::point(twin.clone())));
+            others.retain(|twin| !is_new || cx.tx.txn.has_writes_in(&Span::point(twin.clone())));
             cx.require_home(index.table, &others, Access::Write)?;
-            others.retain(|twin| !(may_assume && cx.txn.inner().assume_absent(twin)));
+            others.retain(|twin| !(may_assume && cx.tx.txn.assume_absent(twin)));
             further.add(others, source);
         }
     }
@@ -141,7 +142,7 @@ pub async fn check_built(
         others
             .add(key.map(|key| twins(&key, regions)).unwrap_or_default(), KeySource { row: at, index: None });
     }
-    let found = cx.txn.get_now(&others.keys).await?;
+    let found = cx.tx.get(&others.keys, Read::ConstraintCheck).await?;
     let Some(at) = found.iter().position(Option::is_some) else { return Ok(()) };
     let row = rows[others.sources[at].row];
     Err(cx.waiting(|cx| duplicated(table, index, row, cx)).await?)
@@ -196,7 +197,7 @@ impl<'l> UniqueIndex<'l> {
     async fn mark(&self, random: &[usize], keys: &[RowKey<'_>], cx: &mut Cx<'_>) -> Result<Vec<bool>> {
         if let Some(ordinal) = self.random_column() {
             // The client of a retry may have seen the values.
-            let are_new = random.contains(&ordinal) && cx.txn.inner().is_first_attempt();
+            let are_new = random.contains(&ordinal) && cx.tx.txn.is_first_attempt();
             self.mark_random(ordinal, are_new, keys, cx)?;
             return Ok(vec![are_new; keys.len()]);
         }
@@ -224,9 +225,9 @@ impl<'l> UniqueIndex<'l> {
                 continue;
             };
             if are_new {
-                cx.txn.add_read(Span::point(marker));
+                cx.tx.txn.add_read(Span::point(marker));
             } else if !planted::on(Bug::RandomKeyUnguarded) {
-                self.regions.iter().try_for_each(|region| cx.txn.delete(in_region(&marker, region)))?;
+                self.regions.iter().try_for_each(|region| cx.tx.delete(in_region(&marker, region)))?;
             }
         }
         Ok(())
@@ -255,13 +256,13 @@ impl<'l> UniqueIndex<'l> {
         let node = cx.node;
         let ordinal = self.columns[0].ordinal as usize;
         // A survey knows nothing of an uncommitted descriptor.
-        let may_survey = !cx.txn.tx().has_ddl();
+        let may_survey = !cx.tx.has_ddl();
         let mut fresh: BTreeMap<Key, Vec<usize>> = BTreeMap::new();
         let mut stale: BTreeSet<Key> = BTreeSet::new();
         for (at, RowKey { key, row, .. }) in keys.iter().enumerate() {
             let Some(value) = row[ordinal].as_i64() else { continue };
             let Some(marker) = serial_marker(key, self.id, value) else { continue };
-            if !node.sequences.fresh.take(sequence, value, cx.txn.age()) {
+            if !node.sequences.fresh.take(sequence, value, cx.tx.txn.age()) {
                 stale.insert(marker);
             } else if may_survey && node.was_unused(self.table, (self.id, self.layout), value).await? {
                 fresh.entry(marker).or_default().push(at);
@@ -271,7 +272,7 @@ impl<'l> UniqueIndex<'l> {
             self.write_markers(stale.into_iter().collect(), cx).await?;
         }
         let markers: Vec<Key> = fresh.keys().cloned().collect();
-        let found = cx.txn.get_now(&markers).await?;
+        let found = cx.tx.get(&markers, Read::ConstraintCheck).await?;
         let mut are_new = vec![false; keys.len()];
         for (positions, marker) in fresh.into_values().zip(found) {
             positions.into_iter().for_each(|at| are_new[at] = marker.is_none());
@@ -282,11 +283,9 @@ impl<'l> UniqueIndex<'l> {
     /// The value of a marker lists the regions that have it. Markers are never deleted, so that needs no validation.
     async fn write_markers(&self, markers: Vec<Key>, cx: &mut Cx<'_>) -> Result<()> {
         let value = Bytes::copy_from_slice(&self.regions.0.to_be_bytes());
-        let stored = cx.txn.peek(&markers).await?;
+        let stored = cx.tx.get(&markers, Read::Untracked(OwnWrites::All)).await?;
         for (marker, _) in markers.iter().zip(stored).filter(|(_, stored)| stored.as_ref() != Some(&value)) {
-            self.regions
-                .iter()
-                .try_for_each(|region| cx.txn.put(in_region(marker, region), value.clone()))?;
+            self.regions.iter().try_for_each(|region| cx.tx.put(in_region(marker, region), value.clone()))?;
         }
         Ok(())
     }

@@ -14,6 +14,7 @@ use exec_state::error::corrupt;
 use exec_state::planted::{self, Bug};
 use exec_state::state::deferred::Check;
 use proto::LockOptions;
+use txn::{OwnWrites, Read};
 
 use super::foreign_keys::{find_keys, foreign_key, target_key, target_of, values_of};
 use super::referencing::convert;
@@ -66,7 +67,7 @@ async fn find_anywhere(
     let located = locate(target, keys, regions, cx).await?;
     let likely: Vec<Key> =
         located.into_iter().zip(keys).map(|(found, key)| found.unwrap_or_else(|| key.clone())).collect();
-    let mut found = cx.txn.are_present(&likely, lock).await?;
+    let mut found = cx.tx.are_present(&likely, lock).await?;
     // A row may have come or moved since the snapshot.
     let mut everywhere = Vec::new();
     for (key, _) in keys.iter().zip(&found).filter(|(_, is_found)| !**is_found) {
@@ -76,7 +77,7 @@ async fn find_anywhere(
         return Ok(found);
     }
     cx.require_home(target, &everywhere, Access::Read)?;
-    let answers = cx.txn.are_present(&everywhere, lock).await?;
+    let answers = cx.tx.are_present(&everywhere, lock).await?;
     let missed = found.iter_mut().filter(|is_found| !**is_found);
     for (is_found, answers) in missed.zip(answers.chunks(usize::from(regions.count()))) {
         *is_found = answers.contains(&true);
@@ -93,13 +94,13 @@ async fn locate(
     cx: &mut Cx<'_>,
 ) -> Result<Vec<Option<Key>>> {
     let mut likely = keys.to_vec();
-    let mut values = cx.txn.peek(keys).await?;
+    let mut values = cx.tx.get(keys, Read::Untracked(OwnWrites::All)).await?;
     let search = HomeSearch::new(regions.iter(), cx);
     let rounds = search.rounds(keys, &values, cx.node).await;
     for round in rounds {
         let Some(misses) = Misses::new(&round, keys, &values) else { continue };
         cx.require_home(target, &misses.keys, Access::Read)?;
-        let found = cx.txn.peek(&misses.keys).await?;
+        let found = cx.tx.get(&misses.keys, Read::Untracked(OwnWrites::All)).await?;
         for at in (0..found.len()).filter(|at| found[*at].is_some()) {
             likely[misses.positions[at]] = misses.keys[at].clone();
         }
@@ -168,7 +169,7 @@ pub(super) fn successors(
     cx: &Cx<'_>,
 ) -> Vec<Key> {
     let mut keys = open_regions(target, key).map(|regions| twins(&entry, regions)).unwrap_or_default();
-    keys.retain(|twin| cx.txn.has_writes_in(&Span::point(twin.clone())));
+    keys.retain(|twin| cx.tx.txn.has_writes_in(&Span::point(twin.clone())));
     keys.push(entry);
     keys
 }

@@ -13,6 +13,7 @@ use proto::BoxFuture;
 use sql::plan::{LockWaitPolicy, RowLock, RowStep};
 use sql::statement::CopyWhat;
 use sql_eval::Expr;
+use txn::Read;
 
 use super::changed::ReadAt;
 use super::insert::make_rows;
@@ -180,8 +181,8 @@ impl ReplicaWriter<'_> {
             return Err(Error::internal("a replica changes a row twice in one statement"));
         }
         let lock = has_room(cx).then(|| lock_options(lock, LockWaitPolicy::Block, cx));
-        cx.txn.scan_locks += keys.len();
-        let mut values = cx.txn.get(&keys, lock).await?.into_iter();
+        cx.tx.row_locks.of_scans += keys.len();
+        let mut values = cx.tx.get(&keys, lock.map_or(Read::ForWrite, Read::Lock)).await?.into_iter();
         let mut rows = Vec::with_capacity(places.len());
         let mut decoders: HashMap<DescriptorId, Decoder> = HashMap::default();
         for place in places {

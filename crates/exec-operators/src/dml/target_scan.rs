@@ -7,6 +7,7 @@ use base::Key;
 use datum::{Batch, Result};
 use exec_state::pushdown;
 use sql::plan::{self, LockWaitPolicy, RowLock};
+use txn::Read;
 
 use crate::scan::{Scan, lock_options};
 use crate::{Cx, Next, Operator};
@@ -56,7 +57,7 @@ impl<'p> TargetScan<'p> {
         }
         let table = &self.plan.table;
         let layout = cx.layout(table)?;
-        let has_writes = || layout.primary.spans().iter().any(|span| cx.txn.has_writes_in(span));
+        let has_writes = || layout.primary.spans().iter().any(|span| cx.tx.txn.has_writes_in(span));
         let is_sent =
             |filter| pushdown::fold(filter, &cx.eval()).is_ok_and(|it| pushdown::can_send(&it, cx.node));
         let filters_there = catalog::layout::is_primary_index(table, self.plan.index)
@@ -78,7 +79,7 @@ impl<'p> TargetScan<'p> {
             let keys = batch.rows().map(|row| layout.row_key(row)).collect::<Result<Vec<Key>>>()?;
             lock_rows(&keys, self.lock, cx).await?;
         } else {
-            cx.txn.scan_locks += batch.len();
+            cx.tx.row_locks.of_scans += batch.len();
         }
         self.locked += batch.len();
         if self.locked >= STATEMENT_LOCKS_MAX.get() {
@@ -107,15 +108,15 @@ impl Operator for TargetScan<'_> {
 }
 
 pub(super) fn has_room(cx: &Cx<'_>) -> bool {
-    cx.txn.scan_locks < TRANSACTION_LOCKS_MAX.get()
+    cx.tx.row_locks.of_scans < TRANSACTION_LOCKS_MAX.get()
 }
 
 /// Locks rows that a scan has found without locking them, if the transaction has room for more such locks.
 pub(super) async fn lock_rows(keys: &[Key], lock: RowLock, cx: &mut Cx<'_>) -> Result<()> {
     if !keys.is_empty() && has_room(cx) {
-        cx.txn.scan_locks += keys.len();
+        cx.tx.row_locks.of_scans += keys.len();
         let lock = lock_options(lock, LockWaitPolicy::Block, cx);
-        cx.txn.get(keys, Some(lock)).await?;
+        cx.tx.get(keys, Read::Lock(lock)).await?;
     }
     Ok(())
 }

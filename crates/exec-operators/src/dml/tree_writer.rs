@@ -230,7 +230,7 @@ impl TreeWriter {
             let new = cx.waiting(|cx| self.stored(&to, new, cx)).await?;
             changes.push(Update { from, old, to, new });
         }
-        let keeps_order = changes.iter().any(|it| it.moves() && cx.txn.tx().orders_changes(it.from.table()))
+        let keeps_order = changes.iter().any(|it| it.moves() && cx.tx.orders_changes(it.from.table()))
             && are_independent(&changes)?;
         let (mut updated, mut moved) = (ChangesByTable(Vec::new()), ChangesByTable(Vec::new()));
         for change in changes {
@@ -244,7 +244,7 @@ impl TreeWriter {
                 update_all(ChangesByTable(std::mem::take(&mut updated.0)), cx).await?;
             }
             cx.waiting(|cx| from.delete(old, Some((to.table(), &new)), cx)).await?;
-            cx.txn.note_moved(&from.writer.layout.row_key(old)?)?;
+            cx.tx.note_moved(&from.writer.layout.row_key(old)?)?;
             if keeps_order {
                 to.writer.note_insert(&new, cx)?;
             }

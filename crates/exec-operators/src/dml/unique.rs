@@ -83,7 +83,7 @@ pub(crate) async fn written(
             continue;
         }
         // Their errors come first, and must not be taken for those of these keys.
-        cx.txn.settle_checks().await?;
+        cx.tx.settle_checks().await?;
         let descriptor = &table.indexes[index.position];
         let (constraint, rules) = (descriptor.oid, descriptor.rules);
         let bytes = memory.bytes();
@@ -96,7 +96,7 @@ pub(crate) async fn written(
             match (check_waiting(&pending, cx).await, arbiter) {
                 // The other row has committed since ON CONFLICT looked. The next run of the statement finds it.
                 (Err(error), Some((key, _))) if is_violation(&error) => {
-                    return Err(cx.txn.conflict_at(key.clone()));
+                    return Err(cx.tx.conflict_at(key.clone()).into());
                 }
                 (checked, _) => checked?,
             }
@@ -137,7 +137,7 @@ pub(crate) async fn check_deferred(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Res
     let now = cx.session().catalog.snapshot.table_by_id(pending.table.id);
     if now.is_some_and(|now| now.storage_id == pending.table.storage_id && now.index(pending.index).is_some())
     {
-        match cx.txn.is_relaxed() {
+        match cx.tx.txn.rules().checks_latest {
             true => super::boxed(check_waiting(pending, cx)).await?,
             false => check(pending, cx).await?,
         }
@@ -222,8 +222,8 @@ async fn check_waiting(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
         // The rivals of all regions meet in the first one.
         let announced = exclusion::in_region_of(key, &span);
         let announcing = claims::announce(&announced, span, cx).await;
-        let is_relaxed = cx.txn.is_relaxed();
-        let others = if is_relaxed {
+        let checks_latest = cx.tx.txn.rules().checks_latest;
+        let others = if checks_latest {
             // Before the scan, which would miss a rival that commits between the two.
             announcing.await
         } else {
@@ -241,7 +241,7 @@ async fn check_waiting(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
         if !rivals.is_empty() {
             super::boxed(claims::wait_for_rivals(&announced, &rivals, cx)).await?;
         }
-        if is_relaxed || !rivals.is_empty() {
+        if checks_latest || !rivals.is_empty() {
             super::boxed(check_key(table, index, key, row, cx)).await?;
         }
     }
@@ -279,7 +279,7 @@ async fn entries_with(
     cx.require_home_spans(table, &spans, crate::homes::Access::Read)?;
     let mut keys = Vec::new();
     for span in spans {
-        keys.extend(cx.txn.scan_checked(span).await?.into_iter().map(|(key, _)| key));
+        keys.extend(cx.tx.scan_checked(span).await?.into_iter().map(|(key, _)| key));
     }
     Ok(keys)
 }
@@ -298,7 +298,7 @@ pub(crate) async fn equal_entries(
         if arbiter.is_none_or(|wanted| wanted == index.id)
             && let Some(key) = prefix(&layout.table, index, row, cx).await?
         {
-            if cx.txn.is_relaxed() {
+            if cx.tx.txn.rules().checks_latest {
                 cx.state.triggers.arbiters.push(key.clone());
             }
             if layout.table.indexes[index.position].is_exclusion() {

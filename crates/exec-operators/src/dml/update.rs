@@ -6,6 +6,7 @@ use catalog::TableDescriptor;
 use datum::{Batch, Datum, Result};
 use sql::plan::{LockWaitPolicy, Plan, RowLock};
 use sql_eval::Expr;
+use txn::Read;
 
 use super::changed::{ReadAt, without_own_changes};
 use super::first_error::FirstError;
@@ -79,7 +80,7 @@ pub(super) async fn targets(
         keys.push(key);
         out.push(row);
     }
-    if cx.txn.is_relaxed() {
+    if cx.tx.txn.rules().rechecks_after_wait {
         // They are locked.
         return Ok(out);
     }
@@ -88,7 +89,7 @@ pub(super) async fn targets(
         super::target_scan::lock_rows(&keys, lock, cx).await?;
     } else if !keys.is_empty() {
         let lock = lock_options(lock, LockWaitPolicy::Block, cx);
-        cx.txn.get(&keys, Some(lock)).await?;
+        cx.tx.get(&keys, Read::Lock(lock)).await?;
     }
     Ok(out)
 }

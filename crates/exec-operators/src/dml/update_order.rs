@@ -36,7 +36,7 @@ pub(super) async fn note_updates(
     let deletes = split.iter().map(|at| RowWrite::SplitDelete(&keys[*at].0));
     let updates = updates.iter().map(|at| RowWrite::Update { from: &keys[*at].0, to: &keys[*at].1 });
     let inserts = split.iter().map(|at| RowWrite::SplitInsert(&keys[*at].1));
-    deletes.chain(updates).chain(inserts).try_for_each(|write| cx.txn.tx().note_row(&layout.table, write))
+    deletes.chain(updates).chain(inserts).try_for_each(|write| cx.tx.note_row(&layout.table, write))
 }
 
 async fn key_moves(

@@ -235,10 +235,10 @@ impl RowWriter {
 
     /// Gives a new row its place among the changes that a replication slot gets, if there is a slot.
     pub(super) fn note_insert(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
-        if !cx.txn.tx().orders_changes(&self.layout.table) {
+        if !cx.tx.orders_changes(&self.layout.table) {
             return Ok(());
         }
-        cx.txn.tx().note_row(&self.layout.table, RowWrite::Insert(&self.layout.row_key(row)?))
+        cx.tx.note_row(&self.layout.table, RowWrite::Insert(&self.layout.row_key(row)?))
     }
 
     /// `are_noted`: the caller has called [`RowWriter::note_insert`] for each row.
@@ -263,7 +263,7 @@ impl RowWriter {
             }
             let key = self.layout.row_key(row)?;
             let mut value = row_value(&self.layout, row, xmin, &mut buffer)?;
-            if xmin.is_some() && cx.txn.reinserts(&key)? {
+            if xmin.is_some() && cx.tx.reinserts(&key)? {
                 value = catalog::reinserted(&value).into();
             }
             puts.push((key, value));
@@ -306,9 +306,7 @@ impl RowWriter {
         }
         uniques.retain(|unique| unique.0.is_some() || self.may_be_taken(key(unique)));
         if !self.random.is_empty() {
-            uniques.retain(|unique| {
-                !(self.has_random_key(unique.0) && cx.txn.inner().assume_absent(key(unique)))
-            });
+            uniques.retain(|unique| !(self.has_random_key(unique.0) && cx.tx.txn.assume_absent(key(unique))));
         }
         checked.keys.extend(uniques.iter().map(|unique| key(unique).clone()));
         checked.sources.extend(uniques.iter().map(|&(index, row, _)| KeySource { row, index }));
@@ -323,11 +321,11 @@ impl RowWriter {
             super::inverted::write_waiting(&self.layout, changes, cx).await?;
         }
         let is_filling = self.is_filling();
-        if !is_filling && !are_noted && cx.txn.tx().orders_changes(&self.layout.table) {
+        if !is_filling && !are_noted && cx.tx.orders_changes(&self.layout.table) {
             rows.iter().try_for_each(|row| self.note_insert(row, cx))?;
         }
         for (key, value) in puts {
-            cx.txn.put(key, value)?;
+            cx.tx.put(key, value)?;
         }
         let change = if is_filling { RowChange::Copy } else { RowChange::Insert };
         cx.counters().changed(&self.layout.table, change, rows.len());
@@ -391,10 +389,10 @@ impl RowWriter {
             }
         }
         super::inverted::write(&self.layout, std::iter::once((Some(row), None)), cx)?;
-        if cx.txn.tx().orders_changes(&self.layout.table) {
-            cx.txn.tx().note_row(&self.layout.table, RowWrite::Delete(&keys[0]))?;
+        if cx.tx.orders_changes(&self.layout.table) {
+            cx.tx.note_row(&self.layout.table, RowWrite::Delete(&keys[0]))?;
         }
-        keys.into_iter().try_for_each(|key| cx.txn.delete(key))
+        keys.into_iter().try_for_each(|key| cx.tx.delete(key))
     }
 
     /// Updates rows; each pair is an old and a new row. Old keys are deleted before new ones are checked, so that rows
@@ -419,8 +417,8 @@ impl RowWriter {
                 let written = puts.len() + deletes.len();
                 let (old_key, new_key) = (self.layout.row_key(old)?, self.layout.row_key(new)?);
                 if old_key != new_key {
-                    cx.txn.note_moved(&old_key)?;
-                    cx.txn.note_relocated(&old_key, &new_key)?;
+                    cx.tx.note_moved(&old_key)?;
+                    cx.tx.note_relocated(&old_key, &new_key)?;
                     moved.extend(
                         are_twins(old_key.as_bytes(), new_key.as_bytes())
                             .then_some(KeySource { row: i, index: None }),
@@ -466,20 +464,20 @@ impl RowWriter {
             let changes = pairs.iter().map(|(old, new)| (Some(*old), Some(*new))).collect();
             super::inverted::write_waiting(&self.layout, changes, cx).await?;
         }
-        if cx.txn.tx().orders_changes(&self.layout.table) {
+        if cx.tx.orders_changes(&self.layout.table) {
             super::boxed(super::update_order::note_updates(&self.layout, pairs, !deletes.is_empty(), cx))
                 .await?;
         }
         cx.require_home(&self.layout.table, puts.iter().map(|(key, _)| key), Access::Write)?;
         for key in deletes {
-            cx.txn.delete(key)?;
+            cx.tx.delete(key)?;
         }
         if !checks.is_empty() {
             let rows: Vec<&[Datum]> = pairs.iter().map(|(_, new)| *new).collect();
             super::boxed(self.check_changed_keys(&checks, &rows, &moved, cx)).await?;
         }
         for (key, value) in puts {
-            cx.txn.put(key, value)?;
+            cx.tx.put(key, value)?;
         }
         cx.counters().changed(&self.layout.table, RowChange::Update(in_place), pairs.len());
         if unique::is_needed(self.table()) {

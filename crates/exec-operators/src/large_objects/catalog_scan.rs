@@ -44,12 +44,12 @@ impl CatalogScan<'_> {
         let session = cx.session();
         let span =
             self.part.span(session.catalog.snapshot.large_object_storage(session.shared.database), oid);
-        self.scan = Some(cx.txn.scan(span, ScanOptions { plain: true, ..ScanOptions::default() }));
+        self.scan = Some(cx.tx.scan(span, ScanOptions { plain: true, ..ScanOptions::default() }));
     }
 
     async fn next_stored(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         let Some(scan) = &mut self.scan else { return Ok(None) };
-        while let Some(entries) = next_entries(&mut cx.txn, scan).await? {
+        while let Some(entries) = next_entries(&mut cx.tx, scan).await? {
             let mut batch = Batch::new(if self.part == Part::Comment { 4 } else { 3 });
             for (key, value) in entries {
                 batch.push(row(self.part, &key, &value, &cx.session().catalog.snapshot)?);

@@ -11,9 +11,8 @@ use exec_state::builtins::void;
 use exec_state::error::out_of_memory;
 use exec_state::large_object_store::{Metadata, PRIVILEGES, SIZE_MAX, Store};
 use exec_state::state::open_objects::OpenObject;
-use exec_state::state::{read_only, transaction};
+use exec_state::state::{ReadsAt, Tx, read_only};
 use proto::BoxFuture;
-use txn::TxnOptions;
 
 use crate::Cx;
 
@@ -74,13 +73,13 @@ impl<'a> Call<'a, '_> {
     fn store(&mut self) -> Store<'_> {
         let session = self.cx.session();
         let storage = session.catalog.snapshot.large_object_storage(session.shared.database);
-        Store { storage, txn: &mut self.cx.txn }
+        Store { storage, tx: &mut self.cx.tx }
     }
 
     /// The object whose descriptor is the first argument.
     fn descriptor(&mut self) -> Result<&mut OpenObject> {
         let descriptor = self.number(0);
-        self.cx.txn.tx().open_objects.get(descriptor)
+        self.cx.tx.open_objects.get(descriptor)
     }
 
     async fn run(&mut self) -> Result<Datum> {
@@ -93,7 +92,7 @@ impl<'a> Call<'a, '_> {
             "lo_open" => self.open().await,
             "lo_close" => {
                 let descriptor = self.number(0);
-                self.cx.txn.tx().open_objects.close(descriptor).map(|()| Datum::Int4(0))
+                self.cx.tx.open_objects.close(descriptor).map(|()| Datum::Int4(0))
             }
             "loread" => self.read_next().await,
             "lowrite" => self.write_next().await,
@@ -118,7 +117,7 @@ impl<'a> Call<'a, '_> {
         let user = &session.rights.user;
         let ids = user.roles.iter().copied().chain([user.role.id, session.shared.database]);
         let reads: Vec<_> = ids.map(|id| (id, 0)).collect();
-        self.cx.txn.tx().add_table_reads(&reads);
+        self.cx.tx.add_table_reads(&reads);
         Ok(())
     }
 
@@ -140,10 +139,10 @@ impl<'a> Call<'a, '_> {
         let mut is_allowed = allows(&object);
         if is_allowed && session.is_as_of {
             // A read of the past needs the privileges of the present too.
-            let (mut txn, catalog) = transaction::begin(&self.cx.node.catalog, TxnOptions::default()).await?;
-            let storage = catalog.large_object_storage(session.shared.database);
-            let present = Store { txn: &mut txn, storage }.find(oid).await?;
-            txn.commit_read_only();
+            let mut tx = Tx::begin(&self.cx.node.catalog, &self.cx.state.memory, None, ReadsAt::Now).await?;
+            let storage = tx.catalog.large_object_storage(session.shared.database);
+            let present = Store { tx: &mut tx, storage }.find(oid).await?;
+            tx.txn.commit_read_only();
             is_allowed = present.as_ref().map_or(user.has_role(object.owner), allows);
         }
         if is_allowed { Ok(object) } else { Err(object.denied()) }
@@ -194,7 +193,7 @@ impl<'a> Call<'a, '_> {
         if self.checks_privileges() && !self.cx.session().rights.user.has_role(object.owner) {
             return Err(object.not_owned());
         }
-        self.cx.txn.tx().open_objects.close_where(|open| open.oid == object.oid);
+        self.cx.tx.open_objects.close_where(|open| open.oid == object.oid);
         self.store().unlink(&object).await?;
         Ok(Datum::Int4(1))
     }
@@ -243,7 +242,7 @@ impl<'a> Call<'a, '_> {
         }
         let is_writable = mode & INV_WRITE != 0;
         let oid = self.allowed(if is_writable { PRIVILEGES } else { Privileges::SELECT }).await?.oid;
-        let tx = self.cx.txn.tx();
+        let tx = self.cx.tx.tx();
         let object = OpenObject { oid, position: 0, is_writable, depth: tx.savepoints.len() };
         tx.open_objects.open(object).map(Datum::Int4)
     }

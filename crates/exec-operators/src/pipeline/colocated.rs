@@ -203,8 +203,8 @@ impl ColocatedPlan {
         for (part, scan) in self.parts.iter().zip(&join.scans) {
             cx.counters().scanned(part.target, 0, count(first));
             if let Some(span) = scan.spans.first() {
-                cx.txn.usage.scan(span);
-                cx.txn.usage.read(&span.start, count(first));
+                cx.tx.usage.scan(span);
+                cx.tx.usage.read(&span.start, count(first));
             }
             for &(node, steps) in &part.nodes {
                 if let Some(profile) = cx.profile_of(node) {

@@ -23,8 +23,8 @@ pub(super) async fn is_near(span: &Span, cx: &mut Cx<'_>) -> Result<bool> {
     let mut key = span.start.clone();
     while key < span.end {
         let nothing = Span::new(key.next(), key.next().next());
-        cx.txn.scan_keys(nothing, ScanOptions { untracked: true, ..ScanOptions::default() }).await?;
-        if cx.txn.is_far(&key, &key) {
+        cx.tx.txn.scan_keys(nothing, ScanOptions { untracked: true, ..ScanOptions::default() }).await?;
+        if cx.tx.is_far(&key, &key) {
             return Ok(false);
         }
         let end = cx.node.coordinator.partition().piece_end(&key).await;

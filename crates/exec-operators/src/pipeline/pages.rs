@@ -142,7 +142,7 @@ impl Pages {
                     let later = self.spans.as_slice();
                     let later = &later[..later.len().min(LONG_SPANS.get() - 1)];
                     let spans = [std::slice::from_ref(&span), later].concat();
-                    cx.txn.inner().scan_ahead(spans, &self.options).await;
+                    cx.tx.txn.scan_ahead(spans, &self.options).await;
                 }
                 // At this node a batch saves nothing. It has one thread, and the transaction would encode the tables.
                 if (self.is_far || cx.state.dry_run.is_some())
@@ -150,20 +150,20 @@ impl Pages {
                     && !self.is_parallel
                     && want_spans(&mut self.window, &span, self.spans.as_slice(), &self.options, cx)
                 {
-                    cx.txn.read_ahead().await;
+                    cx.tx.txn.read_ahead().await;
                 }
-                self.stream = Some(cx.txn.scan(span, self.options.clone()));
+                self.stream = Some(cx.tx.scan(span, self.options.clone()));
             }
             // A lease may have moved since the last page.
             if self.is_heavy
                 && let Some(left) = self.stream.as_ref().and_then(ScanStream::remaining).cloned()
-                && cx.txn.is_far(&left.start, &left.end)
+                && cx.tx.is_far(&left.start, &left.end)
             {
                 self.move_to_gateway();
-                self.stream = Some(cx.txn.scan(left, self.options.clone()));
+                self.stream = Some(cx.tx.scan(left, self.options.clone()));
             }
             let Some(stream) = self.stream.as_mut() else { return Ok(None) };
-            match cx.txn.next_page(stream).await? {
+            match cx.tx.next_page(stream).await? {
                 Some(ScanRows::Program(page)) => {
                     cx.counters().scanned(self.target, 0, stream.last_examined());
                     // If the first rows of one range fill a page, the router drops the answers of the later ranges.

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use datum::{Batch, Datum, Result};
 use exec_state::error::out_of_memory;
 use sql::plan::{Plan, Scan};
+use txn::Read;
 
 use super::{LockedTable, Substitutes};
 use crate::{Cx, build, row_bytes};
@@ -87,7 +88,7 @@ impl<'p> JoinedRows<'p> {
                 None => unchanged.push(key),
             }
         }
-        let values = cx.txn.get_plain(&unchanged).await?;
+        let values = cx.tx.get(&unchanged, Read::Query).await?;
         rows.extend(unchanged.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))));
         self.rechecked.extend(wanted.iter().map(|keys| (keys.clone(), VecDeque::new())));
         let outer = cx.state.substitutes.replace(Substitutes::new(&self.scans, rows));

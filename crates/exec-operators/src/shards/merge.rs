@@ -117,7 +117,7 @@ impl ShardMerge {
             let mut cursor = if let Some(cursor) = self.drained.take() {
                 cursor
             } else if let Some(span) = self.due_span().cloned() {
-                if !out.is_empty() && !cx.txn.inner().knows_scan(&span, &self.options) {
+                if !out.is_empty() && !cx.tx.txn.knows_scan(&span, &self.options) {
                     break;
                 }
                 self.waiting.next();
@@ -148,7 +148,7 @@ impl ShardMerge {
     async fn begin(&mut self, span: Span, cx: &mut Cx<'_>) -> Box<Cursor> {
         let later = self.waiting.as_slice();
         read_ahead(&span, &later[..later.len().min(self.window - 1)], &self.options, cx).await;
-        let stream = cx.txn.scan(span, self.options.clone());
+        let stream = cx.tx.scan(span, self.options.clone());
         Box::new(Cursor { stream, page: Batch::default(), at: 0, memory: cx.state.memory.reservation() })
     }
 
@@ -185,7 +185,7 @@ impl Cursor {
     /// Reads its next page, which may be empty. Returns how many rows were examined.
     async fn fill(&mut self, cx: &mut Cx<'_>) -> Result<u64> {
         cx.yield_point().await?;
-        self.page = match cx.txn.next_page(&mut self.stream).await? {
+        self.page = match cx.tx.next_page(&mut self.stream).await? {
             Some(ScanRows::Program(page)) => page,
             Some(ScanRows::Raw(_)) => return Err(corrupt("a scan with a program returned raw rows")),
             None => Batch::default(),

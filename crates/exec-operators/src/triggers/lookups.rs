@@ -20,24 +20,24 @@ pub(crate) struct FirstRow(Option<Vec<Key>>);
 
 /// Call this before the triggers of the first row. Under READ COMMITTED each of their statements has its own snapshot.
 pub(crate) fn watch(cx: &mut Cx<'_>) -> Option<FirstRow> {
-    let pays = cx.txn.may_batch_far_reads() && !cx.txn.is_read_committed();
-    pays.then(|| FirstRow(cx.txn.read_keys.replace(Vec::new())))
+    let pays = cx.tx.may_batch_far_reads() && cx.tx.txn.rules().moves_snapshot();
+    pays.then(|| FirstRow(cx.tx.reads.first_keys.replace(Vec::new())))
 }
 
 /// Call this after them, with all rows.
 pub(crate) async fn read_ahead(watch: FirstRow, rows: &[&[Datum]], cx: &mut Cx<'_>) {
-    let read = std::mem::replace(&mut cx.txn.read_keys, watch.0).unwrap_or_default();
+    let read = std::mem::replace(&mut cx.tx.reads.first_keys, watch.0).unwrap_or_default();
     let keys: Vec<Key> = read.iter().flat_map(|key| alike(key, rows, cx).unwrap_or_default()).collect();
     if !keys.is_empty() {
-        keys.iter().for_each(|key| cx.txn.inner().want_row(key));
-        let has_answers = cx.txn.read_ahead().await;
-        cx.txn.has_guessed_keys |= has_answers;
+        keys.iter().for_each(|key| cx.tx.txn.want_row(key));
+        let has_answers = cx.tx.txn.read_ahead().await;
+        cx.tx.reads.has_guessed_keys |= has_answers;
     }
 }
 
 /// The keys that are to the other rows what this one is to the first.
 fn alike(key: &Key, rows: &[&[Datum]], cx: &Cx<'_>) -> Option<Vec<Key>> {
-    let (first, others) = rows.split_first().filter(|_| cx.txn.is_far(key, key))?;
+    let (first, others) = rows.split_first().filter(|_| cx.tx.is_far(key, key))?;
     let catalog = &cx.session().catalog;
     let TableKey { table, index, values, .. } = TableKey::decode(key, catalog)?;
     if index?.id != table.indexes.first()?.id {

@@ -200,12 +200,12 @@ fn change_bytes(old: Option<&[Datum]>, new: Option<&[Datum]>) -> u64 {
 pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
     // Reads go ahead for some events at a time: how many of them are left, and the triggers that have had a first row.
     let (mut left, mut watched) = (0, Vec::new());
-    let had_guessed_keys = cx.txn.has_guessed_keys;
+    let had_guessed_keys = cx.tx.reads.has_guessed_keys;
     loop {
         if left == 0 {
             left = cx.state.triggers.queue.events.len().min(references::AHEAD_MAX.get());
             watched.clear();
-            if left > 1 && cx.txn.may_batch_far_reads() {
+            if left > 1 && cx.tx.may_batch_far_reads() {
                 boxed(search_ahead(left, cx)).await?;
             }
         }
@@ -248,7 +248,7 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
             }
         }
     }
-    cx.txn.has_guessed_keys = had_guessed_keys;
+    cx.tx.reads.has_guessed_keys = had_guessed_keys;
     Ok(())
 }
 
@@ -284,7 +284,7 @@ async fn look_up_ahead(watch: lookups::FirstRow, first: &RowEvent, events: usize
 
 /// Fires a deferred trigger, unless it was dropped.
 pub(crate) async fn fire_deferred(row: &RowEvent, cx: &mut Cx<'_>) -> Result<()> {
-    let table = cx.txn.tx().catalog.table_by_id(row.table());
+    let table = cx.tx.catalog.table_by_id(row.table());
     if table.is_some_and(|table| table.triggers.list.iter().any(|other| other.oid == row.trigger().oid)) {
         fire_row(row, Vec::new(), cx).await?;
     }

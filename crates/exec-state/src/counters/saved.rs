@@ -14,7 +14,7 @@ use datum::Result;
 use proto::BoxFuture;
 use proto::wire::message;
 use system_views::Counts;
-use txn::ScanOptions;
+use txn::{OwnWrites, Read, ScanOptions};
 
 use super::CounterFilter;
 use crate::error::corrupt;
@@ -145,9 +145,9 @@ impl Node {
 
     /// What all nodes have saved: in one scope, or in all. Counts in an unknown format are left out.
     pub(super) async fn saved_counters(&self, scope: Option<u32>) -> Result<Vec<SavedCounts>> {
-        let (mut txn, _) = self.read_now().await?;
+        let (mut tx, _) = self.read_now().await?;
         let mut saved = Vec::new();
-        for (key, value) in txn.scan_now(keys::all_counters(scope)).await? {
+        for (key, value) in tx.txn.scan_now(keys::all_counters(scope)).await? {
             let (scope, node, id) =
                 keys::counters_owner(&key).ok_or_else(|| corrupt("counters have an invalid key"))?;
             saved.extend(decode(&value).map(|counts| SavedCounts { scope, node, id, counts }));
@@ -159,10 +159,10 @@ impl Node {
     pub(super) async fn saved_counters_of(&self, filter: &CounterFilter) -> Result<Vec<SavedCounts>> {
         let scope = filter.scope;
         let Some(ids) = &filter.ids else { return self.saved_counters(Some(scope)).await };
-        let (mut txn, _) = self.read_now().await?;
+        let (mut tx, _) = self.read_now().await?;
         // The keys are ordered by node, so the last one bounds the ids of the nodes, also of those that have left.
         let last_only = ScanOptions { reverse: true, row_limit: 1, ..ScanOptions::default() };
-        let last = txn.scan_keys(keys::all_counters(Some(scope)), last_only).await?;
+        let last = tx.txn.scan_keys(keys::all_counters(Some(scope)), last_only).await?;
         let Some((_, last_node, _)) = last.first().and_then(keys::counters_owner) else {
             return Ok(Vec::new());
         };
@@ -173,7 +173,7 @@ impl Node {
         for node in 1..=last_node.0 {
             wanted.extend(ids.iter().map(|id| keys::counters(scope, NodeId(node), *id)));
         }
-        let values = txn.peek(&wanted).await?;
+        let values = tx.get(&wanted, Read::Untracked(OwnWrites::All)).await?;
         let saved = wanted.iter().zip(values).filter_map(|(key, value)| {
             let (scope, node, id) = keys::counters_owner(key)?;
             Some(SavedCounts { scope, node, id, counts: decode(&value?)? })

@@ -1,4 +1,4 @@
-//! The deferred updates of a [`Txn`].
+//! The deferred updates of a [`Tx`].
 
 use std::sync::Arc;
 
@@ -7,9 +7,9 @@ use datum::Result;
 use proto::LockWait;
 use sql_eval::RowUpdate;
 
-use super::Txn;
+use crate::state::Tx;
 
-impl Txn {
+impl Tx {
     /// See [`txn::Transaction::defer_update`].
     pub async fn defer_update(
         &mut self,
@@ -17,17 +17,15 @@ impl Txn {
         update: &Arc<RowUpdate>,
         wait: LockWait,
     ) -> Result<bool> {
-        let deferred = self.inner.defer_update(keys, update, wait).await;
-        if !self.note(deferred)? {
+        let deferred = self.txn.defer_update(keys, update, wait).await;
+        if !deferred? {
             return Ok(false);
         }
         // A later read may lock the rows, and must not lose these locks.
-        self.keep();
+        self.keep_locks();
         for key in keys {
-            self.seen.change(key);
-            self.usage.write(key);
-            self.writes += 1;
-            self.deferred_updates += 1;
+            self.note_write(key);
+            self.writes.deferred_updates += 1;
         }
         Ok(true)
     }

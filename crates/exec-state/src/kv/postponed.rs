@@ -14,9 +14,10 @@ use datum::{Error, Result};
 use proto::{BoxFuture, LockOptions, LockPurpose, LockStrength, LockWait};
 use txn::{CheckKind, KeyCheck, Savepoint};
 
-use super::Txn;
+use super::after_wait;
 use crate::error::is_retryable;
 use crate::state::StatementSession;
+use crate::state::Tx;
 use crate::state::call_stack::Callers;
 
 base::threshold! {
@@ -46,12 +47,14 @@ pub struct CheckOrigin {
 /// Checks may wait as long as this lives. If a statement is dropped, its checks go with its writes.
 pub struct CheckScope(Arc<usize>);
 
-/// A scope in which no check waits, until [`Txn::resume_checks`].
+/// A scope in which no check waits, until [`Tx::resume_checks`].
 pub struct SuspendedScope(Weak<usize>);
 
 /// The checks that wait, in their order.
 #[derive(Default)]
-pub(super) struct Postponed {
+pub(crate) struct Postponed {
+    /// See [`Tx::duplicate`].
+    pub(super) duplicate: Option<Error>,
     /// The number of PL/pgSQL routines that were running when the scope began.
     scope: Weak<usize>,
     checks: VecDeque<PostponedCheck>,
@@ -122,10 +125,10 @@ impl Postponed {
     }
 }
 
-impl Txn {
-    /// Begins a scope, unless there is one or no request goes to another node. End it with [`Txn::end_checks`].
+impl Tx {
+    /// Begins a scope, unless there is one or no request goes to another node. End it with [`Tx::end_checks`].
     pub fn begin_checks(&mut self, routines: impl FnOnce() -> usize) -> Option<CheckScope> {
-        if self.postponed.is_open() || !self.inner.is_spread() {
+        if self.postponed.is_open() || !self.txn.is_spread() {
             return None;
         }
         let scope = Arc::new(routines());
@@ -164,14 +167,14 @@ impl Txn {
 
     /// Whether a check of these keys should wait.
     pub fn postpones(&self, keys: &[Key]) -> bool {
-        let is_far = |key: Option<&Key>| key.is_some_and(|key| self.inner.is_led_elsewhere(key));
+        let is_far = |key: Option<&Key>| key.is_some_and(|key| self.txn.is_led_elsewhere(key));
         self.postponed.is_open()
             && keys.len() <= KEYS_MAX.get()
-            && self.inner.can_gather_checks()
+            && self.txn.can_gather_checks()
             && (!self.postponed.checks.is_empty() || is_far(keys.first()) || is_far(keys.last()))
     }
 
-    /// Lets a check wait, after [`Txn::postpones`]. Returns `false` if the caller must make it, because it fails.
+    /// Lets a check wait, after [`Tx::postpones`]. Returns `false` if the caller must make it, because it fails.
     pub async fn postpone(
         &mut self,
         (kind, keys): (CheckKind, &[Key]),
@@ -181,8 +184,8 @@ impl Txn {
         if self.postponed.keys + keys.len() > KEYS_MAX.get() {
             self.settle_checks().await?;
         }
-        let check = self.inner.key_check(kind, keys);
-        let (Some(check), Some(routines)) = (self.note(check)?, self.postponed.scope.upgrade()) else {
+        let check = self.txn.key_check(kind, keys);
+        let (Some(check), Some(routines)) = (check?, self.postponed.scope.upgrade()) else {
             return Ok(false);
         };
         if check.key_count() > 0 {
@@ -214,8 +217,8 @@ impl Txn {
 
     fn make_checks(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            self.keep();
-            self.duplicate = None;
+            self.keep_locks();
+            self.postponed.duplicate = None;
             let mut size = TrySize::all();
             while let Some(first) = self.postponed.checks.front() {
                 if !first.violations.is_empty() {
@@ -241,8 +244,7 @@ impl Txn {
 
     async fn try_first(&mut self, count: usize) -> Result<bool> {
         let checks: Vec<&KeyCheck> = self.postponed.checks.iter().take(count).map(|it| &it.check).collect();
-        let held = self.inner.try_checks(&checks).await;
-        self.note(held)
+        Ok(self.txn.try_checks(&checks).await?)
     }
 
     /// Makes the first check alone. Removes it if it holds.
@@ -250,17 +252,17 @@ impl Txn {
         let Some(first) = self.postponed.checks.front() else { return Ok(()) };
         let PostponedCheck { check, constraint, origin, .. } = first;
         let row_of = |position: usize, value: &Bytes| constraint.row_of(position, value);
-        let found = self.inner.run_check(check, origin.wait, &row_of).await;
+        let found = self.txn.run_check(check, origin.wait, &row_of).await;
         // In a routine the conflict stays one: its handler for 23505 would have run (K2).
         if matches!(found, Err(txn::Error::Conflict { .. }))
             && check.kind() == CheckKind::Unique
             && !origin.is_nested
-            && let Some(position) = self.inner.taken_since_check(check).await
+            && let Some(position) = self.txn.taken_since_check(check).await
         {
-            self.duplicate = Some(constraint.violation(&[position], &origin.session));
+            self.postponed.duplicate = Some(constraint.violation(&[position], &origin.session));
         }
         let lock = LockOptions::new(LockStrength::KeyShare, origin.wait);
-        let violations = self.note_locking(found, Some(lock))?;
+        let violations = after_wait(found, Some(lock))?;
         if violations.is_empty() {
             self.postponed.remove_first(1);
         } else if let Some(first) = self.postponed.checks.front_mut() {
@@ -271,7 +273,7 @@ impl Txn {
 
     /// Whether claims ahead save round trips for keys like this one.
     pub fn may_claim_ahead(&self, key: &Key) -> bool {
-        self.inner.can_gather_checks() && self.inner.is_led_elsewhere(key)
+        self.txn.can_gather_checks() && self.txn.is_led_elsewhere(key)
     }
 
     /// See [`txn::Transaction::claim_ahead`].
@@ -283,28 +285,22 @@ impl Txn {
         locks_rows: bool,
     ) -> Result<bool> {
         self.before_lock().await?;
-        let begun = self.inner.begin_locking_check();
-        begun.map_err(|error| crate::error::from_txn(&error))?;
-        let claimed = self.inner.claim_ahead(keys, lock, row_of, locks_rows).await;
-        self.inner.end_check();
-        self.note(claimed)
-    }
-
-    /// See [`txn::Transaction::has_claimed`].
-    pub fn has_claimed(&self, keys: &[Key], purpose: LockPurpose) -> bool {
-        self.inner.has_claimed(keys, purpose)
+        self.txn.begin_locking_check()?;
+        let claimed = self.txn.claim_ahead(keys, lock, row_of, locks_rows).await;
+        self.txn.end_check();
+        Ok(claimed?)
     }
 
     /// Before a request for a lock: the checks that wait come first, so that locks are awaited in the statement's order.
-    pub(super) async fn before_lock(&mut self) -> Result<()> {
-        self.keep();
+    pub(crate) async fn before_lock(&mut self) -> Result<()> {
+        self.keep_locks();
         self.settle_checks().await
     }
 
     /// The same, unless the transaction has these keys already.
     pub(super) async fn before_lock_of(&mut self, keys: &[Key], purpose: LockPurpose) -> Result<()> {
-        self.keep();
-        if self.has_postponed() && !self.has_claimed(keys, purpose) {
+        self.keep_locks();
+        if self.has_postponed() && !self.txn.has_claimed(keys, purpose) {
             self.settle_checks().await
         } else {
             Ok(())

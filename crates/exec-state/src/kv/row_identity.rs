@@ -18,45 +18,43 @@ use catalog::{is_reinserted, keys};
 use datum::Result;
 use proto::LockOptions;
 
-use super::Txn;
+use super::after_wait;
+use crate::state::Tx;
 
 base::threshold! {
     /// A transaction that changes the primary keys of more rows leaves one note for all further rows of a table.
     MOVE_NOTES_MAX: usize = 1_000, Count "contention.moved_rows", drawn 1..=8;
 }
 
-impl Txn {
+impl Tx {
     /// Notes that the row with this key gets another primary key, or goes to another partition.
     ///
     /// The note has no value, and older nodes never look at its key. It is written at each cluster version, because
     /// the version may rise before this transaction commits.
     pub fn note_moved(&mut self, key: &Key) -> Result<()> {
-        self.moved_rows += 1;
-        let note = if self.moved_rows <= MOVE_NOTES_MAX.get() {
+        self.writes.moved_rows += 1;
+        let note = if self.writes.moved_rows <= MOVE_NOTES_MAX.get() {
             keys::moved_row(key)
         } else {
             keys::moved_rows(key)
         };
-        let noted = self.inner.delete(note);
-        self.note(noted)
+        Ok(self.txn.delete(note)?)
     }
 
-    /// After [`Txn::note_moved`]: tells change streams which key a row in shards has got, so that they send one update.
+    /// After [`Tx::note_moved`]: tells change streams which key a row in shards has got, so that they send one update.
     pub fn note_relocated(&mut self, from: &Key, to: &Key) -> Result<()> {
-        let Some(note) = catalog::streams::notes::relocation(self.moved_rows, from, to) else {
+        let Some(note) = catalog::streams::notes::relocation(self.writes.moved_rows, from, to) else {
             return Ok(());
         };
-        let noted = self.inner.delete(note);
-        self.note(noted)
+        Ok(self.txn.delete(note)?)
     }
 
     /// Whether a new row with this key needs the mark "reinserted".
     pub fn reinserts(&mut self, key: &Key) -> Result<bool> {
-        if !self.has_deleted || !self.all_nodes_mark_rows() {
+        if !self.writes.has_deleted || !self.all_nodes_mark_rows() {
             return Ok(false);
         }
-        let is_deleted = self.inner.has_deleted(key);
-        self.note(is_deleted)
+        Ok(self.txn.has_deleted(key)?)
     }
 
     /// Whether one of these rows, which are gone since the statement's snapshot, may still exist under another key.
@@ -69,8 +67,7 @@ impl Txn {
         notes.sort_unstable();
         notes.dedup();
         let read_ts = self.read_ts();
-        let is_noted = self.inner.is_any_written_above(&notes, read_ts).await;
-        self.note(is_noted)
+        Ok(self.txn.is_any_written_above(&notes, read_ts).await?)
     }
 
     /// Locks rows by key, and reads their newest versions. It leaves out rows that are newer than the statement.
@@ -83,11 +80,11 @@ impl Txn {
     ) -> Result<Vec<Option<Bytes>>> {
         self.before_lock().await?;
         self.wait_for_last_txn(lock).await;
-        if self.keeps_snapshot() {
+        if self.txn.keeps_snapshot() {
             return self.lock_in_kept_snapshot(keys, lock).await;
         }
-        let unchanged = self.inner.lock_in_snapshot(keys, lock).await;
-        match self.note_locking(unchanged, Some(lock))? {
+        let unchanged = self.txn.lock_in_snapshot(keys, lock).await;
+        match after_wait(unchanged, Some(lock))? {
             Some(values) => Ok(values),
             None => {
                 let locking: proto::BoxFuture<'_, _> = Box::pin(self.lock_changed(keys, lock, is_part));
@@ -105,15 +102,24 @@ impl Txn {
     ) -> Result<Vec<(Key, Option<Bytes>)>> {
         self.before_lock().await?;
         self.wait_for_last_txn(lock).await;
-        if self.keeps_snapshot() {
+        if self.txn.keeps_snapshot() {
             return self.lock_in_kept_snapshot(keys, lock).await.map(|_| Vec::new());
         }
-        let changed = self.inner.lock_and_compare(keys, lock).await;
-        let changed = self.note_locking(changed, Some(lock))?;
+        let changed = self.txn.lock_and_compare(keys, lock).await;
+        let changed = after_wait(changed, Some(lock))?;
         Ok(changed
             .into_iter()
             .map(|(key, value)| (key, value.filter(|value| !is_reinserted(value))))
             .collect())
+    }
+
+    /// See [`txn::Transaction::lock_in_kept_snapshot`].
+    fn lock_in_kept_snapshot<'a>(
+        &'a mut self,
+        keys: &'a [Key],
+        lock: LockOptions,
+    ) -> proto::BoxFuture<'a, Result<Vec<Option<Bytes>>>> {
+        Box::pin(async move { after_wait(self.txn.lock_in_kept_snapshot(keys, lock).await, Some(lock)) })
     }
 
     async fn lock_changed(
@@ -122,19 +128,18 @@ impl Txn {
         lock: LockOptions,
         is_part: bool,
     ) -> Result<Vec<Option<Bytes>>> {
-        let newest = self.inner.lock_latest(keys, lock).await;
-        let mut newest = self.note_locking(newest, Some(lock))?;
+        let newest = self.txn.lock_latest(keys, lock).await;
+        let mut newest = after_wait(newest, Some(lock))?;
         // A single key was waited for only if the snapshot has its row. So a hot row needs no further read.
         if !is_part && matches!(newest.as_slice(), [only] if !only.as_deref().is_some_and(is_reinserted)) {
             return Ok(newest);
         }
-        let stored = self.inner.read_exactly(keys, None).await;
-        let stored = self.note(stored)?;
+        let stored = self.txn.read_exactly(keys, None).await?;
         let doubtful: Vec<usize> =
             (0..keys.len()).filter(|at| !is_same_row(&stored[*at], &newest[*at])).collect();
         // This read also has own writes, and commits from before the statement that lie above its snapshot (RC1).
         let doubtful_keys: Vec<Key> = doubtful.iter().map(|at| keys[*at].clone()).collect();
-        let seen = self.get_plain(&doubtful_keys).await?;
+        let seen = self.get(&doubtful_keys, txn::Read::Query).await?;
         let mut gone = Vec::new();
         let mut newcomer = None;
         for (at, seen) in doubtful.into_iter().zip(seen) {
@@ -147,14 +152,14 @@ impl Txn {
         if let Some(at) = newcomer.or(is_part.then_some(0))
             && self.may_have_moved(&gone).await?
         {
-            return Err(self.conflict_at(keys[at].clone()));
+            return Err(self.conflict_at(keys[at].clone()).into());
         }
         Ok(newest)
     }
 
-    /// Whether [`Txn::may_have_moved`] can tell a deleted row from a moved one.
+    /// Whether [`Tx::may_have_moved`] can tell a deleted row from a moved one.
     pub fn all_nodes_mark_rows(&self) -> bool {
-        self.inner.coordinator().settings().version.is_active(Version::RELEASE_0_4)
+        self.txn.coordinator().settings().version.is_active(Version::RELEASE_0_4)
     }
 }
 

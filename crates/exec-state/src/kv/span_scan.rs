@@ -5,7 +5,7 @@ use datum::Result;
 use proto::ScanRows;
 use txn::{ScanOptions, ScanStream};
 
-use super::Txn;
+use crate::state::Tx;
 
 /// A scan of several spans. The limits of its options hold for each span.
 pub struct SpanScan {
@@ -19,24 +19,24 @@ pub struct SpanScan {
 }
 
 impl SpanScan {
-    pub async fn next_page(&mut self, txn: &mut Txn) -> Result<Option<ScanRows>> {
+    pub async fn next_page(&mut self, tx: &mut Tx) -> Result<Option<ScanRows>> {
         while let Some(stream) = &mut self.stream {
-            if let Some(page) = txn.next_page(stream).await? {
+            if let Some(page) = tx.next_page(stream).await? {
                 if stream.remaining().is_some() {
                     self.small_spans = 0;
                 }
                 return Ok(Some(page));
             }
             self.at += 1;
-            txn.inner().read_spans_ahead(&self.spans[self.at..], self.small_spans, &self.options).await;
+            tx.txn.read_spans_ahead(&self.spans[self.at..], self.small_spans, &self.options).await;
             self.small_spans += 1;
-            self.stream = self.spans.get(self.at).map(|span| txn.scan(span.clone(), self.options.clone()));
+            self.stream = self.spans.get(self.at).map(|span| tx.scan(span.clone(), self.options.clone()));
         }
         Ok(None)
     }
 }
 
-impl Txn {
+impl Tx {
     /// Begins a scan of these spans.
     pub fn scan_spans(&mut self, spans: Vec<Span>, options: ScanOptions) -> SpanScan {
         let stream = spans.first().map(|span| self.scan(span.clone(), options.clone()));

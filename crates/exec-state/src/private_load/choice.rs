@@ -29,7 +29,7 @@ pub(super) async fn tables(
     database: DescriptorId,
     tx: &mut Tx,
 ) -> Result<Vec<Arc<TableDescriptor>>> {
-    let storages = written_storages(tx.txn.inner()).await?;
+    let storages = written_storages(&mut tx.txn).await?;
     let written: Vec<Arc<TableDescriptor>> =
         tx.catalog.tables(database).filter(|table| storages.contains(&table.storage_id)).cloned().collect();
     let (mut present, _) = node.read_now().await?;
@@ -41,8 +41,8 @@ pub(super) async fn tables(
         if tx.orders_changes(&table) {
             continue;
         }
-        let bytes = count_bytes(tx.txn.inner(), table.spans().to_vec(), bytes_min).await?;
-        if bytes >= bytes_min / TABLE_SHARE && is_vacant(node, present.inner(), &table).await? {
+        let bytes = count_bytes(&mut tx.txn, table.spans().to_vec(), bytes_min).await?;
+        if bytes >= bytes_min / TABLE_SHARE && is_vacant(node, &mut present.txn, &table).await? {
             total_bytes += bytes;
             chosen.push(table);
         }
@@ -52,7 +52,7 @@ pub(super) async fn tables(
     }
     if !tx.has_ddl() || !locks::needed(tx, &chosen).is_empty() {
         let others = gaps(omitted_spans(tx, &chosen));
-        if count_bytes(tx.txn.inner(), others, OTHER_BYTES_MAX.get()).await? >= OTHER_BYTES_MAX.get() {
+        if count_bytes(&mut tx.txn, others, OTHER_BYTES_MAX.get()).await? >= OTHER_BYTES_MAX.get() {
             chosen.clear();
         }
     }
@@ -86,17 +86,17 @@ pub(super) async fn is_vacant(
 pub(super) fn omit_rows(tx: &mut Tx, loaded: &[Arc<TableDescriptor>]) {
     let spans = omitted_spans(tx, loaded);
     // PV4 takes the place of the claims in loaded tables, but not of those in dropped storage.
-    for span in &tx.discarded {
-        tx.txn.inner().guard_claims_in(span);
+    for span in &tx.effects.discarded {
+        tx.txn.guard_claims_in(span);
     }
-    tx.txn.inner().omit_writes(spans);
+    tx.txn.omit_writes(spans);
 }
 
 fn omitted_spans(tx: &Tx, loaded: &[Arc<TableDescriptor>]) -> Vec<Span> {
     let mut spans: Vec<Span> = loaded.iter().flat_map(|table| table.spans().iter()).collect();
     // After COPY and ADD PRIMARY KEY, the buffer has each row in a dropped storage too. Only a slot would read that.
     if !tx.has_ordered_changes() {
-        spans.extend(tx.discarded.iter().filter(|span| span.start >= keys::first_row()).cloned());
+        spans.extend(tx.effects.discarded.iter().filter(|span| span.start >= keys::first_row()).cloned());
     }
     spans
 }

@@ -67,7 +67,7 @@ impl LoadCounters {
 impl PrivateLoad {
     /// Whether a transaction has written enough for [`PrivateLoad::fill`].
     pub fn is_worthwhile(tx: &mut Tx) -> bool {
-        tx.txn.inner().written_bytes() >= PrivateLoad::bytes_min()
+        tx.txn.written_bytes() >= PrivateLoad::bytes_min()
     }
 
     /// The size of the smallest load.
@@ -85,7 +85,7 @@ impl PrivateLoad {
         tx: &'a mut Tx,
     ) -> BoxFuture<'a, Result<Option<PrivateLoad>>> {
         Box::pin(async move {
-            if !node.coordinator.can_load() || tx.txn.deferred_updates > 0 || shared.builds.is_used() {
+            if !node.coordinator.can_load() || tx.writes.deferred_updates > 0 || shared.builds.is_used() {
                 return Ok(None);
             }
             let _progress = tx.last_copy.take().map(|status| CopyProgress::show(node, *status));
@@ -121,16 +121,14 @@ impl PrivateLoad {
             return Ok(None);
         }
         let zones = storage::zones_of(&tables, &tx.catalog);
-        if !zones.is_empty()
-            && tx.txn.inner().has_read_across(&Span::new(keys::descriptor(id), keys::first_row()))
-        {
+        if !zones.is_empty() && tx.txn.has_read_across(&Span::new(keys::descriptor(id), keys::first_row())) {
             // Its own reservation would change these keys of the catalog.
             return Ok(None);
         }
         let mut storage = PrivateStorage::reserve(node, id, &tables, zones).await?;
         for table in &tables {
             let zone = tx.catalog.zone(table.old.id, &node.config.zone, 0);
-            let loaded = table.load(tx.txn.inner(), storage.next_loader(zone.range_max_bytes / 2)).await;
+            let loaded = table.load(&mut tx.txn, storage.next_loader(zone.range_max_bytes / 2)).await;
             loaded.map_err(|error| match error {
                 LoadError::Failed(error) => from_txn(&error),
                 LoadError::Duplicate(_) => corrupt("the private storage of a load is not empty"),
@@ -140,12 +138,12 @@ impl PrivateLoad {
         let (mut present, _) = node.read_now().await?;
         for table in &tables {
             if !planted::on(Bug::LoadHidesRows)
-                && !choice::is_vacant(node, present.inner(), &table.old).await?
+                && !choice::is_vacant(node, &mut present.txn, &table.old).await?
             {
                 return Ok(None);
             }
         }
-        storage::require_record(present.inner(), id).await.map_err(|error| from_txn(&error))?;
+        storage::require_record(&mut present.txn, id).await.map_err(|error| from_txn(&error))?;
         Ok(Some(PrivateLoad { tables, storage, locks, checked_ts: present.read_ts() }))
     }
 
@@ -185,8 +183,8 @@ impl PrivateLoad {
             for (old, new) in old.iter().zip(published) {
                 for span in old.spans().iter() {
                     // PV4
-                    tx.txn.inner().require_unchanged(span.clone(), self.checked_ts);
-                    tx.discarded.push(span);
+                    tx.txn.require_unchanged(span.clone(), self.checked_ts);
+                    tx.effects.discarded.push(span);
                 }
                 shared.counters.move_rows(old, &new, node.now());
                 tx.note_for_streams(node, &new, TableEvent::Loaded)?;
@@ -194,14 +192,14 @@ impl PrivateLoad {
             }
             // PV5
             let record = keys::private_load(self.storage.id);
-            tx.txn.inner().require_unchanged(Span::point(record.clone()), self.checked_ts);
+            tx.txn.require_unchanged(Span::point(record.clone()), self.checked_ts);
             if !planted::on(Bug::LoadKeepsRecord) {
-                tx.txn.delete(record)?;
+                tx.delete(record)?;
             }
             tx.remove(self.storage.id)?;
             // PV6
             tx.txn.forget_pause();
-            tx.private_storage = Some(self.storage.into_committing());
+            tx.effects.private_storage = Some(self.storage.into_committing());
             self.locks.keep();
             Ok(())
         })
@@ -249,5 +247,5 @@ impl LoadedTable {
 fn would_conflict_with_itself(tx: &mut Tx, id: DescriptorId, tables: &[LoadedTable]) -> bool {
     let record = Span::point(keys::private_load(id));
     let mut written = tables.iter().flat_map(|table| table.new.spans().iter()).chain([record]);
-    written.any(|span| tx.txn.inner().has_read_across(&span))
+    written.any(|span| tx.txn.has_read_across(&span))
 }

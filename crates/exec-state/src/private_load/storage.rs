@@ -15,7 +15,7 @@ use datum::{Error, Result};
 use proto::{BoxFuture, TxnRef};
 use serde::{Deserialize, Serialize};
 use txn::{
-    Coordinator, Liveness, LivenessToken, LoadGuard, LoadOptions, LoadSplits, Loader, RetryPolicy,
+    Coordinator, Liveness, LivenessToken, LoadGuard, LoadOptions, LoadSplits, Loader, Read, RetryPolicy,
     ScanOptions, Transaction, TxnOptions,
 };
 
@@ -177,9 +177,9 @@ pub(super) fn zones_of(tables: &[LoadedTable], catalog: &Snapshot) -> Vec<Reserv
 fn store(node: Arc<Node>, record: Bytes, reservation: Arc<Reservation>) -> BoxFuture<'static, Result<()>> {
     Box::pin(async move {
         let mut tx = Tx::begin(&node.catalog, &node.memory, None, ReadsAt::Now).await?;
-        tx.txn.put(keys::private_load(reservation.id), record)?;
+        tx.put(keys::private_load(reservation.id), record)?;
         if !reservation.zones.is_empty() {
-            tx.put(reservation.id, Descriptor::Reservation(reservation))?;
+            tx.put_descriptor(reservation.id, Descriptor::Reservation(reservation))?;
         }
         tx.commit(&node).await.map(drop)
     })
@@ -207,14 +207,14 @@ pub(crate) fn collect(node: &Arc<Node>) -> BoxFuture<'_, Result<Option<Duration>
 async fn abandon(node: &Arc<Node>, record: &LoadRecord) -> Result<()> {
     let id = DescriptorId(record.id);
     let mut tx = Tx::begin(&node.catalog, &node.memory, None, ReadsAt::Now).await?;
-    if tx.txn.get(&[keys::private_load(id)], None).await?.iter().all(Option::is_none) {
+    if tx.get(&[keys::private_load(id)], Read::ForWrite).await?.iter().all(Option::is_none) {
         return Ok(());
     }
     tx.follow_catalog().await?;
-    tx.txn.delete(keys::private_load(id))?;
+    tx.delete(keys::private_load(id))?;
     tx.remove(id)?;
     // The dropped data take care of blocks that arrive late, and of a crash before the spans are cleared.
-    tx.discarded.extend(record.hulls.iter().flat_map(TableSpans::within));
+    tx.effects.discarded.extend(record.hulls.iter().flat_map(TableSpans::within));
     tx.commit(node).await?;
     clear(node, &record.hulls).await.map_err(|error| from_txn(&error))?;
     if !record.hulls.is_empty() {

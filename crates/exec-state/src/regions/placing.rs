@@ -163,7 +163,7 @@ pub(crate) async fn keep_abandoned_places(tx: &mut Tx, reservation: DescriptorId
     }
     for zones in by_database.into_values() {
         let id = DescriptorId(node.catalog.next_id().await?);
-        tx.put(id, Descriptor::Reservation(Arc::new(Reservation { id, zones })))?;
+        tx.put_descriptor(id, Descriptor::Reservation(Arc::new(Reservation { id, zones })))?;
     }
     Ok(())
 }

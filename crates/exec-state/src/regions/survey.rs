@@ -15,7 +15,6 @@ use proto::BoxFuture;
 use txn::{ScanOptions, TxnOptions};
 
 use crate::error::{corrupt, from_txn};
-use crate::kv::Txn;
 use crate::node::Node;
 
 /// Sessions insert their values in another order than they draw them. So a survey begins this far below its value.
@@ -92,7 +91,7 @@ impl Node {
         // descriptor lies below the clock, which has passed the present one.
         let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
         let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
-        let mut txn = Txn::new(self.coordinator.wait_begin(options).await.map_err(|error| from_txn(&error))?);
+        let mut txn = self.coordinator.wait_begin(options).await?;
         txn.begin_statement()?;
         let limit = KEYS_MAX.get();
         let from_start = ScanOptions { row_limit: limit, ..ScanOptions::default() };

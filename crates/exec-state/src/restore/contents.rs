@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use catalog::{Descriptor, DescriptorId, SequenceDescriptor, TableStatistics, encoding, keys};
 use datum::{Error, Result};
+use txn::{OwnWrites, Read};
 
 use super::draft::Draft;
 use super::occupied::in_the_way;
@@ -26,8 +27,8 @@ pub(super) fn write(
     let backup = restore.backup();
     let used: BTreeSet<u32> =
         draft.tables().map(|table| table.storage_id).chain(plan.large_object_storages()?).collect();
-    tx.discarded.extend(plan.new_storages().filter(|it| !used.contains(it)).map(keys::storage_span));
-    tx.discarded.extend(plan.spans_in_shards(|storage| !used.contains(&storage)));
+    tx.effects.discarded.extend(plan.new_storages().filter(|it| !used.contains(it)).map(keys::storage_span));
+    tx.effects.discarded.extend(plan.spans_in_shards(|storage| !used.contains(&storage)));
     let Draft { restored, referenced, removed, ids, .. } = draft;
     for id in removed.into_iter().chain([plan.reservation()]) {
         tx.remove(id)?;
@@ -42,7 +43,7 @@ pub(super) fn write(
     tx.put_all(written)?;
     for (old, new) in &ids.restored {
         if let Some(state) = backup.sequence_by_id(*old).map(|it| state(restore, it)).transpose()?.flatten() {
-            tx.txn.put(keys::sequence(*new), sequence::encode(state))?;
+            tx.put(keys::sequence(*new), sequence::encode(state))?;
         }
         if let Some(mut statistics) = backup.table_by_id(*old).and_then(|_| statistics(restore, *old)) {
             statistics.distributions.iter_mut().for_each(|it| it.ty = ids.value_type(it.ty));
@@ -83,7 +84,8 @@ pub(super) async fn lagging_sequences(
             continue;
         };
         let Some(then) = state(restore, old)?.filter(|state| state.called && !own.cycle) else { continue };
-        let stored = tx.txn.peek(&[keys::sequence(own.counter)]).await?.pop().flatten();
+        let stored =
+            tx.get(&[keys::sequence(own.counter)], Read::Untracked(OwnWrites::All)).await?.pop().flatten();
         let now =
             stored.map(|bytes| sequence::decode(&bytes)).transpose()?.map_or(own.start, |state| state.last);
         if now != then.last && (now < then.last) == (own.increment > 0) {
@@ -113,7 +115,7 @@ pub(super) async fn unmet_zones(node: &Node, draft: &Draft) -> Vec<Error> {
 /// Fails if a database that must be empty has large objects. Their writers have its descriptor in their read set.
 pub(super) async fn check_large_objects(tx: &mut Tx, restore: &Restore<'_>, draft: &Draft) -> Result<()> {
     for database in &draft.emptied {
-        if !(Store { txn: &mut tx.txn, storage: database.large_objects }).is_empty().await? {
+        if !(Store { tx: &mut *tx, storage: database.large_objects }).is_empty().await? {
             let what = format!("large objects in database \"{}\"", database.name);
             return Err(in_the_way(restore, Some(&database.name), &what));
         }
@@ -136,7 +138,7 @@ pub(super) async fn settle_large_objects(
     let gone: BTreeSet<DescriptorId> = written.filter(|role| now.get(*role) != Some(*role)).collect();
     let mut has_objects = false;
     for storage in plan.large_object_storages()? {
-        let mut store = Store { txn: &mut tx.txn, storage };
+        let mut store = Store { tx: &mut *tx, storage };
         has_objects |= !store.is_empty().await?;
         let mut changed = Vec::new();
         for role in &gone {

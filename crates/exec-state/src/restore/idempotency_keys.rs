@@ -3,6 +3,7 @@
 use catalog::idempotency::Scopes;
 use catalog::keys;
 use datum::Result;
+use txn::Read;
 
 use super::Plan;
 use super::draft::Draft;
@@ -15,7 +16,7 @@ pub(super) async fn settle(node: &Node, tx: &mut Tx, plan: &Plan, draft: &Draft)
     for old in &draft.emptied {
         let storage = old.large_objects;
         if draft.catalog.large_object_storage(old.id) != storage && tx.has_idempotency_keys(storage).await? {
-            tx.discarded.push(keys::storage_span(storage));
+            tx.effects.discarded.push(keys::storage_span(storage));
         }
     }
     let storages = plan.large_object_storages()?;
@@ -25,12 +26,12 @@ pub(super) async fn settle(node: &Node, tx: &mut Tx, plan: &Plan, draft: &Draft)
         if !tx.has_idempotency_keys(storage).await? {
             continue;
         }
-        let stored = tx.txn.get_now(&[Scopes::key(storage)]).await?.pop().flatten();
+        let stored = tx.get(&[Scopes::key(storage)], Read::ConstraintCheck).await?.pop().flatten();
         let scopes = Scopes::decode(stored.as_deref())?.after_restore(&draft.roles.known);
-        tx.txn.put(Scopes::key(storage), scopes.encode())?;
+        tx.put(Scopes::key(storage), scopes.encode())?;
         let schedule = crate::idempotency::schedule(&draft.catalog, database)?;
-        let written = node.durable_jobs.set_owned_schedule(tx.txn.inner(), database.0, schedule).await;
-        tx.wakes_jobs |= written.map_err(|error| from_txn(&error))?;
+        let written = node.durable_jobs.set_owned_schedule(&mut tx.txn, database.0, schedule).await;
+        tx.effects.wakes_jobs |= written.map_err(|error| from_txn(&error))?;
     }
     Ok(())
 }

@@ -123,7 +123,7 @@ async fn begin(node: &Arc<Node>) -> Result<Tx> {
 }
 
 async fn commit<T: Sync>(node: &Arc<Node>, mut tx: Tx, within: Within<'_, T>, value: &T) -> Result<()> {
-    within(tx.txn.inner(), value).await.map_err(|error| from_txn(&error))?;
+    within(&mut tx.txn, value).await.map_err(|error| from_txn(&error))?;
     tx.commit(node).await.map(drop)
 }
 
@@ -162,7 +162,7 @@ async fn prepare(
     tx.lock_catalog(VERSION_WAIT_MAX).await?;
     let live = tx.catalog.clone();
     let restore = Restore { source, options, selection, live: &live };
-    let taken = stored_catalog::take_ids_in(tx.txn.inner(), floor, Plan::id_count(&restore)).await;
+    let taken = stored_catalog::take_ids_in(&mut tx.txn, floor, Plan::id_count(&restore)).await;
     let (unused, first) = taken.map_err(|error| from_txn(&error))?;
     let plan = Plan::new(&restore, first, unused);
     let groups = plan.groups();
@@ -172,7 +172,7 @@ async fn prepare(
     }
     zones.extend(super::regions::reserved_zones(&restore, &plan));
     let id = plan.reservation();
-    tx.put(id, Descriptor::Reservation(Arc::new(Reservation { id, zones })))?;
+    tx.put_descriptor(id, Descriptor::Reservation(Arc::new(Reservation { id, zones })))?;
     commit(node, tx, within, &plan).await?;
     Ok(plan)
 }
@@ -224,8 +224,8 @@ async fn abandon(node: &Arc<Node>, plan: &Plan, within: Within<'_, ()>) -> Resul
         let storages = plan.new_storages();
         let span =
             Span::new(keys::storage_span(storages.start).start, keys::storage_span(storages.end).start);
-        tx.discarded.extend((!storages.is_empty()).then_some(span));
-        tx.discarded.extend(plan.spans_in_shards(|_| true));
+        tx.effects.discarded.extend((!storages.is_empty()).then_some(span));
+        tx.effects.discarded.extend(plan.spans_in_shards(|_| true));
         crate::regions::keep_abandoned_places(&mut tx, plan.reservation(), node).await?;
         tx.remove(plan.reservation())?;
     }
@@ -261,7 +261,7 @@ async fn lock_names(tx: &mut Tx, draft: &Draft) -> Result<()> {
     }
     names.sort();
     names.dedup();
-    tx.txn.lock(&names, LockOptions::new(LockStrength::Update, LockWait::Wait(VERSION_WAIT_MAX))).await
+    tx.lock(&names, LockOptions::new(LockStrength::Update, LockWait::Wait(VERSION_WAIT_MAX))).await
 }
 
 /// Locks the referenced tables as ADD FOREIGN KEY does, until the result is dropped.

@@ -92,7 +92,7 @@ impl DatabaseCopy {
             for (id, descriptor) in &draft.restored {
                 if let Descriptor::Database(_) = descriptor {
                     // This claims its name.
-                    tx.put(*id, descriptor.clone())?;
+                    tx.put_descriptor(*id, descriptor.clone())?;
                 }
             }
             let warnings = std::mem::take(&mut draft.warnings);

@@ -26,9 +26,9 @@ pub(crate) use self::registry::{CommitState, OpenId};
 use self::registry::{IdRegistry, first_id_above, time_below};
 use self::roll::{FOUNDER, Member, Roll, StoredRoll};
 use crate::conflict::serialization_failure;
-use crate::kv::Txn;
 use crate::node::Node;
 use crate::planted::{self, Bug};
+use crate::state::Tx;
 use crate::stored_catalog::StoredCatalog;
 
 /// What a node needs to tell which transactions are running.
@@ -164,13 +164,13 @@ impl Node {
     }
 
     /// XS3: whether no snapshot has taken this id for ended. If so, the commit validates that none does meanwhile.
-    pub fn guard_id<'a>(&'a self, id: u64, txn: &'a mut Txn) -> BoxFuture<'a, Result<bool>> {
+    pub fn guard_id<'a>(&'a self, id: u64, tx: &'a mut Tx) -> BoxFuture<'a, Result<bool>> {
         Box::pin(async move {
             if planted::on(Bug::CommitOffTheRoll) {
                 return Ok(true);
             }
             let (roll, read_ts) = self.ids.roll.at(None).await?;
-            txn.inner().add_later_read(Span::point(keys::gateway_roll()), &self.catalog.version, read_ts);
+            tx.txn.add_later_read(Span::point(keys::gateway_roll()), &self.catalog.version, read_ts);
             let Some(Member { admission, .. }) = self.member_of(&roll) else { return Ok(roll.is_empty()) };
             let drawn_ts = time_below(id).min(read_ts);
             let known = *self.ids.admitted.lock();

@@ -15,10 +15,9 @@ use catalog::keys;
 use datum::Result;
 use parking_lot::Mutex;
 use proto::BoxFuture;
-use txn::{FailureKind, RetryPolicy, TxnOptions};
+use txn::{FailureKind, Read, RetryPolicy, Transaction, TxnOptions};
 
 use crate::error::corrupt;
-use crate::kv::Txn;
 use crate::state::transaction;
 use crate::stored_catalog::{self, StoredCatalog};
 
@@ -56,13 +55,13 @@ impl StoredRoll {
         Box::pin(async move {
             let options = TxnOptions { read_at, ..TxnOptions::default() };
             let (mut txn, catalog) = transaction::begin(&self.catalog, options).await?;
-            let (version, read_ts) = (catalog.shared_version, txn.read_ts());
+            let (version, read_ts) = (catalog.shared_version, txn.snapshot_ts());
             let known = self.known.lock().clone().filter(|(known, _)| *known == version);
             if let Some((_, roll)) = known {
                 return Ok((roll, read_ts));
             }
             // The roll must be that of this version.
-            txn.inner().freeze_snapshot();
+            txn.freeze_snapshot();
             let roll = Arc::new(read(&mut txn).await?);
             let mut known = self.known.lock();
             if known.as_ref().is_none_or(|(known, _)| *known < version) {
@@ -89,9 +88,9 @@ impl StoredRoll {
         let old = read(&mut txn).await?;
         let new = changed(&old, present, silent, version + 1);
         if new != old {
-            txn.put(keys::gateway_roll(), encode(&new))?;
+            txn.put(keys::gateway_roll(), encode(&new).into())?;
             stored_catalog::publish(&mut txn, version, &BTreeSet::new())?;
-            txn.commit().await?;
+            txn.commit().await.map_err(crate::error::from_commit)?;
         }
         Ok(())
     }
@@ -112,8 +111,9 @@ fn changed(old: &Roll, present: &[(NodeId, ProcessId)], silent: &Roll, version: 
     new
 }
 
-async fn read(txn: &mut Txn) -> Result<Roll> {
-    let Some(bytes) = txn.get_now(&[keys::gateway_roll()]).await?.pop().flatten() else {
+async fn read(txn: &mut Transaction) -> Result<Roll> {
+    let Some(bytes) = txn.get_for(&[keys::gateway_roll()], Read::ConstraintCheck).await?.pop().flatten()
+    else {
         return Ok(Roll::new());
     };
     decode(&bytes).ok_or_else(|| corrupt("the roll of gateways has an unknown format"))

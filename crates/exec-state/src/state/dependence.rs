@@ -4,6 +4,7 @@
 //! a retry seldom gives the same results, so a COMMENT must not conflict. Such a transaction validates a *marker*
 //! instead: a key that never has a value, and that DDL deletes if it breaks that kind of dependence.
 
+use base::map::{HashMap, HashSet};
 use base::version::Version;
 use base::{Key, Span};
 use catalog::{DescriptorId, RelationKind, keys};
@@ -36,6 +37,17 @@ impl Dependence {
     }
 }
 
+/// What a transaction relies on in the catalog.
+#[derive(Default)]
+pub(super) struct Dependences {
+    /// The objects whose descriptors the commit validates, and how much of each.
+    pub planned: HashMap<DescriptorId, Dependence>,
+    /// The written tables among them, whose foreign keys have been followed.
+    pub linked: HashSet<DescriptorId>,
+    /// It writes as a role whose privileges are checked: see [`Dependence::Granted`].
+    needs_grants: bool,
+}
+
 impl Tx {
     /// Makes the commit validate the descriptors that a query depends on.
     pub fn add_plan_reads(&mut self, query: &Query) {
@@ -43,13 +55,13 @@ impl Tx {
             self.add_plan_markers(query);
         } else if query.writes {
             self.add_written_table_reads(&query.depends_on);
-        } else if !self.txn.is_relaxed() || self.skipped_table_locks {
+        } else if self.txn.validates_statement() || self.table_locks.are_skipped {
             self.add_table_reads(&query.depends_on);
         }
     }
 
     fn add_plan_markers(&mut self, query: &Query) {
-        self.needs_grants |=
+        self.dependences.needs_grants |=
             query.writes && query.depends_on.iter().any(|(id, _)| self.catalog.role_by_id(*id).is_some());
         for plan in if query.writes { query.nodes() } else { Vec::new() } {
             if let Some(table) = plan.written_table() {
@@ -84,7 +96,7 @@ impl Tx {
             self.orders_changes(table);
             let is_linked = !table.foreign_keys.is_empty() || !table.referenced_by.is_empty();
             let has_family = table.is_partition() || !table.inheritance.children.is_empty();
-            if !(is_linked || has_family) || !self.linked.insert(id) {
+            if !(is_linked || has_family) || !self.dependences.linked.insert(id) {
                 continue;
             }
             written.extend(&table.inheritance.children);
@@ -109,25 +121,25 @@ impl Tx {
     fn depend_on(&mut self, id: DescriptorId, dependence: Dependence) {
         // System tables never change, but their rows come from the catalog of the snapshot.
         if catalog::system::table_by_id(id).is_some() {
-            self.txn.has_unlisted_reads = true;
+            self.reads.has_unlisted = true;
             return;
         }
         let dependence = match dependence {
             _ if !self.uses_markers() => Dependence::Whole,
             Dependence::Write => {
                 // A writer whose privileges are checked depends on its roles, and adds these first.
-                self.needs_grants |= self.catalog.role_by_id(id).is_some();
-                if self.needs_grants { Dependence::Granted } else { Dependence::Write }
+                self.dependences.needs_grants |= self.catalog.role_by_id(id).is_some();
+                if self.dependences.needs_grants { Dependence::Granted } else { Dependence::Write }
             }
             other => other,
         };
-        let known = self.planned.get(&id).copied();
+        let known = self.dependences.planned.get(&id).copied();
         let is_new = known < Some(dependence);
         if is_new {
-            self.planned.insert(id, dependence);
+            self.dependences.planned.insert(id, dependence);
             if self.txn.keeps_snapshot() {
                 // After a rewrite the rows have other keys, so the read set would not show their changes.
-                self.txn.inner().tie_snapshot_to(Span::point(keys::descriptor(id)));
+                self.txn.tie_snapshot_to(Span::point(keys::descriptor(id)));
             }
             self.txn.add_read_with(Span::point(dependence.key(id)), &self.stored.version);
         }
@@ -140,7 +152,8 @@ impl Tx {
 
     /// Nodes of earlier releases delete no markers.
     fn uses_markers(&self) -> bool {
-        self.txn.is_relaxed() && self.stored.coordinator().settings().version.is_active(Version::RELEASE_0_4)
+        !self.txn.validates_statement()
+            && self.stored.coordinator().settings().version.is_active(Version::RELEASE_0_4)
     }
 
     /// Makes this commit fail the open transactions with this dependence on an object, or a stronger one.
@@ -149,7 +162,7 @@ impl Tx {
     /// nodes of earlier releases see nothing of it.
     pub(super) fn break_dependence(&mut self, id: DescriptorId, weakest: Dependence) -> Result<()> {
         let marked = [Dependence::Read, Dependence::Lookup, Dependence::Write, Dependence::Granted];
-        marked.into_iter().filter(|it| *it >= weakest).try_for_each(|it| self.txn.delete(it.key(id)))
+        marked.into_iter().filter(|it| *it >= weakest).try_for_each(|it| self.delete(it.key(id)))
     }
 }
 

@@ -16,13 +16,13 @@ pub const SETTING: &str = "transaction_isolation";
 #[derive(Clone, Copy)]
 pub(super) struct Isolation {
     level: IsolationLevel,
-    /// REPEATABLE READ is snapshot isolation. Without `compatibility` it runs as SERIALIZABLE.
-    is_snapshot: bool,
+    /// Without `compatibility`, REPEATABLE READ runs as SERIALIZABLE.
+    in_effect: txn::Isolation,
 }
 
 impl Default for Isolation {
     fn default() -> Isolation {
-        Isolation { level: IsolationLevel::Serializable, is_snapshot: false }
+        Isolation { level: IsolationLevel::Serializable, in_effect: txn::Isolation::Serializable }
     }
 }
 
@@ -47,22 +47,25 @@ impl SessionShared {
         self.isolation.lock().level
     }
 
-    /// Whether the transaction runs as READ COMMITTED, or under snapshot isolation, which builds on that.
-    pub fn is_read_committed(&self) -> bool {
-        let Isolation { level, is_snapshot } = *self.isolation.lock();
-        is_snapshot || matches!(level, IsolationLevel::ReadCommitted | IsolationLevel::ReadUncommitted)
+    /// The level at which that is served.
+    pub fn isolation_in_effect(&self) -> txn::Isolation {
+        self.isolation.lock().in_effect
     }
 
-    /// Whether the transaction runs under snapshot isolation.
-    pub fn is_snapshot_isolation(&self) -> bool {
-        self.isolation.lock().is_snapshot
+    /// The rules of that level. They are known before the transaction begins.
+    pub fn rules(&self) -> txn::Rules {
+        self.isolation_in_effect().rules()
     }
 
     /// Sets the level. The caller has checked that it may.
     pub fn set_isolation(&self, level: IsolationLevel) {
-        let is_snapshot = level == IsolationLevel::RepeatableRead
-            && self.change_settings(|settings| settings.cached().compatibility.is_18());
-        *self.isolation.lock() = Isolation { level, is_snapshot };
+        let is_18 = || self.change_settings(|settings| settings.cached().compatibility.is_18());
+        let in_effect = match level {
+            IsolationLevel::ReadUncommitted | IsolationLevel::ReadCommitted => txn::Isolation::ReadCommitted,
+            IsolationLevel::RepeatableRead if is_18() => txn::Isolation::Snapshot,
+            IsolationLevel::RepeatableRead | IsolationLevel::Serializable => txn::Isolation::Serializable,
+        };
+        *self.isolation.lock() = Isolation { level, in_effect };
     }
 
     /// The level of a transaction that asks for none. `None` if all levels run as SERIALIZABLE.

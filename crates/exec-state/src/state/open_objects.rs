@@ -16,23 +16,27 @@ pub struct OpenObject {
 
 /// The open large objects, by their descriptors.
 #[derive(Default)]
-pub struct OpenObjects(Vec<Option<OpenObject>>);
+pub struct OpenObjects {
+    all: Vec<Option<OpenObject>>,
+    /// The transaction has called a function for large objects.
+    pub is_used: bool,
+}
 
 impl OpenObjects {
     /// Returns the lowest free descriptor. Dumps rely on the first one being 0.
     pub fn open(&mut self, object: OpenObject) -> Result<i32> {
         const OPEN_MAX: usize = 1 << 20;
-        let free = self.0.iter().position(Option::is_none).unwrap_or(self.0.len());
+        let free = self.all.iter().position(Option::is_none).unwrap_or(self.all.len());
         if free == OPEN_MAX {
             return Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, "too many large objects are open"));
         }
-        self.0.resize(self.0.len().max(free + 1), None);
-        self.0[free] = Some(object);
+        self.all.resize(self.all.len().max(free + 1), None);
+        self.all[free] = Some(object);
         Ok(free as i32)
     }
 
     pub fn get(&mut self, descriptor: i64) -> Result<&mut OpenObject> {
-        let slot = usize::try_from(descriptor).ok().and_then(|at| self.0.get_mut(at));
+        let slot = usize::try_from(descriptor).ok().and_then(|at| self.all.get_mut(at));
         slot.and_then(Option::as_mut).ok_or_else(|| {
             Error::new(sqlstate::UNDEFINED_OBJECT, format!("invalid large-object descriptor: {descriptor}"))
         })
@@ -40,18 +44,18 @@ impl OpenObjects {
 
     pub fn close(&mut self, descriptor: i64) -> Result<()> {
         self.get(descriptor)?;
-        self.0[descriptor as usize] = None;
+        self.all[descriptor as usize] = None;
         Ok(())
     }
 
     pub fn close_where(&mut self, is_closed: impl Fn(&OpenObject) -> bool) {
-        for slot in &mut self.0 {
+        for slot in &mut self.all {
             slot.take_if(|object| is_closed(object));
         }
     }
 
     /// The savepoint at this position is released: its descriptors stay open.
     pub fn release(&mut self, at: usize) {
-        self.0.iter_mut().flatten().for_each(|object| object.depth = object.depth.min(at));
+        self.all.iter_mut().flatten().for_each(|object| object.depth = object.depth.min(at));
     }
 }

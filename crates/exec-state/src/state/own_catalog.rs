@@ -171,7 +171,7 @@ impl Tx {
     /// Whether the snapshot has moved on since the catalog was read. Under READ COMMITTED, that of a cursor or of an
     /// outer statement may be older.
     pub fn has_moved(&self) -> bool {
-        self.own.base_ts < self.txn.read_ts()
+        self.own.base_ts < self.read_ts()
     }
 
     /// Before a statement is bound: if the snapshot has moved since the catalog was read, loads the catalog again, and
@@ -179,7 +179,7 @@ impl Tx {
     /// changed. Returns 40001 if its earlier DDL depends on one that has.
     pub async fn follow_catalog(&mut self) -> Result<()> {
         while self.has_moved() {
-            let as_of = self.txn.read_ts();
+            let as_of = self.read_ts();
             let committed = self.stored.at(&mut self.txn).await?;
             // C7: the node may know fewer temporary tables than this transaction.
             let base = &self.own.base;
@@ -201,12 +201,13 @@ impl Tx {
         let shared_version = self.own.base.shared_version;
         let past = TxnOptions { read_at: Some(read_ts), read_only: true, ..TxnOptions::default() };
         // Only a read of the present sees the commits of nodes whose clocks are ahead.
-        let options = if self.is_as_of { past.clone() } else { TxnOptions::default() };
+        let options = if self.is_as_of() { past.clone() } else { TxnOptions::default() };
         let mut exact = transaction::begin_exactly(&self.stored, options).await?.1;
         if exact.shared_version != shared_version {
             exact = transaction::begin_exactly(&self.stored, past).await?.1;
         }
-        if exact.shared_version == shared_version && (self.is_as_of || exact.version > self.own.base.version)
+        if exact.shared_version == shared_version
+            && (self.is_as_of() || exact.version > self.own.base.version)
         {
             self.rebase(exact)?;
         }
@@ -246,7 +247,7 @@ impl Tx {
     /// Moves the snapshot to the present, and the catalog with it. Returns 40001 if something that the transaction has
     /// read has changed.
     pub async fn move_to_present(&mut self) -> Result<()> {
-        if self.txn.inner().is_frozen() {
+        if matches!(self.txn.pin(), Some(txn::Pin::Exported { .. })) {
             return Err(datum::Error::unsupported("this statement at an exported snapshot")
                 .detail("It must see the latest commits, and an exported snapshot cannot move."));
         }
@@ -288,9 +289,9 @@ impl Tx {
             base::sometimes!("DDL followed a change of the catalog");
         }
         // Under READ COMMITTED, the tables that it has written may have new partitions and foreign keys.
-        self.linked.clear();
+        self.dependences.linked.clear();
         let former = std::mem::replace(&mut self.own.base, committed);
-        if self.txn.snapshot.catalog_queries.lock().has_version(version) {
+        if self.snapshot.catalog_queries.lock().has_version(version) {
             self.own.queried.push(former);
         }
         self.lay_changes_on_base(&self.catalog.clone());
@@ -373,8 +374,8 @@ impl Tx {
     }
 
     /// Writes a descriptor.
-    pub fn put(&mut self, id: DescriptorId, descriptor: Descriptor) -> Result<()> {
-        stored_catalog::write(&mut self.txn, id, Some(&descriptor))?;
+    pub fn put_descriptor(&mut self, id: DescriptorId, descriptor: Descriptor) -> Result<()> {
+        self.put(keys::descriptor(id), encoding::encode(&descriptor)?)?;
         let private = self.is_private(&descriptor);
         self.note_change(id, &descriptor, private);
         if !self.catalog.is_temporary(&descriptor) {
@@ -389,7 +390,7 @@ impl Tx {
     /// Writes descriptors that may need each other in any order. The caller locks their names.
     pub(crate) fn put_all(&mut self, descriptors: Vec<(DescriptorId, Descriptor)>) -> Result<()> {
         for (id, descriptor) in &descriptors {
-            stored_catalog::write(&mut self.txn, *id, Some(descriptor))?;
+            self.put(keys::descriptor(*id), encoding::encode(descriptor)?)?;
             self.note_change(*id, descriptor, false);
         }
         self.change_catalog().put_all(descriptors);
@@ -400,19 +401,19 @@ impl Tx {
     pub fn put_table(&mut self, mut table: TableDescriptor) -> Result<Arc<TableDescriptor>> {
         table.version = self.stored.next_version();
         let table = Arc::new(table);
-        self.put(table.id, Descriptor::Table(table.clone()))?;
+        self.put_descriptor(table.id, Descriptor::Table(table.clone()))?;
         Ok(table)
     }
 
     /// Removes a descriptor, and the statistics of a table.
     pub fn remove(&mut self, id: DescriptorId) -> Result<()> {
         let Some(descriptor) = self.catalog.get(id).cloned() else { return Ok(()) };
-        stored_catalog::write(&mut self.txn, id, None)?;
+        self.delete(keys::descriptor(id))?;
         let private = self.is_private(&descriptor);
         self.note_change(id, &descriptor, private);
         self.change_catalog().remove(id);
         if self.catalog.statistics(id).is_some() {
-            self.txn.delete(keys::statistics(id))?;
+            self.delete(keys::statistics(id))?;
             self.change_catalog().remove_statistics(id);
         }
         Ok(())
@@ -420,7 +421,7 @@ impl Tx {
 
     /// Writes a table's statistics, which become visible with the next version of the catalog.
     pub fn put_statistics(&mut self, id: DescriptorId, statistics: TableStatistics) -> Result<()> {
-        self.txn.put(keys::statistics(id), encoding::encode_statistics(&statistics)?)?;
+        self.put(keys::statistics(id), encoding::encode_statistics(&statistics)?)?;
         self.own.changes.analyzed.insert(id);
         self.change_catalog().put_statistics(id, Arc::new(statistics));
         Ok(())
@@ -451,7 +452,7 @@ impl Tx {
         }
         names.sort();
         names.dedup();
-        self.txn.lock(&names, for_update(wait)).await?;
+        self.lock(&names, for_update(wait)).await?;
         // The snapshot stays, because moving it would validate all rows that the statement has read.
         let Some(newest) = self.newer_catalog().await? else { return Ok(()) };
         let changes = self.own.base.changes_to(&newest);
@@ -480,18 +481,19 @@ impl Tx {
 
     /// Waits for the other transactions that change these descriptors. A replay does so before its DDL, so it wins.
     pub async fn queue_at(&mut self, contested: &[Key], wait: Duration) -> Result<()> {
-        self.txn.lock(contested, for_update(wait)).await
+        self.lock(contested, for_update(wait)).await
     }
 
     /// Before its DDL is committed: waits for others that commit DDL, and bases its changes on the newest catalog (C4).
     pub async fn lock_catalog(&mut self, wait: Duration) -> Result<()> {
+        self.before_lock().await?;
         let version = stored_catalog::lock_version_within(&mut self.txn, wait).await?;
         self.rebase_on_locked(version).await
     }
 
     async fn rebase_on_locked(&mut self, version: u64) -> Result<()> {
         if version != self.own.base.version {
-            let newest = self.stored.locked(version, self.txn.read_ts()).await?;
+            let newest = self.stored.locked(version, self.read_ts()).await?;
             self.rebase(newest)?;
         }
         self.check_lookups()?;
@@ -501,7 +503,7 @@ impl Tx {
 
     /// After [`Tx::lock_catalog`]: returns 40001 if a client's query of the catalog has another result there (C5).
     pub fn check_catalog_queries(&self, session: &StatementSession) -> Result<()> {
-        let queries = std::mem::take(&mut *self.txn.snapshot.catalog_queries.lock());
+        let queries = std::mem::take(&mut *self.snapshot.catalog_queries.lock());
         let holds = |former: &Arc<Snapshot>| queries.hold(former, &self.own.base, session);
         let is_valid = !self.has_shared_ddl() || self.own.queried.iter().all(holds);
         if is_valid { Ok(()) } else { Err(changed_concurrently()) }
@@ -510,6 +512,7 @@ impl Tx {
     /// Writes its changes of the catalog as the next version. Returns the catalog of that version.
     pub(super) async fn publish(&mut self, node: &Node) -> Result<Arc<Snapshot>> {
         if !self.own.is_newest {
+            self.before_lock().await?;
             let version = stored_catalog::lock_version(&mut self.txn).await?;
             self.rebase_on_locked(version).await?;
         }

@@ -43,7 +43,7 @@ impl StatementSession {
             rights: self.rights.clone(),
             format: self.format.clone(),
             has_written: self.has_written,
-            read_ts: self.snapshot.as_ref().filter(|_| is_fixed).map(|snapshot| *snapshot.read_ts.lock()),
+            read_ts: self.snapshot.as_ref().filter(|_| is_fixed).map(|snapshot| snapshot.read_ts()),
         }
     }
 }

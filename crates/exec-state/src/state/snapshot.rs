@@ -51,7 +51,7 @@ impl SessionShared {
 /// The read timestamp, for the result of the current statement.
 fn show(snapshot: &SharedSnapshot) -> Timestamp {
     snapshot.is_shown.store(true, Ordering::Relaxed);
-    *snapshot.read_ts.lock()
+    snapshot.read_ts()
 }
 
 /// What SET TRANSACTION SNAPSHOT takes for a timestamp.

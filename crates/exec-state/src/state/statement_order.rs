@@ -126,7 +126,7 @@ impl Tx {
         }
         self.has_moved()
             && self.stored.coordinator().settings().version.is_active(Version::RELEASE_0_4)
-            && self.stored.known_at(self.txn.read_ts()).is_none_or(|catalog| has_slots(&catalog))
+            && self.stored.known_at(self.read_ts()).is_none_or(|catalog| has_slots(&catalog))
     }
 
     /// Notes the next change, before the row is written (SO2). [`Tx::orders_changes`] has returned `true`.
@@ -140,7 +140,7 @@ impl Tx {
             | RowWrite::DeferredUpdate(key) => (key, Role::Whole),
         };
         let storage = table.storage_id;
-        let rollbacks = if planted::on(Bug::RunOutlastsRollback) { 0 } else { self.txn.rollbacks };
+        let rollbacks = if planted::on(Bug::RunOutlastsRollback) { 0 } else { self.writes.rollbacks };
         let run = Run { storage, written_descriptors: self.written_descriptors().len(), rollbacks };
         let is_greatest = self.order.raise_greatest(storage, key);
         if is_greatest && role == Role::Whole {
@@ -164,7 +164,7 @@ impl Tx {
         // A batch is noted before it is written, so the buffer may still have the row that gives up this key.
         let is_free = matches!(write, RowWrite::SplitInsert(_));
         let overwritten = own.as_ref().map(|value| value.as_deref().filter(|_| !is_free));
-        let time = self.txn.read_ts().wall;
+        let time = self.read_ts().wall;
         self.write_note(RowNote { step, role, overwritten }.keys(key, time))?;
         if let (Role::OldKey, RowWrite::Update { to, .. }) = (role, write) {
             self.order.raise_greatest(storage, to);
@@ -195,7 +195,7 @@ impl Tx {
     /// Writes a transactional message as the next step.
     pub fn emit_message(&mut self, database: DescriptorId, message: &Message) -> Result<()> {
         let step = self.order.take_step();
-        message.keys(database, self.txn.id(), step).into_iter().try_for_each(|key| self.txn.delete(key))
+        message.keys(database, self.txn.id(), step).into_iter().try_for_each(|key| self.delete(key))
     }
 
     /// Before the commit: notes that a subscription has received its changes from elsewhere.
@@ -246,11 +246,11 @@ impl Tx {
     }
 
     fn own_write(&mut self, key: &Key) -> Result<Option<Option<bytes::Bytes>>> {
-        self.txn.inner().own_write(key).map_err(|error| from_txn(&error))
+        self.txn.own_write(key).map_err(|error| from_txn(&error))
     }
 
     /// Notes do not count as writes of rows.
     fn write_note(&mut self, parts: Vec<Key>) -> Result<()> {
-        parts.into_iter().try_for_each(|key| self.txn.inner().delete(key)).map_err(|error| from_txn(&error))
+        parts.into_iter().try_for_each(|key| self.txn.delete(key)).map_err(|error| from_txn(&error))
     }
 }

@@ -25,7 +25,7 @@ impl Tx {
         if event == TableEvent::Rewritten {
             self.order.forbid_runs(table.storage_id);
         }
-        self.txn.delete(event.key(table.database, table.id))
+        self.delete(event.key(table.database, table.id))
     }
 
     /// Before a commit with DDL, when no row can change any more: notes the rewritten tables whose rows it has changed too.
@@ -34,7 +34,7 @@ impl Tx {
             self.changed().filter(|id| shared.counters.in_transaction(*id, Counter::Changes) > 0).collect();
         for table in changed {
             if self.txn.is_written_after(&TableEvent::Rewritten.key(shared.database, table), 0)? {
-                self.txn.delete(TableEvent::ChangedBesideRewrite.key(shared.database, table))?;
+                self.delete(TableEvent::ChangedBesideRewrite.key(shared.database, table))?;
             }
         }
         Ok(())

@@ -102,7 +102,7 @@ async fn commit_empty_version(stored: &StoredCatalog) -> Result<()> {
     let (mut txn, _) = transaction::begin(stored, TxnOptions::default()).await?;
     let version = stored_catalog::lock_version(&mut txn).await?;
     stored_catalog::publish(&mut txn, version, &BTreeSet::new())?;
-    txn.commit().await.map(drop)
+    txn.commit().await.map(drop).map_err(crate::error::from_commit)
 }
 
 /// C6: whether only the sessions of these temporary schemas can use a descriptor. Types and routines do not count, because

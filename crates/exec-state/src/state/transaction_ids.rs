@@ -124,7 +124,7 @@ impl StatementSession {
             .snapshot
             .as_ref()
             .ok_or_else(|| Error::unsupported("pg_current_snapshot() in this place"))?;
-        let read_ts = *snapshot.read_ts.lock();
+        let read_ts = snapshot.read_ts();
         let known = snapshot.ids.lock().clone().filter(|(known_ts, _)| *known_ts == read_ts);
         if let Some((_, bytes)) = known {
             return Ok(bytes);

@@ -21,10 +21,9 @@ use datum::{Error, Result};
 use parking_lot::Mutex;
 use proto::BoxFuture;
 use table_locks::{Barrier, Barriers, Mode, Owner, RequestId, conflict};
-use txn::{FailureKind, RetryPolicy, TxnOptions};
+use txn::{FailureKind, RetryPolicy, Transaction, TxnOptions};
 
-use crate::error::{corrupt, from_txn};
-use crate::kv::Txn;
+use crate::error::corrupt;
 use crate::stored_catalog::{self, StoredCatalog};
 
 const FORMAT: u8 = 1;
@@ -94,9 +93,9 @@ impl StoredBarriers {
         self.known.lock().iter().find(|(known, _)| *known == version).map(|(_, all)| all.clone())
     }
 
-    async fn begin(&self, options: TxnOptions) -> Result<Txn> {
+    async fn begin(&self, options: TxnOptions) -> Result<Transaction> {
         let begun = self.catalog.coordinator().wait_begin(options).await;
-        let mut txn = Txn::new(begun.map_err(|error| from_txn(&error))?);
+        let mut txn = begun?;
         txn.begin_statement()?;
         Ok(txn)
     }
@@ -123,14 +122,14 @@ impl StoredBarriers {
         for barrier in set.iter().filter(|barrier| !standing.contains(barrier)) {
             let mode = MODES.iter().position(|mode| *mode == barrier.mode);
             let mode = mode.ok_or_else(|| Error::internal("a weak lock has no barrier"))?;
-            txn.put(key(barrier), vec![FORMAT, mode as u8])?;
+            txn.put(key(barrier), vec![FORMAT, mode as u8].into())?;
         }
         for barrier in lift.iter().filter(|barrier| standing.contains(barrier)) {
             txn.delete(key(barrier))?;
         }
         if txn.has_writes() {
             stored_catalog::publish(&mut txn, version, &BTreeSet::new())?;
-            txn.commit().await?;
+            txn.commit().await.map_err(crate::error::from_commit)?;
         }
         Ok(None)
     }
@@ -146,7 +145,7 @@ impl Barriers for StoredBarriers {
     }
 }
 
-async fn read_all(txn: &mut Txn) -> Result<Vec<Barrier>> {
+async fn read_all(txn: &mut Transaction) -> Result<Vec<Barrier>> {
     let rows = txn.scan_now(Span::prefix(keys::barriers())).await?;
     let unknown = || corrupt("the barrier of a table lock has an unknown format");
     rows.iter().map(|(key, value)| decode(key, value).ok_or_else(unknown)).collect()

@@ -33,7 +33,7 @@ impl Locker<'_> {
         let free_ts = loop {
             let (present, catalog) =
                 crate::state::transaction::begin(&self.node.catalog, TxnOptions::default()).await?;
-            let read_ts = present.read_ts();
+            let read_ts = present.snapshot_ts();
             let standing = self.node.barriers.at(catalog.shared_version, read_ts).await?;
             let stopped = locks.iter().find_map(|&(table, mode)| {
                 Some((*standing.iter().find(|barrier| barrier.stops(owner, table, mode))?, mode))
@@ -45,9 +45,9 @@ impl Locker<'_> {
             }
         };
         for (table, _) in locks {
-            self.tx.guarded.insert(*table);
+            self.tx.table_locks.guarded.insert(*table);
             for span in barriers::guard_spans(*table, owner) {
-                self.tx.txn.inner().add_later_read(span, &self.node.catalog.version, free_ts);
+                self.tx.txn.add_later_read(span, &self.node.catalog.version, free_ts);
             }
         }
         Ok(true)

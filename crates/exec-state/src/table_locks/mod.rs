@@ -24,7 +24,7 @@ pub use statement::WeakLocks;
 pub use table_locks::{Fence, Mode, Noted, Wait};
 
 use crate::conflict::serialization_failure;
-use crate::error::{is_retryable, lock_timeout};
+use crate::error::lock_timeout;
 use crate::node::Node;
 use crate::planted::{self, Bug};
 use crate::state::{SessionShared, Tx};
@@ -70,7 +70,7 @@ impl Locker<'_> {
     /// # Errors
     /// 55P03, 40P01, or 40001 if the snapshot cannot move. Under [`Fence::Explicit`] it stays then.
     pub async fn lock(&mut self, locks: &[(DescriptorId, Mode)], wait: Wait, fence: Fence) -> Result<bool> {
-        if !self.node.version.is_active(Version::RELEASE_0_3) || self.tx.is_as_of || self.tx.is_detached {
+        if !self.node.version.is_active(Version::RELEASE_0_3) || self.tx.is_as_of() || self.tx.is_detached {
             return Ok(false);
         }
         let (session, committed) = (&self.shared.table_locks, self.node.catalog.latest());
@@ -110,10 +110,10 @@ impl Locker<'_> {
     /// [`Locker::finish_weak`] must follow. `runs`: the statement is about to run. Only then it adds its guards,
     /// because its snapshot may be a later one than at its binding.
     pub fn begin_weak(&mut self, weak: &WeakLocks, runs: bool) -> Option<Noted> {
-        if weak.locks.is_empty() || self.tx.is_as_of || self.tx.is_detached {
+        if weak.locks.is_empty() || self.tx.is_as_of() || self.tx.is_detached {
             return None;
         }
-        let noted = self.shared.table_locks.note(&weak.locks, self.tx.txn.read_ts());
+        let noted = self.shared.table_locks.note(&weak.locks, self.tx.read_ts());
         if noted != Noted::Held {
             return Some(noted);
         }
@@ -122,7 +122,7 @@ impl Locker<'_> {
         }
         let known = &self.node.barriers;
         for (table, spans) in &weak.guards {
-            if self.tx.guarded.contains(table) {
+            if self.tx.table_locks.guarded.contains(table) {
                 continue;
             }
             if self.tx.has_moved()
@@ -163,14 +163,14 @@ impl Locker<'_> {
     pub async fn finish_reading(&mut self, weak: &WeakLocks, noted: Noted) -> Result<()> {
         if noted == Noted::HeldLate {
             // The client may have been told the columns, and nothing has kept them from changing since.
-            return match self.tx.skipped_table_locks {
+            return match self.tx.table_locks.are_skipped {
                 true => Ok(()),
                 false => self.finish_weak(weak, noted, Wait::Block, false).await,
             };
         }
-        self.tx.skipped_table_locks = true;
+        self.tx.table_locks.are_skipped = true;
         let session = &self.shared.table_locks;
-        if session.note_to_read(&weak.locks, self.tx.txn.read_ts()) != Noted::Blocked {
+        if session.note_to_read(&weak.locks, self.tx.read_ts()) != Noted::Blocked {
             return Ok(());
         }
         {
@@ -226,7 +226,8 @@ impl Locker<'_> {
     /// since. Returns `false` if a [`Wait::Drain`] has ended first.
     async fn guard(&mut self, locks: &[(u32, Mode)], options: Options) -> Result<bool> {
         let owner = self.shared.table_locks.owner();
-        let is_open = |(table, mode): &&(u32, Mode)| needs_guard(*mode) && !self.tx.guarded.contains(table);
+        let is_open =
+            |(table, mode): &&(u32, Mode)| needs_guard(*mode) && !self.tx.table_locks.guarded.contains(table);
         let open: Vec<(u32, Mode)> = locks.iter().filter(is_open).copied().collect();
         if self.tx.txn.keeps_snapshot() && !open.is_empty() {
             return Box::pin(self.guard_in_present(&open, options)).await;
@@ -255,7 +256,7 @@ impl Locker<'_> {
     }
 
     fn add_guard(&mut self, table: u32, spans: [base::Span; 2]) {
-        if self.tx.guarded.insert(table) && !planted::on(Bug::WriterIgnoresBarrier) {
+        if self.tx.table_locks.guarded.insert(table) && !planted::on(Bug::WriterIgnoresBarrier) {
             for span in spans {
                 self.tx.txn.add_read_with(span, &self.node.catalog.version);
             }
@@ -265,13 +266,13 @@ impl Locker<'_> {
     /// The barriers in the transaction's snapshot.
     async fn standing(&mut self) -> Result<Arc<[table_locks::Barrier]>> {
         self.tx.follow_catalog().await?;
-        self.node.barriers.at(self.tx.catalog.shared_version, self.tx.txn.read_ts()).await
+        self.node.barriers.at(self.tx.catalog.shared_version, self.tx.read_ts()).await
     }
 
     async fn move_or_conflict(&mut self) -> Result<()> {
-        let before = self.tx.txn.read_ts();
+        let before = self.tx.read_ts();
         self.tx.txn.catch_up().await?;
-        if self.tx.txn.read_ts() == before { Err(serialization_failure()) } else { Ok(()) }
+        if self.tx.read_ts() == before { Err(serialization_failure()) } else { Ok(()) }
     }
 
     /// Moves the snapshot to the present, unless something that the transaction has read has changed. It can still
@@ -288,14 +289,14 @@ impl Locker<'_> {
         if self.tx.txn.keeps_snapshot() {
             Box::pin(self.try_catch_up()).await
         } else {
-            self.tx.txn.catch_up().await
+            Ok(self.tx.txn.catch_up().await?)
         }
     }
 
     async fn try_catch_up(&mut self) -> Result<()> {
         match self.tx.txn.catch_up().await {
-            Err(error) if is_retryable(&error) => Ok(()),
-            moved => moved,
+            Err(error) if error.is_retryable() => Ok(()),
+            moved => Ok(moved?),
         }
     }
 

@@ -93,7 +93,7 @@ async fn within_domain(rows: Vec<Datum>, domain: ColumnType, cx: &mut Cx<'_>) ->
 /// Returns 55006 if a function has changed how a table of the calling query is stored. The query would go on with the
 /// old columns and indexes.
 fn check_tables_in_use(cx: &mut Cx<'_>) -> Result<()> {
-    let (before, now) = (&cx.state.session.catalog.snapshot, &cx.txn.tx().catalog);
+    let (before, now) = (&cx.state.session.catalog.snapshot, &cx.tx.catalog);
     let Some(query) = cx.state.calls.query.as_ref().filter(|_| before.local != now.local) else {
         return Ok(());
     };

@@ -70,7 +70,7 @@ impl Session {
             }
             self.fire(FiringEvent { event, tag, rows: Vec::new() }).await?;
             let (tx, _) = self.parts()?;
-            tx.txn.begin_statement()?;
+            tx.begin_statement()?;
             tx.follow_catalog().await
         })
     }

@@ -273,10 +273,10 @@ impl<'a> Frame<'a> {
         // Other statements than queries have savepoints and transactions of their own.
         let suspended = if planned.bound.query.is_none() { self.suspend_checks().await? } else { None };
         if self.checks_before_snapshot(|catalog| planned.may_read(catalog)) {
-            self.session.parts()?.0.txn.settle_checks().await?;
+            self.session.parts()?.0.settle_checks().await?;
         }
         self.begin_statement()?;
-        if self.volatile && self.session.parts()?.0.txn.is_read_committed() {
+        if self.volatile && !self.session.parts()?.0.txn.rules().moves_snapshot() {
             Box::pin(self.follow_snapshot(planned)).await?;
         }
         let may_commit = self.session.nesting.may_commit;
@@ -308,7 +308,7 @@ impl<'a> Frame<'a> {
         };
         let changed: Vec<_> = before.changes_to(&tx.catalog).iter().map(|change| change.id).collect();
         match query.depends_on.iter().find(|(id, _)| changed.contains(id)) {
-            Some((id, _)) => Err(tx.txn.conflict_at(catalog::keys::descriptor(*id))),
+            Some((id, _)) => Err(tx.conflict_at(catalog::keys::descriptor(*id)).into()),
             None => Ok(()),
         }
     }
@@ -345,14 +345,14 @@ impl<'a> Frame<'a> {
     /// as a mutex, so a later statement that reads must see what the last holder has committed (W4).
     fn checks_before_snapshot(&self, may_read: impl FnOnce(&Snapshot) -> bool) -> bool {
         let Some(tx) = self.session.tx.as_ref().filter(|_| self.volatile) else { return false };
-        tx.txn.has_postponed() && tx.txn.is_read_committed() && may_read(&tx.catalog)
+        tx.has_postponed() && !tx.txn.rules().moves_snapshot() && may_read(&tx.catalog)
     }
 
     fn begin_statement(&mut self) -> Result<()> {
         let (tx, _) = self.session.parts()?;
         match self.caller.filter(|_| !self.volatile) {
             Some(mark) => tx.txn.resume_statement(mark),
-            None => tx.txn.begin_statement()?,
+            None => tx.begin_statement()?,
         }
         Ok(())
     }
@@ -375,7 +375,7 @@ impl<'a> Frame<'a> {
             result = Box::pin(self.eval_waiting(operation, expr, params, &mut state)).await;
         }
         if let Some(tx) = &mut self.session.tx {
-            tx.notifications.append(&mut session.notifications.lock());
+            tx.effects.notifications.append(&mut session.notifications.lock());
         }
         self.state = Some((versions, state));
         result
@@ -394,7 +394,7 @@ impl<'a> Frame<'a> {
             })
         };
         if self.checks_before_snapshot(may_read) {
-            self.session.parts()?.0.txn.settle_checks().await?;
+            self.session.parts()?.0.settle_checks().await?;
         }
         self.begin_statement()?;
         let session = &mut *self.session;
@@ -481,27 +481,27 @@ impl<'a> Frame<'a> {
         Ok(Outcome { columns, rows: batches.into_iter().flat_map(Batch::into_rows).collect(), count })
     }
 
-    /// See [`exec_state::kv::Txn::begin_checks`].
+    /// See [`exec_state::state::Tx::begin_checks`].
     pub fn begin_checks(&mut self) -> Option<CheckScope> {
         let shared = &self.session.shared;
-        self.session.tx.as_mut()?.txn.begin_checks(|| shared.routines.call_stack.depth())
+        self.session.tx.as_mut()?.begin_checks(|| shared.routines.call_stack.depth())
     }
 
-    /// See [`exec_state::kv::Txn::end_checks`].
+    /// See [`exec_state::state::Tx::end_checks`].
     pub async fn end_checks(&mut self, scope: CheckScope, failure: Option<Error>) -> Result<()> {
         let Some(tx) = &mut self.session.tx else { return Ok(()) };
-        tx.txn.end_checks(scope, failure).await
+        tx.end_checks(scope, failure).await
     }
 
-    /// See [`exec_state::kv::Txn::suspend_checks`].
+    /// See [`exec_state::state::Tx::suspend_checks`].
     pub async fn suspend_checks(&mut self) -> Result<Option<SuspendedScope>> {
         let Some(tx) = &mut self.session.tx else { return Ok(None) };
-        tx.txn.suspend_checks().await.map(Some)
+        tx.suspend_checks().await.map(Some)
     }
 
     pub fn resume_checks(&mut self, suspended: Option<SuspendedScope>) {
         if let (Some(tx), Some(suspended)) = (&mut self.session.tx, suspended) {
-            tx.txn.resume_checks(suspended);
+            tx.resume_checks(suspended);
         }
     }
 

@@ -42,7 +42,7 @@ impl Session {
         if self.shared.builds.is_used() {
             Box::pin(self.shared.builds.ended()).await;
         }
-        if self.tx.as_mut().is_none_or(|tx| std::mem::take(&mut tx.txn.is_unlocking))
+        if self.tx.as_mut().is_none_or(|tx| std::mem::take(&mut tx.row_locks.is_unlocking))
             && let Some(txn) = self.shared.txn()
         {
             self.node.coordinator.unlocked(txn).await;

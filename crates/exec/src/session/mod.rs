@@ -5,67 +5,36 @@
 //!                  │ statements and parameters       prepared statements, portals        portal.rs
 //!                  ▼
 //!                run.rs: execute, send results           planning: plan.rs, after a conflict: replay/
-//!                  │ transactions: control.rs, commit.rs   settings, cursors …: utility.rs, cursor.rs
+//!                  │ BEGIN … COMMIT: transaction/, locks/    settings, cursors …: statements/
 //!                  ▼
 //!                operators, dml, ddl, copy
 //! ```
 //!
 //! Outside of BEGIN … COMMIT, a simple query string is one implicit transaction, and so are all messages up to a Sync.
 
-mod as_of;
-mod audit;
-mod backup_names;
-mod catalog_changes;
-mod causality;
-mod commit;
-mod connection_test;
-mod control;
-mod counted;
-mod cursor;
 mod custom_plan;
-mod ddl_locks;
-mod escalation;
 mod event_triggers;
-mod explain;
-mod exported_snapshot;
 mod frame;
-mod fresh_snapshot;
-mod function_call;
-mod isolation;
-mod job_request;
-mod jobs;
 mod kept_memory;
 mod limits;
-mod listen;
-mod lock_table;
-mod lost_locks;
-mod multi_range;
+mod locks;
 mod nested;
 mod observe;
-mod online;
 mod output;
 mod owner;
-mod past_source;
 mod plan;
-mod point_read;
 mod portal;
 mod portal_rows;
 mod prepared_statements;
 mod privileges;
-mod procedures;
-mod ranges;
-mod refresh;
 mod replay;
 mod replica;
 mod replica_identity;
 mod replication;
-mod restart;
 mod routine_settings;
 mod run;
-mod single_row;
-mod subscriptions;
-mod table_locks;
-mod utility;
+mod statements;
+mod transaction;
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -95,7 +64,6 @@ use txn::FirstAttempt;
 pub(crate) use self::replay::NullSink;
 use crate::copy::from::CopyIn;
 
-use as_of::SuspendedTx;
 pub(crate) use frame::{Frame, Outcome, PlannedStatement};
 pub(crate) use nested::NestedSession;
 pub(crate) use output::Output;
@@ -105,6 +73,7 @@ use replay::Log;
 pub use replica::{ReplicaSession, ReplicaTable};
 use run::Run;
 pub(crate) use run::cancellable;
+use transaction::as_of::SuspendedTx;
 
 /// The state of one client connection, without the connection itself.
 pub struct Session {
@@ -137,8 +106,8 @@ pub struct Session {
     /// The COPY FROM STDIN under way.
     copy: Option<CopyIn>,
     /// Its job and its statistics. They outlast a retry of the transaction.
-    copying: Option<Box<counted::Copying>>,
-    writing: multi_range::WritingStatements,
+    copying: Option<Box<observe::counted::Copying>>,
+    writing: observe::multi_range::WritingStatements,
     /// The steps of the transaction, which are replayed after a conflict.
     log: Log,
     /// The non-deterministic values that the current statement got.
@@ -150,13 +119,13 @@ pub struct Session {
     /// The catalog as the session saw it last, and the versions that it belongs to.
     catalog: Option<(BoundVersions, SessionCatalog, Arc<Rights>)>,
     /// What the audit log still needs about the transaction.
-    trail: audit::Trail,
+    trail: observe::audit::Trail,
     /// Records statements for the slow-statement log and for traces.
-    observer: observe::Observer,
+    observer: observe::recording::Observer,
     /// The reported settings that the client knows, and the settings' generation at that time.
     reported: (u64, Vec<(&'static str, String)>),
     /// What goes on if the current statement is stopped now.
-    outstanding: Option<jobs::Outstanding>,
+    outstanding: Option<statements::jobs::Outstanding>,
     /// The routine that it is running.
     nesting: nested::Nesting,
     /// It runs routines for a statement of the client's session.
@@ -213,7 +182,7 @@ impl Session {
         settings: exec_state::settings::Settings,
     ) -> Session {
         let reported = (settings.generation, settings.reported());
-        let observer = observe::Observer::new(settings.cached());
+        let observer = observe::recording::Observer::new(settings.cached());
         let shared = Arc::new(SessionShared::new(
             backend_pid,
             secret,
@@ -264,7 +233,7 @@ impl Session {
             autocommit: false,
             queue: VecDeque::new(),
             catalog: None,
-            trail: audit::Trail::default(),
+            trail: observe::audit::Trail::default(),
             observer: Default::default(),
             reported: (0, Vec::new()),
             outstanding: None,

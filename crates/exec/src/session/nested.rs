@@ -51,13 +51,13 @@ impl<'a> NestedSession<'a> {
             None => Box::new(new_session(cx)?),
         };
         // They come before those of the routine.
-        cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
+        cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
         let Calls { wrote, session: slot, .. } = &mut cx.state.calls;
         let Some(to) = slot.get_mut().insert(session).downcast_mut::<Session>() else {
             return Err(Error::internal("the nested session of a statement has another type"));
         };
-        let (writes_before, catalog_before) = (cx.txn.writes, cx.txn.tx().catalog.local);
-        let mut nested = NestedSession { from: cx.txn.reborrow(), to, wrote, writes_before, catalog_before };
+        let (writes_before, catalog_before) = (cx.tx.writes.count, cx.tx.catalog.local);
+        let mut nested = NestedSession { from: cx.tx.reborrow(), to, wrote, writes_before, catalog_before };
         nested.swap();
         Ok(nested)
     }
@@ -80,20 +80,20 @@ impl<'a> NestedSession<'a> {
 impl Drop for NestedSession<'_> {
     fn drop(&mut self) {
         self.swap();
-        *self.wrote |=
-            self.from.writes != self.writes_before || self.from.tx().catalog.local != self.catalog_before;
+        *self.wrote |= self.from.writes.count != self.writes_before
+            || self.from.tx().catalog.local != self.catalog_before;
     }
 }
 
 fn new_session(cx: &mut Cx<'_>) -> Result<Session> {
-    let (outer, calls, tx) = (&cx.state.session, &cx.state.calls, &*cx.txn.tx());
+    let (outer, calls, tx) = (&cx.state.session, &cx.state.calls, &*cx.tx.tx());
     let vacant = tx.vacant()?;
     let mut session = Session::new(cx.node.clone(), outer.shared.clone(), cx.state.memory.clone());
     session.is_nested = true;
     session.nesting.depth = calls.depth;
     (session.block, session.tx) = (Block::Explicit, Some(vacant));
     session.began = outer.transaction_ts;
-    session.read_at = tx.is_as_of.then(|| tx.txn.read_ts());
+    session.read_at = tx.is_as_of().then(|| tx.read_ts());
     session.recorded = outer.recorded.nested();
     // Only what `Situation::read_locking` reads: the client's session logs and replays the statement.
     session.log.wanted = !matches!(outer.read_locking, ReadLocking::Nothing);

@@ -134,7 +134,7 @@ impl Session {
         let may_move = self.block == Block::Explicit && unknown.contains(&code);
         let Some(tx) = self.tx.as_mut().filter(|_| may_move) else { return Ok(false) };
         let before = tx.catalog.version;
-        tx.txn.catch_up_if_possible().await?;
+        tx.catch_up_if_possible().await?;
         tx.follow_catalog().await?;
         Ok(tx.catalog.version != before)
     }
@@ -173,7 +173,7 @@ impl Session {
             self.cancellable(|| sql::bind_in_routine(parsed, &session.catalog, &context, &names))?
         };
         let bytes = base::heap::growth_since(heap_before);
-        let as_owner = super::refresh::bind_as_owner(&statement, &session)?;
+        let as_owner = super::statements::refresh::bind_as_owner(&statement, &session)?;
         let (mut statement, uses, rights) = as_owner.unwrap_or((statement, uses, session.rights.clone()));
         if matches!(statement, Statement::CreateView(_) | Statement::Policy(_))
             && uses.tables.iter().any(|used| system_views::is_reported(used.table))
@@ -244,7 +244,7 @@ impl Session {
         let own = &self.shared.temporary_commits;
         match &self.tx {
             Some(tx) => {
-                let present = if tx.is_as_of { own.plan_version(&self.node.catalog.latest()) } else { 0 };
+                let present = if tx.is_as_of() { own.plan_version(&self.node.catalog.latest()) } else { 0 };
                 let (version, local, analyzed) =
                     (own.plan_version(&tx.catalog), tx.catalog.local, tx.catalog.analyzed);
                 BoundVersions { version, local, present, analyzed, settings }
@@ -295,7 +295,7 @@ impl Session {
             | Statement::ShowRanges { .. }
             | Statement::ShowRangeLog
             | Statement::ShowRegions(_)
-            | Statement::ShowZone(_) => (Some(super::ranges::fields(&statement)), Vec::new()),
+            | Statement::ShowZone(_) => (Some(super::statements::ranges::fields(&statement)), Vec::new()),
             Statement::Job(job) => (exec_state::job_rows::fields(&job.command), job.params.clone()),
             Statement::Fetch { name, only_move: false, .. } => {
                 (Box::pin(self.portal_fields(name)).await?, Vec::new())

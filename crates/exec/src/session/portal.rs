@@ -17,8 +17,8 @@ use sql::statement::CopyWhat;
 use sql::{Parsed, Statement, StatementKind};
 use txn::StatementMark;
 
-use super::point_read::PointRead;
 use super::portal_rows::PortalRows;
+use super::statements::point_read::PointRead;
 
 /// A prepared statement.
 pub(super) struct Prepared {

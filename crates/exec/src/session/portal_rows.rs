@@ -19,7 +19,7 @@ use exec_state::changefeeds::FeedRows;
 use exec_state::node::Node;
 
 use super::portal::Bound;
-use super::restart::{self, RowLimit};
+use super::transaction::restart::{self, RowLimit};
 
 base::threshold! {
     /// Under READ COMMITTED, a query can run again until its rows have this size.
@@ -256,7 +256,7 @@ impl PortalRows {
         let writes = self.bound.query.as_ref().is_some_and(|query| query.writes && !query.ctes.is_empty());
         while writes && self.make(u64::MAX, Some(tx.reborrow()), node).await?.is_some() {}
         if let Some(source) = self.source.take() {
-            tx.tx().notifications.append(&mut source.state.session.notifications.lock());
+            tx.tx().effects.notifications.append(&mut source.state.session.notifications.lock());
         }
         Ok(())
     }
@@ -321,7 +321,7 @@ impl PortalRows {
             let bytes = if running.writes() { LOCKED_BYTES_HELD.get() } else { BYTES_HELD.get() };
             let first =
                 Box::pin(restart::first_rows(running, RowLimit { rows: wanted, bytes }, &mut cx)).await?;
-            cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
+            cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
             if first.is_complete {
                 self.source = None;
             }
@@ -330,7 +330,7 @@ impl PortalRows {
         }
         let batch = running.next(&mut cx).await?;
         // The portal may be closed before its last row.
-        cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
+        cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
         if batch.is_none() {
             self.source = None;
         }

@@ -86,7 +86,7 @@ impl ReplicaSession {
             session.block = Block::Explicit;
             session.log.bar("the changes of a subscription");
             session.ensure_tx().await?;
-            session.parts()?.0.deferred.lock().set(None, true);
+            session.parts()?.0.effects.deferred.lock().set(None, true);
             Ok(())
         })
     }
@@ -109,7 +109,7 @@ impl ReplicaSession {
     /// # Errors
     /// If there is none.
     pub fn txn(&mut self) -> Result<&mut Transaction> {
-        Ok(self.0.0.parts()?.0.txn.inner())
+        Ok(&mut self.0.0.parts()?.0.txn)
     }
 
     /// Shows the first copy of a table in pg_stat_progress_copy.
@@ -162,7 +162,7 @@ impl ReplicaSession {
                 let mut cx = Cx::new(&mut *tx, &mut state, node);
                 replica::write(copy_of(&bound)?, changes, &mut cx).await?
             };
-            tx.notifications.append(&mut state.session.notifications.lock());
+            tx.effects.notifications.append(&mut state.session.notifications.lock());
             session.flush_notices(&mut NullSink).await;
             Ok(inserted)
         })
@@ -197,7 +197,7 @@ impl ReplicaSession {
         let session = &mut self.0.0;
         session.recorded = Arc::default();
         let (tx, _) = session.parts()?;
-        tx.txn.begin_statement()?;
+        tx.begin_statement()?;
         if tx.has_moved() {
             tx.follow_catalog().await?;
         }

@@ -133,7 +133,7 @@ impl Session {
             self.shared.cancel.end();
             if let Some(tx) = self.tx.as_mut().filter(|_| self.block == Block::Explicit) {
                 tx.txn.note_pause();
-                if let Some(fencing) = tx.txn.fence_exported_snapshot() {
+                if let Some(fencing) = tx.fence_exported_snapshot() {
                     fencing.await;
                 }
             }
@@ -262,7 +262,7 @@ impl Session {
             if let Some(pushed) = pushed {
                 match Box::pin(self.run_pushed(portal, pushed, output)).await {
                     Err(error)
-                        if super::single_row::must_run_at_gateway(&error)
+                        if super::statements::single_row::must_run_at_gateway(&error)
                             && self.shared.advisory.rewind() =>
                     {
                         self.recorded.rewind()
@@ -328,14 +328,14 @@ impl Session {
                 self.renew_snapshot()?;
             }
             if !self.log.contested.is_empty()
-                && matches!(kind, StatementKind::Ddl(_) | StatementKind::Utility("DO"))
+                && matches!(kind, StatementKind::Ddl(_) | StatementKind::Utility(sql::Utility::Do))
             {
                 Box::pin(self.queue_for_replay()).await?;
             }
             if let Some(tx) = &mut self.tx {
                 match portal.sees {
                     Some(mark) => tx.txn.resume_statement(mark),
-                    None => tx.txn.begin_statement()?,
+                    None => tx.begin_statement()?,
                 }
                 if tx.has_moved() {
                     Box::pin(tx.follow_catalog()).await?;
@@ -400,7 +400,7 @@ impl Session {
         };
         if let Some(tx) = &mut self.tx {
             tx.add_plan_reads(&query);
-            if tx.is_as_of {
+            if tx.is_as_of() {
                 Box::pin(self.check_rows_are_kept(&query)).await?;
             }
         }
@@ -443,7 +443,7 @@ impl Session {
         let tx = tx.ok_or_else(|| Error::internal("a query runs without a transaction"))?;
         let mut cx = Cx::new(tx, &mut state, &self.node);
         let (rows, memory) = run_to_end(&mut running, &mut cx).await?;
-        cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
+        cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
         if bound.fields.is_none() {
             output.no_columns();
             return Ok(Some(Completion::Done(format!("{} {}", kind.command_tag(), state.affected))));
@@ -550,9 +550,9 @@ impl Session {
             let may_defer = self.situation().defers_counters();
             if let Some(tx) = &mut self.tx {
                 self.shared.set_txn(tx.txn.id());
-                tx.txn.follow(self.last.take());
-                tx.txn.may_defer = may_defer;
-                tx.txn.set_read_committed(self.shared.is_read_committed());
+                tx.row_locks.last_txn = self.last.take();
+                tx.writes.defers_nothing = !may_defer;
+                tx.txn.set_isolation(self.shared.isolation_in_effect());
             }
         }
         Ok(())
@@ -564,7 +564,7 @@ impl Session {
             self.follow_privileges().await;
         }
         let mut tx = self.new_tx(first, moment).await?;
-        if tx.is_as_of && !self.shared.is_read_only() {
+        if tx.is_as_of() && !self.shared.is_read_only() {
             self.adopt_imported_snapshot(&mut tx).await?;
         }
         self.tx = Some(tx);
@@ -576,7 +576,7 @@ impl Session {
     pub(super) async fn ensure_tx_for(&mut self, kind: StatementKind) -> Result<()> {
         match self.ensure_tx().await {
             Err(error)
-                if kind == StatementKind::Utility("SHOW RANGES")
+                if kind == StatementKind::Utility(sql::Utility::ShowRanges)
                     && error.code() == sqlstate::CANNOT_CONNECT_NOW =>
             {
                 Ok(())
@@ -610,7 +610,7 @@ impl Session {
             return (catalog.clone(), rights.clone());
         }
         let (present, past) = match &self.tx {
-            Some(tx) if tx.is_as_of => (self.node.catalog.latest(), Some(tx.catalog.clone())),
+            Some(tx) if tx.is_as_of() => (self.node.catalog.latest(), Some(tx.catalog.clone())),
             Some(tx) => (tx.catalog.clone(), None),
             None => (self.node.catalog.latest(), None),
         };
@@ -631,12 +631,12 @@ impl Session {
     pub(super) fn statement_session(&mut self) -> Arc<StatementSession> {
         let (catalog, rights) = self.catalog_and_rights();
         // In a transaction AS OF SYSTEM TIME, now() is the time that it reads.
-        let past = self.tx.as_ref().filter(|tx| tx.is_as_of).map(|tx| to_postgres(tx.txn.read_ts().wall));
+        let past = self.tx.as_ref().filter(|tx| tx.is_as_of()).map(|tx| to_postgres(tx.read_ts().wall));
         let began = past.unwrap_or(self.began);
         let begun = past.unwrap_or_else(|| self.recorded.begun(|| self.node.now()));
         let format = self.shared.change_settings(|settings| settings.format_at(began));
         let none = Arc::default();
-        let deferred = self.tx.as_ref().map_or(&none, |tx| &tx.deferred);
+        let deferred = self.tx.as_ref().map_or(&none, |tx| &tx.effects.deferred);
         let mut session = StatementSession::new(
             &self.node,
             &self.shared,
@@ -659,8 +659,8 @@ impl Session {
             && self
                 .tx
                 .as_ref()
-                .is_some_and(|tx| tx.is_as_of || tx.has_only_read() && tx.savepoints.is_empty());
-        session.snapshot = self.tx.as_ref().map(|tx| tx.txn.snapshot.clone());
+                .is_some_and(|tx| tx.is_as_of() || tx.has_only_read() && tx.savepoints.is_empty());
+        session.snapshot = self.tx.as_ref().map(|tx| tx.snapshot.clone());
         Arc::new(session)
     }
 

@@ -11,7 +11,7 @@ mod verdict;
 
 use std::time::Duration;
 
-use base::exhaustive::{Choices, ProgressNotices};
+use base::exhaustive::{Choices, Told};
 use exec::cancel::Reason;
 use exec::planted::{Bug, plant};
 use jobs::Action;
@@ -263,16 +263,14 @@ async fn play(
     verdict::judge_end(cluster, scenario, &seen).await
 }
 
-async fn run_once(scope: Scope, choices: &mut Choices, told: ProgressNotices) -> Result<(), String> {
+async fn run_once(scope: Scope, choices: &mut Choices, told: Told) -> Result<(), String> {
     let (cluster, mut trace) = (Cluster::start(scope.reach).await, Vec::new());
     let ended = tokio::select! {
         biased;
         ended = Box::pin(play(&cluster, scope, choices, &mut trace)) => ended,
         () = cluster.pass_time() => Err("the run does not end".to_owned()),
     };
-    ended.map_err(|what| {
-        if told == ProgressNotices::InWords { format!("{what}\n{}", trace.join("\n")) } else { what }
-    })
+    ended.map_err(|what| if told == Told::InWords { format!("{what}\n{}", trace.join("\n")) } else { what })
 }
 
 /// Makes all runs of a scope. Returns their number, and the first failure.

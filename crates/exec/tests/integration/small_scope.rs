@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Key;
-use base::exhaustive::{Choices, ProgressNotices};
+use base::exhaustive::{Choices, Told};
 use exec::planted::{Bug, plant};
 use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, KvSender, Request, Response};
@@ -264,7 +264,7 @@ async fn quiet() {
     tokio::time::sleep(Duration::from_nanos(1)).await;
 }
 
-async fn run_once(scenario: &Scenario, choices: &mut Choices, told: ProgressNotices) -> Result<(), String> {
+async fn run_once(scenario: &Scenario, choices: &mut Choices, told: Told) -> Result<(), String> {
     let mut between = None;
     let world = World::over(
         |kv| {
@@ -333,7 +333,7 @@ async fn run_once(scenario: &Scenario, choices: &mut Choices, told: ProgressNoti
         idle = 0;
         let step = options[choices.choose(options.len())].clone();
         faults -= usize::from(step.is_fault());
-        if told == ProgressNotices::InWords {
+        if told == Told::InWords {
             trace.push(format!("{step:?}"));
         }
         match step {
@@ -341,7 +341,7 @@ async fn run_once(scenario: &Scenario, choices: &mut Choices, told: ProgressNoti
             Step::Refuse(range) => drop(gate.kv.refuse_next(&range)),
             Step::Tell(at, fate) => {
                 let next = gate.waiting.lock().as_mut().expect("requests are held").remove(at);
-                trace.extend((told == ProgressNotices::InWords).then_some(next.request));
+                trace.extend((told == Told::InWords).then_some(next.request));
                 // The sender may have given up.
                 let _gone = next.tell.send(fate);
             }

@@ -171,8 +171,8 @@ impl RoutineStatement {
             ),
             RoutineStatement::CreateAggregate(_) => StatementKind::Ddl("CREATE AGGREGATE"),
             RoutineStatement::Comment(..) => StatementKind::Ddl("COMMENT"),
-            RoutineStatement::Call(..) => StatementKind::Utility("CALL"),
-            RoutineStatement::Do { .. } => StatementKind::Utility("DO"),
+            RoutineStatement::Call(..) => StatementKind::Utility(crate::Utility::Call),
+            RoutineStatement::Do { .. } => StatementKind::Utility(crate::Utility::Do),
         }
     }
 }

@@ -124,11 +124,11 @@ impl Worker<'_> {
 
     /// Whether the table is empty, and its database has no slot (PV7).
     async fn is_loadable(&mut self, id: DescriptorId) -> Result<bool, Failure> {
-        let (mut txn, catalog) = self.node.read_now().await?;
+        let (mut tx, catalog) = self.node.read_now().await?;
         let spans =
             catalog.with_descendants(id).iter().flat_map(|table| table.row_spans().to_vec()).collect();
         let order = catalog.change_order(DescriptorId(self.subscription.database));
-        Ok(order == catalog::ChangeOrder::Net && txn.inner().are_empty(spans).await?)
+        Ok(order == catalog::ChangeOrder::Net && tx.txn.are_empty(spans).await?)
     }
 
     /// Commits all rows together with the end of the copy, so it needs no journal.

@@ -87,9 +87,9 @@ async fn read_ahead(txn: &mut Transaction, names: &[&str]) {
 #[tokio::test(start_paused = true)]
 async fn what_was_read_is_not_asked_again_within_its_snapshot() {
     let world = World::new(Duration::ZERO).await;
-    for (is_read_committed, reads) in [(false, 2), (true, 4)] {
+    for (level, reads) in [(txn::Isolation::Serializable, 2), (txn::Isolation::ReadCommitted, 4)] {
         let mut txn = world.begin();
-        txn.set_read_committed(is_read_committed);
+        txn.set_isolation(level);
         for _ in 0..2 {
             txn.begin_statement().unwrap();
             assert_eq!([get(&mut txn, "a").await, get(&mut txn, "a").await], ["old", "old"]);

@@ -231,7 +231,7 @@ async fn read_at_kept_snapshot() -> Result<Option<Bytes>, Error> {
     let cluster = Cluster::new().await;
     write(&cluster.fast, "x").await;
     let mut reader = begin(&cluster.slow);
-    reader.set_read_committed(true);
+    reader.set_isolation(txn::Isolation::Snapshot);
     reader.keep_snapshot(false).await?;
     get(&mut reader, "x").await
 }

@@ -28,7 +28,7 @@ impl Session {
     /// Before a replay: the duplicate that caused the conflict, if any.
     pub(in crate::session) fn take_duplicate(&mut self) -> Option<Box<Duplicate>> {
         let tx = self.tx.as_mut()?;
-        let error = tx.txn.duplicate.take()?;
+        let error = tx.duplicate().take()?;
         let savepoints = tx.savepoints.iter().map(|frame| frame.name.clone()).collect();
         Some(Box::new(Duplicate { error, savepoints }))
     }

@@ -15,7 +15,7 @@ use sql::StatementKind;
 use tokio::time::Instant;
 
 use crate::session::Block;
-use crate::session::escalation::Escalation;
+use crate::session::locks::escalation::Escalation;
 use crate::session::portal::{Portal, Prepared};
 use crate::session::run::Run;
 
@@ -238,7 +238,9 @@ impl Log {
 pub(in crate::session) fn bars(kind: StatementKind) -> Option<&'static str> {
     match kind {
         // SPLIT AT and UNSPLIT take effect at once, outside of the transaction.
-        StatementKind::Utility("ALTER TABLE" | "ALTER INDEX") => Some("a change of ranges"),
+        StatementKind::Utility(sql::Utility::ChangeTableRanges | sql::Utility::ChangeIndexRanges) => {
+            Some("a change of ranges")
+        }
         StatementKind::Job(_) => Some("a statement about backups or jobs"),
         _ => None,
     }

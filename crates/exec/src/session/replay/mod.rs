@@ -71,7 +71,7 @@ impl Session {
     pub(super) fn situation(&self) -> Situation {
         Situation {
             is_read_only: self.shared.is_read_only(),
-            is_read_committed: self.shared.is_read_committed(),
+            isolation: self.shared.isolation_in_effect(),
             is_autocommit: self.autocommit,
             is_nested: self.is_nested,
             wants_replay: self.log.wanted,
@@ -214,8 +214,8 @@ impl Session {
             return Err(self.node.with_cycle(error, txn).await);
         }
         // If it has only read so far and its results differ at a newer snapshot, it can continue at this one.
-        let only_read = self.tx.as_ref().filter(|tx| tx.has_only_read() && !tx.txn.is_read_committed());
-        let mut shown_at = only_read.map(|tx| tx.txn.read_ts());
+        let only_read = self.tx.as_ref().filter(|tx| tx.has_only_read() && tx.txn.rules().validates_reads);
+        let mut shown_at = only_read.map(|tx| tx.read_ts());
         if self.log.stay_at.take().is_some() {
             shown_at = None;
         }
@@ -319,7 +319,7 @@ impl Session {
         if let Some(mut tx) = self.tx.take() {
             self.first_attempt = Some(tx.txn.first_attempt());
             self.last = Some(tx.txn.id());
-            self.log.seen = std::mem::take(&mut tx.txn.seen);
+            self.log.seen = std::mem::take(&mut tx.reads.seen);
         }
     }
 
@@ -349,7 +349,7 @@ impl Session {
 
     /// The keys that the current attempt has read, or the last attempt if its commit has consumed it.
     fn seen(&self) -> &ReadKeys {
-        self.tx.as_ref().map_or(&self.log.seen, |tx| &tx.txn.seen)
+        self.tx.as_ref().map_or(&self.log.seen, |tx| &tx.reads.seen)
     }
 
     /// Learns from a conflict that is returned to a client, to prevent the next one.

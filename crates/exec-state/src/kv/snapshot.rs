@@ -1,0 +1,85 @@
+//! The snapshot of a [`Tx`] between its statements, and what the functions of a session know about it.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use base::Timestamp;
+use datum::Result;
+use parking_lot::Mutex;
+use proto::BoxFuture;
+use txn::SnapshotRule;
+
+use crate::state::{CatalogQueries, Tx};
+
+/// The read timestamp of a transaction, with what its functions have done with it.
+pub type SharedSnapshot = txn::SharedView<SnapshotNotes>;
+
+/// What the functions of a session have done with the snapshot of its transaction.
+#[derive(Default)]
+pub struct SnapshotNotes {
+    /// Other transactions read at its timestamp too, so it must not move in later statements.
+    pub is_exported: AtomicBool,
+    /// See [`Tx::fence_exported_snapshot`].
+    is_fenced: AtomicBool,
+    /// The exporting transaction will only read, so it can go on as one that reads the past.
+    pub(crate) only_reads: AtomicBool,
+    /// A function has returned its timestamp in the current statement.
+    pub(crate) is_shown: AtomicBool,
+    /// The last result of pg_current_snapshot(), with its timestamp.
+    pub(crate) ids: Mutex<Option<(Timestamp, Arc<Vec<u8>>)>>,
+    /// What the client has read of the catalog.
+    pub(crate) catalog_queries: Mutex<CatalogQueries>,
+}
+
+impl Tx {
+    /// The read timestamp.
+    pub fn read_ts(&self) -> Timestamp {
+        self.txn.snapshot_ts()
+    }
+
+    /// A statement begins.
+    pub fn begin_statement(&mut self) -> Result<()> {
+        let rule = self.txn.rules().snapshot;
+        if self.snapshot.is_exported.load(Ordering::Relaxed) {
+            match rule {
+                SnapshotRule::Moving if self.snapshot.only_reads.load(Ordering::Relaxed) => {
+                    self.txn.fix_snapshot();
+                }
+                SnapshotRule::Moving | SnapshotRule::Kept => self.txn.freeze_snapshot(),
+                SnapshotRule::PerStatement => {}
+            }
+        }
+        self.snapshot.is_shown.store(false, Ordering::Relaxed);
+        self.reads.is_fresh = rule != SnapshotRule::Moving || self.txn.read_ts().is_none();
+        Ok(self.txn.begin_statement()?)
+    }
+
+    /// After the statement that has exported the snapshot: the work that keeps later commits out of it (T1a).
+    pub fn fence_exported_snapshot(&mut self) -> Option<BoxFuture<'_, ()>> {
+        if !self.snapshot.is_exported.load(Ordering::Relaxed)
+            || self.snapshot.is_fenced.swap(true, Ordering::Relaxed)
+        {
+            return None;
+        }
+        Some(Box::pin(self.txn.coordinator().fence_commits()))
+    }
+
+    /// See [`txn::Transaction::renew_if_unread`].
+    pub fn renew_if_unread(&mut self) -> Result<()> {
+        if self.reads.has_unlisted || self.snapshot.is_exported.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        Ok(self.txn.renew_if_unread()?)
+    }
+
+    /// For SKIP LOCKED: moves the snapshot to now. If it cannot move, the statement continues with the old one.
+    pub async fn catch_up_if_possible(&mut self) -> Result<()> {
+        if self.reads.is_fresh {
+            return Ok(());
+        }
+        match self.txn.catch_up().await {
+            Err(error) if error.is_retryable() => Ok(()),
+            moved => Ok(moved?),
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! LOCK TABLE.
+
+use std::sync::Arc;
+
+use base::version::Version;
+use catalog::access::Privileges;
+use catalog::names::quote;
+use catalog::{DescriptorId, RelationKind, TableDescriptor, keys};
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use exec_operators::scan::LOCK_WAIT_MAX;
+use exec_state::error::{from_txn, relation_not_obtained};
+use exec_state::table_locks::{Fence, Mode, Wait, WeakLocks, with_descendants};
+use proto::{LockOptions, LockStrength, LockWait};
+use sql::Statement;
+use sql::plan::LockWaitPolicy;
+use sql::statement::TableLockMode;
+
+use crate::session::Session;
+use crate::session::portal::{Bound, Prepared};
+
+impl Session {
+    /// Runs LOCK TABLE. `is_in_block`: more statements can follow in the transaction.
+    pub(in crate::session) async fn lock_table(
+        &mut self,
+        prepared: &Prepared,
+        bound: &Bound,
+        is_in_block: bool,
+    ) -> Result<()> {
+        if !is_in_block {
+            let message = "LOCK TABLE can only be used in transaction blocks";
+            return Err(Error::new(sqlstate::NO_ACTIVE_SQL_TRANSACTION, message));
+        }
+        let mut again: Option<Bound> = None;
+        loop {
+            let statement = &again.as_ref().unwrap_or(bound).statement;
+            let (Some(Statement::LockTable { tables, mode, wait }), Some(parsed)) =
+                (statement, &prepared.parsed)
+            else {
+                return Err(Error::internal("not LOCK TABLE"));
+            };
+            let (mode, before) = (mode_of(*mode), self.versions());
+            let wait = if matches!(wait, LockWaitPolicy::NoWait) { Wait::NoWait } else { Wait::Block };
+            let mut all = Vec::new();
+            for table in tables {
+                self.add_locked(table, mode, &mut all)?;
+            }
+            self.lock_relations(&all, mode, wait).await?;
+            let versions = self.versions();
+            if versions.version == before.version {
+                return Ok(());
+            }
+            // A name may belong to another table now, or a table may have more partitions.
+            again = Some(self.bind_with(parsed, &[], versions, None).await?);
+        }
+    }
+
+    /// Checks the privileges on a relation that the statement names. Adds it, and those that are locked with it.
+    fn add_locked(
+        &mut self,
+        table: &Arc<TableDescriptor>,
+        mode: Mode,
+        all: &mut Vec<DescriptorId>,
+    ) -> Result<()> {
+        let session = self.statement_session();
+        let (catalog, rights) = (&session.catalog.snapshot, &session.rights);
+        let changes = Privileges::UPDATE | Privileges::DELETE | Privileges::TRUNCATE;
+        let needed = match mode {
+            Mode::AccessShare => Privileges::SELECT,
+            Mode::RowExclusive => changes | Privileges::INSERT,
+            _ => changes,
+        } | Privileges::MAINTAIN;
+        rights.require(table.id, needed)?;
+        match table.is_tree() {
+            true => all.extend(with_descendants(catalog, table.id)),
+            false => all.push(table.id),
+        }
+        let (RelationKind::View { .. }, Some(schema)) = (&table.kind, catalog.schema_by_id(table.schema))
+        else {
+            return Ok(());
+        };
+        // The binder says what the view reads, and whose privileges count there.
+        let schema = if schema.temporary.is_some() { "pg_temp" } else { schema.name.as_str() };
+        let query = sql::parse(&format!("SELECT FROM {}.{}", quote(schema), quote(&table.name)))?;
+        let Some(query) = query.first() else { return Ok(()) };
+        let (_, uses) =
+            sql::bind_in_routine(query, &session.catalog, &session.bind_context(&[]), &Default::default())?;
+        for used in uses.tables.iter().filter(|used| used.table != table.id) {
+            let is_lockable = |read: &Arc<TableDescriptor>| {
+                read.materialized.is_none() && read.kind != RelationKind::Virtual
+            };
+            if !catalog.table_by_id(used.table).is_some_and(is_lockable) {
+                continue;
+            }
+            let owner = used.role.map(|role| rights.of(role));
+            if let Some(object) = rights.object(used.table)
+                && !rights.privileges(owner.as_ref().unwrap_or(&rights.user), &object).0.has_any(needed)
+            {
+                return Err(object.denied());
+            }
+            all.extend(with_descendants(catalog, used.table));
+        }
+        Ok(())
+    }
+
+    async fn lock_relations(&mut self, relations: &[DescriptorId], mode: Mode, wait: Wait) -> Result<()> {
+        let mut locker = self.locker()?;
+        if locker.tx.is_as_of() && mode != Mode::AccessShare {
+            return Err(from_txn(&txn::Error::ReadOnly));
+        }
+        if table_locks::is_weak(mode) {
+            let owner = locker.shared.table_locks.owner();
+            let weak = WeakLocks::of_tables(relations, mode, &locker.tx.catalog, owner);
+            if let Some(noted) = locker.begin_weak(&weak, true) {
+                locker.finish_weak(&weak, noted, wait, true).await?;
+            }
+        } else {
+            let locks: Vec<_> = relations.iter().map(|id| (*id, mode)).collect();
+            if locker.lock(&locks, wait, Fence::Explicit).await? {
+                return Ok(());
+            }
+        }
+        match self.node.version.is_active(Version::RELEASE_0_3) {
+            true => Ok(()),
+            false => self.lock_descriptors(relations, mode, wait).await,
+        }
+    }
+
+    /// LOCK TABLE beside nodes of earlier releases: it takes row locks on the descriptors, as they do. These keep out
+    /// only another LOCK TABLE.
+    async fn lock_descriptors(&mut self, relations: &[DescriptorId], mode: Mode, wait: Wait) -> Result<()> {
+        let strength = match mode {
+            Mode::AccessShare => return Ok(()),
+            Mode::RowShare | Mode::RowExclusive => LockStrength::KeyShare,
+            Mode::Share => LockStrength::Share,
+            Mode::ShareUpdateExclusive | Mode::ShareRowExclusive => LockStrength::NoKeyUpdate,
+            Mode::Exclusive | Mode::AccessExclusive => LockStrength::Update,
+        };
+        let timeout = self.shared.change_settings(|settings| settings.cached().lock_timeout);
+        let wait = match wait {
+            Wait::NoWait => LockWait::NoWait,
+            _ => LockWait::Wait(timeout.unwrap_or(LOCK_WAIT_MAX)),
+        };
+        let (tx, _) = self.parts()?;
+        for id in relations {
+            let locked = tx.lock(&[keys::descriptor(*id)], LockOptions::new(strength, wait)).await;
+            let name = tx.catalog.table_by_id(*id).map_or("", |table| table.name.as_str());
+            locked.map_err(|error| relation_not_obtained(error, name))?;
+        }
+        Ok(())
+    }
+}
+
+fn mode_of(mode: TableLockMode) -> Mode {
+    match mode {
+        TableLockMode::AccessShare => Mode::AccessShare,
+        TableLockMode::RowShare => Mode::RowShare,
+        TableLockMode::RowExclusive => Mode::RowExclusive,
+        TableLockMode::ShareUpdateExclusive => Mode::ShareUpdateExclusive,
+        TableLockMode::Share => Mode::Share,
+        TableLockMode::ShareRowExclusive => Mode::ShareRowExclusive,
+        TableLockMode::Exclusive => Mode::Exclusive,
+        TableLockMode::AccessExclusive => Mode::AccessExclusive,
+    }
+}

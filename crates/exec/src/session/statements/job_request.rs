@@ -1,0 +1,419 @@
+//! [`JobRequest`]: a statement about backups, jobs, schedules or external connections, with its values.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ::jobs::{Action, JobId, JobStatus, ScheduleId, ScheduleRef};
+use base::Timestamp;
+use base::version::Version;
+use catalog::DescriptorId;
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result, Type};
+use exec_state::api::Severity;
+use exec_state::backups::{Backup, Caller, Collection, FullBackups, Restore, Schedule, Secret};
+use exec_state::changefeeds::{FeedAlteration, FeedRequest, FeedRows};
+use exec_state::error::from_txn;
+use exec_state::job_rows::{self, Row};
+use exec_state::state::StatementSession;
+use exec_state::time::from_postgres;
+use sql::deparse::quote_string;
+use sql::statement::{Argument, Control, FeedChanges, IfExists, JobCommand, JobStatement, Operand, Targets};
+use sql::{Parsed, TimeBound};
+use sql_eval::{EvalContext, Expr};
+
+use crate::session::statements::backup_names::{restore_options, scope};
+use crate::session::transaction::as_of::to_timestamp;
+
+const NAME_BYTES_MAX: usize = 63;
+
+/// A statement whose values are known.
+pub(in crate::session) struct JobRequest {
+    session: Arc<StatementSession>,
+    /// None is NULL.
+    values: Vec<(Argument, Datum)>,
+    /// AS OF SYSTEM TIME, or the cursor of a changefeed.
+    pub as_of: Option<Timestamp>,
+    end_time: Option<Timestamp>,
+    /// See [`JobStatement::tables`].
+    tables: Vec<DescriptorId>,
+    /// See [`Caller::description`].
+    description: String,
+}
+
+/// What the client gets.
+pub(in crate::session) enum Reply {
+    Rows(Vec<Row>),
+    /// The rows of a changefeed, as they come.
+    Feed(Box<dyn FeedRows>),
+    /// The result or the error of this job, when it has one.
+    ResultOf(JobId),
+    /// The row of this job in SHOW JOBS, when it has ended.
+    StatusWhenComplete(JobId),
+}
+
+fn invalid(message: impl Into<String>) -> Error {
+    Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
+}
+
+fn undefined(what: String) -> Error {
+    Error::new(sqlstate::UNDEFINED_OBJECT, format!("{what} does not exist"))
+}
+
+fn rows<T>(items: &[T], row: fn(&T) -> Row) -> Reply {
+    Reply::Rows(items.iter().map(row).collect())
+}
+
+fn started(id: JobId, detached: bool) -> Reply {
+    if detached { Reply::Rows(vec![vec![job_rows::int8(id.0)]]) } else { Reply::ResultOf(id) }
+}
+
+fn action(control: Control) -> Action {
+    match control {
+        Control::Pause => Action::Pause,
+        Control::Resume => Action::Resume,
+        Control::Cancel => Action::Cancel,
+    }
+}
+
+/// What a description shows in place of an operand's text, if anything.
+fn described(operand: &Operand, value: &str) -> Option<String> {
+    match operand.argument {
+        _ if operand.argument.is_secret() => Some(quote_string("redacted")),
+        _ if operand.argument == Argument::Url || value.contains("://") => {
+            Some(quote_string(&external_storage::redact(value)))
+        }
+        _ => operand.value.any(&|part| matches!(part, Expr::Param(..))).then(|| quote_string(value)),
+    }
+}
+
+impl JobRequest {
+    /// Evaluates the operands.
+    pub fn new(
+        session: Arc<StatementSession>,
+        statement: &JobStatement,
+        parsed: &Parsed,
+        params: &[Datum],
+    ) -> Result<JobRequest> {
+        let (mut values, mut as_of, mut end_time, mut replacements) = (Vec::new(), None, None, Vec::new());
+        let eval = EvalContext { params, registers: &[], session: &*session };
+        for operand in &statement.operands {
+            let (argument, ty) = (operand.argument, operand.value.ty());
+            let value = operand.value.eval(&[], &eval);
+            if session.take_operation().is_some() {
+                let tag = statement.command.tag();
+                return Err(Error::unsupported(format!("a function that waits or writes in {tag}")));
+            }
+            let value = value.map_err(|error| argument.error(error))?;
+            if value.is_null() {
+                let message = format!("{} must not be null", argument.name());
+                return Err(Error::new(sqlstate::NULL_VALUE_NOT_ALLOWED, message));
+            }
+            let text = datum::text::to_string(&value, ty, &session.format);
+            if text.is_empty() && !matches!(argument, Argument::FeedOption { .. }) {
+                return Err(invalid(format!("{} must not be empty", argument.name())));
+            }
+            replacements.extend(described(operand, &text).map(|shown| (operand.place.clone(), shown)));
+            match argument {
+                Argument::EndTime => end_time = Some(to_timestamp(value, ty, TimeBound::Exact, &eval)?),
+                _ if argument.is_moment() => as_of = Some(to_timestamp(value, ty, TimeBound::Exact, &eval)?),
+                _ => values.push((argument, value)),
+            }
+        }
+        let (tables, description) = (statement.tables.clone(), parsed.text_with(&replacements));
+        Ok(JobRequest { session, values, as_of, end_time, tables, description })
+    }
+
+    /// Does what the statement asks for, but waits for no job.
+    pub async fn run(&self, command: &JobCommand) -> Result<Reply> {
+        use JobCommand as C;
+        let node = &self.session.node;
+        let (jobs, done) = (&node.durable_jobs, Reply::Rows(Vec::new()));
+        Ok(match command {
+            C::Backup { targets, is_incremental, revision_history, detached } => {
+                let backup = self.backup(targets, *revision_history).await?;
+                started(
+                    node.backups()?.backup(self.caller(), backup, *is_incremental, self.as_of).await?,
+                    *detached,
+                )
+            }
+            C::Restore { targets, flags, detached } => {
+                let database = self.name(Argument::NewDatabase)?.or(self.name(Argument::IntoDatabase)?);
+                let restore = Restore {
+                    options: restore_options(&self.session, targets, database, flags),
+                    from: self.collection()?,
+                    backup: self.path(),
+                    as_of: self.as_of,
+                };
+                started(node.backups()?.restore(self.caller(), restore).await?, *detached)
+            }
+            C::CreateSchedule { targets, revision_history, is_always_full, if_exists } => {
+                let backup = self.backup(targets, *revision_history).await?;
+                let schedule = self.new_schedule(backup, *is_always_full, *if_exists)?;
+                let created = node.backups()?.create_schedule(self.caller(), schedule).await?;
+                if created.is_none() {
+                    self.note_existing("schedule")?;
+                }
+                rows(created.as_slice(), job_rows::new_schedule)
+            }
+            C::Changefeed { has_sink: true, options, .. } => started(
+                node.changefeeds()?.create(self.caller(), self.feed(options), self.url()?).await?,
+                true,
+            ),
+            C::Changefeed { options, .. } => Reply::Feed(node.changefeeds()?.open(self.feed(options)).await?),
+            C::AlterChangefeed(changes) => self.alter_feed(changes).await?,
+            C::ShowChangefeeds => {
+                let all = match self.value(Argument::Job) {
+                    Some(_) => vec![self.job().await?],
+                    None => self.visible_jobs().await?,
+                };
+                rows(&node.changefeeds()?.describe(all).await?, job_rows::feed)
+            }
+            C::ControlJob(control) => {
+                jobs.control(self.job_id()?, action(*control)).await.map_err(|error| from_txn(&error))?;
+                done
+            }
+            C::ControlSchedule { control, if_exists } => {
+                let changed = jobs.control_schedule(&self.schedule()?, action(*control)).await;
+                self.skip_missing(changed.map_err(|error| from_txn(&error)), *if_exists)?;
+                done
+            }
+            C::CreateConnection(if_exists) => {
+                if !node
+                    .external_connections()?
+                    .create_connection(self.connection()?, self.url()?, *if_exists)
+                    .await?
+                {
+                    self.note_existing("external connection")?;
+                }
+                done
+            }
+            C::AlterConnection => {
+                node.external_connections()?.alter_connection(self.connection()?, self.url()?).await?;
+                done
+            }
+            C::DropConnection { if_exists } => {
+                let dropped = node.external_connections()?.drop_connection(self.connection()?).await;
+                self.skip_missing(dropped, *if_exists)?;
+                done
+            }
+            C::SetClusterSetting(name) => {
+                let value = self.text(Argument::SettingValue);
+                node.set_cluster_setting(name, value.as_deref(), &self.session.shared.login.session.name)
+                    .await?;
+                done
+            }
+            C::ShowClusterSetting(name) => Reply::Rows(vec![vec![node.show_cluster_setting(name).await?]]),
+            C::ShowClusterSettings => Reply::Rows(node.show_cluster_settings().await?),
+            C::ShowJobs => rows(&self.visible_jobs().await?, job_rows::job),
+            C::ShowJob { when_complete: false } => rows(&[self.job().await?], job_rows::job),
+            C::ShowJob { when_complete: true } => Reply::StatusWhenComplete(self.job().await?.id),
+            C::ShowSchedules => rows(&self.session.schedules().await?, job_rows::schedule),
+            C::ShowBackupSchedules => {
+                let mut all = self.session.schedules().await?;
+                all.retain(|schedule| schedule.id.owner().is_none());
+                rows(&all, job_rows::schedule)
+            }
+            C::ShowSchedule => self.show_schedule().await?,
+            C::ShowBackups => rows(&node.backups()?.full_backups(self.url()?).await?, job_rows::full_backup),
+            C::ShowBackup => {
+                let objects = node.backups()?.objects(self.collection()?, self.path(), self.as_of).await?;
+                rows(&objects, job_rows::object)
+            }
+            C::ShowHistory { table } => {
+                let from = self.value(Argument::Url).map(|_| self.collection()).transpose()?;
+                rows(&node.backups()?.history(from, table.clone()).await?, job_rows::event)
+            }
+            C::ShowConnections => {
+                rows(&node.external_connections()?.connections().await?, job_rows::connection)
+            }
+        })
+    }
+
+    async fn backup(&self, targets: &Targets, revision_history: bool) -> Result<Backup> {
+        let scope = scope(&self.session, targets, self.as_of).await?;
+        Ok(Backup { scope, into: self.collection()?, revision_history })
+    }
+
+    async fn alter_feed(&self, changes: &FeedChanges) -> Result<Reply> {
+        let id = self.job_id()?;
+        let alteration = FeedAlteration {
+            added: self
+                .tables
+                .iter()
+                .zip(&changes.added)
+                .map(|(table, (_, scans))| (*table, *scans))
+                .collect(),
+            dropped: changes.dropped.clone(),
+            set: self.feed_options(&changes.set),
+            unset: changes.unset.clone(),
+            sink: self.value(Argument::Url).map(|_| self.url()).transpose()?,
+        };
+        let description = self.session.node.changefeeds()?.alter(id, alteration).await?;
+        Ok(Reply::Rows(vec![vec![job_rows::int8(id.0), Datum::text(description.as_str())]]))
+    }
+
+    fn feed_options(&self, names: &[String]) -> Vec<(String, Option<String>)> {
+        let value = |at| {
+            [false, true].into_iter().find_map(|is_secret| self.text(Argument::FeedOption { at, is_secret }))
+        };
+        names.iter().enumerate().map(|(at, name)| (name.clone(), value(at))).collect()
+    }
+
+    fn feed(&self, options: &[String]) -> FeedRequest {
+        let mut options = self.feed_options(options);
+        options.retain(|(name, _)| match name.as_str() {
+            "cursor" => self.as_of.is_none(),
+            "end_time" => self.end_time.is_none(),
+            _ => true,
+        });
+        FeedRequest {
+            rights: self.session.rights.clone(),
+            database: self.session.catalog.database,
+            tables: self.tables.clone(),
+            cursor: self.as_of,
+            end_time: self.end_time,
+            options,
+        }
+    }
+
+    fn new_schedule(&self, backup: Backup, is_always_full: bool, if_exists: IfExists) -> Result<Schedule> {
+        let name = self.name(Argument::Name)?;
+        if name.as_deref().is_some_and(|name| name.parse::<i64>().is_ok()) {
+            // Drivers send ids as text, so such a name could not be told from an id.
+            return Err(invalid("the name of a schedule must not be a number"));
+        }
+        let full = match is_always_full {
+            true => Some(FullBackups::Always),
+            false => self.text(Argument::FullBackup).map(FullBackups::Recurring),
+        };
+        let (recurring, retention) = (self.required(Argument::Recurring)?, self.retention()?);
+        Ok(Schedule { name, if_exists, backup, recurring, full, retention, first_run: self.first_run()? })
+    }
+
+    fn retention(&self) -> Result<Option<Duration>> {
+        let Some(Datum::Interval(interval)) = self.value(Argument::Retention) else { return Ok(None) };
+        let days = i128::from(interval.months) * 30 + i128::from(interval.days);
+        match days * 86_400_000_000 + i128::from(interval.micros) {
+            ..=0 => Err(invalid("retention must be positive")),
+            micros => Ok(Some(Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)))),
+        }
+    }
+
+    fn first_run(&self) -> Result<Option<Timestamp>> {
+        let value = match self.text(Argument::FirstRun) {
+            Some(text) => {
+                Some(datum::text::from_text(&text, Type::TimestampTz.into(), &self.session.format)?)
+            }
+            None => self.value(Argument::FirstRun).cloned(),
+        };
+        let Some(Datum::TimestampTz(at)) = value else { return Ok(None) };
+        match from_postgres(at.max(self.session.transaction_ts)) {
+            Timestamp { wall: u64::MAX, .. } => Err(invalid("first_run is out of range")),
+            at => Ok(Some(at)),
+        }
+    }
+
+    async fn visible_jobs(&self) -> Result<Vec<JobStatus>> {
+        let mut all = self.session.node.durable_jobs.list().await.map_err(|error| from_txn(&error))?;
+        all.retain(|job| self.session.sees_work_of(&job.user));
+        Ok(all)
+    }
+
+    /// A job of another role does not exist for a role that may not see it.
+    async fn job(&self) -> Result<JobStatus> {
+        let id = self.job_id()?;
+        let job = self.session.node.durable_jobs.status(id).await.map_err(|error| from_txn(&error))?;
+        if self.session.sees_work_of(&job.user) { Ok(job) } else { Err(undefined(format!("job {}", id.0))) }
+    }
+
+    fn job_id(&self) -> Result<JobId> {
+        let id = self.value(Argument::Job).and_then(Datum::as_i64).unwrap_or_default();
+        u64::try_from(id).map(JobId).map_err(|_| undefined(format!("job {id}")))
+    }
+
+    async fn show_schedule(&self) -> Result<Reply> {
+        let mut all = self.session.schedules().await?.into_iter();
+        let found = match self.schedule()? {
+            ScheduleRef::Id(id) => all.find(|it| it.id == id).ok_or_else(|| format!("schedule {}", id.0)),
+            ScheduleRef::Name(name) => {
+                all.find(|it| it.name == name).ok_or_else(|| format!("schedule \"{name}\""))
+            }
+        };
+        Ok(rows(&[found.map_err(undefined)?], job_rows::schedule))
+    }
+
+    fn schedule(&self) -> Result<ScheduleRef> {
+        let text = self.required(Argument::Schedule)?;
+        Ok(match text.parse() {
+            Ok(id) => ScheduleRef::Id(ScheduleId(id)),
+            Err(_) => ScheduleRef::Name(text),
+        })
+    }
+
+    fn caller(&self) -> Caller {
+        Caller { role: self.session.user.clone(), description: self.description.clone() }
+    }
+
+    fn collection(&self) -> Result<Collection> {
+        Ok(Collection { url: self.url()?, passphrase: self.text(Argument::Passphrase).map(Secret) })
+    }
+
+    fn url(&self) -> Result<Secret> {
+        let url = self.required(Argument::Url)?;
+        if external_storage::CloudLocation::has_scheme(&url) {
+            self.session.node.require_version(Version::RELEASE_0_4, "a URL of Google's or Azure's store")?;
+        }
+        Ok(Secret(url))
+    }
+
+    /// A driver can pass LATEST only as a string.
+    fn path(&self) -> Option<String> {
+        self.text(Argument::Path).filter(|path| !path.eq_ignore_ascii_case("latest"))
+    }
+
+    fn connection(&self) -> Result<String> {
+        self.name(Argument::Name)?.ok_or_else(|| Error::internal("an external connection has no name"))
+    }
+
+    /// A name may come as a string, which the lexer has not cut to the length of a name.
+    fn name(&self, argument: Argument) -> Result<Option<String>> {
+        match self.text(argument) {
+            Some(name) if name.len() > NAME_BYTES_MAX => {
+                let message = format!("{} is longer than {NAME_BYTES_MAX} bytes", argument.name());
+                Err(Error::new(sqlstate::NAME_TOO_LONG, message))
+            }
+            name => Ok(name),
+        }
+    }
+
+    fn required(&self, argument: Argument) -> Result<String> {
+        self.text(argument).ok_or_else(|| Error::internal(format!("{} is missing", argument.name())))
+    }
+
+    fn text(&self, argument: Argument) -> Option<String> {
+        self.value(argument).and_then(Datum::as_str).map(str::to_owned)
+    }
+
+    fn value(&self, argument: Argument) -> Option<&Datum> {
+        self.values.iter().find(|(known, _)| *known == argument).map(|(_, value)| value)
+    }
+
+    fn note_existing(&self, what: &str) -> Result<()> {
+        let message = format!("{what} \"{}\" already exists, skipping", self.required(Argument::Name)?);
+        self.session.shared.notice(Severity::Notice, Error::new(sqlstate::DUPLICATE_OBJECT, message));
+        Ok(())
+    }
+
+    fn skip_missing(&self, result: Result<()>, if_exists: bool) -> Result<()> {
+        match result {
+            Err(error) if if_exists && error.code() == sqlstate::UNDEFINED_OBJECT => {
+                let message = format!("{}, skipping", error.fields().message);
+                self.session
+                    .shared
+                    .notice(Severity::Notice, Error::new(sqlstate::SUCCESSFUL_COMPLETION, message));
+                Ok(())
+            }
+            result => result,
+        }
+    }
+}

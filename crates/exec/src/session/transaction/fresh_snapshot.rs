@@ -1,0 +1,34 @@
+//! While a transaction has read nothing, each of its statements takes a new snapshot.
+//!
+//! So a transaction that begins with SAVEPOINT, or with a wait of any kind, does not then read an old state.
+
+use datum::Result;
+use sql::statement::IsolationLevel;
+
+use crate::session::Session;
+
+impl Session {
+    /// Before a statement of the client begins.
+    pub(in crate::session) fn renew_snapshot(&mut self) -> Result<()> {
+        // READ COMMITTED takes a new one in any case.
+        let Some(tx) =
+            self.tx.as_ref().filter(|tx| tx.txn.read_set().is_empty() && tx.txn.rules().moves_snapshot())
+        else {
+            return Ok(());
+        };
+        let is_kept = match tx.statements {
+            // The first statement has just taken it.
+            0 => tx.savepoints.is_empty(),
+            // Applications that ask for these levels fix their snapshot with any query, even SELECT 1.
+            _ => matches!(
+                self.asked_isolation(),
+                Some(IsolationLevel::RepeatableRead | IsolationLevel::Serializable)
+            ),
+        };
+        // A cursor reads later, at the snapshot of its DECLARE.
+        if is_kept || self.portals.values().any(|portal| portal.sees.is_some() || portal.has_begun()) {
+            return Ok(());
+        }
+        self.tx.as_mut().map_or(Ok(()), |tx| tx.renew_if_unread())
+    }
+}

@@ -1,0 +1,118 @@
+//! Chooses the isolation level of a session's transaction.
+
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use exec_state::conflict::RETRY_HINT;
+use exec_state::error::from_txn;
+use exec_state::state::isolation::too_late;
+use sql::StatementKind;
+use sql::statement::IsolationLevel;
+
+use crate::session::{Block, Session};
+
+impl Session {
+    /// SET TRANSACTION ISOLATION LEVEL, and the same in BEGIN.
+    pub(in crate::session) fn request_isolation(&mut self, level: IsolationLevel) -> Result<()> {
+        if self.has_run_a_query() {
+            let is_honoured = self.shared.default_isolation(&self.node).is_some();
+            return if is_honoured && level == self.shared.isolation() { Ok(()) } else { Err(too_late()) };
+        }
+        self.isolation = Some(level);
+        self.choose_isolation();
+        Ok(())
+    }
+
+    /// Sets the level from the request and the settings, unless it is too late for that.
+    pub(in crate::session) fn choose_isolation(&mut self) {
+        if self.has_run_a_query() {
+            return;
+        }
+        let honoured =
+            self.shared.default_isolation(&self.node).map(|default| self.isolation.unwrap_or(default));
+        self.shared.set_isolation(honoured.unwrap_or(IsolationLevel::Serializable));
+        self.pass_isolation();
+    }
+
+    /// Gives the level to the transaction, if it has begun.
+    pub(in crate::session) fn pass_isolation(&mut self) {
+        if let Some(tx) = &mut self.tx {
+            tx.txn.set_isolation(self.shared.isolation_in_effect());
+        }
+    }
+
+    /// The level that the client has asked for, in the transaction or by a setting, whether or not it is in effect.
+    pub(in crate::session) fn asked_isolation(&self) -> Option<IsolationLevel> {
+        self.isolation.or_else(|| self.shared.change_settings(|settings| settings.asked_isolation()))
+    }
+
+    fn has_run_a_query(&self) -> bool {
+        self.tx
+            .as_ref()
+            .is_some_and(|tx| tx.statements > 0 || tx.txn.keeps_snapshot() || self.nesting.depth > 0)
+    }
+
+    /// Under READ COMMITTED, between two statements: takes a new snapshot, and the catalog of that time.
+    pub(in crate::session) async fn next_snapshot(&mut self) -> Result<()> {
+        let Some(tx) = self.tx.as_mut().filter(|tx| !tx.txn.rules().moves_snapshot()) else { return Ok(()) };
+        tx.begin_statement()?;
+        Box::pin(tx.follow_catalog()).await
+    }
+
+    /// Under snapshot isolation: takes the transaction's snapshot, if this is the first statement that needs it.
+    ///
+    /// As in PostgreSQL, LOCK TABLE does not, so that a client can lock first. DDL that is a whole transaction works
+    /// in the present anyway.
+    pub(in crate::session) async fn keep_snapshot(&mut self, kind: StatementKind) -> Result<()> {
+        let is_exempt = kind == StatementKind::Utility(sql::Utility::LockTable)
+            || self.autocommit && matches!(kind, StatementKind::Ddl(_));
+        match self.tx.as_mut().filter(|tx| tx.txn.rules().snapshot == txn::SnapshotRule::PerStatement) {
+            Some(tx) if !is_exempt && self.shared.rules().keeps_snapshot() => {
+                Ok(exec_operators::dml::boxed(tx.txn.keep_snapshot(self.node.is_sole_gateway())).await?)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The last steps before a commit show the client nothing, and need the present.
+    pub(in crate::session) async fn release_snapshot(&mut self) -> Result<()> {
+        let Some(tx) = &mut self.tx else { return Ok(()) };
+        let was_kept = tx.txn.keeps_snapshot();
+        tx.txn.release_snapshot();
+        if was_kept { self.next_snapshot().await } else { Ok(()) }
+    }
+
+    /// Whether the conflict of a statement goes to the client without a replay, as in PostgreSQL (SI2).
+    pub(in crate::session) fn has_lost_row(&self) -> bool {
+        self.block == Block::Explicit && self.tx.as_ref().is_some_and(|tx| tx.txn.has_lost_row())
+    }
+
+    /// A conflict reaches the client. `asked` is the level of its BEGIN, which a failed COMMIT has already forgotten.
+    pub(in crate::session) fn note_shown_conflict(&self, error: &Error, asked: Option<IsolationLevel>) {
+        self.node.counters.conflicts_shown.inc();
+        if error.code() == sqlstate::SERIALIZATION_FAILURE {
+            self.node.note_shown_conflict(&self.shared, asked.or_else(|| self.asked_isolation()));
+        }
+    }
+
+    /// The error of a conflict as PostgreSQL has it at the transaction's level.
+    pub(in crate::session) fn error_at_level(
+        &self,
+        mut error: Error,
+        conflict: Option<&txn::Error>,
+    ) -> Error {
+        if self.shared.isolation() == IsolationLevel::Serializable || error.fields().is_raised {
+            return error;
+        }
+        if let Some(deadlock @ txn::Error::Deadlock { .. }) = conflict {
+            return from_txn(deadlock);
+        }
+        if error.code() == sqlstate::SERIALIZATION_FAILURE {
+            let fields = error.fields_mut();
+            fields.hint = Some(RETRY_HINT.to_owned());
+            if conflict.is_some() {
+                fields.message = "could not serialize access due to concurrent update".to_owned();
+            }
+        }
+        error
+    }
+}
