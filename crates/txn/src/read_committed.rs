@@ -1,4 +1,4 @@
-//! READ COMMITTED: a snapshot and a read set for each statement. docs/internals/read-committed.md has the invariants.
+//! READ COMMITTED: a snapshot and a read set for each statement. docs/internals/isolation.md has the invariants.
 //!
 //! ```text
 //!   read               at                 a refresh validates it    the commit validates it

@@ -1,5 +1,5 @@
 //! Snapshot isolation: a READ COMMITTED transaction whose statements all read one snapshot, which it *keeps*.
-//! docs/internals/snapshot-isolation.md has the invariants SI1 to SI4.
+//! docs/internals/isolation.md has the invariants SI1 to SI4.
 //!
 //! ```text
 //!   read                       at                   a version above the snapshot
