@@ -1,4 +1,4 @@
-//! [`Guard`]: a condition that must hold at the commit timestamp (RC3, RC4 in docs/internals/read-committed.md).
+//! [`Guard`]: a condition that must hold at the commit timestamp (RC3, RC4 in docs/internals/isolation.md).
 
 use std::sync::Arc;
 
