@@ -1,4 +1,4 @@
-"""Ranges that transactions use together come to one node (docs/internals/groups.md)."""
+"""Ranges that transactions use together come to one node (docs/internals/placement.md)."""
 
 import itertools
 import time

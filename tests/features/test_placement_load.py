@@ -1,4 +1,4 @@
-"""Full nodes shed work, and splits that do not pay are undone (docs/internals/load.md)."""
+"""Full nodes shed work, and splits that do not pay are undone (docs/internals/placement.md)."""
 
 import pytest
 from psycopg.rows import dict_row

@@ -1,4 +1,4 @@
-//! What the scans of indexes in shards have in common (docs/internals/shard-reads.md).
+//! What the scans of indexes in shards have in common (docs/internals/round-trips.md).
 
 mod merge;
 

@@ -1,4 +1,4 @@
-//! The messages of a roll call, by which an export learns which ranges it need not ask. docs/internals/idle-ranges.md has
+//! The messages of a roll call, by which an export learns which ranges it need not ask. docs/internals/export.md has
 //! the invariants NW1 to NW4. Since cluster version 7.
 
 use base::{NodeId, RangeId, Span, Timestamp};

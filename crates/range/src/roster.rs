@@ -6,7 +6,7 @@
 //! ```
 //!
 //! So a command either writes above the export, or the export sees no report and asks the range. A report needs no lease:
-//! the caller compares its term with the terms in the rosters of the voters. See docs/internals/idle-ranges.md.
+//! the caller compares its term with the terms in the rosters of the voters. See docs/internals/export.md.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

@@ -1,5 +1,5 @@
 //! [`KeyCheck`]: the check of unique keys, or of the targets of foreign keys, for rows that are already in the write
-//! buffer. Many of them go out together (W3 to W6 in docs/internals/write-round-trips.md).
+//! buffer. Many of them go out together (W3 to W6 in docs/internals/round-trips.md).
 //!
 //! ```text
 //!   try_checks ── all keys at once, without waiting ──┬─ all as expected ─► recorded, as the single checks would be

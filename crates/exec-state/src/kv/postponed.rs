@@ -1,5 +1,5 @@
 //! [`Postponed`]: checks of unique and foreign keys that wait, so that they go to another node together. The invariants
-//! W3 to W5 are in docs/internals/write-round-trips.md.
+//! W3 to W5 are in docs/internals/round-trips.md.
 //!
 //! A check may wait only within a [`CheckScope`], which no exception handler, savepoint or result lies inside of. So if
 //! it fails, all that has run since is undone, and its error takes the place of any later one.

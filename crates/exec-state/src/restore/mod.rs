@@ -5,7 +5,7 @@
 //!                                      └─ abandoned: the storage is cleared later           ▲
 //!                                                                                  the newest catalog
 //! ```
-//! docs/internals/restore.md has the invariants V1 to V6, and docs/sql/restored-objects.md what users see.
+//! docs/internals/backup.md has the invariants V1 to V6, and docs/sql/restored-objects.md what users see.
 
 mod callees;
 mod contents;

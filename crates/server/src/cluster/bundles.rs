@@ -6,7 +6,7 @@
 //!   request 3 ─► joins it ──────────────────────────────────────► no outcome ─► sent again, alone
 //! ```
 //!
-//! No request waits for a timer, and the called node keeps no state. docs/internals/commit-calls.md has the invariants
+//! No request waits for a timer, and the called node keeps no state. docs/internals/round-trips.md has the invariants
 //! BU1 to BU3.
 
 mod service;

@@ -1,7 +1,7 @@
 //! [`assign`]: divides the ranges that transactions use together into groups. One node should lead a group. No I/O.
 //!
 //! The strongest tie joins its two groups first. So if ranges are too many or too busy for one node, the weakest ties
-//! are cut. The rules GR1 to GR7 are in docs/internals/groups.md.
+//! are cut. The rules GR1 to GR7 are in docs/internals/placement.md.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! [`Trials`]: changes the placement for the sake of CPU time, measures the result, and undoes what has not helped.
-//! No I/O. The rules PL1 to PL6 are in docs/internals/load.md.
+//! No I/O. The rules PL1 to PL6 are in docs/internals/placement.md.
 //!
 //! ```text
 //!   watch ──► a steady load needs a change ──► move ──► measure ─┬─ the cluster does more ──► watch

@@ -1,4 +1,4 @@
-//! When a commit is forwarded, and the call for it. docs/internals/write-round-trips.md has the invariants W1 and W2.
+//! When a commit is forwarded, and the call for it. docs/internals/round-trips.md has the invariants W1 and W2.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Roll calls: one call to each node tells an export which ranges it can leave out (docs/internals/idle-ranges.md).
+//! Roll calls: one call to each node tells an export which ranges it can leave out (docs/internals/export.md).
 //!
 //! A gateway makes one roll call at a time. It serves all exports that end at or below its timestamp.
 

@@ -1,4 +1,4 @@
-//! [`propose`]: finds busy neighbours whose boundaries divide most of their commits (PL4 in docs/internals/load.md).
+//! [`propose`]: finds busy neighbours whose boundaries divide most of their commits (PL4 in docs/internals/placement.md).
 //!
 //! A commit in several ranges costs several times as much as one in a single range. This happens when a table was split
 //! for its reads, and transactions then write all over it.

@@ -1,4 +1,4 @@
-//! [`propose`]: the placement that takes most work off the full nodes (PL1 and PL2 in docs/internals/load.md).
+//! [`propose`]: the placement that takes most work off the full nodes (PL1 and PL2 in docs/internals/placement.md).
 //!
 //! It compares forecasts: with transfers of leaderships only, with moves of replicas too, and with ever finer splits.
 //! In each, one range after the other makes the move that most lessens the sum of the squared utilizations.

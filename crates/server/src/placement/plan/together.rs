@@ -1,4 +1,4 @@
-//! Moves of leaderships that bring the ranges of a group to one node. See GR1 to GR7 in docs/internals/groups.md.
+//! Moves of leaderships that bring the ranges of a group to one node. See GR1 to GR7 in docs/internals/placement.md.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
