@@ -7,7 +7,7 @@
 //!                     ├─ lower_order: the order and the number of rows that a node is asked for
 //!                     └─ access: which index of a table; key_ranges: which parts of it; alternatives, searches: several
 //! ```
-//! Before `rewrite`, `guards` keeps subqueries from running for rows that do not need them. Each rule asks
+//! Before `rewrite`, `subquery_conditions` keeps subqueries from running for rows that do not need them. Each rule asks
 //! [`crate::effects`] before it moves or drops a call.
 //!
 //! No rule changes the result. Trees that no rule applies to are executed as the binder made them. `cardinality`
@@ -28,7 +28,6 @@ mod estimate;
 mod failures;
 mod gathered;
 mod group_extremes;
-mod guards;
 mod hashed_exists;
 mod implication;
 mod inline;
@@ -62,6 +61,7 @@ mod searches;
 mod special_indexes;
 mod subquery;
 mod subquery_bounds;
+mod subquery_conditions;
 mod tree_scan;
 mod way_out;
 
@@ -236,7 +236,7 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
     let outputs = root.cols();
     planner.note_effects(&ctes, &root);
     for rel in ctes.iter_mut().map(|cte| &mut cte.rel).chain([&mut root]) {
-        guards::add(&mut planner, rel);
+        subquery_conditions::add(&mut planner, rel);
     }
     for (cte, cols) in ctes.iter_mut().zip(&cte_cols) {
         cte.rel = rewrite::rewrite(&mut planner, cte.rel.take());

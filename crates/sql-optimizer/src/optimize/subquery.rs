@@ -197,7 +197,7 @@ fn at_least_one(limit: Option<&Expr>) -> bool {
 }
 
 /// `(SELECT f(agg(x)) FROM t WHERE t.k = outer.k)` as a left join with `SELECT k, agg(x) FROM t GROUP BY k`.
-/// `out` is its result, `when` its guard, and `conds` will filter the input.
+/// `out` is its result, `when` its subquery condition, and `conds` will filter the input.
 #[allow(clippy::result_large_err)] // The error is what was given.
 pub(super) fn grouped_join(
     planner: &mut Planner<'_>,
@@ -237,7 +237,7 @@ fn grouped(
     planner: &mut Planner<'_>,
     input: &Rel,
     inner: &Rel,
-    is_guarded: bool,
+    is_conditional: bool,
     conds: &[Expr],
 ) -> Option<(Rel, Vec<Expr>, GroupResult)> {
     let outer = &Columns::of(input);
@@ -292,7 +292,8 @@ fn grouped(
         return None;
     }
     let failing = gathered::take_failing(&mut source);
-    if is_guarded && (tree_can_fail(&source) || correlated.iter().any(can_fail) || planner.acts(&source)) {
+    if is_conditional && (tree_can_fail(&source) || correlated.iter().any(can_fail) || planner.acts(&source))
+    {
         return None;
     }
     let mut group = Vec::new();

@@ -14,7 +14,7 @@ use crate::stack::with_stack;
 
 /// Gives the subqueries of a CASE their conditions. `starts` holds the index of the first subquery of each part: the
 /// first WHEN, its THEN, the second WHEN …, ELSE.
-pub(super) fn guard(pending: &mut [PendingSubquery], starts: &[usize], conditions: &[Expr]) {
+pub(super) fn add_conditions(pending: &mut [PendingSubquery], starts: &[usize], conditions: &[Expr]) {
     for (part, from) in starts.iter().enumerate() {
         let to = starts.get(part + 1).copied().unwrap_or(pending.len());
         let (before, taken) = (part / 2, part % 2 == 1);
@@ -35,7 +35,7 @@ pub(super) fn only_where(pending: &mut [PendingSubquery], refuted: &[Expr], hold
     }
     let when = Expr::Case { whens, otherwise: Some(Box::new(otherwise)), ty: Type::Bool };
     // A volatile condition can give another result when it is evaluated again, so it cannot tell which branch is
-    // taken. The optimiser makes a column of it, and gives the guard.
+    // taken. The optimiser makes a column of it, and gives the subquery condition.
     if volatile(&when) {
         return;
     }

@@ -47,7 +47,7 @@ impl Binder<'_> {
             None => None,
         };
         self.no_new_sets(sets, "CASE", pos)?;
-        crate::bind::conditional_subqueries::guard(&mut self.level().pending, &starts, &conditions);
+        crate::bind::conditional_subqueries::add_conditions(&mut self.level().pending, &starts, &conditions);
         // PostgreSQL looks at ELSE first.
         let ty = {
             let pairs: Vec<(&Expr, Pos)> = default.iter().chain(&values).map(|(e, p)| (e, *p)).collect();

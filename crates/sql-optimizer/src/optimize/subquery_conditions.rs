@@ -1,16 +1,16 @@
 //! Makes a subquery run only where the expression that contains it gets to it.
 //!
 //! A subquery is an Apply below the node that reads its result, so it would run first, and for each row. If it can fail
-//! or has an effect, it gets a *guard*: the conditions of the AND, OR, CASE, COALESCE and FILTER around it.
+//! or has an effect, it gets a *subquery condition*, made from the AND, OR, CASE, COALESCE and FILTER around it.
 //!
 //! ```text
 //!   n = 0 OR (SELECT 1 / n) > 0       the subquery runs where (n = 0) IS NOT TRUE
 //!   f(n) OR (SELECT g(n))             c := f(n); the subquery runs where c IS NOT TRUE; the expression reads c
 //! ```
-//! A guard repeats parts of the expression. So a volatile part is *hoisted*: it becomes a column that is computed before
+//! A subquery condition repeats parts of the expression. So a volatile part is *hoisted*: it becomes a column that is computed before
 //! the subquery. The same keeps the order of the calls in `SELECT f(), (SELECT g())`.
 //!
-//! The binder has given guards for CASE and COALESCE where it could, because a subquery does not always lie directly
+//! The binder has given subquery conditions for CASE and COALESCE where it could, because a subquery does not always lie directly
 //! below its reader. The parts of a WHERE need none: each is moved below the subqueries that it does not read.
 
 use base::map::HashMap;
@@ -26,7 +26,7 @@ use crate::effects::has_effect;
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, same_expr, varies, volatile};
 use crate::plan::MergeStep;
 
-/// Guards the subqueries of a tree. The planner has counted the uses of columns.
+/// Gives the subqueries of a tree their conditions. The planner has counted the uses of columns.
 pub(super) fn add(planner: &mut Planner<'_>, rel: &mut Rel) {
     with_stack(|| rel.inputs_mut().into_iter().for_each(|input| add(planner, input)));
     match rel {
@@ -50,7 +50,7 @@ pub(super) fn add(planner: &mut Planner<'_>, rel: &mut Rel) {
 /// For a node that evaluates `exprs` for only some rows of its input. `other` is the other side of a join.
 fn add_partial(planner: &mut Planner<'_>, input: &mut Rel, other: Option<&Rel>, exprs: Vec<&mut Expr>) {
     let mut chain = Chain::new(planner, input, &[]);
-    if chain.subqueries.iter().any(|subquery| subquery.needs_guard) {
+    if chain.subqueries.iter().any(|subquery| subquery.needs_condition) {
         chain.unavailable = Some(other.map(Rel::cols).unwrap_or_default());
         chain.visit_all(exprs, None);
         chain.rebuild(input);
@@ -68,7 +68,7 @@ fn add_exact(planner: &mut Planner<'_>, rel: &mut Rel) {
         | Rel::Update { input, .. } => Chain::new(planner, input, &[]),
         _ => return,
     };
-    if !chain.subqueries.iter().any(|subquery| subquery.needs_guard) {
+    if !chain.subqueries.iter().any(|subquery| subquery.needs_condition) {
         return;
     }
     match rel {
@@ -99,13 +99,13 @@ struct Chain<'p, 'a> {
     positions: HashMap<ColId, usize>,
     /// What holds wherever evaluation gets to the part that is being visited.
     path: Vec<Step>,
-    /// Set by [`add_partial`]. Nothing is hoisted then, and guards leave out what can fail or reads these columns.
+    /// Set by [`add_partial`]. Nothing is hoisted then, and subquery conditions leave out what can fail or reads these columns.
     unavailable: Option<Vec<ColId>>,
 }
 
 struct Subquery {
     result: ColId,
-    needs_guard: bool,
+    needs_condition: bool,
     is_correlated: bool,
     /// It is a pure EXISTS or IN, so it becomes a join if it is a condition on its own.
     may_join: bool,
@@ -114,7 +114,7 @@ struct Subquery {
     /// How many of these readers have been seen.
     reads: u32,
     /// What the paths to all these readers have in common.
-    guard: Option<Vec<Step>>,
+    when: Option<Vec<Step>>,
     /// The columns that are computed right before it.
     hoisted: Vec<(ColId, Expr)>,
 }
@@ -123,7 +123,7 @@ struct Subquery {
 struct Step {
     /// It is never NULL.
     condition: Expr,
-    /// A guard from the binder has it too.
+    /// A subquery condition from the binder has it too.
     is_known: bool,
 }
 
@@ -156,12 +156,12 @@ impl<'p, 'a> Chain<'p, 'a> {
             };
             subqueries.push(Subquery {
                 result,
-                needs_guard: acts || ((starts_cte || subquery_can_fail(inner, kind)) && !is_bound()),
+                needs_condition: acts || ((starts_cte || subquery_can_fail(inner, kind)) && !is_bound()),
                 is_correlated,
                 may_join: !acts && matches!(kind, ApplyUse::Exists(_) | ApplyUse::Any { .. }),
                 uses: planner.uses.get(&result).copied().unwrap_or(0),
                 reads: 0,
-                guard: None,
+                when: None,
                 hoisted: Vec::new(),
             });
             tests.extend(kind.exprs());
@@ -194,10 +194,10 @@ impl<'p, 'a> Chain<'p, 'a> {
             }
             // PostgreSQL tests cheap conditions first, and the result of an uncorrelated subquery costs nothing.
             let later = conds[at + 1..].iter().filter(|cond| !self.becomes_join(cond));
-            let next = later.filter_map(|cond| self.first_guarded(cond)).min();
+            let next = later.filter_map(|cond| self.first_conditional(cond)).min();
             let next = next.filter(|next| self.subqueries[*next..].iter().all(|own| own.is_correlated));
             if !self.prepare(&mut conds[at], next) {
-                // A guard would be evaluated for rows that this condition rejects.
+                // A subquery condition would be evaluated for rows that this condition rejects.
                 return;
             }
         }
@@ -216,7 +216,7 @@ impl<'p, 'a> Chain<'p, 'a> {
             call.args.iter_mut().chain(call.order_by.iter_mut().map(|key| &mut key.0)).collect();
         if let Some(filter) = &mut call.filter {
             self.visit(filter);
-            let next = args.iter().filter_map(|arg| self.first_guarded(arg)).min();
+            let next = args.iter().filter_map(|arg| self.first_conditional(arg)).min();
             if !self.prepare(filter, next) {
                 return;
             }
@@ -227,7 +227,7 @@ impl<'p, 'a> Chain<'p, 'a> {
     }
 
     fn visit(&mut self, expr: &mut Expr) {
-        if self.first_guarded(expr).is_none() {
+        if self.first_conditional(expr).is_none() {
             return;
         }
         with_stack(|| match expr {
@@ -252,7 +252,7 @@ impl<'p, 'a> Chain<'p, 'a> {
     /// Parts that are evaluated one after the other: all of them, or as long as each `passes`.
     fn visit_all(&mut self, parts: Vec<&mut Expr>, passes: Option<Passes>) {
         let depth = self.path.len();
-        let nexts = self.first_guarded_after(parts.iter().map(|part| &**part).collect());
+        let nexts = self.first_conditional_after(parts.iter().map(|part| &**part).collect());
         for (part, next) in parts.into_iter().zip(nexts) {
             self.visit(part);
             let Some(passes) = passes else {
@@ -278,7 +278,7 @@ impl<'p, 'a> Chain<'p, 'a> {
     fn visit_case(&mut self, whens: &mut Vec<(Expr, Expr)>, otherwise: &mut Option<Box<Expr>>) {
         let depth = self.path.len();
         let parts = whens.iter().flat_map(|(when, then)| [when, then]).chain(otherwise.as_deref());
-        let mut nexts = self.first_guarded_after(parts.collect()).into_iter().step_by(2);
+        let mut nexts = self.first_conditional_after(parts.collect()).into_iter().step_by(2);
         if OperandCase::of(whens, None).is_some() {
             self.visit(&mut whens[0].0);
         }
@@ -314,13 +314,13 @@ impl<'p, 'a> Chain<'p, 'a> {
         let Some(at) = self.positions.get(&id) else { return };
         let subquery = &mut self.subqueries[*at];
         subquery.reads += 1;
-        let guard = subquery.guard.get_or_insert_with(|| self.path.clone());
+        let when = subquery.when.get_or_insert_with(|| self.path.clone());
         let shared =
-            guard.iter().zip(&self.path).take_while(|(a, b)| same_expr(&a.condition, &b.condition)).count();
-        guard.truncate(shared);
+            when.iter().zip(&self.path).take_while(|(a, b)| same_expr(&a.condition, &b.condition)).count();
+        when.truncate(shared);
     }
 
-    /// Makes a part fit for the guard of the subquery at the position `next`, and of later ones. Returns false if there
+    /// Makes a part fit for the subquery condition of the subquery at the position `next`, and of later ones. Returns false if there
     /// is no such subquery, or if the part cannot be computed before it.
     fn prepare(&mut self, part: &mut Expr, next: Option<usize>) -> bool {
         let Some(next) = next else { return false };
@@ -356,22 +356,22 @@ impl<'p, 'a> Chain<'p, 'a> {
         })
     }
 
-    /// The first of the subqueries that an expression reads and that need a guard.
-    fn first_guarded(&self, expr: &Expr) -> Option<usize> {
+    /// The first of the subqueries that an expression reads and that need a subquery condition.
+    fn first_conditional(&self, expr: &Expr) -> Option<usize> {
         let read = expr_cols(expr).into_iter().filter_map(|id| self.positions.get(&id).copied());
-        read.filter(|at| self.subqueries[*at].needs_guard).min()
+        read.filter(|at| self.subqueries[*at].needs_condition).min()
     }
 
     /// For each part, the same of all parts after it.
-    fn first_guarded_after(&self, parts: Vec<&Expr>) -> Vec<Option<usize>> {
+    fn first_conditional_after(&self, parts: Vec<&Expr>) -> Vec<Option<usize>> {
         let mut nexts: Vec<Option<usize>> = vec![None; parts.len()];
         for at in (1..parts.len()).rev() {
-            nexts[at - 1] = nexts[at].into_iter().chain(self.first_guarded(parts[at])).min();
+            nexts[at - 1] = nexts[at].into_iter().chain(self.first_conditional(parts[at])).min();
         }
         nexts
     }
 
-    /// Puts the guards and the hoisted columns into the tree from which the chain was made.
+    /// Puts the subquery conditions and the hoisted columns into the tree from which the chain was made.
     fn rebuild(mut self, rel: &mut Rel) {
         let mut applies = Vec::new();
         let mut below = rel.take();
@@ -387,19 +387,19 @@ impl<'p, 'a> Chain<'p, 'a> {
                 let exprs = passed.chain([column]).collect();
                 below = Rel::Project { input: Box::new(below), exprs };
             }
-            if let Some(guard) = self.guard_of(at, &kind) {
-                self.planner.count_reads(&guard);
-                kind = kind.only_where(guard);
+            if let Some(when) = self.condition_of(at, &kind) {
+                self.planner.count_reads(&when);
+                kind = kind.only_where(when);
             }
             below = Rel::Apply { input: Box::new(below), inner: Box::new(inner), kind };
         }
         *rel = below;
     }
 
-    fn guard_of(&self, at: usize, kind: &ApplyUse) -> Option<Expr> {
+    fn condition_of(&self, at: usize, kind: &ApplyUse) -> Option<Expr> {
         let subquery = &self.subqueries[at];
         // A reader that was not seen may need the result for each row.
-        let steps = subquery.guard.as_ref().filter(|_| subquery.reads == subquery.uses)?;
+        let steps = subquery.when.as_ref().filter(|_| subquery.reads == subquery.uses)?;
         let mut steps: Vec<Step> =
             steps.iter().take_while(|step| self.is_ready(&step.condition, at)).cloned().collect();
         if let Some(cols) = &self.unavailable {
