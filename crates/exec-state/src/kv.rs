@@ -21,7 +21,7 @@ use txn::{Read, RestartPoint, Savepoint, ScanOptions, ScanStream};
 
 pub(crate) use self::postponed::Postponed;
 pub use self::postponed::{CheckOrigin, CheckScope, Constraint, SuspendedScope, TrySize};
-pub use self::row_locks::RowLocks;
+pub use self::row_locks::{LockTrial, RowLocks};
 pub use self::snapshot::{SharedSnapshot, SnapshotNotes};
 pub use self::span_scan::SpanScan;
 use crate::error::{conflict_of, lock_timeout};

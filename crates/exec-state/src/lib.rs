@@ -37,6 +37,7 @@ pub mod hot_rows;
 pub mod idempotency;
 pub mod job_rows;
 pub mod jobs;
+pub mod key_columns;
 pub mod key_sums;
 pub mod kv;
 pub mod large_object_store;

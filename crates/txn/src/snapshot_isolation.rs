@@ -10,6 +10,7 @@
 //! ```
 //! The commit validates guards, as under READ COMMITTED. The read set serves only DDL, which must move the snapshot.
 
+use base::map::HashMap;
 use base::{Key, Span};
 use bytes::Bytes;
 use proto::{LockOptions, LockPurpose, LockStrength};
@@ -87,11 +88,13 @@ impl Transaction {
     /// Locks those of these rows that the kept snapshot has, and returns their values there.
     ///
     /// # Errors
-    /// `Conflict` if one has changed since. FOR KEY SHARE minds only a deletion.
+    /// `Conflict` if one has changed since. FOR KEY SHARE minds only a deletion, and a newest value for which
+    /// `keeps_keys` is false. That gets the row's key, its value in the snapshot, and the newest one.
     pub async fn lock_in_kept_snapshot(
         &mut self,
         keys: &[Key],
         lock: LockOptions,
+        keeps_keys: &(dyn Fn(&Key, &Bytes, &Bytes) -> bool + Sync),
     ) -> Result<Vec<Option<Bytes>>, Error> {
         match self.get(keys, Some(lock)).await {
             Err(Error::Conflict { .. }) => self.level.has_lost_row = false,
@@ -102,7 +105,13 @@ impl Transaction {
         let rows = self.unwritten(&keys_where(keys, &seen, true), OwnWrites::All)?;
         if lock.strength == LockStrength::KeyShare || planted::on(Bug::LastUpdaterWins) {
             let newest = self.lock_latest(&rows, lock).await?;
-            self.lose_any(keys_where(&rows, &newest, false))?;
+            let newest: HashMap<&Key, Option<Bytes>> = rows.iter().zip(newest).collect();
+            let is_lost = |key: &Key, seen: &Option<Bytes>| match (seen, newest.get(key)) {
+                (Some(seen), Some(Some(newest))) => seen != newest && !keeps_keys(key, seen, newest),
+                (_, locked) => locked.is_some(),
+            };
+            let lost = keys.iter().zip(&seen).filter(|(key, seen)| is_lost(key, seen));
+            self.lose_any(lost.map(|(key, _)| key.clone()).collect())?;
         } else {
             self.get(&rows, Some(lock)).await?;
         }

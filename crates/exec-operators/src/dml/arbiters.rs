@@ -12,7 +12,7 @@ use proto::LockPurpose;
 use sql::plan::{OnConflict, RowLock};
 
 use super::insert::arbiter_keys;
-use super::{RowWriter, claims, unique};
+use super::{RowWriter, claims, key_locks, unique};
 use crate::Cx;
 
 /// The keys that ON CONFLICT checks for a batch of rows.
@@ -20,6 +20,8 @@ pub(super) struct Arbiters {
     rows: Vec<Vec<ArbiterKey>>,
     /// The action is DO UPDATE.
     updates: bool,
+    /// How that locks its rows.
+    lock: RowLock,
     /// The rows before this position need nothing more.
     ready: usize,
     size: TrySize,
@@ -51,7 +53,8 @@ impl Arbiters {
             }
             all.push(keys);
         }
-        Some(Box::new(Arbiters { rows: all, updates, ready: 0, size: TrySize::all() }))
+        let lock = key_locks::on_conflict(writer.table(), conflict);
+        Some(Box::new(Arbiters { rows: all, updates, lock, ready: 0, size: TrySize::all() }))
     }
 
     /// Call this before the row at this position is written, and [`Arbiters::end`] after the last one.
@@ -80,7 +83,7 @@ impl Arbiters {
         let locks_only_rows = cx.tx.txn.rules().checks_latest && all.iter().any(|it| it.index.is_some());
         let purpose =
             if self.updates && !locks_only_rows { LockPurpose::ClaimOrLock } else { LockPurpose::Claim };
-        let lock = claims::options(RowLock::NoKeyUpdate, cx).with_purpose(purpose);
+        let lock = claims::options(self.lock, cx).with_purpose(purpose);
         let row_of = |at: usize, value: &Bytes| {
             let (layout, index) = all[at].index.as_ref()?;
             claims::row_of_entry(layout, *index, &keys[at], value).ok()

@@ -17,7 +17,7 @@ use super::insert::{conflicting_row, returning, updated_twice};
 use super::key_set::KeySet;
 use super::merge::{Change, merge_action};
 use super::target::Target;
-use super::{TargetRows, boxed, build_target, postponed};
+use super::{TargetRows, boxed, build_target, key_locks, postponed};
 use crate::scan::lock_options;
 use crate::triggers::lookups;
 use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
@@ -105,7 +105,7 @@ impl Operator for ByRow<'_> {
 impl<'p> Running<'p> {
     fn new(write: &'p Plan, plans: &'p [RowPlan], cx: &Cx<'_>) -> Result<Running<'p>> {
         let ordinals = |set: &[(usize, Expr)]| set.iter().map(|(at, _)| *at).collect::<Vec<usize>>();
-        let (mut assigned, mut lock) = (Vec::new(), None);
+        let mut assigned = Vec::new();
         let (table, input, checks, returning, events): (_, _, &[_], &[_], _) = match &write.kind {
             PlanKind::Insert { table, input, on_conflict, checks, returning, .. } => {
                 let mut events = vec![TriggerEvent::Insert];
@@ -117,13 +117,9 @@ impl<'p> Running<'p> {
             }
             PlanKind::Update { table, input, set, checks, returning } => {
                 assigned = ordinals(set);
-                let moves =
-                    catalog::layout::primary_key_ordinals(table).iter().any(|at| assigned.contains(at));
-                lock = Some(if moves { RowLock::Update } else { RowLock::NoKeyUpdate });
                 (table, input, checks, returning, vec![TriggerEvent::Update])
             }
             PlanKind::Delete { table, input, returning } => {
-                lock = Some(RowLock::Update);
                 (table, input, &[], returning, vec![TriggerEvent::Delete])
             }
             PlanKind::Merge { table, input, steps, checks, returning } => {
@@ -137,12 +133,17 @@ impl<'p> Running<'p> {
             _ => return Err(Error::internal("a plan that runs row by row does not write")),
         };
         let source: &Plan = input;
-        let (input, found) = match lock.filter(|_| !matches!(table.kind, RelationKind::View { .. })) {
-            Some(lock) => {
-                let (input, found) = build_target(input, table, lock);
+        let is_view = matches!(table.kind, RelationKind::View { .. });
+        let (input, found) = match &write.kind {
+            PlanKind::Update { set, .. } if !is_view => {
+                let (input, found, lock) = key_locks::build_updated(input, table, set);
                 (input, Some((found, lock)))
             }
-            None => (build(input), None),
+            PlanKind::Delete { .. } if !is_view => {
+                let (input, found) = build_target(input, table, RowLock::Update);
+                (input, Some((found, RowLock::Update)))
+            }
+            _ => (build(input), None),
         };
         let mut target = Target::new(table, checks, plans, cx)?;
         target.assign(assigned.into_iter());
@@ -227,7 +228,8 @@ impl<'p> Running<'p> {
         let (Some(writer), Some(row)) = (&target.writer, target.propose(row, cx).await?) else {
             return Ok(None);
         };
-        let Some(old) = conflicting_row(writer, &row, conflict, cx).await? else {
+        let lock = key_locks::on_conflict(writer.table(), conflict);
+        let Some(old) = conflicting_row(writer, &row, conflict, lock, cx).await? else {
             self.touched.insert(writer.key(&row, cx)?, cx)?;
             target.insert_proposed(&row, cx).await?;
             return Ok(Some([&row[..], &vec![Datum::Null; row.len()]].concat()));

@@ -35,10 +35,10 @@ pub(super) async fn find(
     layout: &TableLayout,
     keys: &[Key],
     indexes: &[Option<usize>],
-    purpose: LockPurpose,
+    (purpose, lock): (LockPurpose, RowLock),
     cx: &mut Cx<'_>,
 ) -> Result<Vec<Option<Bytes>>> {
-    let lock = options(RowLock::NoKeyUpdate, cx).with_purpose(purpose);
+    let lock = options(lock, cx).with_purpose(purpose);
     let row_of = |at: usize, value: &Bytes| row_of_entry(layout, indexes[at]?, &keys[at], value).ok();
     cx.tx.claim(keys, lock, &row_of).await
 }
@@ -106,7 +106,7 @@ pub(super) async fn require_absent(
     let indexes: Vec<Option<usize>> = sources.iter().map(|source| source.index).collect();
     let found = match writer.is_filling() {
         true => cx.tx.get(keys, Read::ConstraintCheck).await,
-        false => find(&writer.layout, keys, &indexes, LockPurpose::Claim, cx).await,
+        false => find(&writer.layout, keys, &indexes, (LockPurpose::Claim, RowLock::NoKeyUpdate), cx).await,
     };
     let found = match found {
         Ok(found) => found,

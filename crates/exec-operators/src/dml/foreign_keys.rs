@@ -21,10 +21,10 @@ use sql::plan::{LockWaitPolicy, RowLock};
 use txn::Read;
 
 use super::references::{self, Reference};
-use super::referencing::{assigned, convert, referencing};
+use super::referencing::{Wanted, assigned, convert, find, referencing};
 use super::{
-    RowWriter, boxed, many_references, periods, postponed, regional_targets, routing, target, unique,
-    violation,
+    RowWriter, boxed, key_locks, many_references, periods, postponed, regional_targets, routing, target,
+    unique, violation,
 };
 use crate::homes::HomeSearch;
 use crate::scan::lock_options;
@@ -668,21 +668,29 @@ async fn act(
                         if deletes { catalog::KeyedChange::Delete } else { catalog::KeyedChange::Update };
                     catalog.check_replica_identity(&child, change)?;
                 }
-                let rows = referencing(&old, here, (&child, &key.columns), usize::MAX, cx).await?;
+                let sets_columns = action != ReferentialAction::Cascade || new.is_some();
+                let is_partial = new.is_none() && !key.delete_columns.is_empty();
+                let columns = if is_partial { &key.delete_columns } else { &key.columns };
+                let lock = match sets_columns {
+                    true => key_locks::to_assign(
+                        &child,
+                        columns.iter().filter_map(|id| child.column_ordinal(*id)),
+                    ),
+                    false => RowLock::Update,
+                };
+                let rows =
+                    find(&old, here, (&child, &key.columns), Wanted { max: usize::MAX, lock }, cx).await?;
                 let has_triggers = has_triggers(&child, cx);
                 // Statement triggers fire even if there are no rows.
                 if rows.is_empty() && !has_triggers {
                     continue;
                 }
-                let sets_columns = action != ReferentialAction::Cascade || new.is_some();
                 let runs_code = has_triggers
                     || action == ReferentialAction::SetDefault
                     || has_expressions(&child, sets_columns, cx)?;
                 let mut owner = AsOwner::for_action(&child, runs_code, cx);
                 let cx = owner.cx();
                 let written = if child.is_partitioned() { child.tree() } else { child.clone() };
-                let is_partial = new.is_none() && !key.delete_columns.is_empty();
-                let columns = if is_partial { &key.delete_columns } else { &key.columns };
                 let replacement = match (action, &new) {
                     (ReferentialAction::Cascade, None) => {
                         delete_rows(&written, &rows, cx).await?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use base::Key;
+use base::{Key, Span};
 use catalog::{IndexId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
@@ -15,7 +15,7 @@ use txn::{OwnWrites, Read};
 use super::arbiters::Arbiters;
 use super::first_error::FirstError;
 use super::key_set::KeySet;
-use super::{RowWriter, claims, postponed, regional_keys, regional_targets};
+use super::{RowWriter, claims, key_locks, postponed, regional_keys, regional_targets};
 use crate::scan::lock_options;
 use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
 
@@ -206,20 +206,21 @@ pub(super) async fn conflicting_row(
     writer: &RowWriter,
     row: &[Datum],
     conflict: &OnConflict,
+    lock: RowLock,
     cx: &mut Cx<'_>,
 ) -> Result<Option<Vec<Datum>>> {
     if let Some(tree) = &writer.tree {
-        return tree.conflicting_row(row, conflict, cx).await;
+        return tree.conflicting_row(row, conflict, lock, cx).await;
     }
     // A conflict in the row's own region spares the others (MR9). That look takes no lock, because all keys of a
     // new row must be claimed together.
     if writer.is_regional()
         && super::boxed(conflicts_at_home(writer, row, conflict, cx)).await?
-        && let Some(found) = super::boxed(find_conflict(writer, row, conflict, false, cx)).await?
+        && let Some(found) = super::boxed(find_conflict(writer, row, conflict, lock, false, cx)).await?
     {
         return Ok(Some(found));
     }
-    find_conflict(writer, row, conflict, writer.is_regional(), cx).await
+    find_conflict(writer, row, conflict, lock, writer.is_regional(), cx).await
 }
 
 fn arbiter_of(conflict: &OnConflict) -> Option<IndexId> {
@@ -248,6 +249,7 @@ async fn find_conflict(
     writer: &RowWriter,
     row: &[Datum],
     conflict: &OnConflict,
+    lock: RowLock,
     in_all_regions: bool,
     cx: &mut Cx<'_>,
 ) -> Result<Option<Vec<Datum>>> {
@@ -273,7 +275,7 @@ async fn find_conflict(
         cx.tx.txn.rules().checks_latest && purpose == LockPurpose::ClaimOrLock && !indexes.contains(&None);
     let found = match locks_only_row {
         true => super::boxed(claims::find_entries(&keys, cx)).await?,
-        false => claims::find(&writer.layout, &keys, &indexes, purpose, cx).await?,
+        false => claims::find(&writer.layout, &keys, &indexes, (purpose, lock), cx).await?,
     };
     for ((_, at), value) in candidates.iter().zip(&found) {
         let index = &table.indexes[at.map_or(0, |at| writer.layout.secondary[at].position)];
@@ -298,14 +300,13 @@ async fn find_conflict(
         None => writer.layout.primary.decoder(None).decode(keys[hit].as_bytes(), value, &mut old)?,
         Some(at) => {
             let key = claims::row_of_entry(&writer.layout, at, &keys[hit], value)?;
-            let lock = lock_options(RowLock::NoKeyUpdate, sql::plan::LockWaitPolicy::Block, cx);
+            let options = lock_options(lock, sql::plan::LockWaitPolicy::Block, cx);
             let row_key = std::slice::from_ref(&key);
             let mut values = match cx.tx.txn.has_claimed(row_key, LockPurpose::ClaimOrLock) {
                 true => {
-                    super::boxed(claims::find(&writer.layout, row_key, &[None], LockPurpose::ClaimOrLock, cx))
-                        .await?
+                    super::boxed(claims::find(&writer.layout, row_key, &[None], (purpose, lock), cx)).await?
                 }
-                false => cx.tx.get(row_key, Read::LockingCheck(lock)).await?,
+                false => cx.tx.get(row_key, Read::LockingCheck(options)).await?,
             };
             let value = values.pop().flatten();
             if let Some(value) = &value {
@@ -323,6 +324,13 @@ async fn find_conflict(
                 cx.tx.settle_checks().await?;
                 return Err(cx.tx.conflict_at(key).into());
             }
+        }
+    }
+    if lock == RowLock::Update {
+        let key = writer.layout.row_key(&old)?;
+        // A claim does not ask for a row that the transaction has written, whose lock may be a weak one.
+        if !cx.tx.txn.has_writes_in(&Span::point(key.clone())) {
+            key_locks::note_locked(vec![key], cx);
         }
     }
     Ok(Some(old))
@@ -345,7 +353,8 @@ async fn upsert(
     cx: &mut Cx<'_>,
 ) -> Result<Option<Vec<Datum>>> {
     let table = writer.table().clone();
-    let Some(old) = conflicting_row(writer, row, conflict, cx).await? else {
+    let lock = key_locks::on_conflict(&table, conflict);
+    let Some(old) = conflicting_row(writer, row, conflict, lock, cx).await? else {
         touched.insert(writer.key(row, cx)?, cx)?;
         writer.insert(&[row], cx).await?;
         super::foreign_keys::inserted(&table, &[row], cx).await?;

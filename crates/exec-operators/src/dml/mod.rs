@@ -25,6 +25,7 @@ pub mod foreign_keys;
 pub mod insert;
 pub mod inverted;
 pub(crate) mod key_columns;
+mod key_locks;
 mod key_set;
 mod many_references;
 pub(crate) mod merge;

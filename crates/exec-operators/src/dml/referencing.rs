@@ -107,24 +107,46 @@ pub(super) fn assigned(values: &[Datum], from: Side<'_>, to: Side<'_>, cx: &Cx<'
 
 /// At most `max` rows that reference a key, including changes by the current statement. The rows of a partitioned table
 /// are those of its [`TableDescriptor::tree`].
-pub(super) async fn referencing(
+pub(super) fn referencing(
+    key: &[Datum],
+    target: Side<'_>,
+    child: (&Arc<TableDescriptor>, &[ColumnId]),
+    max: usize,
+    cx: &mut Cx<'_>,
+) -> impl Future<Output = Result<Vec<Vec<Datum>>>> {
+    // A check only waits for a transaction that is deleting the rows.
+    let lock = if max == ALL_UNCHANGED { RowLock::Share } else { RowLock::KeyShare };
+    find(key, target, child, Wanted { max, lock }, cx)
+}
+
+/// Which referencing rows a caller needs.
+#[derive(Clone, Copy)]
+pub(super) struct Wanted {
+    /// `usize::MAX` for an action, which changes them all.
+    pub max: usize,
+    /// How they are locked at the weaker levels.
+    pub lock: RowLock,
+}
+
+/// [`referencing`] with a choice of the lock.
+pub(super) async fn find(
     key: &[Datum],
     target: Side<'_>,
     (child, columns): (&Arc<TableDescriptor>, &[ColumnId]),
-    max: usize,
+    rows: Wanted,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<Vec<Datum>>> {
     if !child.is_partitioned() {
-        return stored_rows(key, target, (child, columns), max, cx).await;
+        return stored_rows(key, target, (child, columns), rows, cx).await;
     }
     let (writer, mut out) = (TreeWriter::new(&child.tree(), cx)?, Vec::new());
     let members = cx.session().catalog.snapshot.with_descendants(child.id);
     for member in members.iter().filter(|member| !member.is_partitioned()) {
         let own: Vec<ColumnId> = columns.iter().filter_map(|id| member.same_column(child, *id)).collect();
-        for row in super::boxed(stored_rows(key, target, (member, &own), max, cx)).await? {
+        for row in super::boxed(stored_rows(key, target, (member, &own), rows, cx)).await? {
             out.push(writer.row_of(member.id, row, cx)?);
         }
-        if out.len() >= max {
+        if out.len() >= rows.max {
             break;
         }
     }
@@ -170,7 +192,7 @@ async fn stored_rows(
     key: &[Datum],
     target: Side<'_>,
     (table, columns): (&Arc<TableDescriptor>, &[ColumnId]),
-    max: usize,
+    Wanted { max, lock }: Wanted,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<Vec<Datum>>> {
     let Some(wanted) = column_values(key, target, (table, columns), cx)? else { return Ok(Vec::new()) };
@@ -179,7 +201,7 @@ async fn stored_rows(
     cx.counters().scanned(counted, 1, 0);
     let hashed = wanted.first().filter(|_| reads_hashes(&layout, &program));
     let hashed = hashed.and_then(|column| Some((table.column_ordinal(column.id)?, &column.value)));
-    let search = Search { layout: &layout, spans, program: Arc::new(program), counted, max, hashed };
+    let search = Search { layout: &layout, spans, program: Arc::new(program), counted, max, lock, hashed };
     let (mut keys, mut rows) = search.run(cx).await?;
     let is_exact = |row: &Vec<Datum>| {
         wanted.iter().all(|column| table.column_ordinal(column.id).is_some_and(|at| row[at] == column.value))
@@ -257,6 +279,7 @@ struct Search<'a> {
     program: Arc<Program>,
     counted: ScanTarget,
     max: usize,
+    lock: RowLock,
     /// If it scans a hash index: the position of the column, and the value that a row must have there.
     hashed: Option<(usize, &'a Datum)>,
 }
@@ -270,13 +293,7 @@ impl Search<'_> {
     async fn run(&self, cx: &mut Cx<'_>) -> Result<(Vec<Key>, Vec<Vec<Datum>>)> {
         let Search { layout, counted, max, .. } = *self;
         let (decoder, mut all, mut out) = (layout.primary.decoder(None), Vec::new(), Vec::new());
-        // An action changes the rows. A check only waits for a transaction that is deleting them.
-        let lock = match max {
-            usize::MAX => RowLock::Update,
-            ALL_UNCHANGED => RowLock::Share,
-            _ => RowLock::KeyShare,
-        };
-        let lock = lock_options(lock, LockWaitPolicy::Block, cx);
+        let lock = lock_options(self.lock, LockWaitPolicy::Block, cx);
         let mut matches = 0;
         cx.require_home_spans(&layout.table, &self.spans, crate::homes::Access::Read)?;
         // All regions are asked at once.
@@ -297,7 +314,13 @@ impl Search<'_> {
                 let found = match cx.tx.txn.rules().checks_latest
                     && cx.tx.txn.locked_rows() <= LOCKED_ROWS_MAX.get()
                 {
-                    true => cx.tx.get(&keys, Read::LockingCheck(lock)).await?,
+                    true => {
+                        let found = cx.tx.get(&keys, Read::LockingCheck(lock)).await?;
+                        if self.lock == RowLock::Update {
+                            super::key_locks::note_locked(keys.clone(), cx);
+                        }
+                        found
+                    }
                     false if max == usize::MAX && cx.tx.txn.keeps_snapshot() => {
                         let found = cx.tx.get(&keys, Read::ConstraintCheck).await?;
                         crate::dml::boxed(cx.tx.txn.require_snapshot_versions(&keys)).await?;

@@ -28,6 +28,8 @@ pub struct Triggers {
     pub(crate) earlier_unique: Backlog,
     /// Under READ COMMITTED: the keys that ON CONFLICT has scanned for, for the row that is written next.
     pub(crate) arbiters: Vec<Key>,
+    /// The rows that the statement has last locked FOR UPDATE, in order. See [`super::key_locks`].
+    pub(crate) locked_for_update: Vec<Key>,
     /// AFTER triggers.
     pub queue: Queue,
     /// If several parts of the statement may write: the keys of the rows that it has changed row by row.

@@ -15,11 +15,11 @@ use exec_state::error::corrupt;
 use exec_state::expressions::over_table;
 use exec_state::state::deferred::RemovedKey;
 use parking_lot::Mutex;
-use sql::plan::OnConflict;
+use sql::plan::{OnConflict, RowLock};
 use sql_eval::Expr;
 
 use super::routing::{self, PartitionConstraint, Router};
-use super::{RowWriter, foreign_keys};
+use super::{RowWriter, foreign_keys, key_locks};
 use crate::Cx;
 
 /// Writes rows of a tree.
@@ -230,6 +230,9 @@ impl TreeWriter {
             let new = cx.waiting(|cx| self.stored(&to, new, cx)).await?;
             changes.push(Update { from, old, to, new });
         }
+        let moving = changes.iter().filter(|it| it.moves()).map(|it| it.from.writer.layout.row_key(it.old));
+        let moving = moving.collect::<Result<Vec<Key>>>()?;
+        key_locks::lock(&self.tree, moving, cx).await?;
         let keeps_order = changes.iter().any(|it| it.moves() && cx.tx.orders_changes(it.from.table()))
             && are_independent(&changes)?;
         let (mut updated, mut moved) = (ChangesByTable(Vec::new()), ChangesByTable(Vec::new()));
@@ -259,6 +262,7 @@ impl TreeWriter {
         &'a self,
         row: &'a [Datum],
         conflict: &'a OnConflict,
+        lock: RowLock,
         cx: &'a mut Cx<'_>,
     ) -> proto::BoxFuture<'a, Result<Option<Vec<Datum>>>> {
         Box::pin(async move {
@@ -274,7 +278,7 @@ impl TreeWriter {
                 },
             };
             let stored = cx.waiting(|cx| self.stored(&member, row, cx)).await?;
-            let found = super::insert::conflicting_row(&member.writer, &stored, &conflict, cx).await?;
+            let found = super::insert::conflicting_row(&member.writer, &stored, &conflict, lock, cx).await?;
             Ok(found.map(|found| {
                 let mut old = row.to_vec();
                 self.adopt(&member, found, &mut old);

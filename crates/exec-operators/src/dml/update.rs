@@ -11,7 +11,7 @@ use txn::Read;
 use super::changed::{ReadAt, without_own_changes};
 use super::first_error::FirstError;
 use super::key_set::KeySet;
-use super::{RowWriter, TargetRows, build_target};
+use super::{RowWriter, TargetRows, key_locks};
 use crate::scan::lock_options;
 use crate::{Cx, Next, OneByOne, Operator, eval_rows};
 
@@ -35,13 +35,7 @@ impl<'p> Update<'p> {
         checks: &'p [(String, Expr)],
         returning: &'p [Expr],
     ) -> Update<'p> {
-        let keys = catalog::layout::primary_key_ordinals(table);
-        let lock = if set.iter().any(|(ordinal, _)| keys.contains(ordinal)) {
-            RowLock::Update
-        } else {
-            RowLock::NoKeyUpdate
-        };
-        let (input, found) = build_target(input, table, lock);
+        let (input, found, _) = key_locks::build_updated(input, table, set);
         Update {
             table,
             input: OneByOne::new(input),

@@ -11,6 +11,7 @@ use catalog::{IndexLayout, IndexState, KeyedChange, TableDescriptor, TableLayout
 use datum::regions::are_twins;
 use datum::{Datum, Result};
 use exec_state::counters::RowChange;
+use exec_state::key_columns::is_key_index;
 use exec_state::state::RowWrite;
 use parking_lot::Mutex;
 use sql_eval::{EvalContext, Expr};
@@ -19,7 +20,7 @@ use super::claims::{self, KeySource};
 use super::regional_keys::{self, NewKeys, Origin};
 use super::routing::PartitionConstraint;
 use super::tree_writer::TreeWriter;
-use super::{unique, violation};
+use super::{key_locks, unique, violation};
 use crate::Cx;
 use crate::homes::Access;
 
@@ -410,20 +411,22 @@ impl RowWriter {
         let mut puts: Vec<(Key, Bytes)> = Vec::new();
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();
         let mut moved: BTreeSet<KeySource> = BTreeSet::new();
+        let mut rekeyed: Vec<Key> = Vec::new();
         let mut in_place = 0;
         let (xmin, mut buffer) = (pairs.first().and_then(|_| cx.session().stored_xmin()), Vec::new());
         {
             for (i, (old, new)) in pairs.iter().enumerate() {
                 let written = puts.len() + deletes.len();
                 let (old_key, new_key) = (self.layout.row_key(old)?, self.layout.row_key(new)?);
-                if old_key != new_key {
+                let mut changes_key = old_key != new_key;
+                if changes_key {
                     cx.tx.note_moved(&old_key)?;
                     cx.tx.note_relocated(&old_key, &new_key)?;
                     moved.extend(
                         are_twins(old_key.as_bytes(), new_key.as_bytes())
                             .then_some(KeySource { row: i, index: None }),
                     );
-                    deletes.push(old_key);
+                    deletes.push(old_key.clone());
                     checks.push((new_key.clone(), i, None));
                 }
                 puts.push((new_key, row_value(&self.layout, new, xmin, &mut buffer)?));
@@ -434,6 +437,7 @@ impl RowWriter {
                         (Some(before), Some(after)) => before.key == after.key,
                         _ => false,
                     };
+                    changes_key |= !same_key && is_key_index(&self.layout.table.indexes[index.position]);
                     if let Some(before) = &before
                         && !same_key
                     {
@@ -456,9 +460,13 @@ impl RowWriter {
                     }
                     puts.push((after.key, after.value));
                 }
+                rekeyed.extend(changes_key.then_some(old_key));
                 in_place +=
                     usize::from(puts.len() + deletes.len() == written + 1 && self.layout.inverted.is_empty());
             }
+        }
+        if !rekeyed.is_empty() {
+            super::boxed(key_locks::lock(&self.layout.table, rekeyed, cx)).await?;
         }
         if !self.layout.inverted.is_empty() {
             let changes = pairs.iter().map(|(old, new)| (Some(*old), Some(*new))).collect();

@@ -19,6 +19,7 @@ use datum::Result;
 use proto::LockOptions;
 
 use super::after_wait;
+use crate::key_columns::have_same_keys;
 use crate::state::Tx;
 
 base::threshold! {
@@ -119,7 +120,13 @@ impl Tx {
         keys: &'a [Key],
         lock: LockOptions,
     ) -> proto::BoxFuture<'a, Result<Vec<Option<Bytes>>>> {
-        Box::pin(async move { after_wait(self.txn.lock_in_kept_snapshot(keys, lock).await, Some(lock)) })
+        Box::pin(async move {
+            let catalog = self.catalog.clone();
+            let keeps_keys = |key: &Key, seen: &Bytes, newest: &Bytes| {
+                !is_reinserted(newest) && have_same_keys(&catalog, key, [seen, newest])
+            };
+            after_wait(self.txn.lock_in_kept_snapshot(keys, lock, &keeps_keys).await, Some(lock))
+        })
     }
 
     async fn lock_changed(

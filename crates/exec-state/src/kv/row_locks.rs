@@ -9,6 +9,7 @@ use bytes::Bytes;
 use datum::Result;
 use parking_lot::Mutex;
 use proto::{BoxFuture, LockOptions, LockWait, Request, UnlockRequest};
+use txn::{GuardMark, Savepoint};
 
 use super::after_wait;
 use crate::state::Tx;
@@ -43,11 +44,66 @@ pub struct RowLocks {
     only_keys_at: Option<u64>,
 }
 
+/// The start of locks that a statement may free again. It must write nothing until it keeps or frees them.
+pub struct LockTrial {
+    savepoint: Savepoint,
+    guards: GuardMark,
+}
+
 impl Tx {
     /// Locks keys, whether or not they exist.
     pub async fn lock(&mut self, keys: &[Key], lock: LockOptions) -> Result<()> {
         self.before_lock().await?;
         after_wait(self.txn.lock(keys, lock).await, Some(lock))
+    }
+
+    /// The same, unless that needs a wait. Then it returns `false`, and may have locked some of the keys.
+    pub async fn try_lock(&mut self, keys: &[Key], lock: LockOptions) -> Result<bool> {
+        self.keep_locks();
+        match self.txn.lock(keys, LockOptions { wait: LockWait::NoWait, ..lock }).await {
+            Ok(()) => Ok(true),
+            Err(txn::Error::Locked { .. }) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Locks rows that the statement has read already. After a wait, its checks see what the holders have committed.
+    pub async fn strengthen_locks(&mut self, keys: &[Key], lock: LockOptions) -> Result<()> {
+        if self.try_lock(keys, lock).await? {
+            return Ok(());
+        }
+        self.lock(keys, lock).await?;
+        if !self.txn.rules().moves_snapshot() {
+            return Ok(());
+        }
+        match self.txn.catch_up().await {
+            // An earlier read has changed. The snapshot stays, and the commit validates it.
+            Err(txn::Error::Conflict { .. }) => Ok(()),
+            moved => Ok(moved?),
+        }
+    }
+
+    /// Call [`Tx::keep_lock_trial`] or [`Tx::undo_lock_trial`] afterwards.
+    pub async fn begin_lock_trial(&mut self) -> Result<LockTrial> {
+        // Their claims must stay.
+        self.settle_checks().await?;
+        Ok(LockTrial { savepoint: self.txn.savepoint(), guards: self.txn.guard_mark() })
+    }
+
+    /// The locks since then stay, like any others.
+    pub fn keep_lock_trial(&mut self, trial: LockTrial) {
+        self.txn.release(trial.savepoint);
+    }
+
+    /// Frees the locks since then. Nothing may depend on the rows that were read with them.
+    pub async fn undo_lock_trial(&mut self, trial: LockTrial) {
+        self.txn.forget_guards(trial.guards);
+        let is_unlocking = self.txn.unlock_since(trial.savepoint);
+        self.txn.release(trial.savepoint);
+        if is_unlocking {
+            let (coordinator, txn) = (self.txn.coordinator().clone(), self.txn.id());
+            coordinator.unlocked(txn).await;
+        }
     }
 
     /// See [`txn::Transaction::announce`].

@@ -1,0 +1,177 @@
+//! A row whose [key columns](exec_state::key_columns) change is locked FOR UPDATE, and so waits for FOR KEY SHARE.
+//!
+//! The values decide, because many programs assign all columns. They are known only after the row was locked FOR NO KEY
+//! UPDATE, so the [`RowWriter`] strengthens that lock. But the transaction that it then waits for may want to update the
+//! row, which would be a deadlock. So statements take the strong lock earlier where they can:
+//!
+//! | statement | locks FOR UPDATE |
+//! |---|---|
+//! | UPDATE | after a look at the new keys. It frees the weak locks of its first batch before it waits |
+//! | the same with a BEFORE trigger; ON CONFLICT; the action of a foreign key | at once, if it assigns a key column |
+
+use std::sync::Arc;
+
+use base::Key;
+use catalog::{Generated, TableDescriptor, TriggerEvent, TriggerTiming};
+use datum::volatility::Volatility;
+use datum::{Batch, Datum, Result};
+use exec_state::key_columns::is_key_column;
+use exec_state::table_locks::Mode;
+use sql::plan::{OnConflict, Pace, Plan, PlanKind, RowLock};
+use sql_eval::Expr;
+
+use super::foreign_keys::are_identical;
+use super::{RowWriter, TargetRows, build_target, claims};
+use crate::{BoxOperator, Cx, Next, Operator};
+
+/// Whether this is a key column that statements assign. Only the [`RowWriter`] finds out whether a generated one changes.
+fn is_assignable_key(table: &TableDescriptor, ordinal: usize) -> bool {
+    is_key_column(table, ordinal) && !matches!(table.columns[ordinal].generated, Generated::Stored { .. })
+}
+
+/// The lock for a change of the columns at these positions, whatever their values are.
+pub(super) fn to_assign(table: &TableDescriptor, mut ordinals: impl Iterator<Item = usize>) -> RowLock {
+    if ordinals.any(|at| is_assignable_key(table, at)) { RowLock::Update } else { RowLock::NoKeyUpdate }
+}
+
+/// The lock on a row that ON CONFLICT finds.
+pub(super) fn on_conflict(table: &TableDescriptor, conflict: &OnConflict) -> RowLock {
+    match conflict {
+        OnConflict::Nothing(_) => RowLock::NoKeyUpdate,
+        OnConflict::Update { set, .. } => to_assign(table, set.iter().map(|(at, _)| *at)),
+    }
+}
+
+/// Notes that the statement has locked these rows FOR UPDATE, so that [`lock`] needs no request for them.
+pub(super) fn note_locked(mut keys: Vec<Key>, cx: &mut Cx<'_>) {
+    keys.sort_unstable();
+    cx.state.triggers.locked_for_update = keys;
+}
+
+/// Locks rows of a table FOR UPDATE, because their keys are about to change.
+pub(super) async fn lock(table: &TableDescriptor, mut keys: Vec<Key>, cx: &mut Cx<'_>) -> Result<()> {
+    keys.retain(|key| cx.state.triggers.locked_for_update.binary_search(key).is_err());
+    if keys.is_empty() {
+        return Ok(());
+    }
+    keys.sort_unstable();
+    keys.dedup();
+    let lock = claims::options(RowLock::Update, cx);
+    let is_excluded =
+        |table: &TableDescriptor| cx.session().shared.table_locks.holds(table.id.0, Mode::Exclusive);
+    if is_excluded(table)
+        || cx.session().catalog.snapshot.partitioned_ancestors(table).any(|it| is_excluded(it))
+    {
+        // A mass change has no memory for row locks. Its table lock keeps new holders out, but there may be earlier ones.
+        let trial = cx.tx.begin_lock_trial().await?;
+        let locked = cx.tx.strengthen_locks(&keys, lock).await;
+        cx.tx.undo_lock_trial(trial).await;
+        return locked;
+    }
+    cx.tx.strengthen_locks(&keys, lock).await
+}
+
+/// [`build_target`] for UPDATE. It also returns the lock that the caller takes on rows that are not locked yet.
+pub(super) fn build_updated<'p>(
+    plan: &'p Plan,
+    table: &'p Arc<TableDescriptor>,
+    set: &'p [(usize, Expr)],
+) -> (BoxOperator<'p>, TargetRows, RowLock) {
+    let assigns_key = to_assign(table, set.iter().map(|(at, _)| *at)) == RowLock::Update;
+    let is_strong =
+        assigns_key && table.triggers.has_row_trigger(TriggerTiming::Before, TriggerEvent::Update);
+    let lock = if is_strong { RowLock::Update } else { RowLock::NoKeyUpdate };
+    let (input, found) = build_target(plan, table, lock);
+    if !assigns_key {
+        return (input, found, lock);
+    }
+    let may_begin_again = !is_strong;
+    (Box::new(KeyChanges { plan, table, set, input, found, may_begin_again, writer: None }), found, lock)
+}
+
+/// The input of an UPDATE that assigns key columns. The rows in which it changes them are locked FOR UPDATE.
+struct KeyChanges<'p> {
+    plan: &'p Plan,
+    table: &'p Arc<TableDescriptor>,
+    set: &'p [(usize, Expr)],
+    input: BoxOperator<'p>,
+    found: TargetRows,
+    /// The input takes weak locks, and has not returned a row.
+    may_begin_again: bool,
+    /// Finds the keys of rows.
+    writer: Option<RowWriter>,
+}
+
+impl KeyChanges<'_> {
+    /// The keys of the rows whose key columns change, in order. A value that cannot be computed yet counts as new.
+    fn changed(&mut self, batch: &Batch, cx: &Cx<'_>) -> Result<Vec<Key>> {
+        let (table, set) = (self.table, self.set);
+        let changes = |row: &[Datum], (at, value): &(usize, Expr)| {
+            let is_known = value.volatility() != Volatility::Volatile;
+            let new = is_known.then(|| cx.guess(|cx| value.eval(row, &cx.eval()))).flatten();
+            new.is_none_or(|new| !are_identical(&[new], &row[*at..=*at]))
+        };
+        let mut keys = Vec::new();
+        for row in batch.rows() {
+            if set.iter().any(|assignment| is_assignable_key(table, assignment.0) && changes(row, assignment))
+            {
+                let writer = match self.writer.take() {
+                    Some(writer) => writer,
+                    None => RowWriter::new(table, cx)?,
+                };
+                keys.push(self.writer.insert(writer).key(&row[..table.columns.len()], cx)?);
+            }
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        Ok(keys)
+    }
+
+    /// The first batch, with its locks. `None` if another transaction is in the way of the strong ones.
+    async fn try_first(&mut self, cx: &mut Cx<'_>) -> Result<Option<Option<Batch>>> {
+        let Some(batch) = self.input.next(cx).await? else { return Ok(Some(None)) };
+        let keys = self.changed(&batch, cx)?;
+        if !keys.is_empty() {
+            let lock = claims::options(RowLock::Update, cx);
+            if !cx.tx.try_lock(&keys, lock).await? {
+                return Ok(None);
+            }
+            note_locked(keys, cx);
+        }
+        Ok(Some(Some(batch)))
+    }
+}
+
+/// Whether nothing can tell that a plan has run twice.
+fn is_repeatable(plan: &Plan) -> bool {
+    let has_state = |node: &Plan| {
+        matches!(node.kind, PlanKind::LockRows { .. } | PlanKind::With { .. } | PlanKind::CteScan(_))
+    };
+    plan.pace == Pace::Pure && !plan.subtree().into_iter().any(has_state)
+}
+
+impl Operator for KeyChanges<'_> {
+    fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
+        Box::pin(async move {
+            let has_locks = self.found == TargetRows::Locked || cx.tx.txn.rules().rechecks_after_wait;
+            if std::mem::take(&mut self.may_begin_again) && has_locks && is_repeatable(self.plan) {
+                let trial = cx.tx.begin_lock_trial().await?;
+                let first = self.try_first(cx).await;
+                if let Some(first) = first.transpose() {
+                    cx.tx.keep_lock_trial(trial);
+                    return first;
+                }
+                base::sometimes!("an update freed its weak locks before it waited for strong ones");
+                cx.tx.undo_lock_trial(trial).await;
+                self.input = build_target(self.plan, self.table, RowLock::Update).0;
+            }
+            let Some(batch) = self.input.next(cx).await? else { return Ok(None) };
+            let keys = self.changed(&batch, cx)?;
+            if !keys.is_empty() {
+                lock(self.table, keys.clone(), cx).await?;
+                note_locked(keys, cx);
+            }
+            Ok(Some(batch))
+        })
+    }
+}
