@@ -469,10 +469,11 @@ pub fn unique_index<'t>(table: &'t TableDescriptor, columns: &[ColumnId]) -> Opt
 
 /// Checks that the targets of foreign keys exist.
 async fn check_present(mut checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
+    let all = checks.len();
     while let [first, rest @ ..] = checks {
         let count = checks.iter().take(1024).take_while(|check| !periods::has_period(check)).count();
         if count == 0 {
-            boxed(periods::check_covered(first, cx)).await?;
+            boxed(periods::check_covered(first, all, cx)).await?;
             checks = rest;
             continue;
         }
@@ -535,6 +536,13 @@ base::threshold! {
     LOCKED_TARGETS_MAX: usize = 64, Count "contention.locked_parents", drawn 1..=8;
 }
 
+/// The lock on so many referenced rows, unless they are too many.
+pub(super) fn lock_for_targets(count: usize, cx: &Cx<'_>) -> Option<LockOptions> {
+    let are_few = count <= LOCKED_TARGETS_MAX.get()
+        || cx.tx.txn.rules().checks_latest && cx.tx.txn.locked_rows() < crate::recheck::LOCKED_ROWS_MAX.get();
+    are_few.then(|| lock_options(RowLock::KeyShare, LockWaitPolicy::Block, cx))
+}
+
 /// Whether the rows or index entries of these keys exist. If there are few of them, they are locked. Then a transaction
 /// that wants to delete one waits, and gets a foreign key error, instead of causing a conflict with this one.
 /// Those whose check is [postponed] count as found.
@@ -542,9 +550,7 @@ pub(super) async fn find_targets(checks: &[Check], keys: &[Key], cx: &mut Cx<'_>
     let mut distinct: Vec<&Key> = keys.iter().collect();
     distinct.sort_unstable();
     distinct.dedup();
-    let are_few = distinct.len() <= LOCKED_TARGETS_MAX.get()
-        || cx.tx.txn.rules().checks_latest && cx.tx.txn.locked_rows() < crate::recheck::LOCKED_ROWS_MAX.get();
-    let lock = are_few.then(|| lock_options(RowLock::KeyShare, LockWaitPolicy::Block, cx));
+    let lock = lock_for_targets(distinct.len(), cx);
     if keys.iter().any(|key| RegionPlace::of_key(key.as_bytes()).is_some()) {
         return boxed(regional_targets::find(checks, keys, lock, cx)).await;
     }
@@ -678,8 +684,14 @@ async fn act(
                     ),
                     false => RowLock::Update,
                 };
-                let rows =
-                    find(&old, here, (&child, &key.columns), Wanted { max: usize::MAX, lock }, cx).await?;
+                let rows = find(
+                    &old,
+                    here,
+                    (&child, &key.columns),
+                    Wanted { max: usize::MAX, lock, periods: &[] },
+                    cx,
+                )
+                .await?;
                 let has_triggers = has_triggers(&child, cx);
                 // Statement triggers fire even if there are no rows.
                 if rows.is_empty() && !has_triggers {

@@ -27,8 +27,8 @@ use crate::Cx;
 use crate::recheck::LOCKED_ROWS_MAX;
 use crate::scan::lock_options;
 
-/// As the limit of [`referencing`]: all rows, for a check that relies on their other columns too.
-pub(super) const ALL_UNCHANGED: usize = usize::MAX - 1;
+/// As the limit of a search: all rows, for a check that relies on their other columns too.
+const ALL_UNCHANGED: usize = usize::MAX - 1;
 
 /// A table, and its columns in a foreign key.
 pub(super) type Side<'a> = (&'a TableDescriptor, &'a [ColumnId]);
@@ -115,25 +115,26 @@ pub(super) fn referencing(
     cx: &mut Cx<'_>,
 ) -> impl Future<Output = Result<Vec<Vec<Datum>>>> {
     // A check only waits for a transaction that is deleting the rows.
-    let lock = if max == ALL_UNCHANGED { RowLock::Share } else { RowLock::KeyShare };
-    find(key, target, child, Wanted { max, lock }, cx)
+    find(key, target, child, Wanted { max, lock: RowLock::KeyShare, periods: &[] }, cx)
 }
 
 /// Which referencing rows a caller needs.
 #[derive(Clone, Copy)]
-pub(super) struct Wanted {
+pub(super) struct Wanted<'a> {
     /// `usize::MAX` for an action, which changes them all.
     pub max: usize,
     /// How they are locked at the weaker levels.
     pub lock: RowLock,
+    /// If there are any, the key lacks the value of the last column, which must overlap one of these.
+    pub periods: &'a [Datum],
 }
 
-/// [`referencing`] with a choice of the lock.
+/// [`referencing`] with further choices.
 pub(super) async fn find(
     key: &[Datum],
     target: Side<'_>,
     (child, columns): (&Arc<TableDescriptor>, &[ColumnId]),
-    rows: Wanted,
+    rows: Wanted<'_>,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<Vec<Datum>>> {
     if !child.is_partitioned() {
@@ -192,19 +193,33 @@ async fn stored_rows(
     key: &[Datum],
     target: Side<'_>,
     (table, columns): (&Arc<TableDescriptor>, &[ColumnId]),
-    Wanted { max, lock }: Wanted,
+    Wanted { mut max, mut lock, periods }: Wanted<'_>,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<Vec<Datum>>> {
     let Some(wanted) = column_values(key, target, (table, columns), cx)? else { return Ok(Vec::new()) };
     let layout = cx.layout(table)?;
-    let (spans, program, counted) = search(&layout, &wanted, cx)?;
+    let period = columns.last().filter(|_| !periods.is_empty()).and_then(|id| table.column_ordinal(*id));
+    let (spans, mut program, counted) = search(&layout, &wanted, period, cx)?;
+    let mut unsent = None;
+    if let Some(ordinal) = period {
+        let test = overlap_test(table, ordinal, periods)?;
+        if has_column(&program.layout, ordinal) && exec_state::pushdown::can_send(&test, cx.node) {
+            program.filter = Some(Expr::And(program.filter.take().into_iter().chain([test]).collect()));
+        } else {
+            // The guard of the scan would miss a new period of a row that it has found.
+            (max, lock, unsent) = (ALL_UNCHANGED, RowLock::Share, Some(test));
+        }
+    }
     cx.counters().scanned(counted, 1, 0);
     let hashed = wanted.first().filter(|_| reads_hashes(&layout, &program));
     let hashed = hashed.and_then(|column| Some((table.column_ordinal(column.id)?, &column.value)));
     let search = Search { layout: &layout, spans, program: Arc::new(program), counted, max, lock, hashed };
     let (mut keys, mut rows) = search.run(cx).await?;
     let is_exact = |row: &Vec<Datum>| {
-        wanted.iter().all(|column| table.column_ordinal(column.id).is_some_and(|at| row[at] == column.value))
+        (period.is_none() || unsent.is_some())
+            && wanted
+                .iter()
+                .all(|column| table.column_ordinal(column.id).is_some_and(|at| row[at] == column.value))
     };
     // Under READ COMMITTED a row may have gone, or got another key, before it was locked.
     let mut is_stable =
@@ -215,7 +230,29 @@ async fn stored_rows(
         (keys, rows) = (again, now);
     }
     rows.retain(|row| search.is_match(row));
-    Ok(rows)
+    let Some(test) = unsent else { return Ok(rows) };
+    let mut overlapping = Vec::new();
+    for row in rows {
+        if test.eval_bool(&row, &cx.eval())? {
+            overlapping.push(row);
+        }
+    }
+    Ok(overlapping)
+}
+
+/// Whether the column at this position overlaps one of the periods.
+fn overlap_test(table: &TableDescriptor, ordinal: usize, periods: &[Datum]) -> Result<Expr> {
+    let ty = table.columns[ordinal].ty.ty;
+    let overlaps = sql::exclusion_operator("&&", ty).ok_or_else(|| corrupt("a period is no range"))?;
+    let test = |period: &Datum| {
+        Expr::call(overlaps, vec![Expr::Column(ordinal as u32, ty), Expr::Const(period.clone(), ty)])
+    };
+    Ok(Expr::Or(periods.iter().map(test).collect()))
+}
+
+fn has_column(index: &datum::RowLayout, ordinal: usize) -> bool {
+    let mut ordinals = index.key.iter().map(|it| it.ordinal).chain(index.value.iter().map(|it| it.ordinal));
+    ordinals.any(|own| own as usize == ordinal)
 }
 
 /// A scan that [`referencing`] makes.
@@ -245,7 +282,7 @@ pub(super) fn scans(
         };
         let Some(wanted) = column_values(key, target, (&**member, &own[..]), cx)? else { continue };
         let layout = cx.layout(member)?;
-        let (spans, program, counted) = search(&layout, &wanted, cx)?;
+        let (spans, program, counted) = search(&layout, &wanted, None, cx)?;
         let options = scan_options(&layout, &Arc::new(program), max, cx);
         all.extend(spans.into_iter().map(|span| ReferenceScan { span, options: options.clone(), counted }));
     }
@@ -348,9 +385,11 @@ impl Search<'_> {
 }
 
 /// The spans to scan for rows with these values, the program that returns their primary keys, and what the scan counts as.
+/// It prefers an index that also has the column at the position `further`.
 fn search(
     layout: &TableLayout,
     wanted: &[ColumnValue],
+    further: Option<usize>,
     cx: &Cx<'_>,
 ) -> Result<(Vec<Span>, Program, ScanTarget)> {
     let table = &layout.table;
@@ -371,7 +410,10 @@ fn search(
     };
     let ty = |ordinal: usize| table.columns[ordinal].ty.ty;
     let mut tests = Vec::with_capacity(wanted.len());
-    let index = table.indexes.iter().find(usable);
+    let lacks_further = |index: &&IndexDescriptor| {
+        further.is_some_and(|at| !layout.row_layout(index.id).is_ok_and(|rows| has_column(rows, at)))
+    };
+    let index = table.indexes.iter().filter(usable).min_by_key(lacks_further);
     if index.is_none()
         && let Some(found) = hash_search(layout, wanted)?
     {
