@@ -171,6 +171,33 @@ def test_uncommitted_rows_of_other_regions_are_waited_for(clients, level):
             assert waiting.result() == outcome, second
 
 
+@pytest.mark.parametrize("level", LEVELS)
+def test_a_parent_that_moves_and_a_new_child_wait_for_each_other_at_their_statements(clients, level):
+    eu, us, asia = clients
+    eu(f"""
+        CREATE TABLE t (id int PRIMARY KEY, email text UNIQUE) {BY_ROW}; INSERT INTO t VALUES (1, 'a');
+        CREATE TABLE child (id int REFERENCES t, email text REFERENCES t (email)) {BY_ROW}""")
+    us.use_level(level)
+    by_id, by_email = "INSERT INTO child (id) VALUES (1)", "INSERT INTO child (email) VALUES ('a')"
+    moves = [
+        (by_email, "UPDATE t SET crdb_region = 'us' WHERE id = 1"),
+        (by_id, "UPDATE t SET crdb_region = 'asia' FROM (VALUES (1), (2)) v (n) WHERE id = n"),
+        (by_id, "INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET crdb_region = 'eu'"),
+    ]
+    with ThreadPoolExecutor() as pool:
+        for insert, move in moves:
+            us("BEGIN")
+            with eu.session.transaction():
+                eu(insert)
+                moving = blocked(pool, us, move, asia)
+            assert moving.result() == [], move
+            us("COMMIT")
+        with eu.session.transaction():
+            eu("UPDATE t SET crdb_region = 'asia'")
+            inserting = blocked(pool, us, by_email, asia)
+        assert inserting.result() == []
+
+
 def test_serial_keys_are_unique_whatever_has_given_the_value_before(clients):
     eu, us, asia = clients
     insert = "INSERT INTO t DEFAULT VALUES RETURNING id"

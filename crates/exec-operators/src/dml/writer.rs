@@ -412,6 +412,7 @@ impl RowWriter {
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();
         let mut moved: BTreeSet<KeySource> = BTreeSet::new();
         let mut rekeyed: Vec<Key> = Vec::new();
+        let mut moved_entries: Vec<Key> = Vec::new();
         let mut in_place = 0;
         let (xmin, mut buffer) = (pairs.first().and_then(|_| cx.session().stored_xmin()), Vec::new());
         {
@@ -453,9 +454,12 @@ impl RowWriter {
                             continue;
                         }
                     } else if !same_key && after.unique {
-                        let is_moved = before
-                            .is_some_and(|before| are_twins(before.key.as_bytes(), after.key.as_bytes()));
-                        moved.extend(is_moved.then_some(KeySource { row: i, index: Some(at) }));
+                        let twin =
+                            before.filter(|before| are_twins(before.key.as_bytes(), after.key.as_bytes()));
+                        if let Some(twin) = twin {
+                            moved.insert(KeySource { row: i, index: Some(at) });
+                            moved_entries.push(twin.key);
+                        }
                         checks.push((after.key.clone(), i, Some(at)));
                     }
                     puts.push((after.key, after.value));
@@ -467,6 +471,10 @@ impl RowWriter {
         }
         if !rekeyed.is_empty() {
             super::boxed(key_locks::lock(&self.layout.table, rekeyed, cx)).await?;
+        }
+        // No action of a foreign key locks them, because their values stay.
+        if !moved_entries.is_empty() && !self.layout.table.referenced_by.is_empty() {
+            super::boxed(claims::lock_removed_targets(moved_entries, cx)).await?;
         }
         if !self.layout.inverted.is_empty() {
             let changes = pairs.iter().map(|(old, new)| (Some(*old), Some(*new))).collect();
