@@ -81,6 +81,16 @@ def test_a_wait_for_a_key_obeys_lock_timeout(pair):
         b.execute(ADD)
 
 
+def test_the_last_key_of_a_large_insert_is_waited_for(pair):
+    a, b = pair
+    a.execute("BEGIN; INSERT INTO tags SELECT g, g FROM generate_series(1, 6000) g")
+    b.execute("SET lock_timeout = '50ms'")
+    for row in ("6000, 'new'", "0, '6000'"):
+        with pytest.raises(errors.LockNotAvailable):
+            b.execute(f"INSERT INTO tags VALUES ({row}) ON CONFLICT DO NOTHING")
+    a.execute("COMMIT")
+
+
 def test_upserts_of_new_keys_never_fail(database, pair):
     def upsert_all(_):
         with psycopg.connect(database, autocommit=True) as c:

@@ -24,7 +24,9 @@ use crate::transaction::Transaction;
 /// For the position and the value of a key that exists: the key of its row, if it is an entry of a secondary index.
 pub type RowOf<'a> = &'a (dyn Fn(usize, &Bytes) -> Option<Key> + Sync);
 
-/// An announcement counts as this many claims, since each one makes the leaseholder look at the earlier ones.
+/// The room for announcements and for keys that are assumed to be absent. Unlike claims, these are never packed.
+const UNPACKED_MAX: usize = 10_000;
+/// An announcement takes this much of it, since each one makes the leaseholder look at the earlier ones.
 const ANNOUNCEMENT_COST: usize = 10;
 
 base::threshold! {
@@ -36,6 +38,8 @@ base::threshold! {
 #[derive(Default)]
 pub(crate) struct Claims {
     count: usize,
+    /// What it has taken of [`UNPACKED_MAX`].
+    unpacked: usize,
     /// The spans that [`Transaction::add_inserted`] has added to the read set.
     pub listed: usize,
     /// The keys that the last claim has found absent, and its snapshot.
@@ -167,6 +171,13 @@ impl Transaction {
         fits
     }
 
+    /// Takes so much of [`UNPACKED_MAX`], if the transaction has it.
+    pub(crate) fn reserve_unpacked(&mut self, cost: usize) -> bool {
+        let fits = self.locks.claims.unpacked + cost <= UNPACKED_MAX && self.reserve_claims(cost);
+        self.locks.claims.unpacked += if fits { cost } else { 0 };
+        fits
+    }
+
     /// Claims ascending keys. They do not go into the read set.
     async fn claim_once(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>, Error> {
         let at_once = LockOptions { wait: LockWait::NoWait, ..lock };
@@ -239,7 +250,7 @@ impl Transaction {
         lock: LockOptions,
     ) -> impl Future<Output = Vec<Key>> + Send + use<> {
         let mut request = None;
-        if self.states_locks() && self.reserve_claims(ANNOUNCEMENT_COST) {
+        if self.states_locks() && self.reserve_unpacked(ANNOUNCEMENT_COST) {
             self.note_locks([key.clone()]).await;
             request = Some(AnnounceRequest { txn: self.txn.clone(), key, span, lock: self.stated(lock) });
         }

@@ -119,7 +119,7 @@ impl Transaction {
             && self.is_led_elsewhere(key)
             && self.guards.has_room()
             && is_unwritten();
-        if !may_assume || !self.reserve_claims(1) {
+        if !may_assume || !self.reserve_unpacked(1) {
             return false;
         }
         self.guard(Span::point(key.clone()), GuardKind::Absent);

@@ -89,7 +89,7 @@ base::threshold! {
     /// The commits that wait for their clean-up. The intents of further ones are resolved by readers and by recovery.
     JANITOR_QUEUE_MAX: usize = 4_096, Count "commit.cleanup_queue", drawn 2..=64;
     /// The new unique keys that one transaction claims. For further ones it only waits for the claims of others.
-    CLAIMS_MAX: usize = 10_000, Count "contention.claimed_keys", drawn 2..=64;
+    CLAIMS_MAX: usize = 1_000_000, Count "contention.claimed_keys", drawn 2..=64;
 }
 
 impl Default for Settings {

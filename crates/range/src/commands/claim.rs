@@ -27,7 +27,7 @@ pub(crate) async fn claim(
 ) -> Result<(), KvError> {
     let txn = core.locker(read)?;
     let claimant = Claimant { core, txn, read, locks_rows: lock.purpose == LockPurpose::ClaimOrLock };
-    let takes = lock.purpose != LockPurpose::Await && core.locks.has_room_for_claims();
+    let takes = lock.purpose != LockPurpose::Await && core.locks.has_room_for_claims(txn.id);
     let grant = core.grant(lock)?;
     let mut waited = false;
     for (key, value) in keys.iter().zip(values) {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use base::{Key, Span};
+use base::{Key, Span, TxnId};
 use proto::{Grant, KvError, LockStrength, LockWait, TxnRef};
 
 use super::LockTable;
@@ -12,9 +12,13 @@ use super::LockTable;
 const LISTED_MAX: usize = 1024;
 
 impl LockTable {
-    /// Whether there is room for locks that no statement depends on. Half of the table is left to the others.
-    pub(crate) fn has_room_for_claims(&self) -> bool {
-        self.inner.lock().held < self.locks_max / 2
+    /// Whether there is room for locks that no statement depends on. Half of the table is left to the others, and
+    /// half of the memory for packed locks.
+    pub(crate) fn has_room_for_claims(&self, txn: TxnId) -> bool {
+        let inner = self.inner.lock();
+        let is_short =
+            || inner.packed.contains_key(&txn) && self.memory.used() >= self.memory.bytes_max() / 2;
+        inner.held < self.locks_max / 2 && !is_short()
     }
 
     /// Waits while another transaction changes the row or has claimed its key. It takes no lock.

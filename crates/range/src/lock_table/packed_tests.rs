@@ -83,7 +83,8 @@ async fn a_full_table_refuses_only_large_transactions() {
     let refused = hold(&table, &txn(1, 1), 100..100_000).await;
     assert!(matches!(refused, Err(KvError::Eval(error)) if error.code() == "53200"));
     hold(&table, &txn(2, 2), 0..60).await.unwrap();
-    assert!(table.has_room_for_claims());
+    assert!(table.has_room_for_claims(TxnId(2)));
+    assert!(!table.has_room_for_claims(TxnId(1)));
     table.release_txn(TxnId(1));
     assert_eq!((table.held(), lock_memory.used()), (60, 0));
 }
