@@ -2,6 +2,9 @@
 
 import pytest
 
+from harness import eventually
+from schema.client import failure
+
 MIGRATION = "BEGIN; ALTER TABLE t ADD FOREIGN KEY (n) REFERENCES parent; ALTER TABLE t ALTER id TYPE bigint"
 
 
@@ -43,3 +46,27 @@ def test_a_writer_that_asks_for_a_stronger_lock_stays_before_a_conversion(client
     client.run(f"{statement}; INSERT INTO t VALUES (0, 6); COMMIT")
     converting.result()
     assert other.value("SELECT a FROM t WHERE id = 0") == 600
+
+
+CONSTRAINTS = [
+    ("CREATE UNIQUE INDEX CONCURRENTLY ON t (a)", "23505"),
+    ("ALTER TABLE t ADD CHECK (id > 0)", "23514"),
+    ("ALTER TABLE t ADD FOREIGN KEY (n) REFERENCES parent", "23503"),
+    ("BEGIN; ALTER TABLE t ALTER n TYPE smallint; COMMIT", "22003"),
+]
+
+
+@pytest.mark.parametrize("end", ["COMMIT", "ROLLBACK", "LOCK t; COMMIT"])
+@pytest.mark.parametrize("statement, code", CONSTRAINTS)
+def test_an_open_writer_can_still_remove_the_row_that_fails_a_change(client, ddl, other, statement, code, end):
+    client.run("INSERT INTO t VALUES (0, 1, 100000)")
+    client.run("BEGIN; DELETE FROM t WHERE id = 0")
+    changing = ddl.start(statement)
+    eventually(lambda: changing.done() or [job.status for job in other.jobs()] == ["failed"])
+    other.sees_waiting(ddl, client, changing)
+    other.run("UPDATE t SET a = -1 WHERE id = 2")
+    client.run(end)
+    if end == "ROLLBACK":
+        failure(code, changing)
+    else:
+        changing.result()

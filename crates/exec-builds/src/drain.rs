@@ -8,22 +8,49 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use base::backoff::Backoff;
+use catalog::DescriptorId;
 use datum::Result;
 use exec_state::table_locks::{Fence, Mode, Wait};
 use table_locks::{Options, StrongLock};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::partner::Partner;
 use super::pause::Pause;
 
 const FIRST_LOOK_AFTER: Duration = Duration::from_millis(5);
 const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// Before a copy, the open writers get this long to end.
+const SHORT_WRITE: Duration = Duration::from_millis(100);
 /// The client is told whom the change waits for after this time.
 const TELL_AFTER: Duration = Duration::from_secs(2);
 /// Writers that use the tables in both orders can spoil each pause. After so many the migration insists.
 const FAILURES_WITH_CYCLES_MAX: u32 = 3;
 
 impl Partner<'_> {
+    /// Whether a transaction that is writing one of these tables now stays open for more than a moment.
+    pub(super) async fn has_lasting_writer(&mut self, tables: &[DescriptorId]) -> bool {
+        let locks = &self.shared.table_locks;
+        let _patience = locks.set_patience(Duration::ZERO);
+        let writers = |table: DescriptorId| async move {
+            let wait = locks.watch(StrongLock { table: table.0, mode: Mode::Share, spares_readers: false });
+            wait.holders().await
+        };
+        let mut open = Vec::new();
+        for &table in tables {
+            open.push((table, writers(table).await));
+        }
+        open.retain(|(_, earlier)| !earlier.is_empty());
+        if !open.is_empty() {
+            sleep(SHORT_WRITE).await;
+        }
+        for (table, earlier) in open {
+            if writers(table).await.iter().any(|writer| earlier.contains(writer)) {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Waits for the transactions that are in the way now, without holding up later ones. A pause would be in vain
     /// while one of them stays open.
     pub(super) async fn outwait_holders(&mut self, pause: &mut Pause) -> Result<()> {

@@ -56,6 +56,8 @@ pub struct StatementBuild {
     pub command: &'static str,
     /// The job that an earlier run of it has started. The draft has taken its ids.
     pub earlier: Option<Arc<OwnedJob>>,
+    /// See [`Adoption::Outwaited`].
+    pub has_outwaited: bool,
 }
 
 impl StatementBuild {
@@ -74,6 +76,9 @@ pub enum Adoption {
     Built,
     /// The earlier job has other steps, and is stopped. The statement must run again, because it has that job's ids.
     Differs,
+    /// The copy has failed on a row, beside a writer that PostgreSQL would have waited for first. That writer has
+    /// ended now, and may have repaired the row. The statement must run once more.
+    Outwaited,
 }
 
 impl<'a> Partner<'a> {
@@ -102,7 +107,12 @@ impl<'a> Partner<'a> {
             self.tx.add_table_reads(&tables.iter().map(|id| (*id, 0)).collect::<Vec<_>>());
             let locks: Vec<_> = tables.iter().map(|id| (*id, Mode::ShareUpdateExclusive)).collect();
             self.locker().lock(&locks, Wait::Block, Fence::Never).await?;
+            let announced = self.shared.table_locks.suspendable();
+            let is_announced = |id: &DescriptorId| announced.iter().any(|lock| lock.table == id.0);
+            let locked: Vec<DescriptorId> = tables.iter().copied().filter(is_announced).collect();
             self.suspend_for(tables).await?;
+            let is_first = statement.earlier.is_none() && !statement.has_outwaited;
+            let may_be_repaired = is_first && self.has_lasting_writer(&locked).await;
             let catalog = self.tx.catalog.with_descriptors(&[]);
             self.shown = statement.draft.index.map(|(table, index)| {
                 let rows = |id: &DescriptorId| catalog.statistics(*id).map_or(0, |known| known.rows as u64);
@@ -131,7 +141,14 @@ impl<'a> Partner<'a> {
                 }
             };
             if let Err(error) = self.wait_for_copy(job.id).await {
-                return Err(fail(self.node, self.shared, &job, error).await);
+                // Invalid data, or the violation of a constraint.
+                if !(may_be_repaired && ["22", "23"].iter().any(|class| error.code().starts_with(class))) {
+                    return Err(fail(self.node, self.shared, &job, error).await);
+                }
+                give_up(self.node, self.shared, &job, Some(&error)).await?;
+                self.first_locked.clone_from(&self.tx.effects.online.first_locked);
+                self.resume().await?;
+                return Ok(Adoption::Outwaited);
             }
             self.tx.effects.online.builds.push(Build {
                 job,

@@ -122,6 +122,7 @@ impl Session {
     ) -> Result<Option<String>> {
         let node = self.node.clone();
         let outlives_session = self.is_alone() && is_repeatable(statement);
+        let mut has_outwaited = false;
         loop {
             let (tx, _) = self.parts()?;
             let (mark, building) = (tx.mark(Undo::Ddl), tx.effects.online.builds.clone());
@@ -133,7 +134,7 @@ impl Session {
             let earlier = self.shared.builds.all().into_iter().find(is_earlier);
             let outcome = tokio::select! {
                 biased;
-                outcome = self.run_draft(statement, (prepared, params), tag, earlier) => outcome,
+                outcome = self.run_draft(statement, (prepared, params), tag, earlier, &mut has_outwaited) => outcome,
                 // The job goes on at another node.
                 () = node.draining(), if outlives_session => {
                     Err(Error::new(sqlstate::ADMIN_SHUTDOWN, "terminating connection because the node stops"))
@@ -176,6 +177,7 @@ impl Session {
         (prepared, params): (&Prepared, &Arc<[Datum]>),
         tag: &str,
         earlier: Option<Arc<OwnedJob>>,
+        has_outwaited: &mut bool,
     ) -> Result<Option<String>> {
         if let Some(job) = earlier.as_ref().filter(|job| job.is_inherited) {
             if !is_repeatable(statement) {
@@ -218,9 +220,14 @@ impl Session {
         let description =
             prepared.parsed.as_ref().map(|it| it.normalized(TEXT_BYTES_MAX)).unwrap_or_default();
         let mut partner = self.partner()?;
-        let build = StatementBuild { draft, origin, description, command, earlier };
+        let build =
+            StatementBuild { draft, origin, description, command, earlier, has_outwaited: *has_outwaited };
         match partner.build(build).await? {
             Adoption::Differs => return Ok(None),
+            Adoption::Outwaited => {
+                *has_outwaited = true;
+                return Ok(None);
+            }
             Adoption::Built => partner.end_statement().await?,
         }
         Ok(Some(tag))
