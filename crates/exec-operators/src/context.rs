@@ -64,6 +64,8 @@ pub struct StatementState {
     pub may_restart: bool,
     /// READ COMMITTED: set while changed rows are evaluated again.
     pub substitutes: Option<super::recheck::Substitutes>,
+    /// READ COMMITTED: what such an evaluation needs of the first one.
+    pub(crate) reruns: super::recheck::Reruns,
     /// Set while a plan with a way out is tried.
     pub trial: Option<Box<super::way_out::Trial>>,
     /// Set while a colocated join runs at the gateway: its scans read only these shards.
@@ -101,6 +103,7 @@ impl StatementState {
             rows_wanted: u64::MAX,
             may_restart: false,
             substitutes: None,
+            reruns: Default::default(),
             trial: None,
             only_shards: None,
         }
@@ -376,11 +379,13 @@ pub(crate) struct Monitor<'p> {
     plan: &'p Plan,
     inner: BoxOperator<'p>,
     begun: bool,
+    /// `inner` keeps its rows for a recheck, or returns kept ones.
+    is_kept: bool,
 }
 
 impl<'p> Monitor<'p> {
     pub fn new(plan: &'p Plan, inner: BoxOperator<'p>) -> Monitor<'p> {
-        Monitor { plan, inner, begun: false }
+        Monitor { plan, inner, begun: false, is_kept: false }
     }
 }
 
@@ -418,6 +423,9 @@ impl Operator for Monitor<'_> {
                 Ok(out)
             });
         }
+        if cx.state.reruns.keeps(self.plan) && !std::mem::replace(&mut self.is_kept, true) {
+            super::recheck::keep_or_replay(self.plan, &mut self.inner, cx);
+        }
         if cx.state.profile.is_none() {
             return match cx.state.session.cancel.check() {
                 Ok(()) => crate::stack::with_room(self.inner.next(cx)),
@@ -443,6 +451,9 @@ impl Operator for Monitor<'_> {
     }
 
     fn pipeline<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Offer<'a> {
+        if cx.state.reruns.keeps(self.plan) {
+            return Box::pin(std::future::ready(Ok(None)));
+        }
         if cx.state.profile.is_none() {
             return self.inner.pipeline(cx);
         }

@@ -201,7 +201,7 @@ fn build_node<'p>(plan: &'p Plan) -> BoxOperator<'p> {
         }
         PlanKind::ByRow { write, plans } => Box::new(crate::dml::by_row::ByRow::new(write, plans)),
         PlanKind::Merge { table, input, steps, checks, returning } => {
-            Box::new(crate::dml::merge::Merge::new(table, build(input), steps, checks, returning))
+            Box::new(crate::dml::merge::Merge::new(table, input, steps, checks, returning))
         }
         PlanKind::Delete { table, input, returning } => {
             Box::new(crate::dml::delete::Delete::new(table, input, returning))
@@ -254,6 +254,9 @@ pub(crate) async fn eval_count(
     code: &'static str,
     what: &str,
 ) -> Result<Option<u64>> {
+    if cx.state.reruns.is_lifted(expr) {
+        return Ok(None);
+    }
     let value = eval_rows(cx, |eval| expr.eval(&[], eval)).await?;
     match value.as_i64() {
         None => Ok(None),

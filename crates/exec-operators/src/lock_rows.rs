@@ -22,7 +22,7 @@ use txn::Read;
 
 use super::context::Monitor;
 use super::project::Project;
-use super::recheck::{KeyOf, LockNewest, LockedTable, Purpose, is_by_key};
+use super::recheck::{KeyOf, LockNewest, LockedTable, Purpose, is_by_key, is_rechecked};
 use super::scan::{self, lock_options};
 use super::{BoxOperator, Cx, Next, Operator, build};
 
@@ -57,6 +57,9 @@ async fn open<'p>(
     wanted: u64,
     cx: &mut Cx<'_>,
 ) -> Result<Stage<'p>> {
+    if is_rechecked(plan, cx) {
+        return Ok(Stage::Direct(build(plan)));
+    }
     let skips = targets.iter().any(|target| target.wait == LockWaitPolicy::SkipLocked);
     if !skips && cx.tx.txn.rules().rechecks_after_wait {
         return newest_rows(plan, targets, wanted, cx).map(Stage::Direct);

@@ -6,11 +6,15 @@
 //!   unchanged                 it is returned
 //!   changed                   mostly the plan runs again on its newest version: see `Strategy`
 //!   deleted                   it is left out
-//!   moved to another key      the statement runs again
+//!   moved to another key      it is locked there, and counts as changed
 //! ```
 //! A recheck reads all other rows at the statement's snapshot. A row that no longer qualifies stays locked.
 
 mod joined;
+mod merge_join;
+mod refill;
+mod rerun;
+mod route;
 mod strategy;
 mod substitutes;
 
@@ -20,22 +24,27 @@ use bytes::Bytes;
 use catalog::TableDescriptor;
 use datum::{Batch, Datum, Result};
 use exec_state::error::not_obtained_in;
+use exec_state::kv::{ChangedRow, ChangedRows};
 use exec_state::planted::{self, Bug};
-use proto::LockOptions;
+use proto::{LockOptions, LockStrength};
 use sql::plan::{Plan, PlanKind, Scan};
 
 use self::joined::JoinedRows;
+pub(crate) use self::merge_join::{MergeRecheck, matched_key};
+use self::refill::Refill;
+pub(crate) use self::rerun::{Reruns, keep_or_replay};
+use self::route::Route;
 use self::strategy::Strategy;
-pub(crate) use self::substitutes::{Substitutes, looked_up, substituted};
+pub(crate) use self::substitutes::{Substitutes, looked_up, scanned, substituted};
 use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, build};
 
 base::threshold! {
     /// A READ COMMITTED transaction with more row locks than this locks the tables that it changes in bulk, because
     /// row locks take memory.
     pub(crate) LOCKED_ROWS_MAX: usize = 1_000_000, Count "contention.read_committed_row_locks", drawn 4..=512;
-    /// After this many rechecks, UPDATE and DELETE collect the changed rows of several batches. Each recheck reads
-    /// the other side of a join again.
-    PROMPT_RECHECKS_MAX: usize = 2, Count "sql.prompt_rechecks", drawn 0..=1;
+    /// After this many rechecks, UPDATE, DELETE and MERGE collect the changed rows of several batches. Each recheck
+    /// reads the other side of a join again.
+    pub(crate) PROMPT_RECHECKS_MAX: usize = 2, Count "sql.prompt_rechecks", drawn 0..=1;
 }
 
 /// Finds the key of a table's row in a row of a plan. `None` on the outer side of a join.
@@ -75,9 +84,15 @@ pub(crate) struct LockNewest<'p> {
     rechecks: usize,
     /// The newest versions of locked rows that still need their recheck.
     pending: Vec<(Key, Bytes)>,
+    is_open: bool,
     is_input_done: bool,
     /// Set once SELECT … FOR with a join has met a changed row.
     joined: Option<JoinedRows<'p>>,
+    /// Set if the input of SELECT … FOR has a limit.
+    refill: Option<Box<Refill<'p>>>,
+    /// For a join: the rows that were unchanged when FOR KEY SHARE locked them. They may change later, but the join must
+    /// return one version of each.
+    key_shared: Option<HashSet<Key>>,
 }
 
 impl<'p> LockNewest<'p> {
@@ -93,20 +108,58 @@ impl<'p> LockNewest<'p> {
             has_table_lock: false,
             rechecks: 0,
             pending: Vec::new(),
+            is_open: false,
             is_input_done: false,
             joined: None,
+            refill: None,
+            key_shared: None,
+        }
+    }
+
+    fn route(&self) -> Option<Route<'p>> {
+        match self.purpose {
+            Purpose::Hold => strategy::held_route(self.plan, &self.tables),
+            Purpose::Change => strategy::target_route(self.plan, self.tables[0].table),
+        }
+    }
+
+    /// Before the input begins: keeps what a recheck will need.
+    fn open(&mut self, cx: &mut Cx<'_>) {
+        if cx.tx.txn.keeps_snapshot() || is_whole_scan(self.plan) {
+            return;
+        }
+        let Some(route) = self.route() else { return };
+        route.keep_sides(cx);
+        if self.purpose == Purpose::Change {
+            return;
+        }
+        self.refill = Refill::of(&route).map(Box::new);
+        if self.refill.as_ref().is_some_and(|refill| !refill.has_own_limit && refill.sorts_effects()) {
+            self.begin_refill();
+        }
+        let shares_keys = self.tables.iter().any(|table| table.lock.strength == LockStrength::KeyShare);
+        self.key_shared = (shares_keys && strategy::is_join(self.plan, &self.tables)).then(HashSet::default);
+    }
+
+    fn begin_refill(&mut self) {
+        if let Some(input) = self.refill.as_mut().and_then(|refill| refill.begin()) {
+            (self.input, self.rest) = (input, None);
         }
     }
 
     /// Locks the rows of a batch. Returns them as they are now, unless it sets `stale`.
     async fn lock(&mut self, mut batch: Batch, cx: &mut Cx<'_>) -> Result<Batch> {
-        self.rows_found += batch.len();
+        if let Some(refill) = &mut self.refill {
+            batch = refill.new_rows(batch, &self.tables, cx)?;
+        }
+        let (found, mut first_changed) = (batch.len(), None);
+        self.rows_found += found;
         // The rows that a join rechecks together, once all its tables are locked.
-        let mut updated: HashMap<Key, Bytes> = HashMap::default();
+        let mut updated: HashMap<Key, (Key, Bytes)> = HashMap::default();
         for at in 0..self.tables.len() {
             let table = &self.tables[at];
             let keys = batch.rows().filter_map(|row| (table.key)(row, cx).transpose());
-            let keys = keys.collect::<Result<Vec<Key>>>()?;
+            let mut keys = keys.collect::<Result<Vec<Key>>>()?;
             let has_too_many = cx.tx.txn.locked_rows() > LOCKED_ROWS_MAX.get();
             let is_bulk = self.purpose == Purpose::Change && self.rows_found >= BATCH_ROWS.get();
             // Joined guards also cover the rows in between, so any writer of the table could fail the commit.
@@ -118,29 +171,58 @@ impl<'p> LockNewest<'p> {
                 keys.into_iter().for_each(|key| cx.tx.txn.add_read(base::Span::point(key)));
                 continue;
             }
+            let key_shared =
+                self.key_shared.as_mut().filter(|_| table.lock.strength == LockStrength::KeyShare);
+            if let Some(shared) = &key_shared {
+                keys.retain(|key| !shared.contains(key));
+            }
             let changed = cx.tx.lock_and_compare(&keys, table.lock).await;
-            let mut changed = changed.map_err(|error| not_obtained_in(error, &table.table.name))?;
+            let ChangedRows { rows: mut changed, untraced } =
+                changed.map_err(|error| not_obtained_in(error, &table.table.name))?;
+            if let Some(shared) = key_shared {
+                shared.extend(keys);
+                changed.iter().for_each(|row| _ = shared.remove(&row.key));
+            }
             if changed.is_empty() || self.stale.is_some() || planted::on(Bug::SkipRecheck) {
                 continue;
             }
-            if self.purpose == Purpose::Hold && self.joined.is_none() {
-                let scans = strategy::joined_scans(self.plan, &self.tables);
-                self.joined = scans.map(|scans| JoinedRows::new(self.plan, scans, cx));
+            first_changed = Some(changed[0].key.clone());
+            // A change that cannot restart fails, rather than miss a row.
+            let restarts =
+                cx.state.may_restart || self.purpose == Purpose::Change && cx.tx.all_nodes_mark_rows();
+            if untraced.is_some() && restarts {
+                self.stale = untraced;
+                continue;
+            }
+            if self.purpose == Purpose::Hold
+                && self.joined.is_none()
+                && strategy::is_join(self.plan, &self.tables)
+            {
+                self.joined = self.route().map(|route| JoinedRows::new(route, cx));
             }
             if self.joined.is_some() {
-                updated.extend(changed.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
-                changed.retain(|(_, value)| value.is_none());
+                updated.extend(changed.iter().filter_map(|row| Some((row.key.clone(), row.newest.clone()?))));
+                changed.retain(|row| row.newest.is_none());
             }
             if !changed.is_empty() {
                 batch = Box::pin(self.replace_changed(at, batch, changed, cx)).await?;
             }
         }
-        let first = updated.keys().next().filter(|_| self.stale.is_none()).cloned();
-        if let (Some(joined), Some(first)) = (&mut self.joined, first) {
-            let before = batch.len();
+        if let Some(joined) = self.joined.as_mut().filter(|_| !updated.is_empty() && self.stale.is_none()) {
             batch = Box::pin(joined.replace(batch, &self.tables, &updated, cx)).await?;
-            if batch.len() < before && is_limited(self.plan) {
-                self.stale = Some(first);
+        }
+        if self.purpose == Purpose::Hold && batch.len() < found && self.stale.is_none() {
+            // A limited input lacks the rows that take the places of those left out.
+            let must_restart = match &self.refill {
+                Some(refill) => refill.has_own_limit,
+                None => {
+                    self.route().is_none()
+                        && self.plan.subtree().into_iter().any(|it| route::limit_of(it).is_some())
+                }
+            };
+            match must_restart {
+                true => self.stale = first_changed.filter(|_| cx.state.may_restart),
+                false => self.begin_refill(),
             }
         }
         Ok(batch)
@@ -151,44 +233,30 @@ impl<'p> LockNewest<'p> {
         &mut self,
         table: usize,
         batch: Batch,
-        changed: Vec<(Key, Option<Bytes>)>,
+        changed: Vec<ChangedRow>,
         cx: &mut Cx<'_>,
     ) -> Result<Batch> {
-        let first = changed[0].0.clone();
+        // The new rows of the plan by the old keys, and the old keys by the new ones.
         let mut newest: HashMap<Key, Option<Vec<Datum>>> = HashMap::default();
-        let mut gone = Vec::new();
-        for (key, value) in changed {
-            // A join can return a row several times.
-            if newest.insert(key.clone(), None).is_none() {
-                match value {
-                    Some(value) => self.pending.push((key, value)),
-                    None => gone.push(key),
-                }
-            }
-        }
-        // Only a new snapshot shows where a row has moved to. A change that cannot restart fails, rather than miss it.
-        let follows = cx.state.may_restart || self.purpose == Purpose::Change && cx.tx.all_nodes_mark_rows();
-        if follows && cx.tx.may_have_moved(&gone).await? {
-            self.stale = gone.pop();
-            return Ok(batch);
+        let mut old_keys: HashMap<Key, Key> = HashMap::default();
+        for row in changed {
+            old_keys.extend(row.newest.as_ref().map(|(key, _)| (key.clone(), row.key.clone())));
+            self.pending.extend(row.newest);
+            newest.insert(row.key, None);
         }
         if self.purpose == Purpose::Hold || self.rechecks < PROMPT_RECHECKS_MAX.get() {
             let rechecked = self.recheck(cx).await?;
             for row in rechecked.into_rows() {
-                newest.extend((self.tables[table].key)(&row, cx)?.map(|key| (key, Some(row))));
+                let key = (self.tables[table].key)(&row, cx)?.and_then(|key| old_keys.remove(&key));
+                newest.extend(key.map(|key| (key, Some(row))));
             }
         }
-        let before = batch.len();
-        let mut out = Batch::with_capacity(batch.width(), before);
+        let mut out = Batch::with_capacity(batch.width(), batch.len());
         for row in batch.into_rows() {
             let key = (self.tables[table].key)(&row, cx)?;
             if let Some(row) = key.and_then(|key| newest.get_mut(&key)).map_or(Some(row), Option::take) {
                 out.push(row);
             }
-        }
-        if out.len() < before && self.purpose == Purpose::Hold && is_limited(self.plan) {
-            // The input lacks the row that takes this one's place.
-            self.stale = Some(first);
         }
         Ok(out)
     }
@@ -200,10 +268,18 @@ impl<'p> LockNewest<'p> {
         if rows.is_empty() {
             return Ok(out);
         }
-        let scans = match Strategy::of(self.plan, &self.tables, self.purpose) {
-            Strategy::Recheck(scans) => scans,
-            Strategy::Skip => return Ok(out),
-            Strategy::Restart => {
+        let target = &self.tables[0];
+        // An UPDATE that gets a ctid from its client uses it as the key that it is.
+        let is_update_by_key =
+            matches!(self.plan.kind, PlanKind::Scan(_)) && target.lock.strength == LockStrength::NoKeyUpdate;
+        let strategy = |route: &Route<'_>| match self.purpose == Purpose::Hold || is_update_by_key {
+            true => Strategy::Recheck,
+            false => Strategy::of(route, target.table),
+        };
+        let route = match self.route().map(|route| (strategy(&route), route)) {
+            Some((Strategy::Recheck, route)) => route,
+            Some((Strategy::Skip, _)) => return Ok(out),
+            Some((Strategy::Restart, _)) | None => {
                 self.stale = Some(rows.swap_remove(0).0);
                 return Ok(out);
             }
@@ -211,8 +287,7 @@ impl<'p> LockNewest<'p> {
         base::sometimes!("a locked row was evaluated again under READ COMMITTED");
         self.rechecks += 1;
         let mut unanswered: HashSet<Key> = rows.iter().map(|(key, _)| key.clone()).collect();
-        let outer = cx.state.substitutes.replace(Substitutes::new(&scans, rows));
-        let mut operator = build(self.plan);
+        let mut operator = route.rerun(self.plan, rows);
         while let Some(batch) = operator.next(cx).await? {
             for row in batch.into_rows() {
                 if (self.tables[0].key)(&row, cx)?.is_some_and(|key| unanswered.remove(&key)) {
@@ -220,7 +295,6 @@ impl<'p> LockNewest<'p> {
                 }
             }
         }
-        cx.state.substitutes = outer;
         Ok(out)
     }
 
@@ -228,9 +302,13 @@ impl<'p> LockNewest<'p> {
         !self.pending.is_empty()
             && self.stale.is_none()
             && (self.is_input_done
-                || self.pending.len() >= BATCH_ROWS.get()
-                || self.pending.iter().map(|(_, value)| value.len()).sum::<usize>() >= BATCH_BYTES.get())
+                || are_enough_to_recheck(self.pending.iter().map(|(_, value)| value.len())))
     }
+}
+
+/// Whether changed rows of these sizes fill a batch.
+pub(crate) fn are_enough_to_recheck(sizes: impl ExactSizeIterator<Item = usize>) -> bool {
+    sizes.len() >= BATCH_ROWS.get() || sizes.sum::<usize>() >= BATCH_BYTES.get()
 }
 
 impl Operator for LockNewest<'_> {
@@ -239,6 +317,9 @@ impl Operator for LockNewest<'_> {
             // The hint is for this operator, and must not reach the input.
             let wanted = std::mem::replace(&mut cx.state.rows_wanted, u64::MAX);
             let wanted = if self.purpose == Purpose::Hold { wanted } else { u64::MAX };
+            if !std::mem::replace(&mut self.is_open, true) {
+                self.open(cx);
+            }
             loop {
                 if self.is_recheck_due() {
                     let rechecked = Box::pin(self.recheck(cx)).await?;
@@ -273,12 +354,21 @@ impl Operator for LockNewest<'_> {
     }
 }
 
-/// Whether a LIMIT above the plan has been passed down into it.
-fn is_limited(plan: &Plan) -> bool {
-    plan.subtree().iter().any(|plan| match &plan.kind {
-        PlanKind::Scan(scan) => scan.limit.is_some(),
-        PlanKind::Sort { limit, .. } => limit.is_some(),
+/// Whether a plan has one scan, no other input and no limit.
+fn is_whole_scan(plan: &Plan) -> bool {
+    match &plan.kind {
+        PlanKind::Scan(scan) => scan.limit.is_none(),
+        PlanKind::Filter { input, .. }
+        | PlanKind::Project { input, .. }
+        | PlanKind::Sort { input, limit: None, .. } => is_whole_scan(input),
         _ => false,
+    }
+}
+
+/// Whether a recheck is under way that gives a plan its rows. They are locked already.
+pub(crate) fn is_rechecked(plan: &Plan, cx: &Cx<'_>) -> bool {
+    cx.state.substitutes.as_ref().is_some_and(|substitutes| {
+        plan.subtree().into_iter().filter_map(route::scan_of).any(|scan| substitutes.replace(scan))
     })
 }
 

@@ -66,7 +66,7 @@ impl Running {
         if out.is_none() {
             self.root = None;
             cx.state.ctes.clear();
-            cx.state.subqueries = Default::default();
+            (cx.state.subqueries, cx.state.reruns) = Default::default();
             if self.query.writes {
                 Box::pin(crate::dml::foreign_keys::finish(cx)).await?;
             }
@@ -79,7 +79,7 @@ impl Running {
         if cx.state.registers.len() < registers {
             cx.state.registers.resize(registers, datum::Datum::Null);
         }
-        cx.state.subqueries = Default::default();
+        (cx.state.subqueries, cx.state.reruns) = Default::default();
         let query = self.query.clone();
         cx.session().check_query_is_allowed(&query)?;
         if self.may_call(&cx.session().catalog.snapshot) {

@@ -127,11 +127,29 @@ impl Operator for Scan<'_> {
                 self.stop_locking();
             }
             let Some(open) = &mut self.open else { return Ok(None) };
-            let batch = open.next(cx).await.map_err(|error| not_obtained_in(error, &self.plan.table.name))?;
+            let mut batch =
+                open.next(cx).await.map_err(|error| not_obtained_in(error, &self.plan.table.name))?;
+            if let Some(fetcher) = open.fetcher.as_mut().filter(|fetcher| !fetcher.moved.is_empty()) {
+                batch =
+                    crate::dml::boxed(with_moved(self.plan, batch, std::mem::take(&mut fetcher.moved), cx))
+                        .await?;
+            }
             self.rows += batch.as_ref().map_or(0, Batch::len);
             Ok(batch)
         })
     }
+}
+
+/// Adds the rows that have moved to other keys of the scan.
+async fn with_moved(
+    plan: &plan::Scan,
+    batch: Option<Batch>,
+    moved: Vec<(Key, Bytes)>,
+    cx: &mut Cx<'_>,
+) -> Result<Option<Batch>> {
+    let mut batch = batch.unwrap_or_else(|| Batch::new(plan.output.len()));
+    batch.append(super::recheck::scanned(plan, moved, cx).await?);
+    Ok((!batch.is_empty()).then_some(batch))
 }
 
 enum Source {
@@ -601,6 +619,8 @@ pub(crate) struct Fetcher {
     path: AccessPath,
     /// The length of the list of keys that the statement names, if it has one.
     listed_keys: usize,
+    /// READ COMMITTED: the rows that it has followed to other keys, and locked there.
+    moved: Vec<(Key, Bytes)>,
     /// How many rows it reads at once.
     pub part: PartSize,
     /// Set if the rows may lie in other regions than their keys say.
@@ -630,6 +650,7 @@ impl Fetcher {
             untracked: false,
             path,
             listed_keys: 0,
+            moved: Vec::new(),
             part: PartSize::default(),
         }
     }
@@ -642,10 +663,11 @@ impl Fetcher {
     /// The existing rows of the first keys, and the number of these keys. That is all of them, unless the rows are wide.
     async fn fetch_first(&mut self, keys: &[Key], cx: &mut Cx<'_>) -> Result<(Batch, usize)> {
         loop {
-            let count = self.part.of(keys.len());
+            let (count, moved) = (self.part.of(keys.len()), self.moved.len());
             if let Some(rows) = self.fetch(&keys[..count], cx).await? {
                 return Ok((rows, count));
             }
+            self.moved.truncate(moved);
         }
     }
 
@@ -688,7 +710,7 @@ impl Fetcher {
         let refusal = may_refuse.then(|| cx.tx.txn.refuse_wide_reads());
         let values = match self.lock {
             Some(lock) if cx.tx.txn.rules().rechecks_after_wait => {
-                Box::pin(cx.tx.lock_newest(keys, lock, may_have_moved)).await
+                Box::pin(cx.tx.lock_newest(keys, lock, may_have_moved, &mut self.moved)).await
             }
             Some(_) => cx.tx.get(keys, self.lock.map_or(Read::ForWrite, Read::Lock)).await,
             None if self.untracked => cx.tx.get(keys, Read::Untracked(OwnWrites::BeforeStatement)).await,

@@ -5,6 +5,7 @@
 
 mod checks;
 mod deferred;
+mod move_notes;
 mod postponed;
 mod row_identity;
 mod row_locks;
@@ -21,6 +22,7 @@ use txn::{Read, RestartPoint, Savepoint, ScanOptions, ScanStream};
 
 pub(crate) use self::postponed::Postponed;
 pub use self::postponed::{CheckOrigin, CheckScope, Constraint, SuspendedScope, TrySize};
+pub use self::row_identity::{ChangedRow, ChangedRows, Move};
 pub use self::row_locks::{LockTrial, RowLocks};
 pub use self::snapshot::{SharedSnapshot, SnapshotNotes};
 pub use self::span_scan::SpanScan;
@@ -59,7 +61,9 @@ pub struct Writes {
     pub(crate) rollbacks: u64,
     /// Some of them are deletes.
     has_deleted: bool,
-    /// See [`Tx::note_moved`].
+    /// Some of its rows have the mark "reinserted".
+    has_reinserted: bool,
+    /// See [`Tx::begin_move`].
     moved_rows: usize,
 }
 

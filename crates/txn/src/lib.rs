@@ -30,6 +30,7 @@ mod error;
 mod export;
 mod footprint;
 mod guards;
+mod history;
 mod holds;
 mod intent_resolver;
 mod isolation;

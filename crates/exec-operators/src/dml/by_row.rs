@@ -16,6 +16,7 @@ use super::changed::{ReadAt, is_upserted_twice};
 use super::insert::{conflicting_row, returning, updated_twice};
 use super::key_set::KeySet;
 use super::merge::{Change, merge_action};
+use super::merge_rows::MergeRows;
 use super::target::Target;
 use super::{TargetRows, boxed, build_target, key_locks, postponed};
 use crate::scan::lock_options;
@@ -41,6 +42,8 @@ struct Running<'p> {
     touched: KeySet,
     /// The rows of the batch that MERGE has locked together.
     locked: HashSet<Key>,
+    /// Set if it locks all its rows here instead.
+    merge_rows: Option<Box<MergeRows<'p>>>,
 }
 
 impl<'p> ByRow<'p> {
@@ -61,14 +64,17 @@ impl Operator for ByRow<'_> {
             }
             let Some(running) = &mut self.running else { return Ok(None) };
             let mut out = Batch::new(running.returning.len());
-            while let Some(mut batch) = running.input.next(cx).await? {
+            while let Some(mut batch) = running.next_batch(cx).await? {
                 if let (Some(writer), Some((found, lock))) = (&running.target.writer, running.found) {
                     batch =
                         super::update::targets(batch, writer, found, lock, &mut running.touched, cx).await?;
                 }
                 let is_many = batch.len() > 1 && cx.tx.may_batch_far_reads();
                 let mut arbiters = if is_many { running.arbiters(self.write, &batch, cx) } else { None };
-                if is_many && let PlanKind::Merge { steps, .. } = &self.write.kind {
+                if is_many
+                    && running.merge_rows.is_none()
+                    && let PlanKind::Merge { steps, .. } = &self.write.kind
+                {
                     boxed(running.lock_matched(steps, &batch, cx)).await?;
                 }
                 for (position, input) in batch.rows().enumerate() {
@@ -103,7 +109,7 @@ impl Operator for ByRow<'_> {
 }
 
 impl<'p> Running<'p> {
-    fn new(write: &'p Plan, plans: &'p [RowPlan], cx: &Cx<'_>) -> Result<Running<'p>> {
+    fn new(write: &'p Plan, plans: &'p [RowPlan], cx: &mut Cx<'_>) -> Result<Running<'p>> {
         let ordinals = |set: &[(usize, Expr)]| set.iter().map(|(at, _)| *at).collect::<Vec<usize>>();
         let mut assigned = Vec::new();
         let (table, input, checks, returning, events): (_, _, &[_], &[_], _) = match &write.kind {
@@ -154,6 +160,10 @@ impl<'p> Running<'p> {
         {
             writer.random = postponed::random_columns(row, source);
         }
+        let merge_rows = match &write.kind {
+            PlanKind::Merge { steps, .. } => MergeRows::new(source, table, steps, cx),
+            _ => None,
+        };
         Ok(Running {
             target,
             input: OneByOne::new(input),
@@ -162,7 +172,15 @@ impl<'p> Running<'p> {
             returning,
             touched: KeySet::default(),
             locked: HashSet::default(),
+            merge_rows,
         })
+    }
+
+    async fn next_batch(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        match (&mut self.merge_rows, &self.target.writer) {
+            (Some(rows), Some(writer)) => boxed(rows.next(&mut self.input, writer, cx)).await,
+            _ => self.input.next(cx).await,
+        }
     }
 
     /// The keys that ON CONFLICT will check for a batch of the input, if they can be known and should be claimed ahead.
@@ -269,7 +287,10 @@ impl<'p> Running<'p> {
     async fn merge(&mut self, steps: &[MergeStep], input: &[Datum], cx: &mut Cx<'_>) -> Result<Change> {
         let target = &self.target;
         let old = &input[..target.table.columns.len()];
-        let action = eval_rows(cx, |eval| merge_action(steps, input, eval)).await?;
+        let action = match self.merge_rows.as_mut().and_then(|rows| rows.actions.pop_front()) {
+            Some(action) => action,
+            None => eval_rows(cx, |eval| merge_action(steps, input, eval)).await?,
+        };
         let new = match action {
             MergeAction::Nothing => return Ok(Change::Nothing),
             MergeAction::Insert(row) => {
@@ -287,7 +308,7 @@ impl<'p> Running<'p> {
             if self.touched.contains(key)? || super::changed::is_own_change(key, cx)? {
                 return Err(super::merge::changed_twice());
             }
-            if !self.locked.contains(key) {
+            if self.merge_rows.is_none() && !self.locked.contains(key) {
                 let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
                 cx.tx.get(std::slice::from_ref(key), Read::Lock(lock)).await?;
             }

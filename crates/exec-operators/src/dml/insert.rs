@@ -200,6 +200,9 @@ pub(super) fn arbiter_keys(
     Ok(keys)
 }
 
+/// How often ON CONFLICT looks for a row that loses its key while it is locked. Then the statement runs again.
+const LOOKS_MAX: u32 = 8;
+
 /// The row that a proposed row conflicts with. For DO UPDATE it is locked; for DO NOTHING it is not read, and empty.
 /// If there is none, the keys are claimed.
 pub(super) async fn conflicting_row(
@@ -216,11 +219,12 @@ pub(super) async fn conflicting_row(
     // new row must be claimed together.
     if writer.is_regional()
         && super::boxed(conflicts_at_home(writer, row, conflict, cx)).await?
-        && let Some(found) = super::boxed(find_conflict(writer, row, conflict, lock, false, cx)).await?
+        && let Some(found) =
+            super::boxed(find_conflict(writer, row, conflict, lock, false, LOOKS_MAX, cx)).await?
     {
         return Ok(Some(found));
     }
-    find_conflict(writer, row, conflict, lock, writer.is_regional(), cx).await
+    find_conflict(writer, row, conflict, lock, writer.is_regional(), LOOKS_MAX, cx).await
 }
 
 fn arbiter_of(conflict: &OnConflict) -> Option<IndexId> {
@@ -251,6 +255,7 @@ async fn find_conflict(
     conflict: &OnConflict,
     lock: RowLock,
     in_all_regions: bool,
+    looks_left: u32,
     cx: &mut Cx<'_>,
 ) -> Result<Option<Vec<Datum>>> {
     let table = writer.table();
@@ -320,9 +325,13 @@ async fn find_conflict(
             };
             // The row may have gone, or got another key, before it was locked.
             if locks_only_row && (value.is_none() || !cx.waiting(has_entry).await?) {
-                // Or a duplicate whose check still waits has replaced it. The next run would do the same.
+                cx.tx.txn.forget_guards(mark);
+                // Or a duplicate whose check still waits has replaced it. The next look would find the same.
                 cx.tx.settle_checks().await?;
-                return Err(cx.tx.conflict_at(key).into());
+                if looks_left <= 1 || cx.tx.txn.keeps_snapshot() {
+                    return Err(cx.tx.conflict_at(key).into());
+                }
+                return look_again(writer, row, conflict, lock, in_all_regions, looks_left - 1, cx).await;
             }
         }
     }
@@ -334,6 +343,19 @@ async fn find_conflict(
         }
     }
     Ok(Some(old))
+}
+
+/// [`find_conflict`] once more. A new run of the statement would read its source at another snapshot.
+fn look_again<'a>(
+    writer: &'a RowWriter,
+    row: &'a [Datum],
+    conflict: &'a OnConflict,
+    lock: RowLock,
+    in_all_regions: bool,
+    looks_left: u32,
+    cx: &'a mut Cx<'_>,
+) -> proto::BoxFuture<'a, Result<Option<Vec<Datum>>>> {
+    Box::pin(find_conflict(writer, row, conflict, lock, in_all_regions, looks_left, cx))
 }
 
 /// The error 21000 of ON CONFLICT DO UPDATE.

@@ -5,19 +5,23 @@ use std::sync::Arc;
 use catalog::TableDescriptor;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
-use sql::plan::{LockWaitPolicy, MergeAction, MergeStep, RowLock};
+use sql::plan::{LockWaitPolicy, MergeAction, MergeStep, Plan, RowLock};
 use sql_eval::Expr;
 use sql_eval::expr::EvalContext;
 use txn::Read;
 
 use super::key_set::KeySet;
+use super::merge_rows::MergeRows;
 use super::{RowWriter, foreign_keys};
 use crate::scan::lock_options;
-use crate::{BoxOperator, Cx, Next, OneByOne, Operator, eval_rows};
+use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
 
 pub(crate) struct Merge<'p> {
     table: &'p Arc<TableDescriptor>,
+    plan: &'p Plan,
     input: OneByOne<'p>,
+    /// Set if the rows of the input are locked before their changes are computed.
+    locked: Option<Box<MergeRows<'p>>>,
     steps: &'p [MergeStep],
     checks: &'p [(String, Expr)],
     returning: &'p [Expr],
@@ -51,19 +55,28 @@ impl Change {
 impl<'p> Merge<'p> {
     pub fn new(
         table: &'p Arc<TableDescriptor>,
-        input: BoxOperator<'p>,
+        plan: &'p Plan,
         steps: &'p [MergeStep],
         checks: &'p [(String, Expr)],
         returning: &'p [Expr],
     ) -> Merge<'p> {
         Merge {
             table,
-            input: OneByOne::new(input),
+            plan,
+            input: OneByOne::new(build(plan)),
+            locked: None,
             steps,
             checks,
             returning,
             writer: None,
             touched: KeySet::default(),
+        }
+    }
+
+    async fn next_batch(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        match (&mut self.locked, &self.writer) {
+            (Some(rows), Some(writer)) => super::boxed(rows.next(&mut self.input, writer, cx)).await,
+            _ => self.input.next(cx).await,
         }
     }
 
@@ -95,7 +108,7 @@ impl<'p> Merge<'p> {
             }
             keys.push(key);
         }
-        if !keys.is_empty() {
+        if !keys.is_empty() && self.locked.is_none() {
             let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
             cx.tx.get(&keys, Read::Lock(lock)).await?;
         }
@@ -144,8 +157,8 @@ pub(super) fn merge_action<'s>(
 }
 
 /// The change by that action. The first `width` columns of the row are the table's.
-fn change(steps: &[MergeStep], row: &[Datum], width: usize, eval: &EvalContext<'_>) -> Result<Change> {
-    Ok(match merge_action(steps, row, eval)? {
+fn change(action: &MergeAction, row: &[Datum], width: usize, eval: &EvalContext<'_>) -> Result<Change> {
+    Ok(match action {
         MergeAction::Nothing => Change::Nothing,
         MergeAction::Delete => Change::Delete,
         MergeAction::Update(set) => {
@@ -166,15 +179,20 @@ impl Operator for Merge<'_> {
         Box::pin(async move {
             if self.writer.is_none() {
                 self.writer = Some(RowWriter::new(self.table, cx)?);
+                self.locked = MergeRows::new(self.plan, self.table, self.steps, cx);
             }
-            while let Some(batch) = self.input.next(cx).await? {
+            while let Some(batch) = self.next_batch(cx).await? {
                 let mut changes = Vec::with_capacity(batch.len());
                 let session = cx.session().clone();
                 let (steps, width) = (self.steps, self.table.columns.len());
                 eval_rows(cx, |eval| {
                     while changes.len() < batch.len() {
                         let row = batch.row(changes.len());
-                        let change = change(steps, row, width, eval)?;
+                        let action = match &self.locked {
+                            Some(rows) => rows.actions[changes.len()],
+                            None => merge_action(steps, row, eval)?,
+                        };
+                        let change = change(action, row, width, eval)?;
                         session.row_done();
                         changes.push(change);
                     }

@@ -29,6 +29,7 @@ mod key_locks;
 mod key_set;
 mod many_references;
 pub(crate) mod merge;
+mod merge_rows;
 mod newest_rows;
 mod periods;
 mod postponed;

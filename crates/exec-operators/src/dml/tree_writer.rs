@@ -236,6 +236,7 @@ impl TreeWriter {
         let keeps_order = changes.iter().any(|it| it.moves() && cx.tx.orders_changes(it.from.table()))
             && are_independent(&changes)?;
         let (mut updated, mut moved) = (ChangesByTable(Vec::new()), ChangesByTable(Vec::new()));
+        let mut under_way = Vec::new();
         for change in changes {
             let moves = change.moves();
             let Update { from, old, to, new } = change;
@@ -246,15 +247,17 @@ impl TreeWriter {
             if keeps_order {
                 update_all(ChangesByTable(std::mem::take(&mut updated.0)), cx).await?;
             }
+            under_way
+                .push(cx.tx.begin_move(&from.writer.layout.row_key(old)?, &to.writer.layout.row_key(&new)?)?);
             cx.waiting(|cx| from.delete(old, Some((to.table(), &new)), cx)).await?;
-            cx.tx.note_moved(&from.writer.layout.row_key(old)?)?;
             if keeps_order {
                 to.writer.note_insert(&new, cx)?;
             }
             moved.push(&to, new);
         }
         update_all(updated, cx).await?;
-        insert_all(moved, keeps_order, cx).await
+        insert_all(moved, keeps_order, cx).await?;
+        under_way.into_iter().try_for_each(|moved| cx.tx.end_move(moved))
     }
 
     /// The row of a partition that a proposed row conflicts with: see [`super::insert::conflicting_row`].

@@ -12,6 +12,7 @@ use datum::regions::are_twins;
 use datum::{Datum, Result};
 use exec_state::counters::RowChange;
 use exec_state::key_columns::is_key_index;
+use exec_state::kv::Move;
 use exec_state::state::RowWrite;
 use parking_lot::Mutex;
 use sql_eval::{EvalContext, Expr};
@@ -66,6 +67,23 @@ pub fn row_value(
         layout.primary.append_to_value(catalog::XMIN_ID, &Datum::Oid(xmin), buffer);
     }
     Ok(Bytes::copy_from_slice(buffer))
+}
+
+/// Writes the rows and entries of an update, after its deletions. Each move comes with its position in `puts`.
+fn put_updated(
+    mut puts: Vec<(Key, Bytes)>,
+    moves: Vec<(Move, usize)>,
+    has_xmin: bool,
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    for (_, at) in &moves {
+        let (key, value) = &mut puts[*at];
+        if has_xmin && cx.tx.reinserts(key)? {
+            *value = catalog::reinserted(value).into();
+        }
+    }
+    puts.into_iter().try_for_each(|(key, value)| cx.tx.put(key, value))?;
+    moves.into_iter().try_for_each(|(moved, _)| cx.tx.end_move(moved))
 }
 
 impl RowWriter {
@@ -413,15 +431,17 @@ impl RowWriter {
         let mut moved: BTreeSet<KeySource> = BTreeSet::new();
         let mut rekeyed: Vec<Key> = Vec::new();
         let mut moved_entries: Vec<Key> = Vec::new();
-        let mut in_place = 0;
+        // The rows that get other keys, with their positions in `puts`.
+        let (mut in_place, mut moves) = (0, Vec::new());
         let (xmin, mut buffer) = (pairs.first().and_then(|_| cx.session().stored_xmin()), Vec::new());
         {
             for (i, (old, new)) in pairs.iter().enumerate() {
                 let written = puts.len() + deletes.len();
                 let (old_key, new_key) = (self.layout.row_key(old)?, self.layout.row_key(new)?);
                 let mut changes_key = old_key != new_key;
+                let mut value = row_value(&self.layout, new, xmin, &mut buffer)?;
                 if changes_key {
-                    cx.tx.note_moved(&old_key)?;
+                    moves.push((cx.tx.begin_move(&old_key, &new_key)?, puts.len()));
                     cx.tx.note_relocated(&old_key, &new_key)?;
                     moved.extend(
                         are_twins(old_key.as_bytes(), new_key.as_bytes())
@@ -429,8 +449,10 @@ impl RowWriter {
                     );
                     deletes.push(old_key.clone());
                     checks.push((new_key.clone(), i, None));
+                } else if xmin.is_some() && cx.tx.has_reinserted(&old_key)? {
+                    value = catalog::reinserted(&value).into();
                 }
-                puts.push((new_key, row_value(&self.layout, new, xmin, &mut buffer)?));
+                puts.push((new_key, value));
                 for (at, index) in self.layout.secondary.iter().enumerate() {
                     let before = cx.waiting(|cx| Self::entry(index, old, &cx.eval())).await?;
                     let after = cx.waiting(|cx| Self::entry(index, new, &cx.eval())).await?;
@@ -492,9 +514,7 @@ impl RowWriter {
             let rows: Vec<&[Datum]> = pairs.iter().map(|(_, new)| *new).collect();
             super::boxed(self.check_changed_keys(&checks, &rows, &moved, cx)).await?;
         }
-        for (key, value) in puts {
-            cx.tx.put(key, value)?;
-        }
+        put_updated(puts, moves, xmin.is_some(), cx)?;
         cx.counters().changed(&self.layout.table, RowChange::Update(in_place), pairs.len());
         if unique::is_needed(self.table()) {
             let rows = pairs.iter().map(|(old, new)| (Some(*old), *new)).collect();

@@ -12,36 +12,35 @@ use base::memory::Reservation;
 use bytes::Bytes;
 use datum::{Batch, Datum, Result};
 use exec_state::error::out_of_memory;
-use sql::plan::{Plan, Scan};
 use txn::Read;
 
-use super::{LockedTable, Substitutes};
-use crate::{Cx, build, row_bytes};
+use super::LockedTable;
+use super::route::Route;
+use crate::{Cx, Operator, row_bytes};
 
 /// The keys of the locked rows in a result row.
-type RowKeys = Vec<Option<Key>>;
+pub(super) type RowKeys = Vec<Option<Key>>;
 
 /// The results of the rechecks of one join.
 pub(super) struct JoinedRows<'p> {
-    plan: &'p Plan,
-    /// The scans of the locked tables.
-    scans: Vec<&'p Scan>,
+    route: Route<'p>,
     /// The new rows that have not taken the place of an old one yet.
     rechecked: BTreeMap<RowKeys, VecDeque<Vec<Datum>>>,
     memory: Reservation,
 }
 
 impl<'p> JoinedRows<'p> {
-    pub fn new(plan: &'p Plan, scans: Vec<&'p Scan>, cx: &Cx<'_>) -> JoinedRows<'p> {
-        JoinedRows { plan, scans, rechecked: BTreeMap::new(), memory: cx.state.memory.reservation() }
+    pub fn new(route: Route<'p>, cx: &Cx<'_>) -> JoinedRows<'p> {
+        JoinedRows { route, rechecked: BTreeMap::new(), memory: cx.state.memory.reservation() }
     }
 
-    /// Replaces the rows of a batch that contain a changed row, or leaves them out.
+    /// Replaces the rows of a batch that contain a changed row, or leaves them out. `changed` has the newest key and
+    /// value for the key in the snapshot.
     pub async fn replace(
         &mut self,
         batch: Batch,
         tables: &[LockedTable<'_>],
-        changed: &HashMap<Key, Bytes>,
+        changed: &HashMap<Key, (Key, Bytes)>,
         cx: &mut Cx<'_>,
     ) -> Result<Batch> {
         let all = batch.rows().map(|row| keys_of(row, tables, cx)).collect::<Result<Vec<RowKeys>>>()?;
@@ -67,7 +66,7 @@ impl<'p> JoinedRows<'p> {
 
     /// The rows that are left at the end, because a new version has more partners than the old one.
     pub fn into_rest(self) -> Option<Batch> {
-        let mut rest = Batch::new(self.plan.columns.len());
+        let mut rest = Batch::new(self.route.plan.columns.len());
         self.rechecked.into_values().flatten().for_each(|row| rest.push(row));
         (!rest.is_empty()).then_some(rest)
     }
@@ -76,7 +75,7 @@ impl<'p> JoinedRows<'p> {
         &mut self,
         wanted: BTreeSet<RowKeys>,
         tables: &[LockedTable<'_>],
-        changed: &HashMap<Key, Bytes>,
+        changed: &HashMap<Key, (Key, Bytes)>,
         cx: &mut Cx<'_>,
     ) -> Result<()> {
         let keys: BTreeSet<Key> = wanted.iter().flatten().flatten().cloned().collect();
@@ -84,29 +83,33 @@ impl<'p> JoinedRows<'p> {
         let mut unchanged: Vec<Key> = Vec::new();
         for key in keys {
             match changed.get(&key) {
-                Some(value) => rows.push((key, value.clone())),
+                Some(newest) => rows.push(newest.clone()),
                 None => unchanged.push(key),
             }
         }
         let values = cx.tx.get(&unchanged, Read::Query).await?;
         rows.extend(unchanged.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))));
         self.rechecked.extend(wanted.iter().map(|keys| (keys.clone(), VecDeque::new())));
-        let outer = cx.state.substitutes.replace(Substitutes::new(&self.scans, rows));
-        let mut operator = build(self.plan);
+        let old_keys: HashMap<&Key, &Key> = changed.iter().map(|(old, (new, _))| (new, old)).collect();
+        let mut operator = self.route.rerun(self.route.plan, rows);
         while let Some(batch) = operator.next(cx).await? {
             for row in batch.into_rows() {
-                let keys = keys_of(&row, tables, cx)?;
+                let mut keys = keys_of(&row, tables, cx)?;
+                for key in keys.iter_mut().flatten() {
+                    if let Some(old) = old_keys.get(&*key) {
+                        *key = Key::clone(old);
+                    }
+                }
                 if wanted.contains(&keys) {
                     self.memory.grow(row_bytes(&row)).map_err(out_of_memory)?;
                     self.rechecked.entry(keys).or_default().push_back(row);
                 }
             }
         }
-        cx.state.substitutes = outer;
         Ok(())
     }
 }
 
-fn keys_of(row: &[Datum], tables: &[LockedTable<'_>], cx: &Cx<'_>) -> Result<RowKeys> {
+pub(super) fn keys_of(row: &[Datum], tables: &[LockedTable<'_>], cx: &Cx<'_>) -> Result<RowKeys> {
     tables.iter().map(|table| (table.key)(row, cx)).collect()
 }

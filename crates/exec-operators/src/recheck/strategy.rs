@@ -1,81 +1,77 @@
 //! [`Strategy`]: what a statement does with a row that has changed since its snapshot. That depends on its plan.
 
+use catalog::TableDescriptor;
 use datum::Type;
 use datum::builtin::Builtin;
-use datum::volatility::Volatility;
-use proto::LockStrength;
 use sql::plan::{ApplyKind, JoinKind, Plan, PlanKind, Scan};
 use sql_eval::Expr;
 use sql_eval::builtin::tid;
 use sql_eval::function::Comparison;
 
-use super::{LockedTable, Purpose};
+use super::LockedTable;
+use super::route::{Route, expressions};
 
 const TID: Type = Type::Builtin(Builtin::Tid);
 
-/// What to do with a changed row.
-pub(super) enum Strategy<'p> {
-    /// The plan runs again, and these scans return the newest version.
-    Recheck(Vec<&'p Scan>),
+/// What UPDATE, DELETE and MERGE do with a changed row.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Strategy {
+    /// The plan runs again on the newest version.
+    Recheck,
     /// The row is left out, because the statement has chosen it by its ctid. In PostgreSQL the new version has another
     /// ctid. Here it has the same, so a recheck would pass whatever the row contains now.
     Skip,
-    /// The statement runs again at a new snapshot.
+    /// The statement runs again at a new snapshot, because it may or may not have chosen the row by its ctid.
     Restart,
 }
 
-impl<'p> Strategy<'p> {
-    pub fn of(plan: &'p Plan, tables: &[LockedTable<'_>], purpose: Purpose) -> Strategy<'p> {
-        let [target] = tables else { return Strategy::Restart };
-        let nodes = plan.subtree();
-        // A subquery that locks rows would lock other ones if it ran again.
-        if nodes.iter().any(|node| matches!(node.kind, PlanKind::LockRows { .. })) {
-            return Strategy::Restart;
+impl Strategy {
+    pub fn of(route: &Route<'_>, table: &TableDescriptor) -> Strategy {
+        let mut exprs = route.plan.subtree().into_iter().flat_map(expressions);
+        if !exprs.any(|expr| expr.any(&|part| ctid_key(part).is_some())) {
+            return Strategy::Recheck;
         }
-        let mut scans = Vec::new();
-        let has_join = !sources(plan, &mut scans);
-        if purpose == Purpose::Hold {
-            return if has_join { Strategy::Restart } else { Strategy::Recheck(scans) };
+        let stores_tids = table.columns.iter().any(|column| column.ty.ty == TID);
+        if !stores_tids && route.nodes.iter().any(|node| demands_ctid(node, &route.scans)) {
+            return Strategy::Skip;
         }
-        if has_join {
-            let Some(found) = target_scans(plan, target) else { return Strategy::Restart };
-            scans = found;
+        if route.nodes.iter().any(|node| may_choose_by_tid(node)) {
+            Strategy::Restart
+        } else {
+            Strategy::Recheck
         }
-        let mut exprs = nodes.iter().copied().flat_map(expressions);
-        // An UPDATE that gets a ctid from its client uses it as the key that it is.
-        let is_update_by_key = nodes.len() == 1 && target.lock.strength == LockStrength::NoKeyUpdate;
-        if !is_update_by_key && exprs.any(|expr| expr.any(&|part| ctid_key(part).is_some())) {
-            let stores_tids = target.table.columns.iter().any(|column| column.ty.ty == TID);
-            let is_chosen = !stores_tids && nodes.iter().any(|node| demands_ctid(node, &scans));
-            return if is_chosen { Strategy::Skip } else { Strategy::Restart };
-        }
-        // The other side of a join, or a subquery with a LIMIT, must give the same rows as before.
-        let has_limit = nodes.iter().any(|node| matches!(node.kind, PlanKind::Limit { .. }));
-        if (has_join || has_limit) && nodes.iter().copied().any(may_vary) {
-            return Strategy::Restart;
-        }
-        Strategy::Recheck(scans)
     }
 }
 
-/// For SELECT … FOR: the scans of the locked tables, if the plan has a join that can be rechecked.
-pub(super) fn joined_scans<'p>(plan: &'p Plan, tables: &[LockedTable<'_>]) -> Option<Vec<&'p Scan>> {
-    let is_unrepeatable = |node: &Plan| matches!(node.kind, PlanKind::LockRows { .. }) || may_vary(node);
-    if sources(plan, &mut Vec::new()) || plan.subtree().into_iter().any(is_unrepeatable) {
-        return None;
+/// For UPDATE, DELETE and MERGE: the route of the rows of their table.
+pub(super) fn target_route<'p>(plan: &'p Plan, table: &TableDescriptor) -> Option<Route<'p>> {
+    let mut scans = Vec::new();
+    if !sources(plan, &mut scans) {
+        scans = target_scans(plan, table)?;
     }
+    Some(Route::new(plan, scans))
+}
+
+/// For SELECT … FOR: the route of the rows of the locked tables.
+pub(super) fn held_route<'p>(plan: &'p Plan, tables: &[LockedTable<'_>]) -> Option<Route<'p>> {
     let mut all = Vec::new();
+    if tables.len() == 1 && sources(plan, &mut all) {
+        return Some(Route::new(plan, all));
+    }
+    all.clear();
     for locked in tables {
         let scans = origin(plan, locked.key_column?)?;
-        let is_its_table =
-            locked.table.is_tree() || scans.iter().all(|scan| scan.table.id == locked.table.id);
-        // FOR KEY SHARE lets a row change after some of its result rows were returned.
-        if !is_its_table || locked.lock.strength == LockStrength::KeyShare {
+        if !locked.table.is_tree() && scans.iter().any(|scan| scan.table.id != locked.table.id) {
             return None;
         }
         all.extend(scans);
     }
-    Some(all)
+    Some(Route::new(plan, all))
+}
+
+/// Whether SELECT … FOR may return a locked row several times, or beside another one.
+pub(super) fn is_join(plan: &Plan, tables: &[LockedTable<'_>]) -> bool {
+    tables.len() > 1 || !sources(plan, &mut Vec::new())
 }
 
 /// Whether each row of a plan comes from one row of a scan. Adds these scans.
@@ -88,6 +84,8 @@ fn sources<'p>(plan: &'p Plan, scans: &mut Vec<&'p Scan>) -> bool {
         PlanKind::Filter { input, .. }
         | PlanKind::Project { input, .. }
         | PlanKind::Sort { input, .. }
+        | PlanKind::Limit { input, .. }
+        | PlanKind::LockRows { input, .. }
         | PlanKind::With { input, .. } => sources(input, scans),
         PlanKind::Apply { input, kind, .. } => {
             !matches!(kind, ApplyKind::Lateral { .. }) && sources(input, scans)
@@ -102,11 +100,11 @@ fn sources<'p>(plan: &'p Plan, scans: &mut Vec<&'p Scan>) -> bool {
     }
 }
 
-/// The scans from which the input of UPDATE or DELETE takes its first columns, which are those of the target.
-fn target_scans<'p>(plan: &'p Plan, target: &LockedTable<'_>) -> Option<Vec<&'p Scan>> {
-    let mut origins = (0..target.table.columns.len()).filter_map(|column| origin(plan, column));
+/// The scans from which the input of a write takes its first columns, which are those of the target.
+fn target_scans<'p>(plan: &'p Plan, table: &TableDescriptor) -> Option<Vec<&'p Scan>> {
+    let mut origins = (0..table.columns.len()).filter_map(|column| origin(plan, column));
     let scans = origins.next()?;
-    let is_target = target.table.is_tree() || scans.iter().all(|scan| scan.table.id == target.table.id);
+    let is_target = table.is_tree() || scans.iter().all(|scan| scan.table.id == table.id);
     (is_target && origins.all(|other| are_same(&other, &scans))).then_some(scans)
 }
 
@@ -134,10 +132,13 @@ fn origin(plan: &Plan, column: usize) -> Option<Vec<&Scan>> {
 fn input_origin(plan: &Plan, column: usize) -> Option<Vec<&Scan>> {
     match &plan.kind {
         PlanKind::Scan(scan) => Some(vec![&**scan]),
-        PlanKind::Filter { input, .. } | PlanKind::Sort { input, .. } | PlanKind::With { input, .. } => {
-            origin(input, column)
-        }
+        PlanKind::Filter { input, .. }
+        | PlanKind::Sort { input, .. }
+        | PlanKind::Limit { input, .. }
+        | PlanKind::LockRows { input, .. }
+        | PlanKind::With { input, .. } => origin(input, column),
         PlanKind::Apply { input: left, .. }
+        | PlanKind::ProjectSet { input: left, .. }
         | PlanKind::HashJoin { left, .. }
         | PlanKind::NestedLoopJoin { left, .. }
         | PlanKind::LookupJoin { left, .. }
@@ -196,6 +197,30 @@ fn demands_ctid(node: &Plan, target: &[&Scan]) -> bool {
     }
 }
 
+/// Whether a node may pass a row because a tid has a certain value. Tests that it differs from others do not count.
+fn may_choose_by_tid(node: &Plan) -> bool {
+    let is_tid = |expr: &Expr| expr.ty() == TID;
+    let uses_tid = |part: &Expr| match part {
+        Expr::Call { function, .. } | Expr::AnyAll { function, .. }
+            if function.comparison.is_some_and(|comparison| comparison != Comparison::Eq) =>
+        {
+            false
+        }
+        _ => part.children().into_iter().any(is_tid),
+    };
+    match &node.kind {
+        PlanKind::HashJoin { kind, .. }
+        | PlanKind::NestedLoopJoin { kind, .. }
+        | PlanKind::LookupJoin { kind, .. }
+            if matches!(kind, JoinKind::Anti | JoinKind::NullAwareAnti | JoinKind::RightAnti) =>
+        {
+            false
+        }
+        PlanKind::HashJoin { left_keys, .. } if left_keys.iter().any(is_tid) => true,
+        _ => expressions(node).into_iter().any(|expr| expr.any(&uses_tid)),
+    }
+}
+
 /// The operands of the equalities that must hold for a condition to be true.
 fn equated(condition: &Expr) -> Vec<&Expr> {
     match condition {
@@ -207,55 +232,6 @@ fn equated(condition: &Expr) -> Vec<&Expr> {
             vec![&**left]
         }
         Expr::In { left, .. } => vec![&**left],
-        _ => Vec::new(),
-    }
-}
-
-/// Whether a node may give other rows if it runs again at the same snapshot.
-fn may_vary(node: &Plan) -> bool {
-    let has_unstable_source = match &node.kind {
-        PlanKind::FunctionScan { calls, .. } => calls.iter().any(|call| call.0 == sql_eval::routine::NAME),
-        PlanKind::ProjectSet { calls, .. } => calls.iter().any(|call| call.0 == sql_eval::routine::NAME),
-        other => matches!(other, PlanKind::VirtualScan(..)),
-    };
-    has_unstable_source || expressions(node).iter().any(|expr| expr.volatility() == Volatility::Volatile)
-}
-
-/// The expressions with which a node of a query chooses or computes its rows.
-fn expressions(node: &Plan) -> Vec<&Expr> {
-    match &node.kind {
-        PlanKind::Scan(scan) => {
-            scan.filter.iter().chain(scan.bounds.iter().flat_map(|it| it.exprs())).collect()
-        }
-        PlanKind::Values(rows) => rows.iter().flatten().collect(),
-        PlanKind::FunctionScan { calls, .. } => calls.iter().flat_map(|call| &call.1).collect(),
-        PlanKind::ProjectSet { calls, .. } => calls.iter().flat_map(|call| &call.1).collect(),
-        PlanKind::Filter { condition, .. } => vec![condition],
-        PlanKind::Project { exprs, .. } | PlanKind::DistinctOn { on: exprs, .. } => exprs.iter().collect(),
-        PlanKind::Aggregate { group_by, aggregates, .. } => {
-            group_by.iter().chain(aggregates.iter().flat_map(|call| &call.args)).collect()
-        }
-        PlanKind::Limit { limit, offset, .. } => limit.iter().chain(offset).collect(),
-        PlanKind::Sort { keys, .. } | PlanKind::Window { order_by: keys, .. } => {
-            keys.iter().map(|key| &key.expr).collect()
-        }
-        PlanKind::NestedLoopJoin { on, .. } => on.iter().collect(),
-        PlanKind::HashJoin { left_keys, right_keys, residual, .. } => {
-            left_keys.iter().chain(right_keys).chain(residual).collect()
-        }
-        PlanKind::LookupJoin { right, keys, residual, .. } => {
-            keys.iter().chain(residual).chain(&right.filter).collect()
-        }
-        PlanKind::Apply { kind, .. } => apply_expressions(kind),
-        _ => Vec::new(),
-    }
-}
-
-fn apply_expressions(kind: &ApplyKind) -> Vec<&Expr> {
-    match kind {
-        ApplyKind::Any { test, .. } => vec![test],
-        ApplyKind::Lazy { kind, when, .. } => [vec![when], apply_expressions(kind)].concat(),
-        ApplyKind::Lateral { on, .. } => on.iter().collect(),
         _ => Vec::new(),
     }
 }

@@ -34,11 +34,20 @@ fn address(scan: &Scan) -> usize {
     std::ptr::from_ref(scan) as usize
 }
 
-/// What a scan returns of the [`Substitutes`]: those of its table that lie within its bounds, and pass its filter.
+fn current(cx: &Cx<'_>) -> Vec<(Key, Bytes)> {
+    cx.state.substitutes.as_ref().map(|substitutes| substitutes.rows.clone()).unwrap_or_default()
+}
+
+/// What a scan returns of the [`Substitutes`].
 pub(crate) async fn substituted(plan: &Scan, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+    Ok(Some(scanned(plan, current(cx), cx).await?).filter(|rows| !rows.is_empty()))
+}
+
+/// What a scan returns of these versions: those of its table that lie within its bounds, and pass its filter.
+pub(crate) async fn scanned(plan: &Scan, versions: Vec<(Key, Bytes)>, cx: &mut Cx<'_>) -> Result<Batch> {
     let layout = cx.layout(&plan.table)?;
     let filter = plan.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
-    let mut entries = entries(plan, cx).await?;
+    let mut entries = entries(plan, versions, cx).await?;
     if !layout.inverted.iter().any(|index| index.id == plan.index) {
         let index = layout.row_layout(plan.index)?;
         let spans = cx.waiting(|cx| bounds::spans(index, &plan.bounds, filter.as_ref(), &cx.eval())).await?;
@@ -48,7 +57,7 @@ pub(crate) async fn substituted(plan: &Scan, cx: &mut Cx<'_>) -> Result<Option<B
     for (_, row) in entries {
         rows.push(row);
     }
-    Ok(Some(output(plan, filter.as_ref(), rows, cx).await?).filter(|rows| !rows.is_empty()))
+    output(plan, filter.as_ref(), rows, cx).await
 }
 
 /// What a lookup join finds among the [`Substitutes`] for each of these keys.
@@ -59,7 +68,7 @@ pub(crate) async fn looked_up(
 ) -> Result<HashMap<Vec<Datum>, Arc<Batch>>> {
     let layout = cx.layout(&plan.table)?;
     let filter = plan.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
-    let mut entries = entries(plan, cx).await?;
+    let mut entries = entries(plan, current(cx), cx).await?;
     entries.sort_by(|a, b| a.0.cmp(&b.0));
     let mut found: HashMap<Vec<Datum>, Arc<Batch>> = HashMap::default();
     for values in keys {
@@ -77,14 +86,13 @@ pub(crate) async fn looked_up(
     Ok(found)
 }
 
-/// The substitutes that are in the index of a scan, each with its key there. For an inverted index that is the key of
+/// The versions that are in the index of a scan, each with its key there. For an inverted index that is the key of
 /// the row.
-async fn entries(plan: &Scan, cx: &mut Cx<'_>) -> Result<Vec<(Key, Vec<Datum>)>> {
+async fn entries(plan: &Scan, mut own: Vec<(Key, Bytes)>, cx: &mut Cx<'_>) -> Result<Vec<(Key, Vec<Datum>)>> {
     let layout = cx.layout(&plan.table)?;
     let inverted = layout.inverted.iter().find(|index| index.id == plan.index);
     let index = layout.index(plan.index).filter(|_| inverted.is_none());
-    let all = cx.state.substitutes.iter().flat_map(|substitutes| &substitutes.rows);
-    let own: Vec<_> = all.filter(|(key, _)| layout.primary.contains(key.as_bytes())).cloned().collect();
+    own.retain(|(key, _)| layout.primary.contains(key.as_bytes()));
     let decoder = layout.primary.decoder(None);
     let mut entries = Vec::with_capacity(own.len());
     for (key, value) in own {
