@@ -1,6 +1,8 @@
-"""REPEATABLE READ as snapshot isolation (SI1 to SI4). The expectations of the schedules are PostgreSQL's own."""
+"""REPEATABLE READ as snapshot isolation (SI1 to SI5). The expectations of the schedules are PostgreSQL's own."""
 
+import os
 import pathlib
+import socket
 
 import psycopg
 import pytest
@@ -24,6 +26,12 @@ def check(url, schedule):
 @pytest.mark.parametrize("schedule", SCHEDULES, ids=lambda path: path.stem)
 def test_schedule(database, schedule):
     check(database, schedule)
+
+
+@pytest.mark.parametrize("name", ["own_ddl", "other_ddl"])
+def test_with_online_builds(database, name):
+    url = psycopg.conninfo.make_conninfo(database, options="-c compatibility=postgresql-18 -c schema_change_online_rows=1")
+    assert play(url, (FOLDER / f"{name}.steps").read_text()) == (FOLDER / f"{name}.out").read_text()
 
 
 @pytest.mark.long
@@ -76,6 +84,68 @@ def test_ddl_does_not_miss_rows_above_a_snapshot_that_cannot_move(database, onli
         b.execute("INSERT INTO t VALUES (31, 1, NULL)")
         with pytest.raises((psycopg.errors.SerializationFailure, psycopg.IntegrityError)):
             a.execute(f"{ddl}; COMMIT")
+
+
+@pytest.fixture
+def pair(database):
+    """Two sessions, and two tables with a row each."""
+    with psycopg.connect(compatible(database), autocommit=True) as a, psycopg.connect(database, autocommit=True) as b:
+        b.execute("CREATE TABLE t (n int); CREATE TABLE u (n int); INSERT INTO t VALUES (1); INSERT INTO u VALUES (1)")
+        yield a, b
+
+
+@pytest.mark.parametrize("ddl", ["TRUNCATE u", "ALTER TABLE u ALTER n TYPE text", "ALTER TABLE u ADD PRIMARY KEY (n)"])
+def test_a_replaced_storage_is_read_but_not_written(pair, ddl):
+    a, b = pair
+    a.execute(f"{BEGIN}; TABLE t")
+    b.execute(f"UPDATE t SET n = 2; {ddl}")
+    assert a.execute("TABLE u").fetchall() == [(1,)]
+    with pytest.raises(psycopg.errors.SerializationFailure):
+        a.execute("INSERT INTO u VALUES ('2')")
+
+
+@pytest.mark.parametrize("cause", ["storage", "token"])
+@pytest.mark.parametrize("has_cursor", [False, True])
+def test_a_replay_takes_a_later_snapshot_unless_a_cursor_is_open(pair, cause, has_cursor):
+    a, b = pair
+    a.execute(f"{BEGIN}; {'DECLARE c CURSOR FOR TABLE t' if has_cursor else 'SELECT 1'}")
+    b.execute("UPDATE t SET n = 2; ALTER TABLE u ALTER n TYPE bigint")
+    if cause == "token":
+        a.execute(f"SET LOCAL read_after = '{b.execute('SHOW last_commit_timestamp').fetchall()[0][0]}'")
+    statement = "TABLE t" if cause == "token" else "INSERT INTO u TABLE t RETURNING n"
+    if has_cursor:
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            a.execute(statement)
+    else:
+        assert a.execute(statement).fetchall() == [(2,)]
+        a.execute("COMMIT")
+
+
+@pytest.mark.parametrize("level", ["REPEATABLE READ", "SERIALIZABLE"])
+@pytest.mark.parametrize("watcher", ["DECLARE c CURSOR FOR TABLE t", "SELECT pg_current_snapshot()"])
+@pytest.mark.parametrize("statement", ["TABLE u", "TABLE u FOR UPDATE SKIP LOCKED"])
+def test_a_reader_does_not_move_a_snapshot_that_the_client_watches(pair, level, watcher, statement):
+    a, b = pair
+    a.execute(f"BEGIN ISOLATION LEVEL {level}; {watcher}")
+    b.execute("UPDATE t SET n = 2; ALTER TABLE u ADD note text")
+    a.execute(statement)
+    assert a.execute("FETCH ALL FROM c" if "CURSOR" in watcher else "TABLE t").fetchall() == [(1,)]
+    a.execute("COMMIT")
+
+
+def test_a_named_portal_takes_the_snapshot_when_it_is_bound(pair):
+    a, b = pair
+    a.execute(BEGIN)
+    messages = [(b"P", b"\0TABLE t\0\0\0"), (b"B", b"c\0\0" + bytes(6)), (b"S", b"")]
+    with socket.socket(fileno=os.dup(a.fileno())) as link:
+        link.settimeout(30)
+        link.sendall(b"".join(kind + (len(body) + 4).to_bytes(4, "big") + body for kind, body in messages))
+        answers = b""
+        while not answers.endswith(b"Z\0\0\0\5T"):
+            answers += link.recv(1024) or pytest.fail("the connection has ended")
+    b.execute("UPDATE t SET n = 2")
+    a.execute("ALTER TABLE u ADD note text")
+    assert a.execute("FETCH ALL FROM c").fetchall() == [(1,)]
 
 
 def test_without_compatibility_it_is_serializable_and_the_operator_is_told(fresh_node):

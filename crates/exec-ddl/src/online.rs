@@ -318,6 +318,12 @@ impl Ddl<'_> {
         if self.shared.settings().get("mistyped_columns").is_some_and(|columns| !columns.is_empty()) {
             return Err(exec_builds::needs_blocking("The setting mistyped_columns is not empty."));
         }
+        // A kept snapshot from before the job would find no rows there (SI4).
+        if self.tx.txn.keeps_snapshot() && (!self.tx.reads.has_new_snapshot || self.state.calls.is_nested()) {
+            return Err(exec_builds::needs_blocking(
+                "The transaction keeps the snapshot of an earlier statement.",
+            ));
+        }
         let storage = self.target_id().await?;
         self.tx.effects.online.draft.iter().for_each(|draft| draft.lock().storages.push((old.id, storage)));
         Ok(Some(storage))

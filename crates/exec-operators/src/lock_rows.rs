@@ -70,7 +70,7 @@ async fn open<'p>(
     {
         return Ok(Stage::Direct(input));
     }
-    if skips {
+    if skips && !cx.tx.reads.is_watched {
         cx.tx.catch_up_if_possible().await?;
     }
     Ok(Stage::Open { input: build(plan), rest: None, as_of: cx.tx.read_ts() })

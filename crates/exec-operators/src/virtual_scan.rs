@@ -3,7 +3,7 @@
 use base::map::HashMap;
 use base::memory::Reservation;
 use catalog::system_tables::TableKeys;
-use catalog::{DescriptorId, TableDescriptor};
+use catalog::{DescriptorId, SessionCatalog, TableDescriptor};
 use datum::Batch;
 use exec_state::error::out_of_memory;
 use exec_state::state::CatalogQuery;
@@ -82,12 +82,16 @@ impl Operator for VirtualScan<'_> {
                 self.memory = Some(cx.state.memory.reserve(batch_bytes(batch)).map_err(out_of_memory)?);
                 return Ok(Some(batch.clone()));
             }
-            let (objects, mut report) = (keys.select(&session.catalog), ClusterReport::default());
+            let of_snapshot = cx.tx.catalog_of_system_tables();
+            let of_snapshot =
+                of_snapshot.map(|snapshot| SessionCatalog { snapshot, ..session.catalog.clone() });
+            let catalog = of_snapshot.as_ref().unwrap_or(&session.catalog);
+            let (objects, mut report) = (keys.select(catalog), ClusterReport::default());
             for topic in topics {
                 view_state::gather(&session, *topic, &objects, &mut report).await?;
             }
             let batch = (table.rows)(&VirtualContext {
-                catalog: &session.catalog,
+                catalog,
                 user: &session.user,
                 report: &report,
                 keys: &keys,

@@ -10,6 +10,11 @@ use crate::table_key::{TableKey, may_see_index};
 /// The hint of 40001 at a weaker level than SERIALIZABLE.
 pub const RETRY_HINT: &str = "Retry the transaction from its first statement.";
 
+/// The error 40001 for a statement that needs the present rows of a table, which a kept snapshot lacks (SI5).
+pub fn newer_storage() -> Error {
+    serialization_failure().detail("A table was rewritten, truncated or loaded after the snapshot was taken.")
+}
+
 /// Adds the detail to the error of a conflict: which row or table it is about, as far as the catalog knows it.
 pub fn explain(
     error: Error,

@@ -44,6 +44,10 @@ pub struct Reads {
     pub first_keys: Option<Vec<Key>>,
     /// The lookups of the triggers that fire now were read ahead. Like other reads of many keys, they queue for no row.
     pub has_guessed_keys: bool,
+    /// The client could notice a move of the snapshot, so that is done only where a statement needs it.
+    pub is_watched: bool,
+    /// The client's current statement has taken the kept snapshot, so no earlier one has seen it.
+    pub has_new_snapshot: bool,
     /// The snapshot was taken for the current statement.
     is_fresh: bool,
 }

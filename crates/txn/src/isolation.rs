@@ -41,7 +41,7 @@ pub struct Rules {
 pub enum SnapshotRule {
     /// That of the transaction. It moves forward whenever that helps, and the earlier reads allow it.
     Moving,
-    /// That of the transaction. Reads and locks do not move it.
+    /// That of the transaction. It never moves.
     Kept,
     /// A new one.
     PerStatement,

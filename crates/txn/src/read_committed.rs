@@ -49,7 +49,16 @@ impl RestartPoint {
 pub(crate) struct Statements {
     current: Statement,
     last_number: u64,
-    suspended: BTreeMap<u64, (Statement, View, ReadSet)>,
+    suspended: BTreeMap<u64, (Statement, Seen)>,
+    /// The kept snapshot, while the current statement has [left it](Transaction::has_left_snapshot).
+    kept: Option<Seen>,
+}
+
+/// A snapshot that is not in use, with what was read there.
+struct Seen {
+    view: View,
+    reads: ReadSet,
+    memory: Option<Box<Memory>>,
 }
 
 #[derive(Default)]
@@ -61,8 +70,6 @@ struct Statement {
     marks: u32,
     /// See [`Transaction::guard_all_reads`].
     guards_all: bool,
-    /// Its memory, while it is suspended.
-    memory: Option<Box<Memory>>,
 }
 
 impl Statements {
@@ -75,11 +82,21 @@ impl Statements {
     pub fn guards_all(&self) -> bool {
         self.current.guards_all
     }
+
+    /// The kept snapshot, if the current statement has left it.
+    pub fn left_snapshot(&self) -> Option<&View> {
+        self.kept.as_ref().map(|kept| &kept.view)
+    }
 }
 
 impl Transaction {
     /// The current statement reads as under SERIALIZABLE: at one snapshot, and the commit validates all of its reads.
+    /// That is never the kept snapshot.
     pub fn guard_all_reads(&mut self) {
+        if self.keeps_snapshot() && !self.validates_statement() {
+            self.end_check();
+            self.leave_kept_snapshot(self.nothing_seen());
+        }
         if let Some(statements) = &mut self.level.statements {
             statements.current.guards_all = true;
         }
@@ -117,11 +134,7 @@ impl Transaction {
         let Some(statements) = &mut self.level.statements else { return };
         statements.last_number += 1;
         let next = Statement { number: statements.last_number, ..Statement::default() };
-        self.replace_statement(
-            next,
-            View::default(),
-            ReadSet::new(self.coordinator.settings.read_set_spans_max),
-        );
+        self.replace_statement(next, self.nothing_seen());
     }
 
     fn switch_to(&mut self, number: Option<u64>) {
@@ -129,26 +142,49 @@ impl Transaction {
         let found = number
             .zip(self.level.statements.as_mut())
             .and_then(|(number, all)| all.suspended.remove(&number));
-        if let Some((statement, view, reads)) = found {
-            self.replace_statement(statement, view, reads);
+        if let Some((statement, seen)) = found {
+            self.replace_statement(statement, seen);
             self.publish_view();
         }
     }
 
-    fn replace_statement(&mut self, next: Statement, view: View, reads: ReadSet) {
-        let is_shared = self.keeps_snapshot();
-        let (view, reads) = match is_shared {
-            true => (View::default(), reads),
-            false => (std::mem::replace(&mut self.view, view), std::mem::replace(&mut self.reads, reads)),
-        };
+    fn replace_statement(&mut self, next: Statement, mut seen: Seen) {
+        let (is_kept, has_own_snapshot) = (self.keeps_snapshot(), next.guards_all);
         let Some(statements) = &mut self.level.statements else { return };
-        let mut last = std::mem::replace(&mut statements.current, next);
-        if !is_shared {
-            last.memory = std::mem::replace(&mut self.ahead.memory, statements.current.memory.take());
+        let last = std::mem::replace(&mut statements.current, next);
+        let kept = statements.kept.take().filter(|_| is_kept);
+        if !is_kept {
+            seen = self.swap_seen(seen);
+        } else {
+            let of_last = kept.map_or(self.nothing_seen(), |kept| self.swap_seen(kept));
+            let of_next = std::mem::replace(&mut seen, of_last);
+            if has_own_snapshot {
+                self.leave_kept_snapshot(of_next);
+            }
         }
-        if last.marks > 0 {
-            statements.suspended.insert(last.number, (last, view, reads));
+        if let Some(statements) = self.level.statements.as_mut().filter(|_| last.marks > 0) {
+            statements.suspended.insert(last.number, (last, seen));
         }
+    }
+
+    fn leave_kept_snapshot(&mut self, own: Seen) {
+        let kept = self.swap_seen(own);
+        if let Some(statements) = &mut self.level.statements {
+            statements.kept = Some(kept);
+        }
+    }
+
+    fn swap_seen(&mut self, next: Seen) -> Seen {
+        Seen {
+            view: std::mem::replace(&mut self.view, next.view),
+            reads: std::mem::replace(&mut self.reads, next.reads),
+            memory: std::mem::replace(&mut self.ahead.memory, next.memory),
+        }
+    }
+
+    fn nothing_seen(&self) -> Seen {
+        let reads = ReadSet::new(self.coordinator.settings.read_set_spans_max);
+        Seen { view: View::default(), reads, memory: None }
     }
 
     /// A snapshot was taken.
@@ -160,12 +196,8 @@ impl Transaction {
 
     /// When the statement began, if leaseholders are to ignore versions that they know to be newer.
     pub(crate) fn statement_began(&self) -> Option<Timestamp> {
-        self.level
-            .statements
-            .as_ref()
-            .filter(|_| !self.is_checking() && !self.keeps_snapshot())?
-            .current
-            .began
+        let has_own_snapshot = !self.keeps_snapshot() || self.has_left_snapshot();
+        self.level.statements.as_ref().filter(|_| has_own_snapshot && !self.is_checking())?.current.began
     }
 
     /// Until [`Transaction::end_check`], a READ COMMITTED transaction reads the latest commits, as the check of a
@@ -329,7 +361,7 @@ impl Transaction {
         self.undo_deferred(point.savepoint);
         self.buffer.resume_statement(point.sees);
         self.forget_guards_since(point.savepoint);
-        if !self.keeps_snapshot() {
+        if !self.keeps_snapshot() || self.has_left_snapshot() {
             self.reads = ReadSet::new(self.coordinator.settings.read_set_spans_max);
             self.view.snapshot = None;
         }

@@ -1,5 +1,5 @@
 //! Snapshot isolation: a READ COMMITTED transaction whose statements all read one snapshot, which it *keeps*.
-//! docs/internals/isolation.md has the invariants SI1 to SI4.
+//! docs/internals/isolation.md has the invariants SI1 to SI5.
 //!
 //! ```text
 //!   read                       at                   a version above the snapshot
@@ -8,10 +8,11 @@
 //!   claim of a unique key      the snapshot         makes it ask again, at the latest commits
 //!   other checks               the latest commits
 //! ```
-//! The commit validates guards, as under READ COMMITTED. The read set serves only DDL, which must move the snapshot.
+//! The commit validates guards, as under READ COMMITTED. The snapshot never moves: a statement that needs
+//! the present, such as DDL, *leaves* it for one of its own (SI4).
 
 use base::map::HashMap;
-use base::{Key, Span};
+use base::{Key, Timestamp};
 use bytes::Bytes;
 use proto::{LockOptions, LockPurpose, LockStrength};
 
@@ -22,7 +23,7 @@ use crate::isolation::Isolation;
 use crate::planted::{self, Bug};
 use crate::read::GetOptions;
 use crate::transaction::Transaction;
-use crate::view::{Pin, Snapshot};
+use crate::view::{Pin, ReadMode, Snapshot};
 
 impl Transaction {
     /// Takes the snapshot for all further statements of a READ COMMITTED transaction. It lies above all acknowledged
@@ -66,14 +67,41 @@ impl Transaction {
         self.level.has_lost_row
     }
 
-    /// Whether reads now go to the kept snapshot, and must not move it. That is not so in checks and in DDL.
+    /// Whether reads now go to the kept snapshot. That is not so in checks and in DDL.
     pub fn reads_kept_snapshot(&self) -> bool {
         self.keeps_snapshot() && !self.validates_statement() && !self.is_checking()
     }
 
-    /// The kept snapshot must not move past a change of this span (SI4). The commit does not depend on it.
-    pub fn tie_snapshot_to(&mut self, span: Span) {
-        self.reads.add(span);
+    /// The timestamp of the kept snapshot, also while a statement has left it.
+    pub fn kept_ts(&self) -> Option<Timestamp> {
+        let statements = self.level.statements.as_ref().filter(|_| self.keeps_snapshot())?;
+        let view = match (statements.left_snapshot(), &self.level.mode) {
+            (Some(kept), _) | (None, ReadMode::Latest { own: kept, .. }) => kept,
+            (None, _) => &self.view,
+        };
+        view.snapshot.map(|snapshot| snapshot.read_ts)
+    }
+
+    /// Whether the current statement reads a snapshot of its own in place of the kept one.
+    pub fn has_left_snapshot(&self) -> bool {
+        self.keeps_snapshot() && self.validates_statement()
+    }
+
+    /// [`Transaction::guard_all_reads`] for a statement that is about to work. If it leaves the kept snapshot, it takes
+    /// its own one now.
+    ///
+    /// # Errors
+    /// If the node's clock has failed.
+    pub fn work_in_present(&mut self) -> Result<(), Error> {
+        self.guard_all_reads();
+        self.snapshot().map(drop)
+    }
+
+    /// After a statement: what reads next without beginning a statement gets the kept snapshot again.
+    pub fn return_to_kept_snapshot(&mut self) {
+        if self.has_left_snapshot() {
+            self.next_statement();
+        }
     }
 
     /// [`Transaction::begin_check`] for keys that the transaction locks. A kept snapshot stays, because a locking read

@@ -121,14 +121,17 @@ impl Transaction {
         match (self.level.pin, self.level.mode) {
             (_, ReadMode::Pinned) => false,
             // A check has a snapshot of its own.
-            (None, _) | (Some(Pin::Exported { was_shown: false }), ReadMode::Latest { .. }) => true,
-            (Some(_), _) => false,
+            (None | Some(Pin::Exported { was_shown: false }), ReadMode::Latest { .. }) => true,
+            // SI4
+            _ if self.keeps_snapshot() => self.has_left_snapshot(),
+            (pin, _) => pin.is_none(),
         }
     }
 
     /// Other transactions read at exactly its snapshot, so that no longer moves. It may still write.
     pub fn freeze_snapshot(&mut self) {
         self.end_check();
+        self.return_to_kept_snapshot();
         if let Some(snapshot) = &mut self.view.snapshot {
             snapshot.limit = snapshot.read_ts;
             self.view.boot_time = None;
@@ -183,10 +186,11 @@ impl Transaction {
         self.publish_view();
     }
 
-    /// Gives the current statement's snapshot to the [`SharedView`]. That of a check stays private.
+    /// Gives the current statement's snapshot to the [`SharedView`]. That of a check stays private, and so does one
+    /// beside a kept snapshot.
     pub(crate) fn publish_view(&self) {
-        if let (Some(shared), Some(read_ts), false) = (&self.shared_view, self.read_ts(), self.is_checking())
-        {
+        let is_private = self.is_checking() || self.has_left_snapshot();
+        if let (Some(shared), Some(read_ts), false) = (&self.shared_view, self.read_ts(), is_private) {
             *shared.read_ts.lock() = read_ts;
         }
     }

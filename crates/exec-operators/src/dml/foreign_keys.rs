@@ -480,6 +480,7 @@ async fn check_present(mut checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
         let chunk = &checks[..count];
         checks = &checks[count..];
         let (mut keys, mut indexes) = (Vec::with_capacity(chunk.len()), Vec::with_capacity(chunk.len()));
+        let mut needs_present = false;
         for check in chunk {
             let key = foreign_key(&check.table, check.constraint)
                 .ok_or_else(|| corrupt("the foreign key to be checked does not exist"))?;
@@ -493,10 +494,14 @@ async fn check_present(mut checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
             let found = target_key(&target, &key.target_columns, &values, cx)?;
             let (entry, index) =
                 found.ok_or_else(|| corrupt("a foreign key's target has no unique index"))?;
+            needs_present |= cx.tx.is_in_newer_index(target.id, &entry);
             keys.push(entry);
             indexes.push(index);
         }
-        let found = find_targets(chunk, &keys, cx).await?;
+        let found = match needs_present {
+            true => boxed(find_in_present(chunk, &keys, cx)).await?,
+            false => find_targets(chunk, &keys, cx).await?,
+        };
         let mut rows = found.iter();
         for same in indexes.chunk_by(|a, b| a == b) {
             cx.counters().looked_up(
@@ -510,6 +515,18 @@ async fn check_present(mut checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// [`find_targets`] in an index that is newer than the kept snapshot (SI5).
+async fn find_in_present(checks: &[Check], keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<bool>> {
+    cx.tx.settle_checks().await?;
+    let statement = cx.tx.txn.mark_statement();
+    let found = match cx.tx.txn.begin_statement().and_then(|()| cx.tx.txn.work_in_present()) {
+        Ok(()) => find_targets(checks, keys, cx).await,
+        Err(error) => Err(error.into()),
+    };
+    cx.tx.txn.return_to(statement);
+    found
 }
 
 /// The error 23503 of a check.

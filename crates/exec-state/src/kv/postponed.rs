@@ -171,6 +171,7 @@ impl Tx {
         self.postponed.is_open()
             && keys.len() <= KEYS_MAX.get()
             && self.txn.can_gather_checks()
+            && !self.txn.has_left_snapshot()
             && (!self.postponed.checks.is_empty() || is_far(keys.first()) || is_far(keys.last()))
     }
 

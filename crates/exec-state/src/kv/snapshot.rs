@@ -72,6 +72,20 @@ impl Tx {
         Ok(self.txn.renew_if_unread()?)
     }
 
+    /// Whether pg_current_snapshot() has described the snapshot.
+    pub fn has_shown_ids(&self) -> bool {
+        self.snapshot.ids.lock().is_some()
+    }
+
+    /// Moves the snapshot to the present. A kept snapshot stays, and only the catalog moves (SI4). Returns 40001 if
+    /// something that the transaction has read has changed.
+    pub async fn catch_up(&mut self) -> Result<()> {
+        match self.txn.reads_kept_snapshot() {
+            true => self.take_present_catalog().await,
+            false => Ok(self.txn.catch_up().await?),
+        }
+    }
+
     /// For SKIP LOCKED: moves the snapshot to now. If it cannot move, the statement continues with the old one.
     pub async fn catch_up_if_possible(&mut self) -> Result<()> {
         if self.reads.is_fresh {

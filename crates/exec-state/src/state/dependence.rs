@@ -137,11 +137,7 @@ impl Tx {
         let is_new = known < Some(dependence);
         if is_new {
             self.dependences.planned.insert(id, dependence);
-            if self.txn.keeps_snapshot() {
-                // After a rewrite the rows have other keys, so the read set would not show their changes.
-                self.txn.tie_snapshot_to(Span::point(keys::descriptor(id)));
-            }
-            self.txn.add_read_with(Span::point(dependence.key(id)), &self.stored.version);
+            self.add_catalog_read(Span::point(dependence.key(id)));
         }
         // A marker stays valid when the table gets a partition, which an earlier statement has not seen.
         if is_new || known != Some(Dependence::Whole) {

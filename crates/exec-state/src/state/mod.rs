@@ -20,6 +20,7 @@ mod fixed_role;
 pub mod identity;
 mod invocation;
 pub mod isolation;
+mod kept_catalog;
 mod last_read;
 mod listed_statement;
 mod measurements;

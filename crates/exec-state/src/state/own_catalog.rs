@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::version::Version;
-use base::{Key, Timestamp};
+use base::{Key, Span, Timestamp};
 use catalog::{
     Change, Descriptor, DescriptorId, Lookups, Recording, RelationKind, Reliance, Snapshot, TableDescriptor,
     TableStatistics, encoding, keys,
@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 use proto::{LockOptions, LockStrength, LockWait};
 use txn::TxnOptions;
 
+use super::kept_catalog::KeptCatalog;
 use super::temporary_commits::is_confined;
 use super::{Dependence, SessionShared, StatementSession, Tx, transaction};
 use crate::node::Node;
@@ -35,6 +36,8 @@ pub(super) struct OwnCatalog {
     base: Arc<Snapshot>,
     /// The timestamp at which that was read.
     base_ts: Timestamp,
+    /// The base at a kept snapshot, once it has a newer one.
+    pub kept: Option<Box<KeptCatalog>>,
     changes: OwnChanges,
     /// The id of each descriptor that it has written or removed, in that order. A rollback leaves them.
     written: Vec<DescriptorId>,
@@ -81,6 +84,7 @@ impl OwnCatalog {
         OwnCatalog {
             base,
             base_ts,
+            kept: None,
             changes: OwnChanges::default(),
             written: Vec::new(),
             broken: BTreeMap::new(),
@@ -181,14 +185,28 @@ impl Tx {
         while self.has_moved() {
             let as_of = self.read_ts();
             let committed = self.stored.at(&mut self.txn).await?;
-            // C7: the node may know fewer temporary tables than this transaction.
-            let base = &self.own.base;
-            if committed.shared_version != base.shared_version || committed.version > base.version {
-                self.rebase(committed)?;
-            }
-            self.own.base_ts = as_of;
+            self.follow(committed, as_of)?;
         }
         Ok(())
+    }
+
+    /// Takes the committed catalog of a later time.
+    pub(super) fn follow(&mut self, committed: Arc<Snapshot>, as_of: Timestamp) -> Result<()> {
+        // C7: the node may know fewer temporary tables than this transaction.
+        let base = &self.own.base;
+        if committed.shared_version != base.shared_version || committed.version > base.version {
+            self.rebase(committed)?;
+        }
+        self.own.base_ts = as_of;
+        Ok(())
+    }
+
+    /// Makes the commit validate a part of the catalog. Beside a kept snapshot, that has a timestamp of its own.
+    pub(crate) fn add_catalog_read(&mut self, span: Span) {
+        match self.txn.keeps_snapshot() {
+            true => self.txn.add_later_read(span, &self.stored.version, self.own.base_ts),
+            false => self.txn.add_read_with(span, &self.stored.version),
+        }
     }
 
     /// Brings the temporary tables of all sessions up to date, for work that depends on them. The snapshot and the rest of
@@ -244,14 +262,13 @@ impl Tx {
         Ok((newest.version > self.own.base.version).then_some(newest))
     }
 
-    /// Moves the snapshot to the present, and the catalog with it. Returns 40001 if something that the transaction has
-    /// read has changed.
+    /// [`Tx::catch_up`], and the catalog follows the snapshot.
     pub async fn move_to_present(&mut self) -> Result<()> {
-        if matches!(self.txn.pin(), Some(txn::Pin::Exported { .. })) {
+        if matches!(self.txn.pin(), Some(txn::Pin::Exported { .. })) && !self.txn.keeps_snapshot() {
             return Err(datum::Error::unsupported("this statement at an exported snapshot")
                 .detail("It must see the latest commits, and an exported snapshot cannot move."));
         }
-        self.txn.catch_up().await?;
+        self.catch_up().await?;
         self.follow_catalog().await
     }
 
@@ -291,6 +308,9 @@ impl Tx {
         // Under READ COMMITTED, the tables that it has written may have new partitions and foreign keys.
         self.dependences.linked.clear();
         let former = std::mem::replace(&mut self.own.base, committed);
+        if self.own.kept.is_none() && self.txn.kept_ts().is_some_and(|kept_ts| kept_ts <= self.own.base_ts) {
+            self.own.kept = Some(Box::new(KeptCatalog::new(former.clone(), self.stored.next_version())));
+        }
         if self.snapshot.catalog_queries.lock().has_version(version) {
             self.own.queried.push(former);
         }
@@ -310,14 +330,20 @@ impl Tx {
             self.catalog = self.own.base.clone();
             return;
         }
-        let own: Vec<_> = self.changed().map(|id| (id, source.get(id))).collect();
-        let mut next = self.own.base.with_descriptors(&own);
-        for id in &self.own.changes.analyzed {
-            source.statistics(*id).into_iter().for_each(|statistics| next.put_statistics(*id, statistics));
-        }
+        let mut next = self.with_own_changes(&self.own.base, source);
         next.lookups = self.own.lookups.clone();
         self.catalog = Arc::new(next);
         self.change_catalog();
+    }
+
+    /// A committed catalog with its own changes, as `source` has them.
+    pub(super) fn with_own_changes(&self, committed: &Snapshot, source: &Snapshot) -> Snapshot {
+        let own: Vec<_> = self.changed().map(|id| (id, source.get(id))).collect();
+        let mut next = committed.with_descriptors(&own);
+        for id in &self.own.changes.analyzed {
+            source.statistics(*id).into_iter().for_each(|statistics| next.put_statistics(*id, statistics));
+        }
+        next
     }
 
     /// Its catalog, to be changed. No binding for the catalog so far is used again.
@@ -369,7 +395,9 @@ impl Tx {
             }
             _ => return false,
         };
-        types.into_iter().for_each(|id| self.txn.add_read(stored_catalog::read_span(id)));
+        for span in types.into_iter().map(stored_catalog::read_span) {
+            if self.txn.keeps_snapshot() { self.add_catalog_read(span) } else { self.txn.add_read(span) }
+        }
         true
     }
 

@@ -1,5 +1,4 @@
-//! Table locks under snapshot isolation. A lock that has come and gone since the snapshot neither moves that, nor fails
-//! the commit (SI4).
+//! Table locks under snapshot isolation. A lock that has come and gone since the snapshot does not fail the commit.
 
 use datum::Result;
 use table_locks::{Mode, Options};
@@ -8,25 +7,6 @@ use txn::TxnOptions;
 use super::{Locker, barriers};
 
 impl Locker<'_> {
-    /// Whether the barriers in the transaction's catalog are known to be those of the present, or need not be.
-    pub(super) fn has_present_barriers(&self) -> bool {
-        if !self.tx.txn.keeps_snapshot() {
-            return true;
-        }
-        let present =
-            self.node.coordinator.clock().now().ok().and_then(|now| self.node.catalog.known_at(now));
-        present.is_some_and(|present| present.shared_version == self.tx.catalog.shared_version)
-    }
-
-    /// Whether a write to one of these tables would need a newer definition than the snapshot has.
-    pub(super) async fn needs_newer_catalog(&mut self, locks: &[(u32, Mode)]) -> Result<bool> {
-        if self.shared.is_read_only() {
-            return Ok(false);
-        }
-        let changed = self.tx.changed_by_others().await?;
-        Ok(changed.iter().any(|id| locks.iter().any(|(table, _)| *table == id.0)))
-    }
-
     /// [`Locker::guard`] with the barriers of the present, in place of those of the snapshot.
     pub(super) async fn guard_in_present(&mut self, locks: &[(u32, Mode)], options: Options) -> Result<bool> {
         let owner = self.shared.table_locks.owner();

@@ -24,7 +24,7 @@ pub use statement::WeakLocks;
 pub use table_locks::{Fence, Mode, Noted, Wait};
 
 use crate::conflict::serialization_failure;
-use crate::error::lock_timeout;
+use crate::error::{is_retryable, lock_timeout};
 use crate::node::Node;
 use crate::planted::{self, Bug};
 use crate::state::{SessionShared, Tx};
@@ -64,8 +64,8 @@ fn needs_guard(mode: Mode) -> bool {
 
 impl Locker<'_> {
     /// Takes locks in this order, except on temporary tables, system tables and those that the transaction has made.
-    /// If it has taken any, the snapshot moves to the present, and the catalog with it. Returns whether all are granted.
-    /// Below cluster version 6 it takes none.
+    /// If it has taken any, the transaction [catches up](Tx::catch_up), and the catalog with it. Returns whether all
+    /// are granted. Below cluster version 6 it takes none.
     ///
     /// # Errors
     /// 55P03, 40P01, or 40001 if the snapshot cannot move. Under [`Fence::Explicit`] it stays then.
@@ -82,10 +82,10 @@ impl Locker<'_> {
         let is_granted = session.lock(&locks, options).await.map_err(|error| self.explain(error))?;
         if !had_all || session.barriers().len() != barriers {
             match fence {
-                Fence::Explicit => self.catch_up_if_valid(&locks).await?,
+                Fence::Explicit => self.catch_up_if_valid().await?,
                 // This lock only stands for row locks.
                 _ if self.tx.txn.keeps_snapshot() && matches!(wait, Wait::Drain(_)) => {}
-                _ => self.catch_up_for_ddl().await?,
+                _ => self.tx.catch_up().await?,
             }
             self.tx.follow_catalog().await?;
         }
@@ -102,7 +102,7 @@ impl Locker<'_> {
         for lock in locks {
             self.shared.table_locks.take(*lock, options).await.map_err(|error| self.explain(error))?;
         }
-        self.catch_up_for_ddl().await?;
+        self.tx.catch_up().await?;
         self.tx.follow_catalog().await
     }
 
@@ -126,7 +126,7 @@ impl Locker<'_> {
                 continue;
             }
             if self.tx.has_moved()
-                || !self.has_present_barriers()
+                || self.tx.may_lag_behind_catalog()
                 || !known.is_known_free(self.tx.catalog.shared_version, *table)
             {
                 return Some(noted);
@@ -150,8 +150,7 @@ impl Locker<'_> {
             self.shared.table_locks.lock(&weak.locks, options).await.map_err(|error| self.explain(error))?;
         }
         if noted == Noted::Blocked || (noted == Noted::HeldLate && !is_read_only) {
-            self.catch_up_if_valid(&weak.locks).await?;
-            self.tx.follow_catalog().await?;
+            self.follow_strong_lock(weak).await?;
         }
         if runs && !is_read_only {
             self.guard(&weak.locks, options).await?;
@@ -178,8 +177,7 @@ impl Locker<'_> {
             let options = self.options(Wait::Block, Fence::Never);
             session.lock_to_read(&weak.locks, options).await.map_err(|error| self.explain(error))?;
         }
-        self.catch_up_if_valid(&weak.locks).await?;
-        self.tx.follow_catalog().await
+        self.follow_strong_lock(weak).await
     }
 
     /// K6: checks that the transaction's barriers stand, and lets its commit validate that.
@@ -257,9 +255,7 @@ impl Locker<'_> {
 
     fn add_guard(&mut self, table: u32, spans: [base::Span; 2]) {
         if self.tx.table_locks.guarded.insert(table) && !planted::on(Bug::WriterIgnoresBarrier) {
-            for span in spans {
-                self.tx.txn.add_read_with(span, &self.node.catalog.version);
-            }
+            spans.into_iter().for_each(|span| self.tx.add_catalog_read(span));
         }
     }
 
@@ -275,28 +271,24 @@ impl Locker<'_> {
         if self.tx.read_ts() == before { Err(serialization_failure()) } else { Ok(()) }
     }
 
-    /// Moves the snapshot to the present, unless something that the transaction has read has changed. It can still
-    /// commit then if it only reads.
-    async fn catch_up_if_valid(&mut self, locks: &[(u32, Mode)]) -> Result<()> {
-        if self.tx.txn.keeps_snapshot() && !Box::pin(self.needs_newer_catalog(locks)).await? {
+    /// After a strong lock of another transaction on one of these tables has ended.
+    async fn follow_strong_lock(&mut self, weak: &WeakLocks) -> Result<()> {
+        if self.tx.reads.is_watched && weak.guards.is_empty() {
             return Ok(());
         }
-        self.try_catch_up().await
+        self.catch_up_if_valid().await?;
+        self.tx.follow_catalog().await
     }
 
-    /// A kept snapshot that cannot move is no reason to fail: the commit validates only what the DDL itself reads.
-    async fn catch_up_for_ddl(&mut self) -> Result<()> {
-        if self.tx.txn.keeps_snapshot() {
-            Box::pin(self.try_catch_up()).await
-        } else {
-            Ok(self.tx.txn.catch_up().await?)
+    /// Moves the snapshot to the present, unless something that the transaction has read has changed. It can still
+    /// commit then if it only reads.
+    async fn catch_up_if_valid(&mut self) -> Result<()> {
+        if self.tx.txn.reads_kept_snapshot() && self.shared.is_read_only() {
+            return Ok(());
         }
-    }
-
-    async fn try_catch_up(&mut self) -> Result<()> {
-        match self.tx.txn.catch_up().await {
-            Err(error) if error.is_retryable() => Ok(()),
-            moved => Ok(moved?),
+        match self.tx.catch_up().await {
+            Err(error) if is_retryable(&error) && !self.tx.txn.reads_kept_snapshot() => Ok(()),
+            moved => moved,
         }
     }
 

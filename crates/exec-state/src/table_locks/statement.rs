@@ -96,6 +96,11 @@ impl WeakLocks {
         self.locks.iter().enumerate().map(move |(at, (id, mode))| (DescriptorId(*id), is_direct(at, *mode)))
     }
 
+    /// The tables whose rows it may write, lock, or look up for a foreign key.
+    pub fn changed_or_checked(&self) -> impl Iterator<Item = DescriptorId> {
+        self.locks.iter().filter(|(_, mode)| *mode != Mode::AccessShare).map(|(id, _)| DescriptorId(*id))
+    }
+
     /// Whether it has a lock on this table.
     pub fn has(&self, table: DescriptorId) -> bool {
         self.locks.iter().any(|(id, _)| *id == table.0)

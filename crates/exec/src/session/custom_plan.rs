@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use base::trace::{self, Kind};
+use catalog::SessionCatalog;
 use datum::Result;
 use exec_operators::StatementState;
 use sql::plan::Query;
@@ -46,8 +47,10 @@ impl Session {
             _ => {}
         }
         let _span = trace::span(Kind::Plan);
-        let Some(custom) = generic.custom_plan(&state.params, &state.session.catalog, &*state.session)?
-        else {
+        let readable = self.tx.as_ref().map_or(Ok(None), |tx| tx.readable_catalog(&generic))?;
+        let readable = readable.map(|snapshot| SessionCatalog { snapshot, ..state.session.catalog.clone() });
+        let catalog = readable.as_ref().unwrap_or(&state.session.catalog);
+        let Some(custom) = generic.custom_plan(&state.params, catalog, &*state.session)? else {
             return Ok(generic);
         };
         self.node.counters.custom_plans.inc();

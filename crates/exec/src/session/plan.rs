@@ -11,14 +11,27 @@ use std::sync::Arc;
 use base::trace::{self, Kind};
 use base::version::Version;
 use catalog::SessionCatalog;
+use catalog::access::Rights;
 use datum::{Datum, Error, Result, Type};
 use exec_state::api::Field;
+use exec_state::conflict::newer_storage;
 use exec_state::error::is_retryable;
+use exec_state::state::StatementSession;
 use sql::plan::Plan;
 use sql::{Statement, StatementKind};
 
-use super::portal::{Bound, BoundVersions, Portal, Prepared};
+use super::portal::{Bound, BoundVersions, Portal, Prepared, plan_of};
 use super::{Block, Session, privileges};
+
+/// What the binder has made of a statement.
+struct Binding {
+    statement: Statement,
+    uses: sql::Uses,
+    /// Those with which it runs.
+    rights: Arc<Rights>,
+    /// See [`Bound::bytes`].
+    bytes: u64,
+}
 
 impl Session {
     /// Like [`Session::bind_prepared`], when no statement runs: for Parse, Describe and Bind.
@@ -124,7 +137,8 @@ impl Session {
     /// After binding has failed with this code: returns whether the transaction has a newer catalog now.
     ///
     /// In PostgreSQL, a transaction finds objects that others have created since it began. So if a name is unknown, the
-    /// snapshot moves to the present. It stays if something that the transaction has read has changed.
+    /// snapshot moves to the present. It stays if something that the transaction has read has changed. A kept
+    /// snapshot stays too, and only the catalog moves.
     async fn find_newer_catalog(&mut self, code: &str) -> Result<bool> {
         use datum::error::sqlstate::{
             INVALID_SCHEMA_NAME, UNDEFINED_COLUMN, UNDEFINED_FUNCTION, UNDEFINED_OBJECT, UNDEFINED_TABLE,
@@ -134,7 +148,10 @@ impl Session {
         let may_move = self.block == Block::Explicit && unknown.contains(&code);
         let Some(tx) = self.tx.as_mut().filter(|_| may_move) else { return Ok(false) };
         let before = tx.catalog.version;
-        tx.catch_up_if_possible().await?;
+        match tx.txn.reads_kept_snapshot() {
+            true => tx.take_present_catalog().await?,
+            false => tx.catch_up_if_possible().await?,
+        }
         tx.follow_catalog().await?;
         Ok(tx.catalog.version != before)
     }
@@ -156,25 +173,22 @@ impl Session {
         let snapshot = &session.catalog.snapshot;
         let hints: Vec<Option<Type>> =
             hints.iter().map(|hint| hint.map(|ty| snapshot.present_type(ty))).collect();
-        let context = session.bind_context(&hints);
         let began = (parsed.kind() == StatementKind::Explain).then(|| self.node.env.clock().monotonic());
-        let heap_before = base::heap::thread_bytes();
-        let (statement, uses) = {
-            let tables =
-                self.nesting.tables.iter().map(|table| (table.name.as_str(), table.columns.as_slice()));
-            let names = sql::RoutineNames {
-                variables,
-                tables: tables.collect(),
-                is_qualified: false,
-                standard_body: self.nesting.standard_body.as_deref(),
-                stores_choices: self.node.version.is_active(Version::RELEASE_0_5),
-                inlines: true,
-            };
-            self.cancellable(|| sql::bind_in_routine(parsed, &session.catalog, &context, &names))?
-        };
-        let bytes = base::heap::growth_since(heap_before);
-        let as_owner = super::statements::refresh::bind_as_owner(&statement, &session)?;
-        let (mut statement, uses, rights) = as_owner.unwrap_or((statement, uses, session.rights.clone()));
+        let mut binding = self.bind_in(&session.catalog, &session, parsed, &hints, variables)?;
+        if let Some(tx) = self.tx.as_mut().filter(|tx| tx.may_differ_from_snapshot())
+            && let Some(query) = plan_of(&binding.statement)
+        {
+            tx.probe_storages_of(query).await?;
+            if let Some(snapshot) = tx.readable_catalog(query)? {
+                let readable = SessionCatalog { snapshot, ..session.catalog.clone() };
+                binding = match self.bind_in(&readable, &session, parsed, &hints, variables) {
+                    // It needs a column that only the new storage has.
+                    Err(error) if error.code().starts_with("42") => return Err(newer_storage()),
+                    binding => binding?,
+                };
+            }
+        }
+        let Binding { mut statement, uses, rights, bytes } = binding;
         if matches!(statement, Statement::CreateView(_) | Statement::Policy(_))
             && uses.tables.iter().any(|used| system_views::is_reported(used.table))
         {
@@ -232,6 +246,35 @@ impl Session {
         Ok(Bound { denied, objects, bytes, ..self.describe(statement, parsed.kind(), versions).await? })
     }
 
+    fn bind_in(
+        &self,
+        catalog: &SessionCatalog,
+        session: &StatementSession,
+        parsed: &sql::Parsed,
+        hints: &[Option<Type>],
+        variables: Option<&(dyn sql::Variables + Sync)>,
+    ) -> Result<Binding> {
+        let context = session.bind_context(hints);
+        let heap_before = base::heap::thread_bytes();
+        let (statement, uses) = {
+            let tables =
+                self.nesting.tables.iter().map(|table| (table.name.as_str(), table.columns.as_slice()));
+            let names = sql::RoutineNames {
+                variables,
+                tables: tables.collect(),
+                is_qualified: false,
+                standard_body: self.nesting.standard_body.as_deref(),
+                stores_choices: self.node.version.is_active(Version::RELEASE_0_5),
+                inlines: true,
+            };
+            self.cancellable(|| sql::bind_in_routine(parsed, catalog, &context, &names))?
+        };
+        let bytes = base::heap::growth_since(heap_before);
+        let as_owner = super::statements::refresh::bind_as_owner(&statement, session, catalog)?;
+        let (statement, uses, rights) = as_owner.unwrap_or((statement, uses, session.rights.clone()));
+        Ok(Binding { statement, uses, rights, bytes })
+    }
+
     /// The parameter types that are known before the statement is bound. Parameters in AS OF SYSTEM TIME are not part
     /// of the plan, so their types come from here.
     pub(super) fn hints(&mut self, prepared: &Prepared) -> Result<Vec<Option<Type>>> {
@@ -244,7 +287,10 @@ impl Session {
         let own = &self.shared.temporary_commits;
         match &self.tx {
             Some(tx) => {
-                let present = if tx.is_as_of() { own.plan_version(&self.node.catalog.latest()) } else { 0 };
+                let present = match tx.is_as_of() {
+                    true => own.plan_version(&self.node.catalog.latest()),
+                    false => tx.binding_number(),
+                };
                 let (version, local, analyzed) =
                     (own.plan_version(&tx.catalog), tx.catalog.local, tx.catalog.analyzed);
                 BoundVersions { version, local, present, analyzed, settings }

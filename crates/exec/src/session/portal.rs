@@ -130,7 +130,8 @@ impl Prepared {
 pub(super) struct BoundVersions {
     pub version: u64,
     pub local: u64,
-    /// In a transaction that reads the as_of_tx: the version of the catalog that decides about privileges.
+    /// In a transaction that reads the past: the version of the catalog that decides about privileges. Otherwise
+    /// [`Tx::binding_number`].
     pub present: u64,
     /// New statistics may lead to another plan.
     pub analyzed: u64,
@@ -168,22 +169,7 @@ impl Bound {
 
     /// The plan of the statement, or of the query in it.
     pub fn plan(&self) -> Option<&Query> {
-        let statement = match &self.statement {
-            Some(Statement::Explain(explain)) => &explain.statement,
-            Some(statement) => statement,
-            None => return self.query.as_deref(),
-        };
-        match statement {
-            Statement::Query(query) => Some(query),
-            Statement::DeclareCursor { query, .. } => Some(query),
-            Statement::CreateTableAs(create) => Some(&create.query),
-            Statement::Refresh(refresh) => Some(&refresh.query),
-            Statement::Copy(copy) => match &copy.what {
-                CopyWhat::To(query) => Some(query),
-                CopyWhat::From { .. } => None,
-            },
-            _ => None,
-        }
+        self.statement.as_ref().map_or(self.query.as_deref(), plan_of)
     }
 
     /// The number of columns.
@@ -197,6 +183,22 @@ impl Bound {
             bound.fields.as_ref().map(|fields| fields.iter().map(|field| field.ty.ty).collect::<Vec<_>>())
         };
         types(self) == types(other)
+    }
+}
+
+/// The plan of a statement, or of the query in it.
+pub(super) fn plan_of(statement: &Statement) -> Option<&Query> {
+    match statement {
+        Statement::Explain(explain) => plan_of(&explain.statement),
+        Statement::Query(query) => Some(query),
+        Statement::DeclareCursor { query, .. } => Some(query),
+        Statement::CreateTableAs(create) => Some(&create.query),
+        Statement::Refresh(refresh) => Some(&refresh.query),
+        Statement::Copy(copy) => match &copy.what {
+            CopyWhat::To(query) => Some(query),
+            CopyWhat::From { .. } => None,
+        },
+        _ => None,
     }
 }
 

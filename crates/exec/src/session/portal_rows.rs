@@ -172,6 +172,11 @@ impl PortalRows {
         self.position == 0 && !self.at_end
     }
 
+    /// Whether it is after its last row.
+    pub fn is_at_end(&self) -> bool {
+        self.at_end
+    }
+
     /// Moves before the first row.
     pub fn rewind(&mut self) {
         (self.position, self.at_end) = (0, false);

@@ -389,6 +389,7 @@ impl Session {
         let Some(query) = bound.query.clone() else {
             let watched = self.watch_command(&portal.prepared);
             let completion = self.utility(portal, kind, &bound, run, output).await;
+            self.tx.iter_mut().for_each(|tx| tx.txn.return_to_kept_snapshot());
             let completion = completion.map_err(|error| match &portal.prepared.parsed {
                 Some(parsed) => parsed.locate(error),
                 None => error,

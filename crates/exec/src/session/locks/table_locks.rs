@@ -42,6 +42,11 @@ impl Session {
         }) {
             exec_operators::dml::boxed(self.use_rows_of(bound)).await?;
         }
+        if let Some(tx) = self.tx.as_mut().filter(|tx| tx.has_newer_catalog())
+            && let Some(weak) = bound.weak_locks.get()
+        {
+            tx.require_present_storage(weak).await?;
+        }
         Ok(())
     }
 
@@ -93,6 +98,7 @@ impl Session {
             let has_stayed = noted != Noted::Held && locker.tx.read_ts() == snapshot;
             if has_stayed
                 && may_replay
+                && !locker.tx.reads.is_watched
                 && locker.tx.changed_by_others().await?.iter().any(|id| uses(bound, *id))
             {
                 return Err(table_changed());

@@ -205,7 +205,8 @@ impl Session {
         self.count(&error);
         let keeps_locks = self.must_keep_table_locks(&error).then_some("a deadlock after LOCK TABLE");
         let lost_row = self.has_lost_row().then_some("a row has changed since the snapshot");
-        if let Some(why) = self.log.barred.or(keeps_locks).or(lost_row) {
+        let cursor = self.has_cursor_at_kept_snapshot().then_some("a cursor at the snapshot");
+        if let Some(why) = self.log.barred.or(keeps_locks).or(lost_row).or(cursor) {
             self.learn(&error, self.seen());
             self.node.counters.replays.ended(Outcome::Barred);
             tracing::debug!(why, "a transaction is not retried");

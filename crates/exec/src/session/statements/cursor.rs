@@ -99,6 +99,7 @@ impl Session {
         if portal.logged && reads && self.block != Block::Failed && !self.tests_connection(&portal.prepared) {
             // The portal reads the state of now, even if another statement writes before the portal runs.
             self.ensure_tx().await?;
+            self.keep_snapshot(StatementKind::Select).await?;
             if let Some(tx) = &mut self.tx {
                 tx.begin_statement()?;
                 portal.sees = Some(tx.txn.mark_statement());

@@ -24,11 +24,12 @@ use crate::session::Session;
 pub(in crate::session) fn bind_as_owner(
     statement: &Statement,
     caller: &StatementSession,
+    catalog: &SessionCatalog,
 ) -> Result<Option<(Statement, Uses, Arc<Rights>)>> {
     let Statement::Refresh(refresh) = statement else { return Ok(None) };
     let view = &refresh.view;
     let Some(mut owner) = caller.of_owner(view).filter(|_| refresh.with_data) else { return Ok(None) };
-    let SessionCatalog { snapshot, database, temporary, .. } = &caller.catalog;
+    let SessionCatalog { snapshot, database, temporary, .. } = catalog;
     let path = caller.shared.change_settings(|settings| settings.cached().search_path.clone());
     owner.catalog = SessionCatalog::new(snapshot.clone(), *database, &owner.user, &path, *temporary)
         .with_rights(owner.rights.clone());

@@ -352,7 +352,7 @@ impl Session {
         let _recording = self.record_run(statement);
         // These two only copy what a query returns.
         if !matches!(statement, Statement::CreateTableAs(_) | Statement::Refresh(_)) {
-            self.parts()?.0.txn.guard_all_reads();
+            self.parts()?.0.txn.work_in_present()?;
         }
         let state = self.statement_state(params)?;
         let Some(tx) = &mut self.tx else { return Err(Error::internal("DDL without a transaction")) };

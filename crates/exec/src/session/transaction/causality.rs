@@ -6,6 +6,7 @@
 //! | the transaction reads | its snapshot is before the token |
 //! |---|---|
 //! | the present | it moves as after any uncertain read |
+//! | a kept snapshot | a conflict, which a replay may settle |
 //! | at `follower_read_timestamp()`, or under `default_transaction_use_follower_reads` | it moves unless a table was read |
 //! | at an exact time | an error |
 
@@ -26,7 +27,7 @@ impl Session {
         let token = self.shared.read_after()?;
         let Some(tx) = &self.tx else { return Some(token) };
         let is_within_statement = self.is_nested || self.nesting.depth > 0 || self.suspended.is_some();
-        (!is_within_statement && tx.read_ts() < token).then_some(token)
+        (!is_within_statement && tx.txn.kept_ts().unwrap_or(tx.read_ts()) < token).then_some(token)
     }
 
     /// Makes the transaction read at or after a token, whether or not it has begun.
@@ -50,6 +51,7 @@ impl Session {
             if tx.is_as_of() {
                 tx.txn.move_fixed_snapshot(token);
             } else {
+                tx.txn.return_to_kept_snapshot();
                 tx.txn.refresh(token).await?;
             }
             tx.follow_catalog().await?;

@@ -8,6 +8,7 @@ use exec_state::state::isolation::too_late;
 use sql::StatementKind;
 use sql::statement::IsolationLevel;
 
+use crate::session::portal::{Hold, Portal, Progress};
 use crate::session::{Block, Session};
 
 impl Session {
@@ -51,23 +52,35 @@ impl Session {
             .is_some_and(|tx| tx.statements > 0 || tx.txn.keeps_snapshot() || self.nesting.depth > 0)
     }
 
-    /// Under READ COMMITTED, between two statements: takes a new snapshot, and the catalog of that time.
+    /// Under READ COMMITTED, between two statements: takes a new snapshot, and the catalog of that time. Under
+    /// snapshot isolation it takes only the catalog.
     pub(in crate::session) async fn next_snapshot(&mut self) -> Result<()> {
         let Some(tx) = self.tx.as_mut().filter(|tx| !tx.txn.rules().moves_snapshot()) else { return Ok(()) };
         tx.begin_statement()?;
-        Box::pin(tx.follow_catalog()).await
+        match tx.may_lag_behind_catalog() && !self.shared.is_read_only() {
+            true => tx.take_present_catalog().await,
+            false => Box::pin(tx.follow_catalog()).await,
+        }
     }
 
-    /// Under snapshot isolation: takes the transaction's snapshot, if this is the first statement that needs it.
+    /// Under snapshot isolation: takes the transaction's snapshot, if this is the first statement that needs it. A
+    /// later one takes the catalog of the present, unless the transaction is read-only.
     ///
     /// As in PostgreSQL, LOCK TABLE does not, so that a client can lock first. DDL that is a whole transaction works
     /// in the present anyway.
     pub(in crate::session) async fn keep_snapshot(&mut self, kind: StatementKind) -> Result<()> {
         let is_exempt = kind == StatementKind::Utility(sql::Utility::LockTable)
             || self.autocommit && matches!(kind, StatementKind::Ddl(_));
-        match self.tx.as_mut().filter(|tx| tx.txn.rules().snapshot == txn::SnapshotRule::PerStatement) {
-            Some(tx) if !is_exempt && self.shared.rules().keeps_snapshot() => {
-                Ok(exec_operators::dml::boxed(tx.txn.keep_snapshot(self.node.is_sole_gateway())).await?)
+        let Some(tx) = &mut self.tx else { return Ok(()) };
+        match tx.txn.rules().snapshot {
+            txn::SnapshotRule::PerStatement if !is_exempt && self.shared.rules().keeps_snapshot() => {
+                tx.reads.has_new_snapshot = true;
+                tx.keep_snapshot(self.node.is_sole_gateway()).await
+            }
+            txn::SnapshotRule::Kept => {
+                tx.reads.has_new_snapshot = false;
+                let follows = tx.may_lag_behind_catalog() && !self.shared.is_read_only();
+                if follows { tx.take_present_catalog().await } else { Ok(()) }
             }
             _ => Ok(()),
         }
@@ -84,6 +97,20 @@ impl Session {
     /// Whether the conflict of a statement goes to the client without a replay, as in PostgreSQL (SI2).
     pub(in crate::session) fn has_lost_row(&self) -> bool {
         self.block == Block::Explicit && self.tx.as_ref().is_some_and(|tx| tx.txn.has_lost_row())
+    }
+
+    /// Whether a replay would give a cursor the rows of a later snapshot (SI4). Its digests cover only fetched rows.
+    pub(in crate::session) fn has_cursor_at_kept_snapshot(&self) -> bool {
+        let has_rows_left = |portal: &Portal| match &portal.progress {
+            Progress::New => true,
+            Progress::Open(rows) => !rows.is_at_end(),
+            Progress::Done | Progress::Failed => false,
+        };
+        // A commit has consumed the transaction.
+        let lasts = |portal: &Portal| self.tx.is_some() || portal.hold == Hold::AtCommit;
+        self.block == Block::Explicit
+            && self.shared.rules().keeps_snapshot()
+            && self.portals.values().any(|it| it.sees.is_some() && has_rows_left(it) && lasts(it))
     }
 
     /// A conflict reaches the client. `asked` is the level of its BEGIN, which a failed COMMIT has already forgotten.

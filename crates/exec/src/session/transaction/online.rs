@@ -219,6 +219,7 @@ impl Session {
         };
         let description =
             prepared.parsed.as_ref().map(|it| it.normalized(TEXT_BYTES_MAX)).unwrap_or_default();
+        let (has_storages, is_sole_gateway) = (!draft.storages.is_empty(), self.node.is_sole_gateway());
         let mut partner = self.partner()?;
         let build =
             StatementBuild { draft, origin, description, command, earlier, has_outwaited: *has_outwaited };
@@ -229,6 +230,11 @@ impl Session {
                 return Ok(None);
             }
             Adoption::Built => partner.end_statement().await?,
+        }
+        let (tx, _) = self.parts()?;
+        if has_storages && tx.txn.keeps_snapshot() {
+            // SI4: this statement has taken the snapshot, and might as well have done so at its end.
+            tx.keep_snapshot(is_sole_gateway).await?;
         }
         Ok(Some(tag))
     }
