@@ -5,21 +5,19 @@ use base::map::HashSet;
 use catalog::{RelationKind, TriggerEvent};
 use datum::volatility::Volatility;
 use datum::{Batch, Datum, Error, Result};
-use sql::plan::{
-    LockWaitPolicy, MergeAction, MergeStep, OnConflict, Plan, PlanKind, RowLock, RowPlan, RowStep,
-};
+use sql::plan::{MergeAction, MergeStep, OnConflict, Plan, PlanKind, RowLock, RowPlan, RowStep};
 use sql_eval::Expr;
 use txn::Read;
 
 use super::arbiters::Arbiters;
 use super::changed::{ReadAt, is_upserted_twice};
 use super::insert::{conflicting_row, returning, updated_twice};
+use super::key_locks::MergeLocks;
 use super::key_set::KeySet;
 use super::merge::{Change, merge_action};
 use super::merge_rows::MergeRows;
 use super::target::Target;
 use super::{TargetRows, boxed, build_target, key_locks, postponed};
-use crate::scan::lock_options;
 use crate::triggers::lookups;
 use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
 
@@ -198,17 +196,18 @@ impl<'p> Running<'p> {
         let is_volatile = |when: &Expr| when.volatility() == Volatility::Volatile;
         let are_known = !steps.iter().filter_map(|step| step.when.as_ref()).any(is_volatile);
         let Some(writer) = self.target.writer.as_ref().filter(|_| are_known) else { return Ok(()) };
-        let mut keys = Vec::new();
+        let mut locks = MergeLocks::default();
         for input in batch.rows() {
             let action = cx.guess(|cx| merge_action(steps, input, &cx.eval()));
-            if matches!(action, Some(MergeAction::Update(_) | MergeAction::Delete)) {
-                keys.push(writer.key(&input[..self.target.table.columns.len()], cx)?);
+            if let Some(action @ (MergeAction::Update(_) | MergeAction::Delete)) = action {
+                let key = writer.key(&input[..self.target.table.columns.len()], cx)?;
+                locks.add_for(key, self.target.table, (action, input), cx);
             }
         }
-        if keys.first().is_some_and(|key| cx.tx.may_claim_ahead(key)) {
-            let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
-            cx.tx.get(&keys, Read::Lock(lock)).await?;
-            self.locked.extend(keys);
+        if locks.keys.first().is_some_and(|key| cx.tx.may_claim_ahead(key)) {
+            let lock = locks.options(cx);
+            cx.tx.get(&locks.keys, Read::Lock(lock)).await?;
+            self.locked.extend(locks.strengthen(self.target.table, cx).await?);
         }
         Ok(())
     }
@@ -309,8 +308,11 @@ impl<'p> Running<'p> {
                 return Err(super::merge::changed_twice());
             }
             if self.merge_rows.is_none() && !self.locked.contains(key) {
-                let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
-                cx.tx.get(std::slice::from_ref(key), Read::Lock(lock)).await?;
+                let mut locks = MergeLocks::default();
+                locks.add_for(key.clone(), target.table, (action, input), cx);
+                let lock = locks.options(cx);
+                cx.tx.get(&locks.keys, Read::Lock(lock)).await?;
+                locks.strengthen(target.table, cx).await?;
             }
         }
         let change = match new {

@@ -7,7 +7,8 @@
 //! | statement | locks FOR UPDATE |
 //! |---|---|
 //! | UPDATE | after a look at the new keys. It frees the weak locks of its first batch before it waits |
-//! | the same with a BEFORE trigger; ON CONFLICT; the action of a foreign key | at once, if it assigns a key column |
+//! | MERGE | at once, if it deletes or changes the keys of all rows of a batch |
+//! | these with a BEFORE trigger; ON CONFLICT; the action of a foreign key | at once, if it assigns a key column |
 
 use std::sync::Arc;
 
@@ -17,7 +18,8 @@ use datum::volatility::Volatility;
 use datum::{Batch, Datum, Result};
 use exec_state::key_columns::is_key_column;
 use exec_state::table_locks::Mode;
-use sql::plan::{OnConflict, Pace, Plan, PlanKind, RowLock};
+use proto::LockOptions;
+use sql::plan::{MergeAction, OnConflict, Pace, Plan, PlanKind, RowLock};
 use sql_eval::Expr;
 
 use super::foreign_keys::are_identical;
@@ -40,6 +42,71 @@ pub(super) fn on_conflict(table: &TableDescriptor, conflict: &OnConflict) -> Row
         OnConflict::Nothing(_) => RowLock::NoKeyUpdate,
         OnConflict::Update { set, .. } => to_assign(table, set.iter().map(|(at, _)| *at)),
     }
+}
+
+/// Whether these assignments give a row another key. A value that cannot be computed yet counts as new.
+fn changes_key(table: &TableDescriptor, set: &[(usize, Expr)], row: &[Datum], cx: &Cx<'_>) -> bool {
+    set.iter().filter(|(at, _)| is_assignable_key(table, *at)).any(|(at, value)| {
+        let is_known = value.volatility() != Volatility::Volatile;
+        let new = is_known.then(|| cx.guess(|cx| value.eval(row, &cx.eval()))).flatten();
+        new.is_none_or(|new| !are_identical(&[new], &row[*at..=*at]))
+    })
+}
+
+fn locks_for_trigger(table: &TableDescriptor, set: &[(usize, Expr)]) -> bool {
+    table.triggers.has_row_trigger(TriggerTiming::Before, TriggerEvent::Update)
+        && set.iter().any(|(at, _)| is_assignable_key(table, *at))
+}
+
+/// The rows that MERGE locks together: all of them with [`MergeLocks::options`], then some more strongly.
+#[derive(Default)]
+pub(super) struct MergeLocks {
+    pub keys: Vec<Key>,
+    strong: Vec<Key>,
+}
+
+impl MergeLocks {
+    pub fn add(&mut self, key: Key, is_strong: bool) {
+        self.strong.extend(is_strong.then(|| key.clone()));
+        self.keys.push(key);
+    }
+
+    /// Adds the row that an UPDATE or DELETE action changes for this row of the input.
+    pub fn add_for(
+        &mut self,
+        key: Key,
+        table: &TableDescriptor,
+        (action, input): (&MergeAction, &[Datum]),
+        cx: &Cx<'_>,
+    ) {
+        let is_strong = match action {
+            MergeAction::Update(set) => locks_for_trigger(table, set) || changes_key(table, set, input, cx),
+            _ => true,
+        };
+        self.add(key, is_strong);
+    }
+
+    fn are_all_strong(&self) -> bool {
+        self.strong.len() == self.keys.len()
+    }
+
+    pub fn options(&self, cx: &Cx<'_>) -> LockOptions {
+        claims::options(if self.are_all_strong() { RowLock::Update } else { RowLock::NoKeyUpdate }, cx)
+    }
+
+    /// Call this when all keys are locked. Returns them.
+    pub async fn strengthen(self, table: &TableDescriptor, cx: &mut Cx<'_>) -> Result<Vec<Key>> {
+        if !self.are_all_strong() && !self.strong.is_empty() {
+            super::boxed(lock(table, self.strong.clone(), cx)).await?;
+        }
+        note_locked(self.strong, cx);
+        Ok(self.keys)
+    }
+}
+
+/// Whether two versions of a row differ in a key column.
+pub(super) fn differ(table: &TableDescriptor, old: &[Datum], new: &[Datum]) -> bool {
+    (0..old.len()).any(|at| old[at] != new[at] && is_assignable_key(table, at))
 }
 
 /// Notes that the statement has locked these rows FOR UPDATE, so that [`lock`] needs no request for them.
@@ -78,8 +145,7 @@ pub(super) fn build_updated<'p>(
     set: &'p [(usize, Expr)],
 ) -> (BoxOperator<'p>, TargetRows, RowLock) {
     let assigns_key = to_assign(table, set.iter().map(|(at, _)| *at)) == RowLock::Update;
-    let is_strong =
-        assigns_key && table.triggers.has_row_trigger(TriggerTiming::Before, TriggerEvent::Update);
+    let is_strong = locks_for_trigger(table, set);
     let lock = if is_strong { RowLock::Update } else { RowLock::NoKeyUpdate };
     let (input, found) = build_target(plan, table, lock);
     if !assigns_key {
@@ -103,18 +169,12 @@ struct KeyChanges<'p> {
 }
 
 impl KeyChanges<'_> {
-    /// The keys of the rows whose key columns change, in order. A value that cannot be computed yet counts as new.
+    /// The keys of the rows whose key columns change, in order.
     fn changed(&mut self, batch: &Batch, cx: &Cx<'_>) -> Result<Vec<Key>> {
         let (table, set) = (self.table, self.set);
-        let changes = |row: &[Datum], (at, value): &(usize, Expr)| {
-            let is_known = value.volatility() != Volatility::Volatile;
-            let new = is_known.then(|| cx.guess(|cx| value.eval(row, &cx.eval()))).flatten();
-            new.is_none_or(|new| !are_identical(&[new], &row[*at..=*at]))
-        };
         let mut keys = Vec::new();
         for row in batch.rows() {
-            if set.iter().any(|assignment| is_assignable_key(table, assignment.0) && changes(row, assignment))
-            {
+            if changes_key(table, set, row, cx) {
                 let writer = match self.writer.take() {
                     Some(writer) => writer,
                     None => RowWriter::new(table, cx)?,

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use catalog::TableDescriptor;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
-use sql::plan::{LockWaitPolicy, MergeAction, MergeStep, Plan, RowLock};
+use sql::plan::{MergeAction, MergeStep, Plan};
 use sql_eval::Expr;
 use sql_eval::expr::EvalContext;
 use txn::Read;
 
+use super::key_locks::{MergeLocks, differ};
 use super::key_set::KeySet;
 use super::merge_rows::MergeRows;
 use super::{RowWriter, foreign_keys};
-use crate::scan::lock_options;
 use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
 
 pub(crate) struct Merge<'p> {
@@ -84,7 +84,7 @@ impl<'p> Merge<'p> {
     async fn apply(&mut self, batch: &Batch, changes: &mut [Change], cx: &mut Cx<'_>) -> Result<()> {
         let Some(writer) = &self.writer else { return Ok(()) };
         let width = self.table.columns.len();
-        let mut keys = Vec::new();
+        let mut locks = MergeLocks::default();
         for (row, change) in batch.rows().zip(changes.iter_mut()) {
             match change {
                 Change::Nothing => continue,
@@ -106,11 +106,13 @@ impl<'p> Merge<'p> {
             if !self.touched.insert(key.clone(), cx)? || super::changed::is_own_change(&key, cx)? {
                 return Err(changed_twice());
             }
-            keys.push(key);
+            let keeps_keys = matches!(change, Change::Update(new) if !differ(self.table, &row[..width], new));
+            locks.add(key, !keeps_keys);
         }
-        if !keys.is_empty() && self.locked.is_none() {
-            let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
-            cx.tx.get(&keys, Read::Lock(lock)).await?;
+        if !locks.keys.is_empty() && self.locked.is_none() {
+            let lock = locks.options(cx);
+            cx.tx.get(&locks.keys, Read::Lock(lock)).await?;
+            locks.strengthen(self.table, cx).await?;
         }
         let (mut deleted, mut updated, mut inserted) = (Vec::new(), Vec::new(), Vec::new());
         for (row, change) in batch.rows().zip(changes.iter()) {

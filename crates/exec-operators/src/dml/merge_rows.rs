@@ -10,13 +10,13 @@ use catalog::{RelationKind, TableDescriptor};
 use datum::{Batch, Result};
 use exec_state::kv::{ChangedRow, ChangedRows};
 use exec_state::planted::{self, Bug};
-use sql::plan::{LockWaitPolicy, MergeAction, MergeStep, Plan, RowLock};
+use sql::plan::{MergeAction, MergeStep, Plan};
 
 use super::RowWriter;
+use super::key_locks::MergeLocks;
 use super::key_set::KeySet;
 use super::merge::merge_action;
 use crate::recheck::{MergeRecheck, PROMPT_RECHECKS_MAX, are_enough_to_recheck, matched_key};
-use crate::scan::lock_options;
 use crate::{Cx, OneByOne, Operator, eval_rows};
 
 type Actions<'p> = VecDeque<&'p MergeAction>;
@@ -100,20 +100,23 @@ impl<'p> MergeRows<'p> {
             batch.retain(|at| are_new[at]);
         }
         self.actions = actions(self.steps, &batch, cx).await?;
-        let mut keys = Vec::new();
+        let mut locks = MergeLocks::default();
         for (row, action) in batch.rows().zip(&self.actions) {
-            if needs_lock(action) {
-                keys.extend(matched_key(row, writer, cx)?);
+            if needs_lock(action)
+                && let Some(key) = matched_key(row, writer, cx)?
+            {
+                locks.add_for(key, writer.table(), (action, row), cx);
             }
         }
-        if keys.is_empty() {
+        if locks.keys.is_empty() {
             return Ok(batch);
         }
-        let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);
-        let ChangedRows { rows, untraced } = cx.tx.lock_and_compare(&keys, lock).await?;
+        let lock = locks.options(cx);
+        let ChangedRows { rows, untraced } = cx.tx.lock_and_compare(&locks.keys, lock).await?;
         if let Some(key) = untraced {
             return Err(cx.tx.conflict_at(key).into());
         }
+        locks.strengthen(writer.table(), cx).await?;
         if rows.is_empty() || planted::on(Bug::SkipRecheck) {
             return Ok(batch);
         }
