@@ -37,7 +37,7 @@ async fn read_committed(session: &Session) -> Result<(), Failure> {
 }
 
 /// The same for snapshot isolation. Before cluster version 6 it runs as SERIALIZABLE.
-async fn repeatable_read(session: &Session) -> Result<(), Failure> {
+pub(super) async fn repeatable_read(session: &Session) -> Result<(), Failure> {
     let sql = "SET LOCAL compatibility = 'postgresql-18'; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ";
     session.ask(sql).await.map(drop)
 }

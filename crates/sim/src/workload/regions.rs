@@ -1,10 +1,12 @@
 //! Clients in all regions insert equal e-mail addresses and ids into tables that are regional by row, move rows between
 //! regions, and delete the parents of new rows. Unique and foreign keys must hold across regions (MR9 to MR13).
+//! Others use snapshot isolation beside DDL ([`snapshots`]).
 //!
 //! After the faults it counts the waits for other regions ([`far_waits`]).
 
 mod far_waits;
 mod localities;
+mod snapshots;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -14,6 +16,7 @@ use futures::future::LocalBoxFuture;
 
 use self::far_waits::FarWaits;
 pub use self::localities::Localities;
+use self::snapshots::Snapshots;
 use super::{Workload, ask, linger, number};
 use crate::client::Shared;
 use crate::regions::REGIONS;
@@ -30,11 +33,12 @@ const CREATE_REGIONS: [&str; 3] = [
     "ALTER DATABASE holdfast ADD REGION IF NOT EXISTS us",
     "ALTER DATABASE holdfast ADD REGION IF NOT EXISTS asia",
 ];
-const BY_ROW: [(&str, &str); 6] = [
+const BY_ROW: [(&str, &str); 7] = [
     ("region_members", "id uuid PRIMARY KEY DEFAULT gen_random_uuid(), email text UNIQUE"),
     ("region_events", "id bigserial PRIMARY KEY"),
     ("region_nomads", "id int PRIMARY KEY, visits int NOT NULL DEFAULT 0"),
     ("region_rivals", "id int PRIMARY KEY"),
+    ("region_tallies", "id int PRIMARY KEY, n int NOT NULL DEFAULT 0"),
     ("region_teams", "id int PRIMARY KEY"),
     (
         "region_children",
@@ -57,6 +61,7 @@ pub struct Regions {
     last_event: Cell<u64>,
     /// A random id that a client has seen before its commit.
     early_member: RefCell<Option<String>>,
+    snapshots: Snapshots,
     far_waits: FarWaits,
 }
 
@@ -70,7 +75,8 @@ async fn write(session: &Session, sql: &str) -> Result<Rows, Failure> {
     let Some(level) = ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED"].get(rng.below(6) as usize) else {
         return ask(session, sql, &EXPLAINED).await;
     };
-    session.ask("SET isolation_levels = 'postgresql'").await?;
+    // Without it, REPEATABLE READ is SERIALIZABLE.
+    session.ask("SET compatibility = 'postgresql-18'").await?;
     let writing = async {
         session.ask(&format!("BEGIN ISOLATION LEVEL {level}")).await?;
         let rows = ask(session, sql, &EXPLAINED).await?;
@@ -79,7 +85,7 @@ async fn write(session: &Session, sql: &str) -> Result<Rows, Failure> {
     };
     let written = writing.await;
     if matches!(written, Ok(_) | Err(Failure::Code(_))) {
-        session.ask("ROLLBACK; RESET isolation_levels").await?;
+        session.ask("ROLLBACK; RESET compatibility").await?;
     }
     written
 }
@@ -228,6 +234,8 @@ impl Workload for Regions {
                 "INSERT INTO region_{table} (id) SELECT generate_series(0, {count} - 1) ON CONFLICT DO NOTHING"
             ));
         }
+        all.push("CREATE TABLE IF NOT EXISTS region_notes (id int PRIMARY KEY)".into());
+        all.push(snapshots::FILL.into());
         all
     }
 
@@ -242,6 +250,7 @@ impl Workload for Regions {
                 (15..70, 0) => self.share_member(session).await,
                 (_, 0) => sign_up(session).await,
                 (_, 1) => compete(session).await,
+                (60.., 2) => return self.snapshots.step(session).await,
                 (_, 2) => move_or_find(session).await,
                 (_, 3) => change_family(session).await,
                 _ => self.add_event(session).await,
@@ -260,11 +269,12 @@ impl Workload for Regions {
     }
 
     fn final_statements(&self) -> Vec<String> {
-        ["UPDATE region_plans SET price = 0", CONTENTS].map(str::to_owned).into()
+        ["UPDATE region_plans SET price = 0", CONTENTS, snapshots::TALLIES].map(str::to_owned).into()
     }
 
     fn check(&self, answers: &[Rows]) -> Result<(), String> {
-        check_contents(&answers[1])
+        check_contents(&answers[1])?;
+        self.snapshots.check(&answers[2])
     }
 
     fn finish<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<Option<String>, Failure>> {
