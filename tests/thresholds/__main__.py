@@ -21,7 +21,7 @@ def main() -> int:
     parser.add_argument("--large-parts", type=positive, default=1, metavar="N", help="the same for those with thousands of rows")
     parser.add_argument("--jobs", type=positive, default=1, metavar="N", help="runs N clusters at a time")
     parser.add_argument("--shards", action="store_true", help="gives each table with a primary key a distribution column")
-    parser.add_argument("--postgres", metavar="URL", help="a PostgreSQL 15; without it, `compare` and `sessions` do not run")
+    parser.add_argument("--postgres", metavar="URL", help="a PostgreSQL 15; without it, `compare` does not run")
     parser.add_argument("--blame", action="store_true", help="repeats a run that fails until it knows which thresholds cause that")
     parser.add_argument("--write-list", action="store_true", help="only generates the page that lists the thresholds")
     options = parser.parse_args()
@@ -35,7 +35,7 @@ def main() -> int:
     for name in options.suites or [name for name, suite in SUITES.items() if options.postgres or not suite.needs_postgres]:
         suite = SUITES.get(name, Suite([*PYTEST, name]))
         if not suite.needs_postgres:
-            suites[name] = suite.with_arguments("-k", options.filter or "")
+            suites[name] = suite.with_arguments("-k", options.filter or "") if suite.command[0] == "pytest" else suite
         elif options.postgres:
             suites[name] = suite.with_arguments("--postgres", options.postgres)
         else:

@@ -42,5 +42,5 @@ SUITES = {
                     "locks/test_repeatable_read.py::test_schedule"], SAME_WAITS),
     "writers": Suite([*PYTEST, "features/test_concurrent_writers.py"], SAME_WAITS),
     "compare": Suite(["compare", "--seed", "{seed}", "--minutes", "0.25"], needs_postgres=True),
-    "sessions": Suite(["compare.sessions", "--seed", "{seed}000", "--schedules", "10", "--no-shrink"], SAME_WAITS, needs_postgres=True),
+    "sessions": Suite(["compare.sessions", "--seed", "{seed}000", "--schedules", "10", "--no-shrink"], SAME_WAITS),
 }

@@ -1,127 +1,158 @@
-"""Random schedules: the transactions of two or three sessions, interleaved.
-
-Each statement has one right answer for a given order of the steps. So queries sort their rows, and a statement that can
-wait for a row changes only one: PostgreSQL leaves open in which order it locks several.
-"""
+"""Random schedules: the transactions of two or three sessions, interleaved."""
 
 import random
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+
+from . import statements as sql
+from .schema import REGIONS, TABLES, Schema
 
 SESSIONS = "abc"
-TABLES = ["large", "small"]
-# With SETTINGS, the schema of `large` changes online, and that of `small` does not.
-SETUP = [
-    "CREATE TABLE large (id int PRIMARY KEY, v int NOT NULL DEFAULT 0)",
-    "CREATE TABLE small (id int PRIMARY KEY, v int NOT NULL DEFAULT 0)",
-    "CREATE TABLE calls (n bigint)",
-    "INSERT INTO large SELECT n, n FROM generate_series(1, 30) n WHERE n NOT IN (3, 4)",
-    "INSERT INTO small VALUES (1, 1), (2, 2)",
-    "CREATE FUNCTION noted(n bigint) RETURNS bigint LANGUAGE plpgsql AS 'BEGIN INSERT INTO calls VALUES (n); RETURN n; END'",
-]
-TEARDOWN = "DROP TABLE IF EXISTS large, small, calls; DROP FUNCTION IF EXISTS noted"
-# It has the same answer on PostgreSQL, which lacks these settings.
-SETTINGS = ("SELECT count(set_config(name, wanted, false)) >= 0 FROM pg_settings JOIN (VALUES ('compatibility', 'postgresql-18'), "
-            "('schema_change_online_rows', '10')) own (name, wanted) USING (name)")
-FINAL_QUERIES = [f"SELECT string_agg(t::text, ' ' ORDER BY t::text) FROM {table} t" for table in ("large", "small", "calls")]
-
-# {t} is a table, {id} one of a few keys, and {n} a number that no other statement of the schedule has.
-QUERIES = ["SELECT v FROM {t} WHERE id = {id}", "SELECT count(*), sum(v) FROM {t}"]
-WRITES = [
-    "INSERT INTO {t} (id, v) VALUES ({n}, {n})",
-    "INSERT INTO {t} (id) VALUES ({n})",
-    "INSERT INTO {t} (id, v) VALUES ({id}, {n})",
-    "INSERT INTO {t} (id, v) VALUES ({id}, {n}) ON CONFLICT (id) DO UPDATE SET v = {t}.v + 1 RETURNING v",
-    "UPDATE {t} SET v = v + {n} WHERE id = {id} RETURNING v",
-    "UPDATE {t} SET v = {n} WHERE id = {id} AND v < 100",
-    "DELETE FROM {t} WHERE id = {id} RETURNING v",
-    "SELECT 1 FROM (SELECT noted(v) FROM {t} WHERE id = {id}) unread",
-]
-LOCKS = [
-    "SELECT v FROM {t} WHERE id = {id} FOR {strength}",
-    "SELECT v FROM {t} WHERE id = {id} FOR {strength} NOWAIT",
-    "SELECT id FROM {t} ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED",
-    "LOCK TABLE {t} IN {mode} MODE",
-    "SELECT 1 FROM (SELECT pg_advisory_xact_lock({id})) unread",
-    "SELECT pg_try_advisory_xact_lock({id})",
-    "SELECT n FROM generate_series(1, 4) n WHERE pg_try_advisory_xact_lock(n) LIMIT 1",
-]
-DDL = [
-    "TRUNCATE {t}",
-    "CREATE INDEX i{n} ON {t} (v)",
-    "TRUNCATE small",
-    "ALTER TABLE {t} ADD COLUMN c{n} int DEFAULT {n}",
-    "ALTER TABLE {t} ADD COLUMN c{n} int DEFAULT floor(random())",
-    "ALTER TABLE {t} ALTER v TYPE bigint USING v * 100",
-    "ALTER TABLE {t} ALTER v SET DEFAULT {n}",
-    "ALTER TABLE {t} ADD CONSTRAINT k{n} CHECK (v < 100)",
-    "ALTER TABLE small ADD CONSTRAINT f{n} FOREIGN KEY (id) REFERENCES large",
-    "COMMENT ON TABLE {t} IS '{n}'",
-]
-# Each migration has one of these. Most migrations of applications only add columns.
-ADD_COLUMN = "ALTER TABLE {t} ADD COLUMN c{n} int"
-BUILDS = ["CREATE INDEX i{n} ON large (v)", "ALTER TABLE large ADD COLUMN c{n} int DEFAULT floor(random())"]
+# So many consecutive seeds have the same schema, because tables cost more than a schedule.
+SEEDS_PER_SCHEMA = 10
+BEGIN_SNAPSHOT = "BEGIN ISOLATION LEVEL REPEATABLE READ"
 
 
 @dataclass(frozen=True)
 class Step:
-    """One statement. `number` tells equal statements apart."""
+    """One statement. Its number identifies it, so the judge can add a check to its text."""
 
     number: int
     session: str
-    sql: str
+    sql: str = field(compare=False)
+
+    def begins(self) -> bool:
+        return self.sql.startswith("BEGIN")
+
+    def ends(self) -> bool:
+        return self.sql in ("COMMIT", "ROLLBACK")
+
+    def is_ddl(self) -> bool:
+        return self.sql.startswith(("ALTER", "CREATE", "COMMENT", "TRUNCATE"))
 
 
-def schedule(rng: random.Random) -> list[Step]:
-    """In two of three schedules, the first session runs a migration."""
-    sessions = SESSIONS[: rng.choice([2, 3])]
-    left = {name: transaction(rng) + transaction(rng) for name in sessions}
-    if rng.random() < 2 / 3:
-        body = [rng.choice(BUILDS + 3 * [ADD_COLUMN]), *rng.choices(4 * DDL + 12 * [ADD_COLUMN] + WRITES, k=rng.randint(1, 2))]
-        left["a"] = block(rng, rng.sample(body, len(body)))
-    # Applications tend to use their tables in one order, and rely on having no deadlock then.
-    if rng.random() < 0.5:
-        order = rng.sample(TABLES, len(TABLES))
-        left = {name: in_order(statements, order) for name, statements in left.items()}
-    steps: list[Step] = []
-    while names := [name for name in sessions if left[name]]:
-        # The first session hurries to its last step and then lingers, so that the others meet its locks.
-        [name] = rng.choices(names, [1 if name != "a" else 3 if len(left["a"]) > 1 else 0.15 for name in names])
-        sql = left[name].pop(0).format(
-            t=rng.choice(TABLES), id=rng.choice([1, 1, 1, 2, 3]), n=100 + len(steps),
+@dataclass(frozen=True)
+class Schedule:
+    schema: Schema
+    # Either all transactions are SERIALIZABLE, or none is.
+    is_serializable: bool
+    steps: list[Step]
+
+    def transactions(self) -> list[list[Step]]:
+        """The blocks, and the statements outside of them, in the order of their first steps."""
+        found: list[list[Step]] = []
+        blocks: dict[str, list[Step]] = {}
+        for step in self.steps:
+            if step.session not in blocks:
+                found.append(blocks.setdefault(step.session, []))
+            blocks[step.session].append(step)
+            if step.ends() or not blocks[step.session][0].begins():
+                del blocks[step.session]
+        return found
+
+    def index_queries(self) -> list[str]:
+        indexed = {found[1] for step in self.steps if (found := re.match(r"CREATE INDEX \w+ ON (\w+)", step.sql))}
+        return self.schema.index_queries() + [f"SELECT id, v FROM {table} WHERE v > -1000" for table in sorted(indexed)]
+
+
+def schedule(seed: int) -> Schedule:
+    schema = Schema.draw(random.Random(f"schema {seed // SEEDS_PER_SCHEMA}"))
+    return Generator(random.Random(seed), schema).schedule()
+
+
+class Generator:
+    """Draws one schedule. Its sessions keep to a few kinds of statements and mostly to one table, so that they meet."""
+
+    def __init__(self, rng: random.Random, schema: Schema) -> None:
+        self.rng, self.schema = rng, schema
+        self.is_serializable = rng.random() < 0.15
+        self.has_migration = rng.random() < 0.3
+        # The share of the blocks that run at REPEATABLE READ.
+        self.snapshots = 0.0 if self.is_serializable else rng.choice([0, 0.7, 1] if self.has_migration else [0, 0, 0, 0.5, 1])
+        self.main, self.other = rng.sample(TABLES, 2)
+        topics = sql.topics(schema, self.is_serializable)
+        self.topics = rng.sample(sorted(topics), rng.choice([1, 1, 2]))
+        if self.has_migration:
+            self.topics[0] = "writes"
+        self.statements = [statement for topic in self.topics for statement in topics[topic]]
+
+    def schedule(self) -> Schedule:
+        rng = self.rng
+        sessions = SESSIONS[: rng.choice([2, 3])]
+        left = {name: self.transaction(name) + self.transaction(name) for name in sessions}
+        left["a"] = self.migration() if self.has_migration else self.block(self.draw("a", rng.randint(2, 3))) + self.transaction("a")
+        # Applications tend to use their tables in one order, and rely on having no deadlock then.
+        if self.has_migration and rng.random() < 0.3:
+            left = {name: in_order(statements) for name, statements in left.items()}
+        # The first session hurries, and lingers before one step: mostly at the end of its block, so that the others meet
+        # its locks, or else when it has only its snapshot.
+        end = next(at for at, statement in enumerate(left["a"]) if statement in ("COMMIT", "ROLLBACK"))
+        is_early = rng.random() < (0.7 if left["a"][0] == BEGIN_SNAPSHOT else 0.1)
+        lingers_at = len(left["a"]) - (2 if is_early else end)
+        steps: list[Step] = []
+        while names := [name for name in sessions if left[name]]:
+            [name] = rng.choices(names, [1 if name != "a" else 0.15 if len(left["a"]) == lingers_at else 5 for name in names])
+            steps.append(Step(len(steps), name, self.fill(left[name].pop(0), 100 + len(steps))))
+        return Schedule(self.schema, self.is_serializable, steps)
+
+    def fill(self, statement: str, n: int) -> str:
+        rng = self.rng
+        table, other = (self.main, self.other) if rng.random() < (0.7 if self.has_migration else 0.9) else (self.other, self.main)
+        key, unique = rng.choice([1, 1, 1, 1, 2, 3]), self.schema.unique_columns()
+        return statement.format(
+            t=table, other=other, main=self.main, beside=self.other, n=n, id=key, id2=rng.randint(1, 3),
+            u=key if "u" in unique else n, row=f"{rng.choice(unique)} = {key}", region=rng.choice(REGIONS),
             strength=rng.choice(["UPDATE", "NO KEY UPDATE", "SHARE", "KEY SHARE"]),
             mode=rng.choice(["ROW EXCLUSIVE", "SHARE", "EXCLUSIVE", "ACCESS EXCLUSIVE"]))
-        steps.append(Step(len(steps), name, sql))
-    return steps
+
+    def draw(self, session: str, count: int) -> list[str]:
+        has_sweeps = session == "b" and "merges" in self.topics
+        return self.rng.choices(self.statements + (5 * sql.SWEEPS if has_sweeps else []), k=count)
+
+    def ddl(self) -> list[str]:
+        # PostgreSQL has no right answer for a snapshot that is older than a rewrite, so few of those schedules have one.
+        rewrites = sql.REWRITES if not self.snapshots or self.rng.random() < 0.2 else []
+        return sql.DDL + rewrites + (2 * [sql.NEW_PARTITION] if self.schema.is_partitioned else [])
+
+    def transaction(self, session: str) -> list[str]:
+        if self.rng.random() < 0.45:
+            return [self.rng.choice(self.ddl())] if self.has_migration and self.rng.random() < 0.1 else self.draw(session, 1)
+        return self.block(self.draw(session, self.rng.randint(2, 3)))
+
+    def migration(self) -> list[str]:
+        rng = self.rng
+        builds = [sql.CREATE_INDEX] + ([] if self.snapshots else sql.REWRITES[:1])
+        first = rng.choice([build.replace("{t}", "large") for build in builds] + 3 * [sql.ADD_COLUMN])
+        # PostgreSQL alters no table for which a deferred check is pending.
+        writes = [] if "DEFERRED" in self.schema.references else sql.WRITES
+        body = [first, *rng.choices(4 * self.ddl() + 12 * [sql.ADD_COLUMN] + writes, k=rng.randint(1, 2))]
+        return self.block(rng.sample(body, len(body)))
+
+    def block(self, body: list[str]) -> list[str]:
+        rng = self.rng
+        is_snapshot = rng.random() < self.snapshots
+        if rng.random() < 0.15:
+            body[1:2] = ["SAVEPOINT s", body[1], "ROLLBACK TO s"]
+        if rng.random() < (0.7 if is_snapshot and self.has_migration else 0.15):
+            before, after = rng.choice(sql.CURSORS + (2 * [sql.SAME_SNAPSHOT] if is_snapshot else []))
+            if self.schema.is_partitioned or any("SET id" in statement for statement in body):
+                # docs/sql/compatibility.md: it works with neither.
+                after = [statement for statement in after if "CURRENT OF" not in statement]
+            body = [*before, *(beside_cursor(statement) for statement in body), *after]
+        elif is_snapshot and rng.random() < 0.5:
+            body.insert(0, rng.choice(sql.QUERIES))
+        begin = BEGIN_SNAPSHOT if is_snapshot else rng.choice(["BEGIN", "BEGIN ISOLATION LEVEL SERIALIZABLE"][: 1 + self.is_serializable])
+        return [begin, *body, "COMMIT" if rng.random() < 0.85 else "ROLLBACK"]
 
 
-def at_repeatable_read(steps: list[Step]) -> list[Step]:
-    """The same schedule with its blocks at REPEATABLE READ, and without the two things that differ at that level.
-
-    A snapshot keeps its catalog, so DDL is left out. A key that the snapshot has cannot be inserted again, so only the
-    key 2 is deleted, and never inserted."""
-    changed: list[Step] = []
-    for step in steps:
-        sql = re.sub(r"^(DELETE .* id =) \d", r"\1 2", step.sql).replace("VALUES (2,", "VALUES (3,")
-        if not sql.startswith(("TRUNCATE", "CREATE", "ALTER", "COMMENT")):
-            changed.append(Step(len(changed), step.session, sql))
-        if sql == "BEGIN":
-            changed.append(Step(len(changed), step.session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"))
-    return changed
+def beside_cursor(statement: str) -> str:
+    """PostgreSQL alters no table on which the session has a cursor. So DDL gets the other one."""
+    if not Step(0, "", statement).is_ddl():
+        return statement
+    return re.sub(r"\{t}|large|small", "{beside}", sql.ADD_COLUMN if "REFERENCES" in statement else statement)
 
 
-def in_order(statements: list[str], order: list[str]) -> list[str]:
-    """The statement after each BEGIN uses the first table, and all others use the second one."""
-    return [sql.replace("{t}", order[before != "BEGIN"]) for before, sql in zip(["", *statements], statements)]
-
-
-def transaction(rng: random.Random) -> list[str]:
-    if rng.random() < 0.4:
-        return [rng.choice(3 * WRITES + 2 * QUERIES + DDL)]
-    return block(rng, rng.choices(2 * WRITES + LOCKS + QUERIES, k=rng.randint(2, 3)))
-
-
-def block(rng: random.Random, body: list[str]) -> list[str]:
-    if rng.random() < 0.15:
-        body[1:2] = ["SAVEPOINT s", body[1], "ROLLBACK TO s"]
-    return ["BEGIN", *body, "COMMIT" if rng.random() < 0.85 else "ROLLBACK"]
+def in_order(statements: list[str]) -> list[str]:
+    """The statement after each BEGIN uses one table, and all others use the other one."""
+    return [statement.replace("{t}", "{main}" if before.startswith("BEGIN") else "{beside}")
+            for before, statement in zip(["", *statements], statements)]
