@@ -163,7 +163,7 @@ impl Tx {
         if changed.is_empty() {
             return Ok(ChangedRows::default());
         }
-        let following: BoxFuture<'_, _> = Box::pin(self.follow(changed, lock));
+        let following: BoxFuture<'_, _> = Box::pin(self.follow_rows(changed, lock));
         following.await
     }
 
@@ -204,7 +204,7 @@ impl Tx {
         doubtful.into_iter().zip(seen).for_each(|(at, seen)| stored[at] = seen);
         let changed = (0..keys.len()).filter(|at| stored[*at].is_some() && stored[*at] != newest[*at]);
         let changed = changed.map(|at| (keys[at].clone(), newest[at].clone())).collect();
-        let ChangedRows { rows, untraced } = self.follow(changed, lock).await?;
+        let ChangedRows { rows, untraced } = self.follow_rows(changed, lock).await?;
         let mut rows: HashMap<Key, _> = rows.into_iter().map(|row| (row.key, row.newest)).collect();
         let mut has_newcomer = false;
         for ((key, seen), value) in keys.iter().zip(stored).zip(&mut newest) {
@@ -225,7 +225,11 @@ impl Tx {
     }
 
     /// Finds and locks the rows that had these keys in the snapshot. The keys are locked, and have these values now.
-    async fn follow(&mut self, changed: Vec<(Key, Option<Bytes>)>, lock: LockOptions) -> Result<ChangedRows> {
+    async fn follow_rows(
+        &mut self,
+        changed: Vec<(Key, Option<Bytes>)>,
+        lock: LockOptions,
+    ) -> Result<ChangedRows> {
         let (mut rows, mut trails, mut known) = (Vec::new(), Vec::new(), HashSet::default());
         for (key, value) in changed {
             if known.insert(key.clone()) {
