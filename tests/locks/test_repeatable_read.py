@@ -127,6 +127,9 @@ def test_a_replay_takes_a_later_snapshot_unless_a_cursor_is_open(pair, cause, ha
 def test_a_reader_does_not_move_a_snapshot_that_the_client_watches(pair, level, watcher, statement):
     a, b = pair
     a.execute(f"BEGIN ISOLATION LEVEL {level}; {watcher}")
+    if level == "SERIALIZABLE":
+        # An earlier commit is uncertain, and the read of t itself would move the snapshot.
+        b.execute("SELECT pg_sleep(0.3)")
     b.execute("UPDATE t SET n = 2; ALTER TABLE u ADD note text")
     a.execute(statement)
     assert a.execute("FETCH ALL FROM c" if "CURSOR" in watcher else "TABLE t").fetchall() == [(1,)]

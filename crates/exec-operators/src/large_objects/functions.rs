@@ -26,13 +26,21 @@ const READ_MAX: u64 = (1 << 30) - 5;
 /// New OIDs are recorded for a replay as the values of a sequence with this id, which is that of pg_largeobject.
 const NEW_OIDS: DescriptorId = DescriptorId(2613);
 
+/// The functions that only read. Under snapshot isolation they cause no conflict, like any query.
+const READERS: [&str; 6] = ["lo_get", "lo_open", "loread", "lo_lseek", "lo_lseek64", "obj_description"];
+
 /// Makes the call that an expression waits for, and records its result for the next evaluation of the row.
 pub(crate) fn call<'a>(cx: &'a mut Cx<'_>) -> BoxFuture<'a, Result<()>> {
     Box::pin(async move {
         let recorded = cx.session().recorded.clone();
         let (call, _) = recorded.take_pending_call().unwrap_or_default();
         let (name, args) = call.split_first().ok_or_else(|| Error::internal("no call is pending"))?;
-        let result = Call { cx, name: name.as_str().unwrap_or_default(), args }.run().await?;
+        let (function, guards) = (name.as_str().unwrap_or_default(), cx.tx.txn.guard_mark());
+        let result = Call { cx: &mut *cx, name: function, args }.run().await;
+        if READERS.contains(&function) && cx.tx.txn.reads_kept_snapshot() {
+            cx.tx.txn.forget_guards(guards);
+        }
+        let result = result?;
         recorded.note_called(name.clone(), Arc::from([result]));
         Ok(())
     })
