@@ -145,7 +145,7 @@ pub(super) fn changed_twice() -> Error {
 }
 
 /// The action of the first WHEN clause that applies to a row of the input.
-pub(super) fn merge_action<'s>(
+pub(crate) fn merge_action<'s>(
     steps: &'s [MergeStep],
     input: &[Datum],
     eval: &EvalContext<'_>,

@@ -31,6 +31,8 @@ pub(super) struct MergeRows<'p> {
     /// Those that still need their recheck.
     pending: Vec<ChangedRow>,
     rechecks: usize,
+    /// The pending rows wait for the end of the input, see [`MergeRecheck::is_early`].
+    is_early: bool,
     is_input_done: bool,
 }
 
@@ -57,6 +59,7 @@ impl<'p> MergeRows<'p> {
             changed: None,
             pending: Vec::new(),
             rechecks: 0,
+            is_early: false,
             is_input_done: false,
         }))
     }
@@ -71,7 +74,9 @@ impl<'p> MergeRows<'p> {
         loop {
             let values =
                 self.pending.iter().map(|row| row.newest.as_ref().map_or(0, |(_, value)| value.len()));
-            let batch = if !self.pending.is_empty() && (self.is_input_done || are_enough_to_recheck(values)) {
+            let batch = if !self.pending.is_empty()
+                && (self.is_input_done || !self.is_early && are_enough_to_recheck(values))
+            {
                 let (batch, _) = super::boxed(self.recheck(writer, cx)).await?;
                 self.actions = actions(self.steps, &batch, cx).await?;
                 batch
@@ -136,7 +141,8 @@ impl<'p> MergeRows<'p> {
             self.changed.get_or_insert_default().insert(key.clone(), cx)?;
         }
         self.pending.extend(changed);
-        let (rechecked, counts) = match self.rechecks < PROMPT_RECHECKS_MAX.get() {
+        self.is_early = self.is_early || MergeRecheck::is_early(self.plan, writer.table(), cx);
+        let (rechecked, counts) = match !self.is_early && self.rechecks < PROMPT_RECHECKS_MAX.get() {
             true => self.recheck(writer, cx).await?,
             false => (Batch::new(batch.width()), vec![0; keys.len()]),
         };

@@ -26,12 +26,19 @@ pub(super) struct JoinedRows<'p> {
     route: Route<'p>,
     /// The new rows that have not taken the place of an old one yet.
     rechecked: BTreeMap<RowKeys, VecDeque<Vec<Datum>>>,
+    /// For those whose recheck may lack partners: how many new rows have been returned. Each batch rechecks them again.
+    partial: HashMap<RowKeys, usize>,
     memory: Reservation,
 }
 
 impl<'p> JoinedRows<'p> {
     pub fn new(route: Route<'p>, cx: &Cx<'_>) -> JoinedRows<'p> {
-        JoinedRows { route, rechecked: BTreeMap::new(), memory: cx.state.memory.reservation() }
+        JoinedRows {
+            route,
+            rechecked: BTreeMap::new(),
+            partial: HashMap::default(),
+            memory: cx.state.memory.reservation(),
+        }
     }
 
     /// Replaces the rows of a batch that contain a changed row, or leaves them out. `changed` has the newest key and
@@ -47,7 +54,7 @@ impl<'p> JoinedRows<'p> {
         let mut wanted = BTreeSet::new();
         for keys in &all {
             if keys.iter().flatten().any(|key| changed.contains_key(key))
-                && !self.rechecked.contains_key(keys)
+                && (!self.rechecked.contains_key(keys) || self.partial.contains_key(keys))
             {
                 wanted.insert(keys.clone());
             }
@@ -59,6 +66,9 @@ impl<'p> JoinedRows<'p> {
         for (row, keys) in batch.into_rows().zip(all) {
             if let Some(row) = self.rechecked.get_mut(&keys).map_or(Some(row), VecDeque::pop_front) {
                 out.push(row);
+                if let Some(returned) = self.partial.get_mut(&keys) {
+                    *returned += 1;
+                }
             }
         }
         Ok(out)
@@ -104,6 +114,16 @@ impl<'p> JoinedRows<'p> {
                     self.memory.grow(row_bytes(&row)).map_err(out_of_memory)?;
                     self.rechecked.entry(keys).or_default().push_back(row);
                 }
+            }
+        }
+        let is_partial = self.route.has_open_side(cx);
+        for keys in wanted {
+            let returned = self.partial.remove(&keys).unwrap_or(0);
+            if let Some(rows) = self.rechecked.get_mut(&keys) {
+                rows.drain(..returned.min(rows.len()));
+            }
+            if is_partial {
+                self.partial.insert(keys, returned);
             }
         }
         Ok(())

@@ -31,7 +31,8 @@ use super::rerun::give_rows;
 use super::route::Route;
 use super::strategy::{Strategy, target_route};
 use crate::dml::RowWriter;
-use crate::{Cx, Operator, row_bytes};
+use crate::dml::merge::merge_action;
+use crate::{Cx, Operator, eval_rows, row_bytes};
 
 /// The column by which the binder marks the rows of the source, if there is a WHEN NOT MATCHED BY SOURCE.
 const SOURCE_MARK: &str = "present";
@@ -41,6 +42,7 @@ type Rows = VecDeque<Vec<Datum>>;
 /// The input of a MERGE that can be rechecked.
 pub(crate) struct MergeRecheck<'p> {
     route: Route<'p>,
+    steps: &'p [MergeStep],
     strategy: Strategy,
     /// `None` if the optimiser needs no join for the source.
     join: Option<Join<'p>>,
@@ -67,8 +69,13 @@ impl<'p> MergeRecheck<'p> {
         }
     }
 
+    /// Whether a recheck must wait for the end of the input, because it would lack rows of the source.
+    pub fn is_early(plan: &Plan, table: &TableDescriptor, cx: &Cx<'_>) -> bool {
+        target_route(plan, table).is_some_and(|route| route.has_open_side(cx))
+    }
+
     /// `None` if the statement must run again instead.
-    pub fn of(plan: &'p Plan, table: &TableDescriptor, steps: &[MergeStep]) -> Option<MergeRecheck<'p>> {
+    pub fn of(plan: &'p Plan, table: &TableDescriptor, steps: &'p [MergeStep]) -> Option<MergeRecheck<'p>> {
         let route = target_route(plan, table)?;
         let strategy = Strategy::of(&route, table);
         // Subqueries can become joins too, and the source can have joins of its own.
@@ -81,7 +88,12 @@ impl<'p> MergeRecheck<'p> {
         let join = found.map(|at| joins.swap_remove(at));
         let inserts = steps.iter().any(|step| matches!(step.action, MergeAction::Insert(_)));
         let lacks_join = inserts && !join.as_ref().is_some_and(|join| join.keeps_source);
-        (strategy != Strategy::Restart && !lacks_join).then_some(MergeRecheck { route, strategy, join })
+        (strategy != Strategy::Restart && !lacks_join).then_some(MergeRecheck {
+            route,
+            steps,
+            strategy,
+            join,
+        })
     }
 
     /// The input for these rows, and about how many of its rows each of them has caused.
@@ -107,7 +119,9 @@ impl<'p> MergeRecheck<'p> {
         for row in changed {
             let new = row.newest.as_ref().and_then(|(key, _)| new.remove(key)).unwrap_or_default();
             let own = match &self.join {
-                Some(join) => join.pair(old.remove(&row.key).unwrap_or_default(), new),
+                Some(join) => {
+                    join.pair(self.acting(join, old.remove(&row.key).unwrap_or_default(), cx).await?, new)
+                }
                 None => new,
             };
             counts.push(own.len());
@@ -116,16 +130,41 @@ impl<'p> MergeRecheck<'p> {
         let mut out = Batch::new(self.route.plan.columns.len());
         match self.join.as_ref().filter(|_| !rows.is_empty()) {
             None => rows.into_iter().for_each(|row| out.push(row)),
-            Some(join) => {
-                give_rows(join.node, rows, cx).await?;
-                let mut above = self.route.rerun(self.route.plan, Vec::new());
-                while let Some(batch) = above.next(cx).await? {
-                    out.append(batch);
-                }
-                cx.state.reruns.forget(join.node);
-            }
+            Some(join) => out = self.above(join, rows, cx).await?,
         }
         Ok((out, counts))
+    }
+
+    /// What the nodes above the join make of these rows.
+    async fn above(&self, join: &Join<'p>, rows: Vec<Vec<Datum>>, cx: &mut Cx<'_>) -> Result<Batch> {
+        give_rows(join.node, rows, cx).await?;
+        let mut out = Batch::new(self.route.plan.columns.len());
+        let mut above = self.route.rerun(self.route.plan, Vec::new());
+        while let Some(batch) = above.next(cx).await? {
+            out.append(batch);
+        }
+        cx.state.reruns.forget(join.node);
+        Ok(out)
+    }
+
+    /// Among the pairs of an old version, those that would have changed it. The others stay without an action.
+    async fn acting(&self, join: &Join<'p>, pairs: Rows, cx: &mut Cx<'_>) -> Result<Rows> {
+        if pairs.len() <= 1 {
+            return Ok(pairs);
+        }
+        let mut acting = Rows::new();
+        for pair in pairs {
+            let input = self.above(join, vec![pair.clone()], cx).await?;
+            if input.is_empty() {
+                continue;
+            }
+            let steps = self.steps;
+            let action = eval_rows(cx, |eval| merge_action(steps, input.row(0), eval)).await?;
+            if matches!(action, MergeAction::Update(_) | MergeAction::Delete) {
+                acting.push_back(pair);
+            }
+        }
+        Ok(acting)
     }
 
     /// What the join makes of these versions, by their keys.
@@ -167,6 +206,9 @@ pub(crate) fn matched_key(row: &[Datum], writer: &RowWriter, cx: &Cx<'_>) -> Res
 impl Join<'_> {
     /// The rows for one changed row, from those that the join has returned for its old and its new version.
     fn pair(&self, old: Rows, mut new: Rows) -> Rows {
+        if old.is_empty() {
+            return old;
+        }
         let without = |mut row: Vec<Datum>, side: &Range<usize>| {
             row[side.clone()].fill(Datum::Null);
             row

@@ -69,6 +69,11 @@ impl Reruns {
         !self.kept.is_empty() && self.kept.contains_key(&node_id(node))
     }
 
+    /// Whether a node has begun, and may return more rows than are kept.
+    pub(super) fn is_open(&self, node: &Plan) -> bool {
+        matches!(self.kept.get(&node_id(node)), Some(Some(kept)) if !kept.is_complete)
+    }
+
     pub(super) fn keep_rows_of(&mut self, node: &Plan) {
         self.kept.insert(node_id(node), None);
     }
@@ -92,7 +97,7 @@ pub(super) async fn give_rows(node: &Plan, given: Vec<Vec<Datum>>, cx: &mut Cx<'
 pub(crate) fn keep_or_replay<'p>(node: &Plan, operator: &mut BoxOperator<'p>, cx: &mut Cx<'_>) {
     let id = node_id(node);
     let kept = cx.state.reruns.kept.get(&id).and_then(Option::as_ref);
-    // A row that is rechecked has met all its partners.
+    // A recheck gets the rows so far, see `Route::has_open_side`.
     if kept.is_some_and(|kept| kept.is_complete || cx.state.substitutes.is_some()) {
         *operator = Box::new(Replay { id, at: 0, cache: PageCache::default() });
         return;

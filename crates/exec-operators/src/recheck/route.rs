@@ -61,6 +61,11 @@ impl<'p> Route<'p> {
         }
     }
 
+    /// Whether a recheck would lack partners that a side has not returned yet.
+    pub fn has_open_side(&self, cx: &Cx<'_>) -> bool {
+        self.sides.iter().any(|side| cx.state.reruns.is_open(side))
+    }
+
     /// Runs a node of the route on these versions of locked rows. They have passed its limits already.
     pub fn rerun(&self, node: &'p Plan, rows: Vec<(Key, Bytes)>) -> Rerun<'p> {
         let offsets = self.nodes.iter().filter_map(|node| match &node.kind {

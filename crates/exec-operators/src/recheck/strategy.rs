@@ -66,7 +66,18 @@ pub(super) fn held_route<'p>(plan: &'p Plan, tables: &[LockedTable<'_>]) -> Opti
         }
         all.extend(scans);
     }
-    Some(Route::new(plan, all))
+    let route = Route::new(plan, all);
+    // A recheck lifts limits. Above a join, or for each outer row, it would then find pairs that they have cut off.
+    let is_limit = |node: &Plan| matches!(node.kind, PlanKind::Limit { .. });
+    let is_on_route = |node: &Plan| route.nodes.iter().any(|own| std::ptr::eq(*own, node));
+    let cuts_pairs = route.nodes.iter().any(|node| match &node.kind {
+        PlanKind::Limit { input, .. } => !sources(input, &mut Vec::new()),
+        PlanKind::Apply { inner, bind, .. } if !bind.is_empty() => {
+            inner.subtree().into_iter().any(|below| is_limit(below) && is_on_route(below))
+        }
+        _ => false,
+    });
+    (!cuts_pairs).then_some(route)
 }
 
 /// Whether SELECT … FOR may return a locked row several times, or beside another one.
