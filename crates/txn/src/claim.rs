@@ -6,6 +6,7 @@
 use std::future::Future;
 
 use base::map::{HashMap, HashSet};
+use base::version::Version;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use proto::{
@@ -24,7 +25,7 @@ use crate::transaction::Transaction;
 /// For the position and the value of a key that exists: the key of its row, if it is an entry of a secondary index.
 pub type RowOf<'a> = &'a (dyn Fn(usize, &Bytes) -> Option<Key> + Sync);
 
-/// The room for announcements and for keys that are assumed to be absent. Unlike claims, these are never packed.
+/// The room for announcements, removed entries, and keys that are assumed to be absent. They cost more than claims.
 const UNPACKED_MAX: usize = 10_000;
 /// An announcement takes this much of it, since each one makes the leaseholder look at the earlier ones.
 const ANNOUNCEMENT_COST: usize = 10;
@@ -166,13 +167,16 @@ impl Transaction {
 
     /// Takes room for so many claims, if the transaction has it.
     pub fn reserve_claims(&mut self, count: usize) -> bool {
-        let fits = self.locks.claims.count + count <= self.coordinator.settings.claims_max;
+        let settings = &self.coordinator.settings;
+        // An older leaseholder would let claims take all the memory for locks.
+        let limit = if settings.version.is_active(Version::RELEASE_0_5) { usize::MAX } else { UNPACKED_MAX };
+        let fits = self.locks.claims.count + count <= settings.claims_max.min(limit);
         self.locks.claims.count += if fits { count } else { 0 };
         fits
     }
 
-    /// Takes so much of [`UNPACKED_MAX`], if the transaction has it.
-    pub(crate) fn reserve_unpacked(&mut self, cost: usize) -> bool {
+    /// Takes so much of the smaller room for locks that cost more than claims, if the transaction has it.
+    pub fn reserve_unpacked(&mut self, cost: usize) -> bool {
         let fits = self.locks.claims.unpacked + cost <= UNPACKED_MAX && self.reserve_claims(cost);
         self.locks.claims.unpacked += if fits { cost } else { 0 };
         fits

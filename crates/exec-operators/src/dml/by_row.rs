@@ -207,7 +207,7 @@ impl<'p> Running<'p> {
         if locks.keys.first().is_some_and(|key| cx.tx.may_claim_ahead(key)) {
             let lock = locks.options(cx);
             cx.tx.get(&locks.keys, Read::Lock(lock)).await?;
-            self.locked.extend(locks.strengthen(self.target.table, cx).await?);
+            self.locked.extend(locks.granted(cx));
         }
         Ok(())
     }
@@ -312,7 +312,7 @@ impl<'p> Running<'p> {
                 locks.add_for(key.clone(), target.table, (action, input), cx);
                 let lock = locks.options(cx);
                 cx.tx.get(&locks.keys, Read::Lock(lock)).await?;
-                locks.strengthen(target.table, cx).await?;
+                locks.granted(cx);
             }
         }
         let change = match new {

@@ -151,7 +151,7 @@ pub(super) async fn wait_for_rivals(key: &Key, rivals: &[Key], cx: &mut Cx<'_>) 
 pub(super) async fn lock_removed_targets(mut entries: Vec<Key>, cx: &mut Cx<'_>) -> Result<()> {
     entries.sort_unstable();
     entries.dedup();
-    if cx.tx.txn.reserve_claims(entries.len()) {
+    if cx.tx.txn.reserve_unpacked(entries.len()) {
         let lock = options(RowLock::Update, cx);
         cx.tx.get(&entries, Read::LockingCheck(lock)).await?;
     }

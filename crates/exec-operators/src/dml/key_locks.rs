@@ -7,7 +7,7 @@
 //! | statement | locks FOR UPDATE |
 //! |---|---|
 //! | UPDATE | after a look at the new keys. It frees the weak locks of its first batch before it waits |
-//! | MERGE | at once, if it deletes or changes the keys of all rows of a batch |
+//! | MERGE | at once, if it deletes or changes the key of any row of a batch |
 //! | these with a BEFORE trigger; ON CONFLICT; the action of a foreign key | at once, if it assigns a key column |
 
 use std::sync::Arc;
@@ -58,16 +58,16 @@ fn locks_for_trigger(table: &TableDescriptor, set: &[(usize, Expr)]) -> bool {
         && set.iter().any(|(at, _)| is_assignable_key(table, *at))
 }
 
-/// The rows that MERGE locks together: all of them with [`MergeLocks::options`], then some more strongly.
+/// The rows that MERGE locks together: in one request, and so with the strongest lock that one of them needs.
 #[derive(Default)]
 pub(super) struct MergeLocks {
     pub keys: Vec<Key>,
-    strong: Vec<Key>,
+    is_strong: bool,
 }
 
 impl MergeLocks {
     pub fn add(&mut self, key: Key, is_strong: bool) {
-        self.strong.extend(is_strong.then(|| key.clone()));
+        self.is_strong |= is_strong;
         self.keys.push(key);
     }
 
@@ -86,21 +86,16 @@ impl MergeLocks {
         self.add(key, is_strong);
     }
 
-    fn are_all_strong(&self) -> bool {
-        self.strong.len() == self.keys.len()
-    }
-
     pub fn options(&self, cx: &Cx<'_>) -> LockOptions {
-        claims::options(if self.are_all_strong() { RowLock::Update } else { RowLock::NoKeyUpdate }, cx)
+        claims::options(if self.is_strong { RowLock::Update } else { RowLock::NoKeyUpdate }, cx)
     }
 
     /// Call this when all keys are locked. Returns them.
-    pub async fn strengthen(self, table: &TableDescriptor, cx: &mut Cx<'_>) -> Result<Vec<Key>> {
-        if !self.are_all_strong() && !self.strong.is_empty() {
-            super::boxed(lock(table, self.strong.clone(), cx)).await?;
+    pub fn granted(self, cx: &mut Cx<'_>) -> Vec<Key> {
+        if self.is_strong {
+            note_locked(self.keys.clone(), cx);
         }
-        note_locked(self.strong, cx);
-        Ok(self.keys)
+        self.keys
     }
 }
 
@@ -145,7 +140,13 @@ pub(super) fn build_updated<'p>(
     set: &'p [(usize, Expr)],
 ) -> (BoxOperator<'p>, TargetRows, RowLock) {
     let assigns_key = to_assign(table, set.iter().map(|(at, _)| *at)) == RowLock::Update;
-    let is_strong = locks_for_trigger(table, set);
+    // A plan that cannot begin again would keep its weak locks, and a primary key is seldom assigned its own value.
+    let assigns_primary = || {
+        let primary = catalog::layout::primary_key_ordinals(table);
+        set.iter().any(|(at, _)| primary.contains(at))
+    };
+    let is_strong =
+        assigns_key && (locks_for_trigger(table, set) || !is_repeatable(plan) && assigns_primary());
     let lock = if is_strong { RowLock::Update } else { RowLock::NoKeyUpdate };
     let (input, found) = build_target(plan, table, lock);
     if !assigns_key {
@@ -168,6 +169,13 @@ struct KeyChanges<'p> {
     writer: Option<RowWriter>,
 }
 
+/// The outcome of [`KeyChanges::try_first`].
+enum First {
+    Locked(Option<Batch>),
+    /// Another transaction is in the way of the strong locks on these rows.
+    Refused(Vec<Key>),
+}
+
 impl KeyChanges<'_> {
     /// The keys of the rows whose key columns change, in order.
     fn changed(&mut self, batch: &Batch, cx: &Cx<'_>) -> Result<Vec<Key>> {
@@ -187,18 +195,18 @@ impl KeyChanges<'_> {
         Ok(keys)
     }
 
-    /// The first batch, with its locks. `None` if another transaction is in the way of the strong ones.
-    async fn try_first(&mut self, cx: &mut Cx<'_>) -> Result<Option<Option<Batch>>> {
-        let Some(batch) = self.input.next(cx).await? else { return Ok(Some(None)) };
+    /// The first batch, with its locks.
+    async fn try_first(&mut self, cx: &mut Cx<'_>) -> Result<First> {
+        let Some(batch) = self.input.next(cx).await? else { return Ok(First::Locked(None)) };
         let keys = self.changed(&batch, cx)?;
         if !keys.is_empty() {
             let lock = claims::options(RowLock::Update, cx);
             if !cx.tx.try_lock(&keys, lock).await? {
-                return Ok(None);
+                return Ok(First::Refused(keys));
             }
             note_locked(keys, cx);
         }
-        Ok(Some(Some(batch)))
+        Ok(First::Locked(Some(batch)))
     }
 }
 
@@ -216,14 +224,22 @@ impl Operator for KeyChanges<'_> {
             let has_locks = self.found == TargetRows::Locked || cx.tx.txn.rules().rechecks_after_wait;
             if std::mem::take(&mut self.may_begin_again) && has_locks && is_repeatable(self.plan) {
                 let trial = cx.tx.begin_lock_trial().await?;
-                let first = self.try_first(cx).await;
-                if let Some(first) = first.transpose() {
-                    cx.tx.keep_lock_trial(trial);
-                    return first;
-                }
+                let keys = match self.try_first(cx).await {
+                    Ok(First::Refused(keys)) => keys,
+                    Ok(First::Locked(batch)) => {
+                        cx.tx.keep_lock_trial(trial);
+                        return Ok(batch);
+                    }
+                    Err(error) => {
+                        cx.tx.keep_lock_trial(trial);
+                        return Err(error);
+                    }
+                };
                 base::sometimes!("an update freed its weak locks before it waited for strong ones");
                 cx.tx.undo_lock_trial(trial).await;
-                self.input = build_target(self.plan, self.table, RowLock::Update).0;
+                lock(self.table, keys.clone(), cx).await?;
+                note_locked(keys, cx);
+                self.input = build_target(self.plan, self.table, RowLock::NoKeyUpdate).0;
             }
             let Some(batch) = self.input.next(cx).await? else { return Ok(None) };
             let keys = self.changed(&batch, cx)?;

@@ -112,7 +112,7 @@ impl<'p> Merge<'p> {
         if !locks.keys.is_empty() && self.locked.is_none() {
             let lock = locks.options(cx);
             cx.tx.get(&locks.keys, Read::Lock(lock)).await?;
-            locks.strengthen(self.table, cx).await?;
+            locks.granted(cx);
         }
         let (mut deleted, mut updated, mut inserted) = (Vec::new(), Vec::new(), Vec::new());
         for (row, change) in batch.rows().zip(changes.iter()) {

@@ -13,7 +13,7 @@ use exec_state::planted::{self, Bug};
 use sql::plan::{MergeAction, MergeStep, Plan};
 
 use super::RowWriter;
-use super::key_locks::MergeLocks;
+use super::key_locks::{self, MergeLocks};
 use super::key_set::KeySet;
 use super::merge::merge_action;
 use crate::recheck::{MergeRecheck, PROMPT_RECHECKS_MAX, are_enough_to_recheck, matched_key};
@@ -88,6 +88,16 @@ impl<'p> MergeRows<'p> {
                 self.is_input_done = true;
                 continue;
             };
+            if self.rechecks > 0 {
+                // The new version of a row may be deleted, where the old one was locked for an update.
+                let mut deleted = Vec::new();
+                for (row, action) in batch.rows().zip(&self.actions) {
+                    if matches!(action, MergeAction::Delete) {
+                        deleted.extend(matched_key(row, writer, cx)?);
+                    }
+                }
+                super::boxed(key_locks::lock(writer.table(), deleted, cx)).await?;
+            }
             if !batch.is_empty() {
                 return Ok(Some(batch));
             }
@@ -121,7 +131,7 @@ impl<'p> MergeRows<'p> {
         if let Some(key) = untraced {
             return Err(cx.tx.conflict_at(key).into());
         }
-        locks.strengthen(writer.table(), cx).await?;
+        locks.granted(cx);
         if rows.is_empty() || planted::on(Bug::SkipRecheck) {
             return Ok(batch);
         }
