@@ -176,6 +176,9 @@ async fn overlapping(
             for (key, value) in entries {
                 let mut row = Vec::new();
                 decoder.decode(key.as_bytes(), &value, &mut row)?;
+                if row[period].is_null() {
+                    continue;
+                }
                 let period = range::spans(&row[period])?.list;
                 let overlaps = |a: &Span| wanted.list.iter().any(|b| a.lower < b.upper && b.lower < a.upper);
                 if period.iter().any(overlaps) {
