@@ -104,6 +104,24 @@ def test_a_replaced_storage_is_read_but_not_written(pair, ddl):
         a.execute("INSERT INTO u VALUES ('2')")
 
 
+def test_a_write_does_not_rely_on_a_newer_not_null(pair):
+    a, b = pair
+    b.execute("CREATE INDEX ON u (n); INSERT INTO u VALUES (NULL)")
+    a.execute(f"{BEGIN}; SET LOCAL enable_seqscan = off; TABLE t")
+    b.execute("UPDATE t SET n = 2; DELETE FROM u WHERE n IS NULL; ALTER TABLE u ALTER n SET NOT NULL")
+    with pytest.raises(psycopg.errors.SerializationFailure):
+        a.execute("UPDATE u SET n = 5 WHERE n = (SELECT n FROM u ORDER BY n NULLS FIRST LIMIT 1)")
+
+
+def test_a_function_in_ddl_reads_the_present_storage(pair):
+    a, b = pair
+    b.execute("CREATE FUNCTION of_u() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT n FROM u); END'")
+    a.execute(f"{BEGIN}; TABLE t")
+    b.execute("UPDATE t SET n = 2; TRUNCATE u; INSERT INTO u VALUES (7)")
+    a.execute("ALTER TABLE t ALTER n TYPE bigint USING of_u(); COMMIT")
+    assert b.execute("TABLE t").fetchall() == [(7,)]
+
+
 @pytest.mark.parametrize("cause", ["storage", "token"])
 @pytest.mark.parametrize("has_cursor", [False, True])
 def test_a_replay_takes_a_later_snapshot_unless_a_cursor_is_open(pair, cause, has_cursor):

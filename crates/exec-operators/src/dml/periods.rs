@@ -158,6 +158,10 @@ async fn overlapping(
     let period = columns.last().and_then(|id| table.column_ordinal(*id)).ok_or_else(no_key)?;
     let prefixes = index.layout.key_prefixes(&values)?;
     let spans: Vec<base::Span> = prefixes.into_iter().map(|it| base::Span::prefix(Key::from(it))).collect();
+    if spans.first().is_some_and(|span| cx.tx.is_in_newer_index(table.id, &span.start)) {
+        // The kept snapshot has no entries there.
+        return Err(exec_state::conflict::newer_storage());
+    }
     cx.require_home_spans(table, &spans, Access::Read)?;
     let counted = ScanTarget::index(table, &layout.table.indexes[index.position]);
     cx.counters().scanned(counted, 1, 0);

@@ -18,12 +18,12 @@ use catalog::{
 };
 use datum::Result;
 use proto::BoxFuture;
-use sql::plan::Query;
+use sql::plan::{PlanKind, Query};
 use txn::{ScanOptions, TxnOptions};
 
 use super::builds::ONLINE_INDEX_IDS;
 use super::{Tx, transaction};
-use crate::conflict::newer_storage;
+use crate::conflict::{newer_storage, serialization_failure};
 use crate::table_locks::{WeakLocks, is_shared};
 
 /// The committed catalog at a kept snapshot.
@@ -113,7 +113,8 @@ impl Tx {
     /// 0, unless it [has a newer catalog](Tx::has_newer_catalog). Its plans then hold for no other transaction, and no
     /// other one has this number.
     pub fn binding_number(&self) -> u64 {
-        self.kept_catalog().map_or(0, |kept| kept.number)
+        // A plan for the kept snapshot does not hold for the present, where DDL and its functions work.
+        self.kept_catalog().map_or(0, |kept| kept.number ^ (u64::from(self.txn.has_left_snapshot()) << 63))
     }
 
     /// The catalog that the system tables show, if that is not [`Tx::catalog`]. Their rows are read like any others.
@@ -196,18 +197,28 @@ impl Tx {
         if !self.may_differ_from_snapshot() {
             return Ok(None);
         }
+        let is_in_present = self.txn.has_left_snapshot();
         let nodes = if query.writes { query.nodes() } else { Vec::new() };
+        let reads_rows = !is_in_present
+            && nodes.iter().any(|node| matches!(node.kind, PlanKind::Scan(_) | PlanKind::LookupJoin { .. }));
         let mut changed = Vec::new();
         for table in self.tables_of(query) {
-            let is_written =
-                nodes.iter().any(|node| node.written_table().is_some_and(|it| it.id == table.id));
+            let writers =
+                || nodes.iter().filter(|node| node.written_table().is_some_and(|it| it.id == table.id));
+            let is_written = writers().next().is_some();
+            let makes_rows = writers().any(|node| !matches!(node.kind, PlanKind::Delete { .. }));
             let readable = match self.at_snapshot(&table) {
                 None => None,
+                Some(AtSnapshot::OtherStorage(_)) if is_in_present => None,
                 Some(AtSnapshot::OtherStorage(old)) => {
                     let readable = old.filter(|_| !is_written).and_then(|old| with_old_storage(&table, old));
                     Some(readable.ok_or_else(newer_storage)?)
                 }
-                Some(at) => without_newer_parts(&table, &at, is_written),
+                // Its new rows need the NOT NULL on which its reads must not rely.
+                Some(at) if makes_rows && reads_rows && self.has_newer_not_null(&table, &at) => {
+                    return Err(serialization_failure());
+                }
+                Some(at) => without_newer_parts(&table, &at, makes_rows),
             };
             // Layouts are cached by version.
             let renewed = readable.map(|it| TableDescriptor { version: self.stored.next_version(), ..it });
@@ -215,6 +226,12 @@ impl Tx {
         }
         let changed: Vec<_> = changed.iter().map(|(id, table)| (*id, Some(table))).collect();
         Ok((!changed.is_empty()).then(|| Arc::new(self.catalog.with_descriptors(&changed))))
+    }
+
+    /// Whether another transaction has made a column NOT NULL since the kept snapshot.
+    fn has_newer_not_null(&self, table: &TableDescriptor, at: &AtSnapshot<'_>) -> bool {
+        let committed = self.committed_catalog().table_by_id(table.id);
+        committed.is_some_and(|table| table.columns.iter().any(|column| at.may_lack_value(column)))
     }
 
     /// Before a statement runs: returns 40001 if it could write, lock or look up rows that the kept snapshot has in
