@@ -81,9 +81,9 @@ def test_a_wait_for_a_key_obeys_lock_timeout(pair):
         b.execute(ADD)
 
 
-def test_the_last_key_of_a_large_insert_is_waited_for(pair):
+def test_a_late_key_of_a_large_insert_is_waited_for(pair):
     a, b = pair
-    a.execute("BEGIN; INSERT INTO tags SELECT g, g FROM generate_series(1, 6000) g")
+    a.execute("BEGIN; INSERT INTO tags SELECT g, g FROM generate_series(1, 7000) g")
     b.execute("SET lock_timeout = '50ms'")
     for row in ("6000, 'new'", "0, '6000'"):
         with pytest.raises(errors.LockNotAvailable):
