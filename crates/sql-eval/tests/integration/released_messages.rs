@@ -8,13 +8,14 @@ use golden::messages::Recorded;
 use sql_eval::{Expr, Program, RowUpdate};
 
 /// Fields that were added later, with the values that released messages must give them.
-const LATER_FIELDS: [&str; 6] = [
+const LATER_FIELDS: [&str; 7] = [
     ", shards: None",
     ", collation: None",
     ", order: None",
     ", composite: None",
     ", internal_query: None",
     ", is_raised: false",
+    ", cause: Cause(None)",
 ];
 
 fn check<T: Wire + Debug>(recorded: &mut Recorded, kind: &str) {
