@@ -97,11 +97,7 @@ CREATE SEQUENCE shop.serial;
 CREATE FUNCTION shop.doubled(n int) RETURNS int RETURN doubled.n * 2;
 CREATE FUNCTION restock(amount int, wanted shop.size DEFAULT 'small') RETURNS int BEGIN ATOMIC
     INSERT INTO shop.item (id, stock, size, box) VALUES (1, amount, wanted, ROW(7))
-        ON CONFLICT (id) DO UPDATE SET stock = item.stock + excluded.stock;
-    UPDATE shop.item SET stock = shop.doubled(item.stock) WHERE size = 'small';
-    DELETE FROM shop.item WHERE item.stock > 1000 + nextval('shop.serial');
-    SELECT stock + width + cents FROM (SELECT stock, (box).width, cents FROM shop.item JOIN shop.price USING (id)) AS s;
-END;
+        ON CONFLICT (id) DO UPDATE SET stock = item.stock + excluded.stock; UPDATE shop.item SET stock = shop.doubled(item.stock) WHERE size = 'small'; DELETE FROM shop.item WHERE item.stock > 1000 + nextval('shop.serial'); SELECT stock + width + cents FROM (SELECT stock, (box).width, cents FROM shop.item JOIN shop.price USING (id)) AS s; END;
 CREATE VIEW widths AS SELECT * FROM (SELECT (box).width FROM shop.item) AS s;
 SELECT restock(1);
 ALTER TABLE shop.item RENAME stock TO held;

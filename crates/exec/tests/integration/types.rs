@@ -161,10 +161,13 @@ async fn a_change_that_breaks_a_view_or_a_key_is_refused() {
     let mut client = world.client().await;
     client.rows("CREATE TYPE pair AS (a int, b int); CREATE TABLE t (p pair)").await;
     client.rows("CREATE VIEW v AS SELECT (p).a FROM t; CREATE INDEX ON t (p)").await;
-    for change in ["RENAME ATTRIBUTE a TO c", "DROP ATTRIBUTE b", "ADD ATTRIBUTE c json"] {
+    for change in ["DROP ATTRIBUTE b", "ADD ATTRIBUTE c json"] {
         assert_eq!(client.code(&format!("ALTER TYPE pair {change}")).await, "0A000", "{change}");
     }
     assert_eq!(client.code("ALTER TYPE pair RENAME ATTRIBUTE b TO c").await, "00000");
+    // The view has stored which attribute it reads.
+    client.rows("INSERT INTO t VALUES (ROW(1, 2)); ALTER TYPE pair RENAME ATTRIBUTE a TO d").await;
+    assert_eq!(client.one("SELECT a FROM v").await, "1");
 }
 
 #[tokio::test]
