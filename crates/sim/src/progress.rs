@@ -24,9 +24,9 @@ use crate::journal::Journal;
 use crate::session::Session;
 use crate::time;
 
-/// The bound for one round of all probes at one node. Four times `--max-offset` is added to each bound, because new
-/// leaders, read leases and restarts wait for it.
-const ROUND_WITHIN: Duration = Duration::from_secs(20);
+/// A round of all probes at one node may take so much longer than its probes of rows. Four times `--max-offset` is added
+/// to each bound, because new leaders, read leases and restarts wait for it.
+const REST_OF_ROUND: Duration = Duration::from_secs(10);
 /// Between far nodes a round may take so many round trips more. The probes of all nodes queue for the same locks.
 const ROUND_TRIPS: u32 = 150;
 /// So long after the start of the fault, all broken connections have timed out.
@@ -55,7 +55,7 @@ pub fn check(
         journal: journal.clone(),
         rng: dice.rng.child(),
         rows_within: outage.serves_within + extra,
-        bound: ROUND_WITHIN + extra,
+        bound: outage.serves_within + REST_OF_ROUND + extra,
     };
     let all: Vec<Prober> = (0..dice.count).map(prober).collect();
     let at_victim = all[victim].clone();

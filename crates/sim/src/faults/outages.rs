@@ -102,7 +102,8 @@ const OUTAGES: &[Outage] = &[
     outage("turncoat", |dice| again::draw(turncoat::draw, Then::Stay, dice), Returns),
     outage("fast-leader", |dice| again::draw(fast_leader::draw, Then::Stay, dice), Returns),
     // One of the other nodes is down for the first 6 s.
-    outage("understudy", |dice| again::draw(understudy::draw, Then::Stay, dice), Wavers).within(20),
+    // The first round begins up to 6 s before the cut, while one of the nodes that must serve is still down.
+    outage("understudy", |dice| again::draw(understudy::draw, Then::Stay, dice), Wavers).within(6 + 20),
     outage("lone-learner", lone_learner::draw, Wavers),
     outage("region-cut", lost_region::draw_cut, Returns),
     outage("region-kill", lost_region::draw_kill, Lost),
