@@ -793,7 +793,9 @@ impl Network {
         // The versions of a node do not change any more once its newest one is active.
         let may_change = answer.versions.active < answer.versions.newest;
         let versions = (may_change && version > Version::INITIAL).then_some(versions);
-        let _incoming = (!only_pings).then(|| shared.routes.accept(from.node));
+        // SN6. A node without such a connection is mute, and RE2 does not count it as live either.
+        let carries_calls = !only_pings || crate::planted::on(crate::planted::Bug::WithdrawnNodeIsLive);
+        let _incoming = carries_calls.then(|| shared.routes.accept(from.node));
         let caller = Caller { entry: &from, version, latest, for_pings: is_withdrawn || only_pings };
         let serving = crate::server_conn::run(shared.clone(), caller, versions, stream);
         tokio::select! {
