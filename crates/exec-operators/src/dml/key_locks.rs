@@ -133,6 +133,12 @@ pub(super) async fn lock(table: &TableDescriptor, mut keys: Vec<Key>, cx: &mut C
     cx.tx.strengthen_locks(&keys, lock).await
 }
 
+async fn lock_and_note(table: &TableDescriptor, keys: Vec<Key>, cx: &mut Cx<'_>) -> Result<()> {
+    lock(table, keys.clone(), cx).await?;
+    note_locked(keys, cx);
+    Ok(())
+}
+
 /// [`build_target`] for UPDATE. It also returns the lock that the caller takes on rows that are not locked yet.
 pub(super) fn build_updated<'p>(
     plan: &'p Plan,
@@ -237,15 +243,13 @@ impl Operator for KeyChanges<'_> {
                 };
                 base::sometimes!("an update freed its weak locks before it waited for strong ones");
                 cx.tx.undo_lock_trial(trial).await;
-                lock(self.table, keys.clone(), cx).await?;
-                note_locked(keys, cx);
+                lock_and_note(self.table, keys, cx).await?;
                 self.input = build_target(self.plan, self.table, RowLock::NoKeyUpdate).0;
             }
             let Some(batch) = self.input.next(cx).await? else { return Ok(None) };
             let keys = self.changed(&batch, cx)?;
             if !keys.is_empty() {
-                lock(self.table, keys.clone(), cx).await?;
-                note_locked(keys, cx);
+                lock_and_note(self.table, keys, cx).await?;
             }
             Ok(Some(batch))
         })
