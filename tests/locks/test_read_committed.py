@@ -253,3 +253,15 @@ a: BEGIN; UPDATE t SET id = {new}
 b: UPDATE t SET n = 1 WHERE id IN ({", ".join(map(str, range(1, 3001)))}) RETURNING id, n
 a: COMMIT"""
     assert play(levels, steps).endswith(f"b goes on\n    {new}|1\n    UPDATE 1\n")
+
+
+def test_a_cursor_lacks_a_commit_that_follows_its_declare_at_once(urls):
+    """The commit lay in the uncertainty interval of the cursor, so the first FETCH moved the snapshot past it."""
+    with psycopg.connect(urls[0], autocommit=True) as writer, psycopg.connect(urls[1], autocommit=True) as reader:
+        writer.execute("CREATE TABLE t (id int PRIMARY KEY)")
+        reader.execute("SET isolation_levels = 'postgresql'")
+        for count in range(20):
+            reader.execute("BEGIN; DECLARE c CURSOR FOR SELECT count(*) FROM t")
+            writer.execute("INSERT INTO t VALUES (%s)", [count])
+            assert value(reader, "FETCH c") == count
+            reader.execute("COMMIT")

@@ -4,6 +4,7 @@
 //! conflict travels in its error, see [`conflict_of`].
 
 mod checks;
+mod cursor_rows;
 mod deferred;
 mod move_notes;
 mod postponed;
@@ -69,6 +70,8 @@ pub struct Writes {
     has_reinserted: bool,
     /// See [`Tx::begin_move`].
     moved_rows: usize,
+    /// See [`Tx::watch_own_moves`].
+    has_cursor: bool,
 }
 
 /// The result of an operation with locks. A failed wait is a lock timeout.

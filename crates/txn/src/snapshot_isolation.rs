@@ -26,12 +26,23 @@ use crate::transaction::Transaction;
 use crate::view::{Pin, ReadMode, Snapshot};
 
 impl Transaction {
-    /// Takes the snapshot for all further statements of a READ COMMITTED transaction. It lies above all acknowledged
-    /// commits, and so needs no uncertainty interval (SI1). `is_alone` says that the cluster has no other clock.
+    /// Takes an [exact](Transaction::take_exact_snapshot) snapshot for all further statements of a READ COMMITTED
+    /// transaction (SI1).
     ///
     /// # Errors
     /// If the node's clock has failed.
     pub async fn keep_snapshot(&mut self, is_alone: bool) -> Result<(), Error> {
+        self.take_exact_snapshot(is_alone).await?;
+        self.set_keeps_snapshot(true);
+        Ok(())
+    }
+
+    /// Under READ COMMITTED: gives a statement that has read nothing yet a snapshot above all acknowledged commits. It
+    /// needs no uncertainty interval, so no later commit gets into it. `is_alone`: the cluster has no other clock.
+    ///
+    /// # Errors
+    /// If the node's clock has failed.
+    pub async fn take_exact_snapshot(&mut self, is_alone: bool) -> Result<(), Error> {
         let is_exact =
             is_alone || planted::on(Bug::SnapshotWithoutRound) || self.coordinator.pass_all_commits().await?;
         self.next_statement();
@@ -40,7 +51,6 @@ impl Transaction {
         let read_ts = self.coordinator.clock.wait_now().await?;
         self.set_snapshot(Snapshot { read_ts, limit: read_ts });
         self.view.limit = Some(read_ts);
-        self.set_keeps_snapshot(true);
         Ok(())
     }
 

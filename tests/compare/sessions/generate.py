@@ -135,8 +135,8 @@ class Generator:
             body[1:2] = ["SAVEPOINT s", body[1], "ROLLBACK TO s"]
         if rng.random() < (0.7 if is_snapshot and self.has_migration else 0.15):
             before, after = rng.choice(sql.CURSORS + (2 * [sql.SAME_SNAPSHOT] if is_snapshot else []))
-            if self.schema.is_partitioned or any("SET id" in statement for statement in body):
-                # docs/sql/compatibility.md: it works with neither.
+            if self.schema.is_partitioned:
+                # docs/sql/compatibility.md: it is refused there.
                 after = [statement for statement in after if "CURRENT OF" not in statement]
             body = [*before, *(beside_cursor(statement) for statement in body), *after]
         elif is_snapshot and rng.random() < 0.5:

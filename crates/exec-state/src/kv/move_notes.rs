@@ -43,7 +43,7 @@ impl Note {
     }
 
     /// The step and the note in what follows [`keys::moved_row`]. Below cluster version 8 nothing follows.
-    fn decode(mut rest: &[u8]) -> Option<(u64, Note)> {
+    pub fn decode(mut rest: &[u8]) -> Option<(u64, Note)> {
         let (step, kind) = (take_u64(&mut rest).ok()?, take_u8(&mut rest).ok()?);
         if kind == REPLACED {
             return Some((step, Note::Replaced));

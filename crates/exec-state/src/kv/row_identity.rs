@@ -101,8 +101,8 @@ impl Tx {
             return Ok(false);
         }
         self.writes.has_reinserted = true;
-        if self.writes.moved_rows > 0 && self.all_nodes_follow_notes() {
-            // The deleted row may be one that has moved here.
+        if (self.writes.moved_rows > 0 || self.writes.has_cursor) && self.all_nodes_follow_notes() {
+            // The deleted row may be one that has moved here, or one that a cursor is on.
             self.txn.delete(Note::Replaced.key(key, self.writes.count))?;
         }
         Ok(true)

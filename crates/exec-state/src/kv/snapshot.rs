@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use proto::BoxFuture;
 use txn::SnapshotRule;
 
+use crate::node::Node;
 use crate::state::{CatalogQueries, Tx};
 
 /// The read timestamp of a transaction, with what its functions have done with it.
@@ -52,6 +53,15 @@ impl Tx {
         self.snapshot.is_shown.store(false, Ordering::Relaxed);
         self.reads.is_fresh = rule != SnapshotRule::Moving || self.txn.read_ts().is_none();
         Ok(self.txn.begin_statement()?)
+    }
+
+    /// A cursor reads long after DECLARE has returned. With an uncertainty interval, its snapshot would take in commits
+    /// that the client knows to be later (RC1). But no client should wait for a distant region to rule that out.
+    pub async fn take_cursor_snapshot(&mut self, node: &Node) -> Result<()> {
+        if self.txn.rules().snapshot == SnapshotRule::PerStatement && !node.env.topology().is_distant() {
+            self.txn.take_exact_snapshot(node.is_sole_gateway()).await?;
+        }
+        Ok(())
     }
 
     /// After the statement that has exported the snapshot: the work that keeps later commits out of it (T1a).

@@ -438,6 +438,7 @@ impl<'a> Frame<'a> {
                 rows.keep();
             }
             portal.suspend(self.session.tx.as_mut());
+            portal.watch_own_moves(self.session.tx.as_mut());
             portal.savepoints = self.session.parts()?.0.savepoints.len();
             (portal.name, portal.declared, portal.logged) = (Some(name.to_owned()), true, true);
             portal.created = self.session.node.now();

@@ -220,6 +220,8 @@ pub(super) struct Portal {
     pub as_of_tx: Option<Box<Tx>>,
     /// Which of its transaction's writes it sees, if not the same as the next statement.
     pub sees: Option<StatementMark>,
+    /// For a cursor: see [`Tx::watch_own_moves`].
+    pub first_unseen_step: u64,
     /// The number of savepoints when it was made. A rollback to one of them removes the portal.
     pub savepoints: usize,
     /// The log of the transaction contains the step that made it.
@@ -271,6 +273,7 @@ impl Portal {
             progress: Progress::New,
             as_of_tx: None,
             sees: None,
+            first_unseen_step: 0,
             savepoints: 0,
             logged: false,
             created: 0,
@@ -346,6 +349,15 @@ impl Portal {
             && rows.is_running()
         {
             self.sees = Some(tx.txn.mark_statement());
+        }
+    }
+
+    /// A cursor opens: WHERE CURRENT OF must find its rows after later statements have changed their keys.
+    pub fn watch_own_moves(&mut self, tx: Option<&mut Tx>) {
+        if let (Progress::Open(rows), Some(tx)) = (&self.progress, tx)
+            && rows.key_width() > 0
+        {
+            self.first_unseen_step = tx.watch_own_moves();
         }
     }
 

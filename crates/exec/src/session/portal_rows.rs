@@ -234,7 +234,7 @@ impl PortalRows {
         self.row().map(|_| &self.key[..])
     }
 
-    fn key_width(&self) -> usize {
+    pub fn key_width(&self) -> usize {
         self.bound.query.as_ref().map_or(0, |query| query.root.cursor_keys().len())
     }
 

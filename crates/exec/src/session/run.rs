@@ -337,6 +337,9 @@ impl Session {
                     Some(mark) => tx.txn.resume_statement(mark),
                     None => tx.begin_statement()?,
                 }
+                if kind == StatementKind::Declare && !self.autocommit {
+                    boxed(tx.take_cursor_snapshot(&self.node)).await?;
+                }
                 if tx.has_moved() {
                     Box::pin(tx.follow_catalog()).await?;
                 }
@@ -431,7 +434,7 @@ impl Session {
         {
             listed.count_custom_plan();
         }
-        self.pass_cursors(&query, portal, &state);
+        self.pass_cursors(&query, portal, &state)?;
         let mut running = Running::new(query.clone());
         let tag = Tag::Counted(kind.command_tag());
         if !query.writes || is_locking_select(kind) {

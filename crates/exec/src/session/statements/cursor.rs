@@ -4,10 +4,9 @@
 use std::sync::Arc;
 
 use datum::error::sqlstate;
-use datum::{Batch, Datum, Error, Result};
-use exec_operators::{Running, StatementState, TxHandle};
+use datum::{Batch, Error, Result};
+use exec_operators::{Running, TxHandle};
 use exec_state::api::{Completion, Field, Format};
-use exec_state::state::{CursorPosition, OpenPortal};
 use sql::StatementKind;
 use sql::plan::{Cte, PlanKind, Query};
 use sql::statement::FetchDirection;
@@ -144,7 +143,7 @@ impl Session {
         let memory = Some(Arc::new(self.reserve_portal(portal)?));
         let state = self.statement_state(portal.params.clone())?;
         let query = self.plan_for(Arc::new(query.clone()), &Default::default(), &state)?;
-        self.pass_cursors(&query, portal, &state);
+        self.pass_cursors(&query, portal, &state)?;
         let (mut sees, mut savepoints) = (None, 0);
         if let Some(tx) = &mut self.tx {
             tx.add_plan_reads(&query);
@@ -171,7 +170,7 @@ impl Session {
         if scroll {
             rows.keep();
         }
-        let cursor = Portal {
+        let mut cursor = Portal {
             name: Some(name.to_owned()),
             progress: Progress::Open(Box::new(rows)),
             memory,
@@ -185,6 +184,7 @@ impl Session {
             hold: if hold { Hold::AtCommit } else { Hold::No },
             ..Portal::new(portal.prepared.clone(), portal.params.clone(), Vec::new())
         };
+        cursor.watch_own_moves(self.tx.as_mut());
         self.portals.insert(name.to_owned(), cursor);
         Ok(())
     }
@@ -393,28 +393,6 @@ impl Session {
             portal.progress = Progress::Failed;
         }
     }
-
-    /// Passes the open cursors to a query that reads pg_cursors.
-    pub(in crate::session) fn pass_cursors(&self, query: &Query, running: &Portal, state: &StatementState) {
-        let table = system_views::PG_CURSORS_ID;
-        if !query.depends_on.iter().any(|(id, _)| *id == table) {
-            return;
-        }
-        let tell = |portal: &Portal| {
-            Some(OpenPortal {
-                name: portal.name.clone()?,
-                statement: portal.prepared.as_sent().to_owned(),
-                hold: portal.hold != Hold::No,
-                binary: portal.binary,
-                scroll: portal.scroll,
-                position: position(portal),
-                created: if portal.created == 0 { state.session.statement_ts } else { portal.created },
-            })
-        };
-        let mut portals: Vec<OpenPortal> = self.portals.values().chain([running]).filter_map(tell).collect();
-        portals.sort_by(|a, b| a.name.cmp(&b.name));
-        *state.session.portals.lock() = portals;
-    }
 }
 
 /// A cursor that is being moved.
@@ -452,19 +430,5 @@ impl Scan<'_> {
         }
         self.rows.rewind();
         Ok(())
-    }
-}
-
-/// The row that a portal is on, for WHERE CURRENT OF.
-fn position(portal: &Portal) -> CursorPosition {
-    match &portal.progress {
-        Progress::Open(rows) if portal.declared && !portal.is_held() => {
-            let keys = rows.bound.query.iter().flat_map(|query| query.root.cursor_keys());
-            CursorPosition::Keys(
-                keys.filter_map(|key| key.origin).collect(),
-                rows.key().map(<[Datum]>::to_vec),
-            )
-        }
-        _ => CursorPosition::Untracked,
     }
 }

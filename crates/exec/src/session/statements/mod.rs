@@ -3,6 +3,7 @@
 pub(super) mod backup_names;
 pub(super) mod connection_test;
 pub(super) mod cursor;
+mod cursor_positions;
 pub(super) mod explain;
 pub(super) mod function_call;
 pub(super) mod job_request;
