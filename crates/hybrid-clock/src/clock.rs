@@ -7,6 +7,9 @@
 //!   - no timestamp given out or heard is above the persisted bound (T12);
 //!   - no remote timestamp moves the clock more than `max_offset` ahead of the physical one.
 //!
+//! A timestamp below the known limit takes no lock: the module `last` says why the invariants hold then. All others, and
+//! each change of the bound, take the mutex.
+//!
 //! The clock itself never waits for a disk. One task of the node stores a new bound well before the old one is reached:
 //!
 //! ```text
@@ -26,6 +29,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use crate::bound::{Bound, BoundError, NearBound, UpperBound, Uptime};
+use crate::last::LastTimestamp;
 use crate::offset::Offset;
 use crate::timestamp::Timestamp;
 
@@ -126,19 +130,18 @@ struct Inner {
     physical: Arc<dyn PhysicalTime>,
     store: Arc<dyn UpperBound>,
     options: Options,
+    last: LastTimestamp,
     state: Mutex<State>,
     /// Held while a bound is stored; [`Inner::state`] is free meanwhile. `true` after [`Clock::stop`].
     storing: Mutex<bool>,
 }
 
 struct State {
-    /// The last timestamp given out or heard.
-    last: Timestamp,
     /// What is durable.
     stored: Bound,
     /// What is being stored, or may have been stored by an attempt that failed. Both bounds hold until that is known.
     pending: Option<Bound>,
-    /// What both bounds allowed when they were last compared with the uptime.
+    /// What both bounds allowed when they were last compared with the uptime. Revoke the headroom before lowering it.
     limit: Timestamp,
     /// The bound as it was at the start: what earlier runs may have given out.
     earlier: Timestamp,
@@ -193,7 +196,6 @@ impl Clock {
         let stored = store.load().map_err(Error::Bound)?.unwrap_or(Bound::fixed(Timestamp::ZERO));
         let earlier = stored.at(physical.uptime());
         let state = State {
-            last: earlier,
             stored,
             pending: None,
             limit: earlier,
@@ -206,7 +208,9 @@ impl Clock {
             waiting: Vec::new(),
             extending: None,
         };
-        let inner = Inner { physical, store, options, state: Mutex::new(state), storing: Mutex::new(false) };
+        let last = LastTimestamp::new(earlier);
+        let inner =
+            Inner { physical, store, options, last, state: Mutex::new(state), storing: Mutex::new(false) };
         Ok(Clock(Arc::new(inner)))
     }
 
@@ -277,30 +281,46 @@ impl Clock {
     /// A timestamp above every one given out or heard before. Never blocks.
     pub fn now(&self) -> Result<Timestamp, Error> {
         let physical = Timestamp::new(self.physical(), 0);
-        self.0.now(&mut self.0.lock(), physical)
+        match self.0.last.try_next(physical) {
+            Some(next) => Ok(next),
+            None => self.0.now(&mut self.0.lock(), physical),
+        }
     }
 
     /// [`Clock::now`] that waits while the disk has not stored the next bound.
     pub async fn wait_now(&self) -> Result<Timestamp, Error> {
-        self.wait(|clock, state| clock.now(state, Timestamp::new(clock.physical.nanos(), 0))).await
+        poll_fn(|cx: &mut Context<'_>| {
+            let physical = Timestamp::new(self.physical(), 0);
+            match self.0.last.try_next(physical) {
+                Some(next) => Poll::Ready(Ok(next)),
+                None => self.poll_locked(cx, |state| self.0.now(state, physical)),
+            }
+        })
+        .await
     }
 
     /// The last timestamp given out or heard: below whatever [`Clock::now`] will give.
     pub fn last(&self) -> Timestamp {
-        self.0.lock().last
+        self.0.last.get()
     }
 
     /// Learns a timestamp that came with a message: later ones will be above it. Refuses, and forgets, one that is
     /// more than `max_offset` ahead of the physical clock (T12). Never blocks.
     pub fn update(&self, remote: Timestamp) -> Result<(), Error> {
         self.check(remote)?;
+        if self.0.last.try_raise(remote) {
+            return Ok(());
+        }
         self.0.update(&mut self.0.lock(), remote)
     }
 
     /// [`Clock::update`] that waits while the disk has not stored the next bound.
     pub async fn wait_update(&self, remote: Timestamp) -> Result<(), Error> {
         self.check(remote)?;
-        self.wait(|clock, state| clock.update(state, remote)).await
+        if self.0.last.try_raise(remote) {
+            return Ok(());
+        }
+        poll_fn(|cx: &mut Context<'_>| self.poll_locked(cx, |state| self.0.update(state, remote))).await
     }
 
     fn check(&self, remote: Timestamp) -> Result<(), Error> {
@@ -312,23 +332,22 @@ impl Clock {
         Ok(())
     }
 
-    async fn wait<T>(
+    /// The attempt and the registration of the waker share the mutex, so [`Clock::extended`] cannot come between them.
+    fn poll_locked<T>(
         &self,
-        mut attempt: impl FnMut(&Inner, &mut State) -> Result<T, Error>,
-    ) -> Result<T, Error> {
-        poll_fn(|cx: &mut Context<'_>| {
-            let state = &mut *self.0.lock();
-            match attempt(&self.0, state) {
-                Err(Error::Behind) => {
-                    if !state.waiting.iter().any(|waker| waker.will_wake(cx.waker())) {
-                        state.waiting.push(cx.waker().clone());
-                    }
-                    Poll::Pending
+        cx: &Context<'_>,
+        attempt: impl FnOnce(&mut State) -> Result<T, Error>,
+    ) -> Poll<Result<T, Error>> {
+        let state = &mut *self.0.lock();
+        match attempt(state) {
+            Err(Error::Behind) => {
+                if !state.waiting.iter().any(|waker| waker.will_wake(cx.waker())) {
+                    state.waiting.push(cx.waker().clone());
                 }
-                done => Poll::Ready(done),
+                Poll::Pending
             }
-        })
-        .await
+            done => Poll::Ready(done),
+        }
     }
 
     /// For promises about the future, such as leases. Returns up to which timestamp, at most `ts`, a later run of this node
@@ -366,8 +385,10 @@ impl Clock {
         let uptime = self.0.physical.uptime();
         let physical = Timestamp::new(self.physical(), 0);
         let state = &mut *self.0.lock();
+        // The new bound may be lower than the old one, and must cover all that was given out.
+        let last = self.0.last.revoke();
         // What the clock may be asked for next; a message may come with a later timestamp.
-        let want = physical.max(state.last).max(state.wanted.unwrap_or_default());
+        let want = physical.max(last).max(state.wanted.unwrap_or_default());
         let near = want.max(physical.add(self.0.options.max_offset));
         let ahead = self.0.bound_ahead(state.slowest_sync);
         // The uptime and the physical clock differ in rate, and the second one can be set.
@@ -422,7 +443,7 @@ impl Clock {
         let last = {
             let state = &mut *self.0.lock();
             // What this run did not give out, an earlier one may have.
-            let last = state.last.max(state.earlier);
+            let last = self.0.last.revoke().max(state.earlier);
             state.limit = last;
             last
         };
@@ -439,16 +460,24 @@ impl Clock {
 
 impl Inner {
     fn now(&self, state: &mut State, physical: Timestamp) -> Result<Timestamp, Error> {
-        let next = state.last.next().max(physical);
+        // Another thread may have granted headroom meanwhile. To revoke it would send all others to the mutex again.
+        if let Some(next) = self.last.try_next(physical) {
+            return Ok(next);
+        }
+        let next = self.last.revoke().next().max(physical);
         self.allow(state, next)?;
-        state.last = next;
+        self.last.grant(next, state.limit);
         Ok(next)
     }
 
     fn update(&self, state: &mut State, remote: Timestamp) -> Result<(), Error> {
+        if self.last.try_raise(remote) {
+            return Ok(());
+        }
+        let last = self.last.revoke();
         // T12: this node may serve at this timestamp and pass it on, so a later run must not start below it.
         self.allow(state, remote)?;
-        state.last = state.last.max(remote);
+        self.last.grant(last.max(remote), state.limit);
         Ok(())
     }
 
@@ -470,7 +499,11 @@ impl Inner {
     fn raise_limit(&self, state: &mut State) {
         let uptime = self.physical.uptime();
         let pending = state.pending.map_or(Timestamp::MAX, |bound| bound.at(uptime));
-        state.limit = state.stored.at(uptime).min(pending);
+        let limit = state.stored.at(uptime).min(pending);
+        if limit < state.limit {
+            self.last.revoke();
+        }
+        state.limit = limit;
     }
 
     fn bound_ahead(&self, slowest_sync: Duration) -> Duration {

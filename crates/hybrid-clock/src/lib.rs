@@ -11,6 +11,7 @@
 
 mod bound;
 mod clock;
+mod last;
 mod offset;
 mod timestamp;
 

@@ -405,6 +405,49 @@ fn t12_a_promise_is_kept_by_the_next_run() {
 }
 
 #[test]
+fn t12_threads_stay_in_order_and_below_the_bound_while_the_clock_steps() {
+    let world = World::at(100);
+    let clock = world.start();
+    let newest = Mutex::new(Timestamp::ZERO);
+    let extending = Mutex::new(());
+    let seen = Mutex::new(Vec::new());
+    let work = || {
+        let mut mine = Vec::new();
+        for round in 0..5000_u32 {
+            if round.is_multiple_of(50) {
+                let _one = extending.lock().unwrap();
+                world.pass(SECOND);
+                // Most of these steps go forward, beyond the near bound.
+                let back = if round.is_multiple_of(200) { 5 * SECOND } else { 0 };
+                world.set(world.physical() + 2 * SECOND - back);
+                clock.extend().unwrap();
+            }
+            let mut floor = *newest.lock().unwrap();
+            let remote = Timestamp::new(world.physical() + MS, round);
+            if clock.update(remote).is_ok() {
+                floor = floor.max(remote);
+            }
+            let Ok(now) = clock.now() else { continue };
+            assert!(floor < now && now <= clock.last());
+            assert!(now <= world.bound());
+            *newest.lock().unwrap() = now;
+            mine.push(now);
+        }
+        assert!(mine.is_sorted());
+        seen.lock().unwrap().extend(mine);
+    };
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(work);
+        }
+    });
+    let mut seen = seen.into_inner().unwrap();
+    seen.sort();
+    assert!(seen.windows(2).all(|pair| pair[0] < pair[1]));
+    assert!(clock.stop().unwrap() >= *seen.last().unwrap());
+}
+
+#[test]
 fn threads_never_get_the_same_timestamp() {
     let world = World::at(100);
     let clock = world.start();
