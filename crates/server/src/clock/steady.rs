@@ -14,7 +14,7 @@
 //! [`super::steps`] decides when the node follows a step.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
 use std::time::Duration;
 
 use base::env::PhysicalClock;
@@ -35,6 +35,8 @@ const JITTER: Duration = Duration::from_millis(1);
 const READ_ATTEMPTS: usize = 10;
 /// After this node has followed a step, the others have so long to do the same.
 const OTHERS_FOLLOW_WITHIN: Duration = Duration::from_secs(10);
+/// In place of a boot time: readers must lock the state.
+const NEEDS_LOCK: i64 = i64::MIN;
 
 /// The time of this node.
 pub struct SteadyClock {
@@ -43,6 +45,10 @@ pub struct SteadyClock {
     /// The length of a leader's lease.
     lease: Duration,
     state: RwLock<State>,
+    /// [`State::boot_time`] while the correction is zero, otherwise [`NEEDS_LOCK`]. Each writer of the state sets it last,
+    /// under the lock. So a reader gets what it would have got from the lock just before or just after that writer, and
+    /// one that sees the boot time after a step also sees the step in `steps_forward` (CL4).
+    uncorrected_boot_time: AtomicI64,
     /// The number of large steps forward that the node has not followed at once.
     steps_forward: AtomicU32,
 }
@@ -65,6 +71,7 @@ impl SteadyClock {
             small_step: SMALL_STEP + max_offset * 2,
             lease: replica::Config::default().lease,
             state: RwLock::default(),
+            uncorrected_boot_time: AtomicI64::new(NEEDS_LOCK),
             steps_forward: AtomicU32::new(0),
         }
     }
@@ -90,6 +97,7 @@ impl SteadyClock {
         let mut state = self.state.write();
         if state.boot_time.is_none() && !planted::on(Bug::FollowClockStep) {
             state.boot_time = self.read_machine().1;
+            self.publish(&state);
         }
     }
 
@@ -99,7 +107,9 @@ impl SteadyClock {
 
     /// Sets the time of a node that starts.
     pub(super) fn set_correction(&self, correction: i128) {
-        self.state.write().correction = correction;
+        let mut state = self.state.write();
+        state.correction = correction;
+        self.publish(&state);
     }
 
     /// Whether the node does not follow a step of so many nanoseconds at once.
@@ -123,12 +133,16 @@ impl SteadyClock {
         if state.correction == correction && SteadyClock::can_follow(correction) {
             state.correction = 0;
             state.followed = Some((correction, self.machine.monotonic()));
+            self.publish(&state);
         }
     }
 
     /// The machine's wall clock, and the correction for it.
     fn read(&self) -> (u64, i128) {
-        let state = *self.state.read();
+        let state = match self.uncorrected_boot_time.load(Ordering::SeqCst) {
+            NEEDS_LOCK => *self.state.read(),
+            nanos => State { boot_time: Some(i128::from(nanos)), ..State::default() },
+        };
         let wall = self.machine.wall();
         let Some(before) = state.boot_time else { return (wall, state.correction) };
         match self.machine.uptime() {
@@ -137,6 +151,13 @@ impl SteadyClock {
             }
             _ => (wall, state.correction),
         }
+    }
+
+    /// Ends each change of the state.
+    fn publish(&self, state: &State) {
+        let uncorrected = state.boot_time.filter(|_| state.correction == 0);
+        let nanos = uncorrected.and_then(|nanos| i64::try_from(nanos).ok());
+        self.uncorrected_boot_time.store(nanos.unwrap_or(NEEDS_LOCK), Ordering::SeqCst);
     }
 
     #[cold]
@@ -154,6 +175,7 @@ impl SteadyClock {
                 self.steps_forward.fetch_add(1, Ordering::SeqCst);
             }
         }
+        self.publish(&state);
         (wall, state.correction)
     }
 
@@ -319,5 +341,15 @@ mod tests {
             clock.follow(clock.correction());
             assert_eq!(shown(&clock), expected);
         }
+    }
+
+    #[test]
+    fn cl4_each_thread_that_reads_after_a_step_finds_the_leases_ended() {
+        let (_, clock) = stepped(DAY);
+        std::thread::scope(|scope| {
+            for _ in 0..4 {
+                scope.spawn(|| assert_eq!((shown(&clock), clock.monotonic()), (0, clock.lease)));
+            }
+        });
     }
 }
