@@ -21,6 +21,7 @@ pub mod percent;
 pub mod planted;
 pub mod read_sources;
 pub mod round_trips;
+pub mod shards;
 pub mod thresholds;
 pub mod topology;
 pub mod trace;
