@@ -141,7 +141,7 @@ impl Env {
         self.system_rng.as_ref().unwrap_or(&self.rng)
     }
 
-    /// The random number generator of this environment. Its seed has only 64 bits, so it must not make secrets.
+    /// The random number generator of this environment. Its state lies in the process, so it must not make secrets.
     pub fn rng(&self) -> &Rng {
         &self.rng
     }
@@ -222,6 +222,8 @@ enum Source {
     Seeded(Arc<Mutex<ChaCha12Rng>>),
     /// Each draw asks the operating system, so the process has no state that could leak or be copied.
     System,
+    /// Each thread has a generator of its own, which the operating system seeds. So a draw takes no lock.
+    PerThread,
 }
 
 impl Rng {
@@ -230,11 +232,11 @@ impl Rng {
         Rng(Source::Seeded(Arc::new(Mutex::new(ChaCha12Rng::seed_from_u64(seed)))))
     }
 
-    /// A new generator, seeded from this one. The child of the system's generator is the system's generator.
+    /// A new generator, seeded from this one. A generator without a seed is its own child.
     pub fn child(&self) -> Rng {
         match self.0 {
             Source::Seeded(_) => Rng::new(self.next_u64()),
-            Source::System => self.clone(),
+            Source::System | Source::PerThread => self.clone(),
         }
     }
 
@@ -270,6 +272,7 @@ impl Rng {
             Source::Seeded(stream) => from(&mut *stream.lock()),
             // The system's generator does not fail once it has worked, and `os::env` has used it.
             Source::System => from(&mut rand::TryRngCore::unwrap_err(OsRng)),
+            Source::PerThread => from(&mut rand::rng()),
         }
     }
 }
@@ -285,5 +288,12 @@ mod tests {
         assert_ne!(secret(real()), secret(real()));
         let simulated = || Env::new(Arc::new(os::OsClock::new()), 1, Blocking::Inline);
         assert_eq!(secret(simulated()), secret(simulated()));
+    }
+
+    #[test]
+    fn threads_of_a_real_process_draw_different_numbers() {
+        let env = os::env().child();
+        let draw = || std::thread::scope(|scope| scope.spawn(|| env.rng().next_u128()).join().unwrap());
+        assert_ne!(draw(), draw());
     }
 }

@@ -137,5 +137,5 @@ impl Listener for TcpListener {
 pub fn env() -> Env {
     let seed = rand::random::<u64>();
     let seeded = Env::new(Arc::new(OsClock::new()), seed, Blocking::Pool).with_net(Arc::new(Tcp));
-    Env { system_rng: Some(Rng(Source::System)), ..seeded }
+    Env { rng: Rng(Source::PerThread), system_rng: Some(Rng(Source::System)), ..seeded }
 }
