@@ -111,6 +111,9 @@ impl Reservation {
     /// # Errors
     /// If that would exceed a budget. Earlier bytes stay reserved.
     pub fn grow(&mut self, bytes: u64) -> Result<(), OutOfMemory> {
+        if bytes == 0 {
+            return Ok(());
+        }
         self.account.add(bytes)?;
         self.bytes += bytes;
         Ok(())
@@ -119,6 +122,10 @@ impl Reservation {
     /// Releases `bytes`, or all if fewer are reserved.
     pub fn shrink(&mut self, bytes: u64) {
         let bytes = bytes.min(self.bytes);
+        // Many reservations stay empty. They must not write to the root, which all cores share.
+        if bytes == 0 {
+            return;
+        }
         self.account.sub(bytes);
         self.bytes -= bytes;
     }
