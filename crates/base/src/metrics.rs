@@ -1,6 +1,7 @@
 //! Metrics and their registry, which renders them in Prometheus' text format.
 //!
-//! Declare a metric next to the code that it measures and register it once. An update is one atomic add.
+//! Declare a metric next to the code that it measures and register it once. An update takes no lock. Counters and
+//! histograms add to the shard of their thread.
 //!
 //! Register a name without a prefix: it is rendered as `holdfast_NAME`. Follow Prometheus' conventions (seconds and
 //! bytes, `_total` for counters), and add a row to `docs/reference/metrics.md`.
@@ -16,9 +17,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::shards::Sharded;
+
 /// A value that only grows.
 #[derive(Clone, Default, Debug)]
-pub struct Counter(Arc<AtomicU64>);
+pub struct Counter(Arc<Sharded<AtomicU64>>);
 
 impl Counter {
     /// Adds one.
@@ -27,16 +30,21 @@ impl Counter {
     }
     /// Adds `by`.
     pub fn add(&self, by: u64) {
-        self.0.fetch_add(by, Ordering::Relaxed);
+        self.0.local().fetch_add(by, Ordering::Relaxed);
     }
     /// Raises the value to a total that is counted elsewhere.
     pub fn raise_to(&self, total: u64) {
-        self.0.fetch_max(total, Ordering::Relaxed);
+        let others = sum_of(self.0.iter().skip(1));
+        self.0.first().fetch_max(total.saturating_sub(others), Ordering::Relaxed);
     }
     /// The value.
     pub fn get(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
+        sum_of(self.0.iter())
     }
+}
+
+fn sum_of<'a>(cells: impl Iterator<Item = &'a AtomicU64>) -> u64 {
+    cells.map(|cell| cell.load(Ordering::Relaxed)).fold(0, u64::wrapping_add)
 }
 
 /// A value that can grow and shrink.
@@ -77,14 +85,14 @@ const BUCKETS: usize = 24;
 
 #[derive(Default, Debug)]
 struct HistogramCells {
-    buckets: [AtomicU64; BUCKETS],
-    count: AtomicU64,
+    /// The last one has no upper end.
+    buckets: [AtomicU64; BUCKETS + 1],
     sum_nanos: AtomicU64,
 }
 
 /// Counts durations in buckets, each twice as wide as the one before, from 1 µs to 8 s.
 #[derive(Clone, Default, Debug)]
-pub struct Histogram(Arc<HistogramCells>);
+pub struct Histogram(Arc<Sharded<HistogramCells>>);
 
 impl Histogram {
     /// Counts one duration.
@@ -92,15 +100,13 @@ impl Histogram {
         let nanos = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
         let micros = nanos.div_ceil(1000).max(1);
         let bucket = (64 - (micros - 1).leading_zeros() as usize).min(BUCKETS);
-        if let Some(cell) = self.0.buckets.get(bucket) {
-            cell.fetch_add(1, Ordering::Relaxed);
-        }
-        self.0.count.fetch_add(1, Ordering::Relaxed);
-        self.0.sum_nanos.fetch_add(nanos, Ordering::Relaxed);
+        let cells = self.0.local();
+        cells.buckets[bucket].fetch_add(1, Ordering::Relaxed);
+        cells.sum_nanos.fetch_add(nanos, Ordering::Relaxed);
     }
     /// The number of durations counted.
     pub fn count(&self) -> u64 {
-        self.0.count.load(Ordering::Relaxed)
+        sum_of(self.0.iter().flat_map(|cells| &cells.buckets))
     }
 }
 
@@ -210,16 +216,16 @@ impl Family {
 fn render_histogram(out: &mut String, name: &str, labels: &str, h: &Histogram) {
     let sep = if labels.is_empty() { "" } else { "," };
     let mut seen = 0;
-    for (i, bucket) in h.0.buckets.iter().enumerate() {
-        seen += bucket.load(Ordering::Relaxed);
+    let in_bucket = |i: usize| sum_of(h.0.iter().map(|cells| &cells.buckets[i]));
+    for i in 0..BUCKETS {
+        seen += in_bucket(i);
         let le = (1u64 << i) as f64 / 1e6;
         let _ = writeln!(out, "{name}_bucket{{{labels}{sep}le=\"{le}\"}} {seen}");
     }
-    // An observation in progress may be in its bucket, and not yet in the count.
-    let count = h.count().max(seen);
+    let count = seen + in_bucket(BUCKETS);
     let _ = writeln!(out, "{name}_bucket{{{labels}{sep}le=\"+Inf\"}} {count}");
     let braced = if labels.is_empty() { String::new() } else { format!("{{{labels}}}") };
-    let sum = h.0.sum_nanos.load(Ordering::Relaxed) as f64 / 1e9;
+    let sum = sum_of(h.0.iter().map(|cells| &cells.sum_nanos)) as f64 / 1e9;
     let _ = writeln!(out, "{name}_sum{braced} {sum}\n{name}_count{braced} {count}");
 }
 
@@ -267,5 +273,25 @@ mod tests {
             "storage_syncs{engine=\"log\"} 7",
         ];
         assert_eq!(series, expected);
+    }
+
+    #[test]
+    fn the_shards_of_all_threads_add_up() {
+        let registry = Registry::default();
+        let counter = registry.counter("calls_total", &[], "Calls.");
+        let histogram = registry.histogram("call_seconds", &[], "Their time.");
+        std::thread::scope(|scope| {
+            for _ in 0..5 {
+                scope.spawn(|| {
+                    counter.add(2);
+                    histogram.observe(Duration::from_secs(60));
+                });
+            }
+        });
+        counter.raise_to(7);
+        assert_eq!((counter.get(), histogram.count()), (10, 5));
+        counter.raise_to(12);
+        assert_eq!(counter.get(), 12);
+        assert!(registry.render().contains("call_seconds_sum 300\nholdfast_call_seconds_count 5\n"));
     }
 }
