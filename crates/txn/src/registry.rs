@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use base::TxnId;
 use base::map::HashMap;
+use base::shards::Sharded;
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
@@ -17,7 +18,7 @@ use crate::push::Liveness;
 
 /// The pending transactions of this process. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Registry(Arc<Mutex<HashMap<TxnId, Live>>>);
+pub struct Registry(Arc<Sharded<Mutex<HashMap<TxnId, Live>>>>);
 
 struct Live {
     /// Created by the first waiter.
@@ -47,7 +48,7 @@ impl Registry {
     /// Marks a transaction as pending until the registration is dropped.
     pub(crate) fn register(&self, txn: TxnId) -> Registration {
         let active = Instant::now();
-        let mut live = self.0.lock();
+        let mut live = self.shard(txn).lock();
         let new = Live { ended: None, holders: 0, active, committed: false, wanted: false, hurries: None };
         let entry = live.entry(txn).or_insert(new);
         entry.holders += 1;
@@ -57,7 +58,7 @@ impl Registry {
 
     /// The time since the last statement of a pending transaction began. The caller waits for the transaction's end.
     pub fn silent_for(&self, txn: TxnId) -> Option<Duration> {
-        let mut live = self.0.lock();
+        let mut live = self.shard(txn).lock();
         let live = live.get_mut(&txn)?;
         live.want();
         Some(live.active.elapsed())
@@ -65,7 +66,7 @@ impl Registry {
 
     /// Another transaction waits for the end of this one: work that it could delay is done now.
     pub(crate) fn want(&self, txn: TxnId) {
-        if let Some(live) = self.0.lock().get_mut(&txn) {
+        if let Some(live) = self.shard(txn).lock().get_mut(&txn) {
             live.want();
         }
     }
@@ -77,7 +78,7 @@ impl Registry {
 
     /// The state of the transaction as far as this process knows.
     pub fn liveness(&self, txn: TxnId) -> Liveness {
-        match self.0.lock().get(&txn) {
+        match self.shard(txn).lock().get(&txn) {
             Some(live) if live.committed => Liveness::Committed,
             Some(_) => Liveness::Live,
             None => Liveness::Gone,
@@ -90,9 +91,14 @@ impl Registry {
             live.want();
             live.ended.get_or_insert_with(watch::Sender::default).subscribe()
         };
-        let Some(mut ended) = self.0.lock().get_mut(&txn).map(waiting) else { return true };
+        let Some(mut ended) = self.shard(txn).lock().get_mut(&txn).map(waiting) else { return true };
         // The sender is dropped with its entry, and then `changed` fails.
         tokio::time::timeout(wait_max, async { while ended.changed().await.is_ok() {} }).await.is_ok()
+    }
+
+    /// Ids are random, so they need no hash.
+    fn shard(&self, txn: TxnId) -> &Mutex<HashMap<TxnId, Live>> {
+        self.0.by_hash(txn.0 as usize)
     }
 }
 
@@ -105,14 +111,14 @@ pub(crate) struct Registration {
 impl Registration {
     /// A statement of the transaction begins.
     pub fn beat(&self) {
-        if let Some(live) = self.registry.0.lock().get_mut(&self.txn) {
+        if let Some(live) = self.registry.shard(self.txn).lock().get_mut(&self.txn) {
             live.active = Instant::now();
         }
     }
 
     /// The transaction has committed. The remaining work waits for no other transaction.
     pub fn committed(&self) {
-        if let Some(live) = self.registry.0.lock().get_mut(&self.txn) {
+        if let Some(live) = self.registry.shard(self.txn).lock().get_mut(&self.txn) {
             live.committed = true;
         }
     }
@@ -120,7 +126,7 @@ impl Registration {
     /// Completes when a transaction waits for the end of this one. Only one receiver at a time.
     pub fn wanted(&self) -> oneshot::Receiver<()> {
         let (notify, notified) = oneshot::channel();
-        let mut live = self.registry.0.lock();
+        let mut live = self.registry.shard(self.txn).lock();
         match live.get_mut(&self.txn) {
             Some(live) if !live.wanted => live.hurries = Some(notify),
             _ => drop(notify.send(())),
@@ -131,7 +137,7 @@ impl Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        let mut live = self.registry.0.lock();
+        let mut live = self.registry.shard(self.txn).lock();
         if let Some(entry) = live.get_mut(&self.txn) {
             entry.holders -= 1;
             if entry.holders == 0 {
