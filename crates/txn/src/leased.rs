@@ -5,12 +5,12 @@
 //! lease back, and writes above every commit that has used it (module `read_leases` of crate `range`).
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use base::shards::ReadMostly;
 use base::{Key, Timestamp};
 use bytes::Bytes;
-use parking_lot::Mutex;
 use proto::{ReadLease, ReadLeaseRequest, Request, Response};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -35,7 +35,10 @@ const COMMITS_MAX: Duration = Duration::from_millis(100);
 pub struct LeasedKey {
     coordinator: Arc<Coordinator>,
     key: Key,
-    state: Mutex<State>,
+    state: ReadMostly<State>,
+    /// The number of running commits that use the lease. It rises only under the read lock that has checked the lease. So
+    /// [`LeasedKey::give_back`] finds a commit here, or the commit finds the lease shortened.
+    commits: AtomicUsize,
     /// Only one task requests a lease at a time.
     asking: tokio::sync::Mutex<()>,
     /// Notified when no commit uses the lease any more.
@@ -50,8 +53,6 @@ struct State {
     given_back: u64,
     /// The latest end of any lease so far, given back or not.
     promised: Timestamp,
-    /// The number of running commits that use the lease.
-    commits: usize,
     /// Commits with an unknown outcome may still take effect up to here.
     unknown_until: Timestamp,
     /// No lease is requested before this time.
@@ -81,8 +82,8 @@ impl Lease {
 impl LeasedKey {
     /// A key whose value is not known yet.
     pub fn new(coordinator: Arc<Coordinator>, key: Key) -> Arc<LeasedKey> {
-        let (state, asking, idle) = Default::default();
-        Arc::new(LeasedKey { coordinator, key, state, asking, idle })
+        let (state, commits, asking, idle) = Default::default();
+        Arc::new(LeasedKey { coordinator, key, state, commits, asking, idle })
     }
 
     /// The key.
@@ -97,16 +98,30 @@ impl LeasedKey {
 
     /// The value at this timestamp, if it is known without a request.
     pub fn value_at(self: &Arc<Self>, read_ts: Timestamp) -> Option<Option<Bytes>> {
-        let mut state = self.state.lock();
+        let state = self.state.read();
         if !state.lease.covers(read_ts, read_ts) {
             return None;
         }
-        if state.lease.until < read_ts.add(RENEW_AT + state.round_trip) && !state.pauses() {
-            state.pause = Some(Instant::now() + PAUSE + state.round_trip / 4);
-            let this = self.clone();
-            self.coordinator.env.spawn("read-lease", async move { this.ask().await });
+        let value = state.lease.value.clone();
+        let is_due = state.lease.until < read_ts.add(RENEW_AT + state.round_trip) && !state.pauses();
+        drop(state);
+        if is_due {
+            self.renew();
         }
-        Some(state.lease.value.clone())
+        Some(value)
+    }
+
+    /// Requests the next lease in the background, unless another thread has just done so.
+    #[cold]
+    fn renew(self: &Arc<Self>) {
+        let mut state = self.state.write();
+        if state.pauses() {
+            return;
+        }
+        state.pause = Some(Instant::now() + PAUSE + state.round_trip / 4);
+        drop(state);
+        let this = self.clone();
+        self.coordinator.env.spawn("read-lease", async move { this.ask().await });
     }
 
     /// The same, with a request if necessary. `None`: the key must be read like any other.
@@ -116,7 +131,7 @@ impl LeasedKey {
         }
         let _one = self.asking.lock().await;
         let known = self.value_at(read_ts);
-        if known.is_some() || self.state.lock().pauses() {
+        if known.is_some() || self.state.read().pauses() {
             return known;
         }
         self.ask().await;
@@ -130,7 +145,7 @@ impl LeasedKey {
             return self.read_at(read_ts).await;
         }
         let known = self.value_at(read_ts);
-        if known.is_none() && self.asking.try_lock().is_ok() && !self.state.lock().pauses() {
+        if known.is_none() && self.asking.try_lock().is_ok() && !self.state.read().pauses() {
             let this = self.clone();
             self.coordinator.env.spawn("read-lease", async move { drop(this.read_at(read_ts).await) });
         }
@@ -139,18 +154,18 @@ impl LeasedKey {
 
     /// Whether the key is known to keep its value in this interval.
     pub(crate) fn covers(&self, from: Timestamp, to: Timestamp) -> bool {
-        self.state.lock().lease.covers(from, to)
+        self.state.read().lease.covers(from, to)
     }
 
     async fn ask(&self) {
-        let before = self.state.lock().given_back;
+        let before = self.state.read().given_back;
         let Coordinator { node: holder, process, .. } = *self.coordinator;
         let request = Request::ReadLease(ReadLeaseRequest { key: self.key.clone(), holder, process });
         let topology = self.coordinator.env.topology();
         let answer =
             tokio::time::timeout(ASK_MAX + topology.farthest() * 2, self.coordinator.send(request)).await;
         let leaseholder = self.coordinator.sender.far_leaseholder(&self.key);
-        let mut state = self.state.lock();
+        let mut state = self.state.write();
         state.round_trip = leaseholder.map_or(Duration::ZERO, |node| topology.round_trip(node));
         let pause = if matches!(answer, Ok(Ok(_))) { PAUSE } else { PAUSE_UNAVAILABLE };
         state.pause = Some(Instant::now() + pause);
@@ -164,11 +179,12 @@ impl LeasedKey {
     /// For a commit of reads at `read_ts`: uses the lease until the result is settled or dropped.
     pub(crate) fn hold_for_commit(self: &Arc<Self>, read_ts: Timestamp) -> Option<CommitLease> {
         let now = self.coordinator.clock.now().ok()?;
-        let mut state = self.state.lock();
+        let state = self.state.read();
         if !state.lease.covers(read_ts, now.add(LEFT_MIN)) {
             return None;
         }
-        state.commits += 1;
+        self.commits.fetch_add(1, Ordering::SeqCst);
+        drop(state);
         base::sometimes!("a commit used a read lease");
         Some(CommitLease { key: self.clone(), read_ts, settled: AtomicBool::new(false) })
     }
@@ -178,7 +194,7 @@ impl LeasedKey {
     pub async fn give_back(&self) -> Option<Timestamp> {
         {
             let now = self.coordinator.clock.now().ok()?;
-            let mut state = self.state.lock();
+            let mut state = self.state.write();
             state.given_back += 1;
             // The value in the past stays known.
             state.lease.until = state.lease.until.min(now);
@@ -186,7 +202,7 @@ impl LeasedKey {
         let idle = async {
             loop {
                 let changed = self.idle.notified();
-                if self.state.lock().commits == 0 {
+                if self.commits.load(Ordering::SeqCst) == 0 {
                     return;
                 }
                 changed.await;
@@ -195,13 +211,18 @@ impl LeasedKey {
         tokio::time::timeout(COMMITS_MAX + self.coordinator.env.topology().farthest(), idle).await.ok()?;
         // Above the commit timestamps of all these commits.
         let now = self.coordinator.clock.now().ok()?;
-        (self.state.lock().unknown_until < now).then_some(now)
+        (self.state.read().unknown_until < now).then_some(now)
     }
 }
 
 impl State {
     fn pauses(&self) -> bool {
         self.pause.is_some_and(|pause| Instant::now() < pause)
+    }
+
+    /// Whether one more commit with an unknown outcome would change nothing.
+    fn is_all_unknown(&self) -> bool {
+        self.unknown_until == self.promised
     }
 
     fn learn(&mut self, new: ReadLease) {
@@ -226,13 +247,13 @@ pub(crate) struct CommitLease {
 impl CommitLease {
     /// The latest timestamp at which it may commit, with the current lease.
     pub fn max_ts(&self) -> Timestamp {
-        let state = self.key.state.lock();
+        let state = self.key.state.read();
         if state.lease.covers(self.read_ts, self.read_ts) { state.lease.until } else { Timestamp::ZERO }
     }
 
     /// No earlier result of [`CommitLease::max_ts`] lies above this, even if the lease was given back meanwhile.
     pub fn promised_ts(&self) -> Timestamp {
-        self.key.state.lock().promised
+        self.key.state.read().promised
     }
 
     /// Called before a command is sent again: requests a new lease if the current one ends soon.
@@ -251,12 +272,12 @@ impl CommitLease {
         if self.settled.swap(true, Ordering::Relaxed) {
             return;
         }
-        let mut state = self.key.state.lock();
-        if unknown {
+        // This comes before the count falls, because `give_back` reads the two in the opposite order.
+        if unknown && !self.key.state.read().is_all_unknown() {
+            let mut state = self.key.state.write();
             state.unknown_until = state.promised;
         }
-        state.commits -= 1;
-        if state.commits == 0 {
+        if self.key.commits.fetch_sub(1, Ordering::SeqCst) == 1 {
             self.key.idle.notify_waiters();
         }
     }
