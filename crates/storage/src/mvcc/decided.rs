@@ -15,16 +15,20 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use base::map::HashMap;
+use base::shards::Sharded;
 use base::{Timestamp, TxnId};
 use parking_lot::RwLock;
 use proto::{Decision, Intent};
 
 use super::ReadAt;
 
+/// Each shard drops its own oldest transactions. With at least so many, these are among the oldest of all.
+const SHARD_OUTCOMES_MIN: usize = 256;
+
 /// Transactions with a known decision.
 pub struct Decided {
-    inner: RwLock<Inner>,
-    max: usize,
+    shards: Sharded<RwLock<Inner>>,
+    shard_outcomes_max: usize,
     /// Knows all other transactions.
     others: Option<Arc<Decided>>,
 }
@@ -57,16 +61,19 @@ pub(super) enum IntentView {
 }
 
 impl Decided {
-    /// Keeps at most `max` transactions. The oldest are dropped first.
+    /// Keeps at most `max` transactions. The oldest of a shard are dropped first.
     pub fn new(max: usize) -> Decided {
-        Decided { inner: RwLock::default(), max: max.max(1), others: None }
+        let shards: Sharded<RwLock<Inner>> = Sharded::at_most(max / SHARD_OUTCOMES_MIN);
+        let shard_outcomes_max = (max / shards.count()).max(1);
+        Decided { shards, shard_outcomes_max, others: None }
     }
 
     /// For one reader, to which these transactions are as good as aborted.
     pub(super) fn without(txns: &[TxnId], others: Option<Arc<Decided>>) -> Decided {
         let outcome = Outcome { decision: Decision::Aborted, recorded: false };
-        let inner = Inner { outcomes: txns.iter().map(|txn| (*txn, outcome)).collect(), ..Inner::default() };
-        Decided { inner: RwLock::new(inner), max: usize::MAX, others }
+        let shards: Sharded<RwLock<Inner>> = Sharded::at_most(1);
+        shards.first().write().outcomes = txns.iter().map(|txn| (*txn, outcome)).collect();
+        Decided { shards, shard_outcomes_max: usize::MAX, others }
     }
 
     /// The record of `txn` has this decision durably, and will never change (T5).
@@ -81,10 +88,10 @@ impl Decided {
 
     fn insert(&self, txn: TxnId, outcome: Outcome) {
         let tells_more = |known: &Outcome| outcome.recorded && !known.recorded;
-        if !self.inner.read().outcomes.get(&txn).is_none_or(tells_more) {
+        if !self.shard(txn).read().outcomes.get(&txn).is_none_or(tells_more) {
             return;
         }
-        let mut inner = self.inner.write();
+        let mut inner = self.shard(txn).write();
         match inner.outcomes.get_mut(&txn) {
             Some(known) => known.recorded |= outcome.recorded,
             None => {
@@ -92,7 +99,7 @@ impl Decided {
                 inner.order.push_back(txn);
             }
         }
-        if inner.order.len() > self.max
+        if inner.order.len() > self.shard_outcomes_max
             && let Some(oldest) = inner.order.pop_front()
         {
             inner.outcomes.remove(&oldest);
@@ -104,8 +111,13 @@ impl Decided {
         self.outcome(txn).filter(|outcome| outcome.recorded).map(|outcome| outcome.decision)
     }
 
+    /// Ids are random, so they need no hash.
+    fn shard(&self, txn: TxnId) -> &RwLock<Inner> {
+        self.shards.by_hash(txn.0 as usize)
+    }
+
     fn outcome(&self, txn: TxnId) -> Option<Outcome> {
-        let known = self.inner.read().outcomes.get(&txn).copied();
+        let known = self.shard(txn).read().outcomes.get(&txn).copied();
         known.or_else(|| self.others.as_ref()?.outcome(txn))
     }
 
@@ -131,5 +143,17 @@ pub(super) fn view_intent(decided: Option<&Decided>, intent: &Intent, at: &ReadA
         Some(Some(ts)) if ts <= at.read_ts => IntentView::Version(ts),
         Some(Some(ts)) if ts <= at.moved_limit => IntentView::Uncertain(ts),
         Some(_) => IntentView::Nothing,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_shards_together_keep_the_newest_decisions() {
+        let decided = Decided::new(1024);
+        (0..3000).for_each(|id| decided.learn(TxnId(id), Decision::Aborted));
+        assert!((0..3000).all(|id| decided.recorded(TxnId(id)).is_some() == (id >= 3000 - 1024)));
     }
 }
