@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use base::map::HashMap;
+use base::shards::ReadMostly;
 use base::{Key, NodeId, RangeId};
-use parking_lot::RwLock;
 use proto::RangeDescriptor;
 
 use crate::source::Seek;
@@ -18,7 +18,7 @@ const COUNTED_MAX: usize = 64;
 /// Descriptors by end key, and the last known leaseholders.
 #[derive(Default)]
 pub struct DescriptorCache {
-    inner: RwLock<Inner>,
+    inner: ReadMostly<Inner>,
 }
 
 #[derive(Default)]
