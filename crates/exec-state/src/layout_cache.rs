@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use base::map::HashMap;
+use base::shards::ReadMostly;
 use catalog::{DescriptorId, SessionCatalog, TableDescriptor, TableLayout};
 use datum::Result;
-use parking_lot::Mutex;
 
 base::threshold! {
     /// The row layouts of tables that a node caches.
@@ -14,7 +14,7 @@ base::threshold! {
 
 /// Cached layouts, by table, version and [`TableDescriptor::has_xmin`].
 #[derive(Default)]
-pub struct LayoutCache(Mutex<HashMap<(DescriptorId, u64, bool), Arc<TableLayout>>>);
+pub struct LayoutCache(ReadMostly<HashMap<(DescriptorId, u64, bool), Arc<TableLayout>>>);
 
 impl LayoutCache {
     /// The layout of this version of a table.
@@ -26,11 +26,11 @@ impl LayoutCache {
             )));
         }
         let key = (table.id, table.version, table.has_xmin());
-        if let Some(layout) = self.0.lock().get(&key) {
+        if let Some(layout) = self.0.read().get(&key) {
             return Ok(layout.clone());
         }
         let layout = Arc::new(TableLayout::new(table, |index| sql::bind_index(table, index, catalog))?);
-        let mut layouts = self.0.lock();
+        let mut layouts = self.0.write();
         if layouts.len() >= LAYOUTS_MAX.get() {
             // Old versions are never needed again, and the current ones are cheap to compute.
             layouts.clear();

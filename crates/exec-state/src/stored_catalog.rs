@@ -26,6 +26,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::env::Env;
+use base::shards::ReadMostly;
 use base::{Key, Span, Timestamp};
 use catalog::{DescriptorId, FIRST_USER_ID, Snapshot, TableStatistics, encoding, keys};
 use datum::{Error, Result};
@@ -57,9 +58,9 @@ pub struct StoredCatalog {
     /// The counter of versions. Every change of a descriptor that other sessions can use also writes it.
     pub version: Arc<LeasedKey>,
     /// The newest snapshots, newest first.
-    snapshots: Mutex<VecDeque<Arc<Snapshot>>>,
+    snapshots: ReadMostly<VecDeque<Arc<Snapshot>>>,
     /// Older snapshots, most recently used first: a session that reads the past usually does so again.
-    older: Mutex<VecDeque<Arc<Snapshot>>>,
+    older: ReadMostly<VecDeque<Arc<Snapshot>>>,
     /// Statistics that were taken in the background. Lock `snapshots` first.
     statistics: Mutex<BTreeMap<DescriptorId, Arc<TableStatistics>>>,
     /// The ids that are left of the last block: the first one, and the one after the last.
@@ -77,8 +78,8 @@ impl StoredCatalog {
             coordinator: coordinator.clone(),
             env: env.clone(),
             version: LeasedKey::new(coordinator.clone(), keys::catalog_version()),
-            snapshots: Mutex::default(),
-            older: Mutex::default(),
+            snapshots: ReadMostly::default(),
+            older: ReadMostly::default(),
             statistics: Mutex::default(),
             ids: Mutex::default(),
             versions: AtomicU64::new(0),
@@ -93,7 +94,7 @@ impl StoredCatalog {
 
     /// The newest snapshot in the cache.
     pub fn latest(&self) -> Arc<Snapshot> {
-        self.snapshots.lock().front().cloned().unwrap_or_default()
+        self.snapshots.read().front().cloned().unwrap_or_default()
     }
 
     /// Whether a table of the newest snapshot has the option `audit_log`. It takes no lock.
@@ -102,23 +103,23 @@ impl StoredCatalog {
     }
 
     fn of_version(&self, version: u64) -> Option<Arc<Snapshot>> {
-        let find = |all: &Mutex<VecDeque<Arc<Snapshot>>>| {
-            all.lock().iter().find(|snapshot| snapshot.version == version).cloned()
+        let find = |all: &ReadMostly<VecDeque<Arc<Snapshot>>>| {
+            all.read().iter().find(|snapshot| snapshot.version == version).cloned()
         };
         find(&self.snapshots).or_else(|| find(&self.older))
     }
 
     /// The newest known snapshot that differs from this version only in temporary tables.
     fn of_shared_version(&self, version: u64) -> Option<Arc<Snapshot>> {
-        let find = |all: &Mutex<VecDeque<Arc<Snapshot>>>| {
-            all.lock().iter().filter(|it| it.shared_version == version).max_by_key(|it| it.version).cloned()
+        let find = |all: &ReadMostly<VecDeque<Arc<Snapshot>>>| {
+            all.read().iter().filter(|it| it.shared_version == version).max_by_key(|it| it.version).cloned()
         };
         find(&self.snapshots).or_else(|| find(&self.older))
     }
 
     /// Adds a snapshot to the cache.
     pub fn keep(&self, snapshot: &Arc<Snapshot>) {
-        let mut snapshots = self.snapshots.lock();
+        let mut snapshots = self.snapshots.write();
         if snapshots.iter().any(|s| s.version == snapshot.version) {
             return;
         }
@@ -133,7 +134,7 @@ impl StoredCatalog {
         if snapshots.len() > SNAPSHOTS_KEPT.get()
             && let Some(oldest) = snapshots.pop_back()
         {
-            let mut older = self.older.lock();
+            let mut older = self.older.write();
             older.push_front(oldest);
             older.truncate(SNAPSHOTS_KEPT.get());
         }
@@ -141,7 +142,7 @@ impl StoredCatalog {
 
     /// Gives the newest snapshot, and all later ones, statistics that were taken in the background.
     pub(crate) fn add_statistics(&self, table: DescriptorId, statistics: Arc<TableStatistics>) {
-        let mut snapshots = self.snapshots.lock();
+        let mut snapshots = self.snapshots.write();
         if let Some(newest) = snapshots.front_mut() {
             apply_statistics(newest, table, &statistics);
         }
@@ -156,7 +157,7 @@ impl StoredCatalog {
 
     /// Removes the statistics of these dropped tables from the newest snapshot.
     pub(crate) fn remove_statistics(&self, tables: &[DescriptorId]) {
-        if let Some(newest) = self.snapshots.lock().front_mut() {
+        if let Some(newest) = self.snapshots.write().front_mut() {
             let newest = Arc::make_mut(newest);
             tables.iter().for_each(|table| newest.remove_statistics(*table));
         }
@@ -225,8 +226,8 @@ impl StoredCatalog {
     }
 
     fn newest_below(&self, version: u64) -> Arc<Snapshot> {
-        let find = |all: &Mutex<VecDeque<Arc<Snapshot>>>| {
-            all.lock().iter().filter(|it| it.version < version).max_by_key(|it| it.version).cloned()
+        let find = |all: &ReadMostly<VecDeque<Arc<Snapshot>>>| {
+            all.read().iter().filter(|it| it.version < version).max_by_key(|it| it.version).cloned()
         };
         find(&self.snapshots).or_else(|| find(&self.older)).unwrap_or_default()
     }
