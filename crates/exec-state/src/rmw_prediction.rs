@@ -7,8 +7,11 @@
 //! The queue prevents conflicts from which [`crate::hot_rows`] would only learn afterwards. Validation ensures
 //! correctness.
 
+use std::sync::atomic::AtomicI8;
+use std::sync::atomic::Ordering::Relaxed;
+
 use base::map::HashMap;
-use parking_lot::Mutex;
+use base::shards::ReadMostly;
 
 use crate::hot_rows::{AccessPath, ReadKeys};
 
@@ -24,12 +27,12 @@ base::threshold! {
 
 /// The scores of the access paths that this gateway has seen.
 #[derive(Default)]
-pub struct RmwPrediction(Mutex<HashMap<AccessPath, i8>>);
+pub struct RmwPrediction(ReadMostly<HashMap<AccessPath, AtomicI8>>);
 
 impl RmwPrediction {
     /// Whether to queue for rows that are read by this access path.
     pub fn writes_back(&self, path: AccessPath) -> bool {
-        self.0.lock().get(&path).copied().unwrap_or(UNKNOWN) > 0
+        self.0.read().get(&path).map_or(UNKNOWN, |score| score.load(Relaxed)) > 0
     }
 
     /// Learns from what a committed transaction has read.
@@ -41,12 +44,28 @@ impl RmwPrediction {
 
     /// Records that a committed transaction has read rows by this access path.
     fn learn(&self, path: AccessPath, wrote_back: bool) {
-        let mut scores = self.0.lock();
+        let scores = self.0.read();
+        if scores.len() < PATHS_MAX.get()
+            && let Some(score) = scores.get(&path)
+        {
+            adjust(score, wrote_back);
+            return;
+        }
+        drop(scores);
+        let mut scores = self.0.write();
         if scores.len() >= PATHS_MAX.get() {
             scores.clear();
         }
-        let score = scores.entry(path).or_insert(UNKNOWN);
-        *score = if wrote_back { (*score + 1).min(SCORE_MAX) } else { (*score - 1).max(-SCORE_MAX) };
+        adjust(scores.entry(path).or_insert(AtomicI8::new(UNKNOWN)), wrote_back);
+    }
+}
+
+/// A score at its limit is only read. Of two changes at once one may be lost, which a prediction can bear.
+fn adjust(score: &AtomicI8, wrote_back: bool) {
+    let old = score.load(Relaxed);
+    let new = if wrote_back { (old + 1).min(SCORE_MAX) } else { (old - 1).max(-SCORE_MAX) };
+    if new != old {
+        score.store(new, Relaxed);
     }
 }
 
