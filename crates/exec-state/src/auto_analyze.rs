@@ -5,15 +5,15 @@
 //! uses whichever statistics are newer: these, or those of the statement ANALYZE.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::Key;
 use base::map::HashMap;
+use base::shards::Sharded;
 use base::version::Version;
 use catalog::{DescriptorId, RelationKind, SessionCatalog, Snapshot, TableLayout, encoding, keys};
 use datum::Result;
-use parking_lot::RwLock;
+use parking_lot::Mutex;
 use proto::BoxFuture;
 use txn::{OwnWrites, Read, TxnOptions};
 
@@ -39,27 +39,34 @@ const ORPHANS_PER_ROUND: usize = 1000;
 
 /// The rows that the sessions of this node have written since each table was analyzed, including rolled back ones.
 #[derive(Default)]
-pub struct Changes(RwLock<HashMap<DescriptorId, AtomicU64>>);
+pub struct Changes(Sharded<Mutex<HashMap<DescriptorId, u64>>>);
 
 impl Changes {
     pub fn add(&self, table: DescriptorId, rows: usize) {
-        let added = self.0.read().get(&table).map(|count| count.fetch_add(rows as u64, Ordering::Relaxed));
-        if added.is_none() {
-            *self.0.write().entry(table).or_default().get_mut() += rows as u64;
-        }
+        *self.0.local().lock().entry(table).or_default() += rows as u64;
     }
 
     /// The table has been analyzed.
     pub fn reset(&self, table: DescriptorId) {
-        self.0.write().remove(&table);
+        // The first shard comes last, because `take_due` moves counts there.
+        for shard in self.0.iter().rev() {
+            shard.lock().remove(&table);
+        }
     }
 
     /// The tables that are due. Their counts begin again.
     fn take_due(&self, catalog: &Snapshot) -> Vec<DescriptorId> {
+        let mut totals = self.0.first().lock();
+        for shard in self.0.iter().skip(1) {
+            let counts = std::mem::take(&mut *shard.lock());
+            for (table, rows) in counts {
+                *totals.entry(table).or_default() += rows;
+            }
+        }
         let mut due = Vec::new();
-        self.0.write().retain(|id, count| {
+        totals.retain(|id, count| {
             let rows = catalog.statistics(*id).map_or(0.0, |known| known.rows);
-            let is_due = *count.get_mut() as f64 >= CHANGED_MIN.0 + CHANGED_MIN.1 * rows;
+            let is_due = *count as f64 >= CHANGED_MIN.0 + CHANGED_MIN.1 * rows;
             due.extend(is_due.then_some(*id));
             !is_due && catalog.table_by_id(*id).is_some()
         });
@@ -185,5 +192,26 @@ impl Node {
             });
             done.await.map_err(|error| from_txn(&error))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_changes_of_all_threads_make_a_table_due() {
+        let changes = Changes::default();
+        std::thread::scope(|scope| {
+            for _ in 0..5 {
+                scope.spawn(|| {
+                    changes.add(DescriptorId(1), 100);
+                    changes.add(DescriptorId(2), 1000);
+                });
+            }
+        });
+        changes.reset(DescriptorId(2));
+        assert_eq!(changes.take_due(&Snapshot::default()), [DescriptorId(1)]);
+        assert!(changes.take_due(&Snapshot::default()).is_empty());
     }
 }
