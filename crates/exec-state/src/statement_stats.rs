@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use base::map::HashMap;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::RwLock;
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 
@@ -83,7 +83,8 @@ pub struct MultiRangeCalls {
 impl MultiRangeCalls {
     /// The mean number of ranges of their commits.
     pub fn mean_ranges(&self) -> f64 {
-        self.ranges as f64 / self.calls.max(1) as f64
+        // A call that is being counted must not move it past the maximum.
+        (self.ranges as f64 / self.calls.max(1) as f64).min(self.ranges_max as f64)
     }
 
     fn add(&mut self, other: MultiRangeCalls) {
@@ -165,7 +166,10 @@ struct Entry {
     max_nanos: AtomicU64,
     /// The bits of an `f64`, in squared milliseconds.
     squares: AtomicU64,
-    multi_range: Mutex<MultiRangeCalls>,
+    /// The three fields of [`MultiRangeCalls`].
+    multi_range_calls: AtomicU64,
+    ranges: AtomicU64,
+    ranges_max: AtomicU64,
     /// The weight of its calls at the last eviction, and their number then.
     usage: (f64, u64),
 }
@@ -206,7 +210,11 @@ impl Entry {
             min_ms: millis(self.min_nanos.load(Relaxed)),
             max_ms: millis(self.max_nanos.load(Relaxed)),
             squares: f64::from_bits(self.squares.load(Relaxed)),
-            multi_range: *self.multi_range.lock(),
+            multi_range: MultiRangeCalls {
+                calls: self.multi_range_calls.load(Relaxed),
+                ranges: self.ranges.load(Relaxed),
+                ranges_max: self.ranges_max.load(Relaxed),
+            },
         }
     }
 }
@@ -252,7 +260,11 @@ impl StatementStats {
     pub fn add_multi_range(&self, key: StatementKey, calls: u64, ranges: u32) {
         let ranges_max = u64::from(ranges);
         if let Some(entry) = self.shard(key).read().get(&key) {
-            entry.multi_range.lock().add(MultiRangeCalls { calls, ranges: calls * ranges_max, ranges_max });
+            if ranges_max > entry.ranges_max.load(Relaxed) {
+                entry.ranges_max.fetch_max(ranges_max, Relaxed);
+            }
+            entry.ranges.fetch_add(calls * ranges_max, Relaxed);
+            entry.multi_range_calls.fetch_add(calls, Relaxed);
         }
     }
 
