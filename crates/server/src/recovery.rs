@@ -10,6 +10,7 @@
 //! start, the next one waits until a commit over several ranges has written something.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use admission::Admission;
@@ -23,10 +24,15 @@ use storage::mvcc::{LeftoverPage, Reader};
 use storage::{Engine, Health};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 use txn::Coordinator;
 
 /// The pause after a pass over intents is at least this many times the duration of the pass.
 const REST: u32 = 20;
+/// One task collects records for so many threads of the runtime, within the two limits below.
+const THREADS_PER_COLLECTOR: usize = 4;
+const COLLECTORS_MIN: usize = 2;
+const COLLECTORS_MAX: usize = 16;
 
 base::threshold! {
     /// The abandoned intents or transaction records that recovery reads at once.
@@ -195,12 +201,35 @@ impl Recovery {
     }
 
     /// One pass over the records of these spans. Returns how many are left.
+    ///
+    /// Several tasks share the spans. Each span goes to one of them, so a range has one batch of removals at a time.
     pub async fn collect(&self, spans: &[Span]) -> u64 {
         let before = self.ago(self.collect_after);
+        let threads = tokio::runtime::Handle::current().metrics().num_workers();
+        let collectors = (threads / THREADS_PER_COLLECTOR).clamp(COLLECTORS_MIN, COLLECTORS_MAX);
+        let queue = Arc::new(SpanQueue { spans: spans.to_vec(), taken: AtomicUsize::new(0) });
+        let mut others = Vec::new();
+        for _ in 1..collectors.min(spans.len()) {
+            let this = self.clone();
+            let queue = queue.clone();
+            let collecting = async move { this.collect_from(&queue, before).await };
+            others.push(AbortOnDropHandle::new(self.env.spawn("record-collector", collecting)));
+        }
+        let mut left = self.collect_from(&queue, before).await;
+        for other in others {
+            // A task that has not finished may have left something.
+            left += other.await.unwrap_or(1);
+        }
+        self.records.set(left as i64);
+        left
+    }
+
+    /// Takes spans until the queue is empty. Returns how many records are left in them.
+    async fn collect_from(&self, queue: &SpanQueue, before: Timestamp) -> u64 {
         // A batch takes records of several ranges, so that many small ranges do not cost a round trip each.
         let mut batch = Vec::new();
         let mut left = 0;
-        for span in spans {
+        while let Some(span) = queue.pop() {
             let read = move |reader: &Reader, span: &Span| reader.old_records(span, before, PAGE.get());
             let mut pages = Pages::new(self, span, read);
             while let Some(page) = pages.next(&mut left).await {
@@ -215,7 +244,6 @@ impl Recovery {
         if !batch.is_empty() {
             left -= self.collect_batch(batch).await;
         }
-        self.records.set(left as i64);
         left
     }
 
@@ -226,6 +254,18 @@ impl Recovery {
         let removed = self.coordinator.collect_records(records).await;
         self.collected.add(removed);
         removed
+    }
+}
+
+/// The spans of one pass over records.
+struct SpanQueue {
+    spans: Vec<Span>,
+    taken: AtomicUsize,
+}
+
+impl SpanQueue {
+    fn pop(&self) -> Option<&Span> {
+        self.spans.get(self.taken.fetch_add(1, Ordering::Relaxed))
     }
 }
 

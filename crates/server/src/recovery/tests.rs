@@ -1,7 +1,5 @@
 //! Recovery over ranges in one process, with a clock that the test controls.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
-
 use base::env::{Blocking, PhysicalClock};
 use base::memory::Account;
 use base::{Key, NodeId, ProcessId, TxnId};
@@ -283,4 +281,25 @@ async fn t5a_a_failed_resolution_keeps_only_the_records_that_need_it() {
     cluster.kv.set_lease(&key("x"), true);
     assert_eq!(cluster.recovery.collect(&cluster.all).await, 0);
     assert_eq!(["a", "n", "b", "x"].map(|k| cluster.versions(k)), [1, 1, 1, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_range_that_waits_for_its_log_does_not_delay_the_records_of_another() {
+    let cluster = cluster(retention());
+    for row in 0..COLLECTED_TOGETHER.get() {
+        cluster.abandon(row as u128 + 2, &[&format!("a{row}")], 1).await;
+    }
+    cluster.abandon(1, &["x"], 1).await;
+    cluster.wall.advance(retention() * 2);
+    cluster.recovery.collect(&cluster.all).await;
+    assert_eq!(cluster.recovery.collected.get(), 0, "the first pass decides them");
+    cluster.kv.hold(&key("a"));
+    let releasing = async {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        let collected = cluster.recovery.collected.get();
+        cluster.kv.release(&key("a"));
+        collected
+    };
+    let (left, collected) = tokio::join!(cluster.recovery.collect(&cluster.all), releasing);
+    assert_eq!((left, collected), (0, 1));
 }
