@@ -63,8 +63,8 @@ struct Slot {
     range: Leaseholder,
 }
 
-/// Entries of the cache. Few, so that keys evict each other.
-const HEADS: usize = 64;
+/// The size of the cache. Small, so that keys evict each other.
+const HEAD_CACHE_BYTES: usize = 24 << 10;
 
 impl LocalKv {
     /// Ranges split at these keys (in order), over an empty engine in memory.
@@ -77,7 +77,7 @@ impl LocalKv {
     /// # Panics
     /// If the engine cannot be read.
     pub fn over(engine: Arc<dyn Engine>, clock: Clock, splits: &[Key], settings: Settings) -> LocalKv {
-        let engine = Arc::new(HeadCache::new(engine, HEADS));
+        let engine = Arc::new(HeadCache::new(engine, HEAD_CACHE_BYTES));
         let world = Arc::new_cyclic(|this| World {
             this: this.clone(),
             engine,

@@ -47,8 +47,8 @@ pub struct Config {
     pub admission: Admission,
     /// Counts the writes of the log.
     pub pending_writes: PendingWrites,
-    /// How many keys have their newest version cached ([`storage::HeadCache`]).
-    pub heads: usize,
+    /// The size of the cache of newest versions ([`storage::HeadCache`]).
+    pub head_cache_bytes: usize,
     /// How long a request waits for this replica to become leaseholder before it fails.
     pub leaseholder_wait_max: Duration,
     /// A range's size is estimated again after this time even without writes, because data move from memory to files.
@@ -71,8 +71,8 @@ base::threshold! {
     /// How long a command that nobody waits for tries to share a log entry with another.
     COMPANY_WAIT_MAX: Duration = Duration::from_millis(10), Time "raft.deferred_command_wait",
         drawn Duration::from_millis(1)..=Duration::from_millis(5);
-    /// The keys whose newest version a node caches, unless that follows from a limit of memory.
-    HEADS: usize = 1 << 16, Count "cache.newest_versions", drawn 4..=256;
+    /// The size of a node's cache of newest versions, unless that follows from its block cache.
+    HEAD_CACHE_BYTES: usize = 32 << 20, Bytes "cache.newest_versions_total_bytes", drawn (2 << 10)..=(96 << 10);
 }
 
 impl Default for Config {
@@ -94,7 +94,7 @@ impl Default for Config {
             version: ClusterVersion::new(Version::NEWEST),
             admission: Admission::default(),
             pending_writes: PendingWrites::default(),
-            heads: HEADS.get(),
+            head_cache_bytes: HEAD_CACHE_BYTES.get(),
             leaseholder_wait_max: Duration::from_secs(2),
             size_check_interval: Duration::from_secs(60),
         }
@@ -102,11 +102,11 @@ impl Default for Config {
 }
 
 impl Config {
-    /// The defaults for a process with this limit of memory.
-    pub fn for_memory(process_bytes: Option<u64>) -> Config {
-        // A cached version has at most 1 KiB, so they take at most a 16th of the limit.
-        let fitting = process_bytes.map(|bytes| 1_usize << (bytes >> 14).clamp(1 << 14, 1 << 20).ilog2());
-        Config { heads: HEADS.changed().or(fitting).unwrap_or(HEADS.get()), ..Config::default() }
+    /// The defaults for a data engine with a block cache of this size; 0 if it has none.
+    pub fn for_block_cache(bytes: u64) -> Config {
+        let share = (bytes > 0).then_some((bytes / 4).min(1 << 30) as usize);
+        let head_cache_bytes = HEAD_CACHE_BYTES.changed().or(share).unwrap_or(HEAD_CACHE_BYTES.get());
+        Config { head_cache_bytes, ..Config::default() }
     }
 
     /// Rejects settings that contradict each other.

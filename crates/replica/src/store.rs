@@ -300,7 +300,7 @@ impl Store {
     pub async fn open(parts: Parts) -> Result<Store, OpenError> {
         parts.config.check().map_err(OpenError::Config)?;
         let Engines { data, log } = parts.engines;
-        let engines = Engines { data: Arc::new(HeadCache::new(data, parts.config.heads)), log };
+        let engines = Engines { data: Arc::new(HeadCache::new(data, parts.config.head_cache_bytes)), log };
         let metrics = Metrics::register(&parts.metrics);
         let snapshot_rate =
             SnapshotRate::new(parts.config.snapshot_bytes_per_second, metrics.snapshot_sent_bytes.clone())

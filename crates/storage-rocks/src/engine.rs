@@ -462,9 +462,10 @@ impl Engine for RocksEngine {
     }
 
     fn stats(&self) -> EngineStats {
-        let cache = self.shared.column_family(self.shared.spaces[0]).ok().and_then(|cf| {
-            self.shared.db.property_int_value_cf(cf, rocksdb::properties::BLOCK_CACHE_USAGE).ok().flatten()
-        });
+        let cache = |property: &str| {
+            let cf = self.shared.column_family(self.shared.spaces[0]).ok()?;
+            self.shared.db.property_int_value_cf(cf, property).ok().flatten()
+        };
         let (volume_bytes, volume_free_bytes) = self.shared.disk_space.total_and_free();
         EngineStats {
             volume_bytes,
@@ -474,7 +475,8 @@ impl Engine for RocksEngine {
             disk_bytes: self.int_property("rocksdb.total-sst-files-size"),
             memtable_bytes: self.int_property("rocksdb.cur-size-all-mem-tables"),
             // All column families share the cache, so each of them reports the usage of all.
-            block_cache_bytes: cache.unwrap_or(0),
+            block_cache_bytes: cache("rocksdb.block-cache-usage").unwrap_or(0),
+            block_cache_bytes_max: cache("rocksdb.block-cache-capacity").unwrap_or(0),
             keys: self.int_property("rocksdb.estimate-num-keys"),
             pending_compaction_bytes: self.int_property("rocksdb.estimate-pending-compaction-bytes"),
             writes: self.shared.writes.load(Ordering::Relaxed),

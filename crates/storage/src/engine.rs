@@ -184,6 +184,8 @@ pub struct EngineStats {
     pub memtable_bytes: u64,
     /// Size of cached blocks.
     pub block_cache_bytes: u64,
+    /// The limit of that size.
+    pub block_cache_bytes_max: u64,
     /// The estimated number of keys, old versions included.
     pub keys: u64,
     /// Bytes waiting for compaction.

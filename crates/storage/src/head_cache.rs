@@ -15,6 +15,7 @@
 //! *Not guaranteed*: anything, if the inner engine is written to directly.
 
 mod ingestions;
+mod slot;
 
 use std::hash::BuildHasher as _;
 use std::path::{Path, PathBuf};
@@ -26,6 +27,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use self::ingestions::Ingestions;
+use self::slot::{SLOT_BYTES, Slot, Way};
 use crate::batch::{Op, WriteBatch};
 use crate::engine::{Cursor, CursorOptions, Engine, EngineStats, Health, Snapshot, Space};
 use crate::error::Result;
@@ -47,7 +49,7 @@ pub struct HeadCache {
     table: Arc<Table>,
 }
 
-/// Each key has one slot, and each slot caches one key.
+/// Each key has one slot, and each slot caches up to four keys.
 struct Table {
     slots: Box<[Mutex<Slot>]>,
     hasher: foldhash::fast::FixedState,
@@ -58,19 +60,6 @@ struct Table {
     /// The number of the last write that has removed a whole span.
     cleared: AtomicU64,
     ingestions: Ingestions,
-}
-
-#[derive(Default)]
-struct Slot {
-    /// The number of writes in progress to keys of this slot.
-    writing: u32,
-    /// The count of [`Ingestions`] for which the head is known to be right.
-    ingestions: u32,
-    /// The number of the last write to a key of this slot.
-    changed: u64,
-    /// The number of the write since which the head is unchanged.
-    since: u64,
-    head: Option<Arc<Head>>,
 }
 
 /// The first entry of a user key, or that the key has no entries.
@@ -89,6 +78,11 @@ impl Head {
         Some(Arc::new(Head { bytes: [key, value].concat().into(), prefix_len, key_len: key.len() }))
     }
 
+    /// With the counts of its `Arc`, and about what the allocator adds.
+    fn memory_bytes(&self) -> usize {
+        size_of::<Head>() + 32 + self.bytes.len()
+    }
+
     fn prefix(&self) -> &[u8] {
         &self.bytes[..self.prefix_len]
     }
@@ -100,8 +94,7 @@ impl Head {
 
 impl Table {
     fn slot(&self, prefix: &[u8]) -> &Mutex<Slot> {
-        // The number of slots is a power of two.
-        &self.slots[self.hasher.hash_one(prefix) as usize & (self.slots.len() - 1)]
+        &self.slots[self.hasher.hash_one(prefix) as usize % self.slots.len()]
     }
 
     /// Whether a head that is unchanged since this write may have been removed with a span.
@@ -113,10 +106,13 @@ impl Table {
     /// The head of this key in a snapshot that has seen `seen`, if it is cached.
     fn find(&self, prefix: &[u8], seen: u64) -> Option<Arc<Head>> {
         let slot = &mut *self.slot(prefix).lock();
-        let head = slot.head.as_ref().filter(|head| head.prefix() == prefix)?;
-        slot.ingestions = self.ingestions.count_beside(prefix, slot.ingestions)?;
-        let stands = slot.writing == 0 && slot.since <= seen && !self.cleared_since(slot.since);
-        stands.then(|| head.clone())
+        if slot.writing != 0 {
+            return None;
+        }
+        let way = slot.touch(prefix)?;
+        way.ingestions = self.ingestions.count_beside(prefix, way.ingestions)?;
+        let stands = way.since <= seen && !self.cleared_since(way.since);
+        stands.then(|| way.head.clone())
     }
 
     /// Caches a head from a snapshot that has seen `seen`.
@@ -124,9 +120,7 @@ impl Table {
         let Some(ingestions) = self.ingestions.count_in(seen) else { return };
         let mut slot = self.slot(head.prefix()).lock();
         if slot.writing == 0 && slot.changed <= seen && !self.cleared_since(seen) {
-            slot.since = seen;
-            slot.ingestions = ingestions;
-            slot.head = Some(head);
+            slot.insert(Way { head, since: seen, ingestions });
         }
     }
 }
@@ -153,7 +147,7 @@ impl<'a> Writing<'a> {
                     let mut slot = table.slot(user_key_prefix(key)).lock();
                     if slot.writing > 0 {
                         // It is not known which of two concurrent writes the engine applies first.
-                        slot.head = None;
+                        slot.remove(user_key_prefix(key));
                     }
                     slot.writing += 1;
                 }
@@ -194,11 +188,11 @@ impl Drop for Writing<'_> {
                     let mut slot = table.slot(prefix).lock();
                     slot.writing -= 1;
                     slot.changed = slot.changed.max(number);
-                    if let Some(head) = slot.head.take_if(|head| head.prefix() == prefix)
-                        && !table.cleared_since(slot.since)
+                    if let Some(way) = slot.remove(prefix)
+                        && !table.cleared_since(way.since)
+                        && let Some(head) = self.head_after(way.head, op)
                     {
-                        slot.head = self.head_after(head, op);
-                        slot.since = number;
+                        slot.insert(Way { head, since: number, ingestions: way.ingestions });
                     }
                 }
                 Op::DeleteRange { space: Space::Mvcc, .. } => {
@@ -212,10 +206,10 @@ impl Drop for Writing<'_> {
 }
 
 impl HeadCache {
-    /// Wraps `inner`, which must not be written to directly from now on. Caches at most `heads` keys, rounded up to a
-    /// power of two. An empty slot takes 40 bytes.
-    pub fn new(inner: Arc<dyn Engine>, heads: usize) -> HeadCache {
-        let slots = (0..heads.max(1).next_power_of_two()).map(|_| Mutex::default()).collect();
+    /// Wraps `inner`, which must not be written to directly from now on. The cache takes at most about
+    /// `bytes_max`, but has at least one slot.
+    pub fn new(inner: Arc<dyn Engine>, bytes_max: usize) -> HeadCache {
+        let slots = (0..(bytes_max / SLOT_BYTES).max(1)).map(|_| Mutex::default()).collect();
         let table = Table {
             slots,
             hasher: foldhash::fast::FixedState::default(),

@@ -455,7 +455,7 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
                 snapshot_bytes_per_second: self.config.rebalance_rate,
                 version: peers.network().version().clone(),
                 size_check_interval: self.config.range_limits.size_check_interval,
-                ..replica::Config::for_memory(self.config.process_bytes)
+                ..replica::Config::for_block_cache(self.engines.data.stats().block_cache_bytes_max)
             },
             metrics: self.metrics.clone(),
             bugs: replica::Bugs::default(),

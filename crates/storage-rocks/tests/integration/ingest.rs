@@ -35,7 +35,7 @@ fn has(engine: &dyn Engine, i: u32) -> bool {
 #[test]
 fn files_are_adopted_at_once_and_after_earlier_writes() {
     let directory = tempfile::tempdir().unwrap();
-    let data = HeadCache::new(open(directory.path(), &Options::default()).unwrap().engines().data, 64);
+    let data = HeadCache::new(open(directory.path(), &Options::default()).unwrap().engines().data, 24 << 10);
     let entries = sorted(&data, 10_000);
     assert_eq!(incoming(directory.path()), 2);
     let mut earlier = WriteBatch::new();

@@ -16,7 +16,7 @@ use storage::{
 };
 
 /// So few slots that keys share them.
-const HEADS: usize = 8;
+const CACHE_BYTES: usize = 5 << 10;
 
 #[derive(Default)]
 struct Cached {
@@ -32,14 +32,14 @@ impl Harness for Cached {
     fn create(&mut self) -> Arc<dyn Engine> {
         let engine = MemEngine::new();
         self.engines.push(engine.clone());
-        Arc::new(HeadCache::new(Arc::new(engine), HEADS))
+        Arc::new(HeadCache::new(Arc::new(engine), CACHE_BYTES))
     }
 
     fn crash(&mut self, _engine: Arc<dyn Engine>) -> Arc<dyn Engine> {
         // Each check uses the engine that was created last.
         let engine = self.engines.last().unwrap().clone();
         engine.crash();
-        Arc::new(HeadCache::new(Arc::new(engine), HEADS))
+        Arc::new(HeadCache::new(Arc::new(engine), CACHE_BYTES))
     }
 
     fn fresh_path(&mut self) -> PathBuf {
@@ -158,7 +158,7 @@ fn look(snapshot: &Arc<dyn Snapshot>, rng: &Rng) {
 #[test]
 fn shows_what_its_snapshot_holds_while_others_write() {
     for seed in 0..20 {
-        let engine = HeadCache::new(Arc::new(Delayed(MemEngine::new())), HEADS);
+        let engine = HeadCache::new(Arc::new(Delayed(MemEngine::new())), CACHE_BYTES);
         let over = AtomicBool::new(false);
         std::thread::scope(|scope| {
             for writer in 0..3 {
@@ -191,7 +191,7 @@ fn shows_what_its_snapshot_holds_while_others_write() {
 
 #[test]
 fn old_snapshots_stay_as_they_are() {
-    let engine = HeadCache::new(Arc::new(MemEngine::new()), HEADS);
+    let engine = HeadCache::new(Arc::new(MemEngine::new()), CACHE_BYTES);
     let rng = Rng::new(7);
     let mut snapshots = Vec::new();
     for _ in 0..3_000 {
@@ -207,7 +207,7 @@ fn old_snapshots_stay_as_they_are() {
 #[test]
 fn a_write_that_a_stall_has_refused_is_not_cached() {
     let inner = FaultEngine::new(Arc::new(MemEngine::new()));
-    let (cached, key) = (HeadCache::new(Arc::new(inner.clone()), HEADS), intent_key(b"k"));
+    let (cached, key) = (HeadCache::new(Arc::new(inner.clone()), CACHE_BYTES), intent_key(b"k"));
     let exists = || {
         let mut cursor = cached.snapshot().unwrap().cursor(Space::Mvcc, CursorOptions::point()).unwrap();
         cursor.seek(&key).unwrap()
@@ -224,7 +224,7 @@ fn a_write_that_a_stall_has_refused_is_not_cached() {
 #[test]
 fn a_block_invalidates_only_the_heads_in_its_span() {
     let inner = FaultEngine::new(Arc::new(MemEngine::new()));
-    let cached = HeadCache::new(Arc::new(inner.clone()), HEADS);
+    let cached = HeadCache::new(Arc::new(inner.clone()), CACHE_BYTES);
     // Whether the key exists, and whether the cache knew that.
     let read = || {
         let mut cursor = cached.snapshot().unwrap().cursor(Space::Mvcc, CursorOptions::point()).unwrap();
@@ -240,4 +240,43 @@ fn a_block_invalidates_only_the_heads_in_its_span() {
     // So many that the span of the key is forgotten.
     (0..100).for_each(|value| ingest(&cached, b"a", value));
     assert_eq!([read(), read()], [(true, false), (true, true)]);
+}
+
+/// A cache of one slot, over an engine that counts its reads.
+struct OneSlot {
+    inner: FaultEngine,
+    cached: HeadCache,
+}
+
+impl OneSlot {
+    fn new() -> OneSlot {
+        let inner = FaultEngine::new(Arc::new(MemEngine::new()));
+        OneSlot { cached: HeadCache::new(Arc::new(inner.clone()), 0), inner }
+    }
+
+    fn write(&self, fill: impl FnOnce(&mut WriteBatch)) {
+        let mut batch = WriteBatch::new();
+        fill(&mut batch);
+        self.cached.write(&batch).unwrap();
+    }
+
+    /// Reads a key, and returns whether it was cached.
+    fn hits(&self, key: u8) -> bool {
+        let mut cursor = self.cached.snapshot().unwrap().cursor(Space::Mvcc, CursorOptions::point()).unwrap();
+        let before = self.inner.calls(Call::Read);
+        cursor.seek(&intent_key(&[key])).unwrap();
+        self.inner.calls(Call::Read) == before
+    }
+}
+
+#[test]
+fn a_slot_keeps_the_last_four_keys_that_fit() {
+    let slot = OneSlot::new();
+    assert_eq!([1, 2, 3, 4].map(|key| slot.hits(key)), [false; 4]);
+    assert_eq!([4, 3, 2, 1].map(|key| slot.hits(key)), [true; 4]);
+    assert_eq!([5, 1, 2, 3, 4].map(|key| slot.hits(key)), [false, true, true, true, false]);
+    for key in [1, 2] {
+        slot.write(|batch| batch.put(Space::Mvcc, &intent_key(&[key]), &[0; 900]));
+    }
+    assert_eq!([2, 1].map(|key| slot.hits(key)), [true, false]);
 }
