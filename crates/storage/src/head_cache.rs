@@ -53,6 +53,8 @@ pub struct HeadCache {
 struct Table {
     slots: Box<[Mutex<Slot>]>,
     hasher: foldhash::fast::FixedState,
+    /// The id of the last write that has begun.
+    begun: AtomicU64,
     /// The number of the last write that has returned.
     written: AtomicU64,
     /// The number of writes in progress that remove whole spans.
@@ -120,7 +122,7 @@ impl Table {
         let Some(ingestions) = self.ingestions.count_in(seen) else { return };
         let mut slot = self.slot(head.prefix()).lock();
         if slot.writing == 0 && slot.changed <= seen && !self.cleared_since(seen) {
-            slot.insert(Way { head, since: seen, ingestions });
+            slot.insert(Way { head, below: None, since: seen, ingestions });
         }
     }
 }
@@ -141,11 +143,15 @@ fn effects(batch: &WriteBatch) -> impl Iterator<Item = Op<'_>> {
 
 impl<'a> Writing<'a> {
     fn begin(table: &'a Table, batch: &'a WriteBatch) -> Writing<'a> {
+        let id = table.begun.fetch_add(1, Ordering::Relaxed) + 1;
         for op in effects(batch) {
             match op {
                 Op::Put { space: Space::Mvcc, key, .. } | Op::Delete { space: Space::Mvcc, key } => {
                     let mut slot = table.slot(user_key_prefix(key)).lock();
-                    if slot.writing > 0 {
+                    if slot.writing == 0 {
+                        slot.writer = id;
+                    } else if slot.writer != id {
+                        slot.writer = 0;
                         // It is not known which of two concurrent writes the engine applies first.
                         slot.remove(user_key_prefix(key));
                     }
@@ -158,22 +164,6 @@ impl<'a> Writing<'a> {
             }
         }
         Writing { table, batch, applied: false }
-    }
-
-    /// The head after this operation, on a key whose head was `head` before.
-    fn head_after(&self, head: Arc<Head>, op: Op<'_>) -> Option<Arc<Head>> {
-        if !self.applied {
-            return None;
-        }
-        let first = head.entry().map(|(key, _)| key);
-        match op {
-            Op::Put { key, value, .. } if first.is_none_or(|first| key <= first) => {
-                Head::new(head.prefix_len, key, value)
-            }
-            // The next entry is not known.
-            Op::Delete { key, .. } if first == Some(key) => None,
-            _ => Some(head),
-        }
     }
 }
 
@@ -190,9 +180,10 @@ impl Drop for Writing<'_> {
                     slot.changed = slot.changed.max(number);
                     if let Some(way) = slot.remove(prefix)
                         && !table.cleared_since(way.since)
-                        && let Some(head) = self.head_after(way.head, op)
+                        && self.applied
+                        && let Some(way) = way.after(op, number)
                     {
-                        slot.insert(Way { head, since: number, ingestions: way.ingestions });
+                        slot.insert(way);
                     }
                 }
                 Op::DeleteRange { space: Space::Mvcc, .. } => {
@@ -213,6 +204,7 @@ impl HeadCache {
         let table = Table {
             slots,
             hasher: foldhash::fast::FixedState::default(),
+            begun: AtomicU64::new(0),
             written: AtomicU64::new(0),
             clearing: AtomicU32::new(0),
             cleared: AtomicU64::new(0),

@@ -280,3 +280,23 @@ fn a_slot_keeps_the_last_four_keys_that_fit() {
     }
     assert_eq!([2, 1].map(|key| slot.hits(key)), [true, false]);
 }
+
+#[test]
+fn a_head_outlasts_the_resolution_of_its_intent() {
+    let slot = OneSlot::new();
+    assert!(!slot.hits(1));
+    // An abort, two commits, an abort, and a version that is not the newest.
+    for wall in [None, Some(5), Some(7), None, Some(6)] {
+        slot.write(|batch| batch.put(Space::Mvcc, &intent_key(&[1]), b"intent"));
+        slot.write(|batch| {
+            batch.delete(Space::Mvcc, &intent_key(&[1]));
+            if let Some(wall) = wall {
+                batch.put(Space::Mvcc, &version_key(&[1], Timestamp::new(wall, 0)), b"version");
+            }
+        });
+        assert!(slot.hits(1), "{wall:?}");
+        let snapshot = slot.cached.snapshot().unwrap();
+        let read = |options| entries(&snapshot, options, &[1], 9);
+        assert_eq!(read(CursorOptions::point()), read(CursorOptions::default()));
+    }
+}
