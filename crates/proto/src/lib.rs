@@ -36,6 +36,7 @@ pub use merge::{Merge, MergeRequest};
 pub use records::*;
 pub use roster::{IdleReport, RollCall, RosterCursor, RosterEntry, RosterPage};
 pub use traits::{
-    BoxFuture, ClusterView, KvSender, Notification, Partition, Piece, RangeAdmin, RangeEvent, RangeLoad,
-    RangeMode, RangeSender, RangeStatus, RowLockStatus, SessionSignal, SessionStatus, SpanSizes,
+    BoxFuture, ClusterView, KvSender, LocalRead, Notification, Partition, Piece, RangeAdmin, RangeEvent,
+    RangeLoad, RangeMode, RangeSender, RangeStatus, RowLockStatus, SessionSignal, SessionStatus, SpanSizes,
+    WouldWait,
 };

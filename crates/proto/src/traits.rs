@@ -16,6 +16,21 @@ use crate::records::RangeDescriptor;
 /// A boxed future.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
+/// A plain call cannot answer a read: it would have to wait, or to handle an error or an unusual case.
+///
+/// The caller must send the same read as a request. The call has done nothing that this request would not do too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WouldWait;
+
+impl From<KvError> for WouldWait {
+    fn from(_: KvError) -> WouldWait {
+        WouldWait
+    }
+}
+
+/// The value of one key, read by a plain call.
+pub type LocalRead = Result<Option<bytes::Bytes>, WouldWait>;
+
 /// The only interface between the SQL layer and the KV layer.
 ///
 /// *Operations*: one request, one response. Reads ([`Request::is_read`]) and [`Request::Lock`] may lie in several

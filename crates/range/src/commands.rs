@@ -26,6 +26,7 @@ pub(crate) mod recover;
 pub(crate) mod resolve;
 pub(crate) mod scan;
 pub(crate) mod split;
+pub(crate) mod try_get;
 pub(crate) mod update;
 pub(crate) mod validate;
 

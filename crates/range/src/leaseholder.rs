@@ -12,11 +12,13 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use base::{RangeId, Span, Timestamp};
+use base::{Key, RangeId, Span, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::{Mutex, RwLock};
 use proto::wire::replication::HeldLock;
-use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response, RowLockStatus};
+use proto::{
+    BoxFuture, KvError, LocalRead, Merge, RangeDescriptor, ReadOptions, Request, Response, RowLockStatus,
+};
 use storage::mvcc::{DeadSpans, Decided};
 use storage::{Engine, Reader, Snapshot, Space};
 
@@ -24,7 +26,7 @@ use crate::chain::Chain;
 use crate::changed_keys::ChangedKeys;
 use crate::commands;
 use crate::garbage::{GarbageStatus, GarbageTracker};
-use crate::in_flight::InFlight;
+use crate::in_flight::{Command, InFlight};
 use crate::latch::Latches;
 use crate::lease_handoff::{HandoffState, HandoffStates};
 use crate::lock_table::LockTable;
@@ -261,6 +263,14 @@ impl Leaseholder {
         }
     }
 
+    /// Answers a Get of one key, if that needs no wait.
+    ///
+    /// # Errors
+    /// If the read must go through [`Leaseholder::execute`].
+    pub fn try_get(&self, key: &Key, read: &ReadOptions) -> LocalRead {
+        commands::try_get::execute(&self.0, key, read)
+    }
+
     /// Ends the incarnation. Waiting and later requests fail with `NotLeader`, and proposed ones with `Unknown`. What
     /// was proposed may still be applied.
     pub fn close(&self) {
@@ -371,7 +381,7 @@ impl Core {
     /// `RangeChanged` unless all these keys and spans lie in the range.
     pub(crate) fn check_span<'a>(
         &self,
-        keys: impl IntoIterator<Item = &'a base::Key>,
+        keys: impl IntoIterator<Item = &'a Key>,
         spans: impl IntoIterator<Item = &'a Span>,
     ) -> Result<(), KvError> {
         let served_span = self.served_span.read();
@@ -390,23 +400,25 @@ impl Core {
     /// [`Core::check_span`] for reads without latches. Keys that are being split off are not served until the fate of
     /// the split is known: another replica may have applied it already, and lead the new range.
     pub(crate) async fn settle_span(&self, extent: Extent<'_>) -> Result<(), KvError> {
-        loop {
-            let splitting = {
-                let served_span = self.served_span.read();
-                let covered = match extent {
-                    Extent::Keys(keys) => served_span.covers(keys, []),
-                    Extent::Spans(spans) => served_span.covers([], spans),
-                };
-                if !covered {
-                    return Err(served_span.changed());
-                }
-                served_span.being_split_off(extent).filter(|_| !planted::on(Bug::ServeWhileSplitting))
-            };
-            let Some(command) = splitting else { return Ok(()) };
+        while let Some(command) = self.pending_split(extent)? {
             if self.fate(&command).await == Fate::Unknown {
                 return Err(self.not_leader());
             }
         }
+        Ok(())
+    }
+
+    /// One look of [`Core::settle_span`]: the split or freeze that it must wait for.
+    pub(crate) fn pending_split(&self, extent: Extent<'_>) -> Result<Option<Arc<Command>>, KvError> {
+        let served_span = self.served_span.read();
+        let covered = match extent {
+            Extent::Keys(keys) => served_span.covers(keys, []),
+            Extent::Spans(spans) => served_span.covers([], spans),
+        };
+        if !covered {
+            return Err(served_span.changed());
+        }
+        Ok(served_span.being_split_off(extent).filter(|_| !planted::on(Bug::ServeWhileSplitting)))
     }
 
     /// Checks that this incarnation may answer as of `read_ts`. Call it after the snapshot is taken (T7a).

@@ -203,20 +203,11 @@ impl LockTable {
                 if wait == LockWait::SkipLocked && self.skips_packed(&inner, key, txn.id, strength) {
                     return Ok(LockOutcome::Skip);
                 }
-                self.unpack_blockers(&mut inner, key, txn.id, strength);
-                self.release_gone(&mut inner, key, strength);
-                if self.pack(&mut inner, key, txn, grant)? {
+                if self.grant_if_free(&mut inner, key, txn, grant)? {
                     return Ok(LockOutcome::Held { waited: false });
                 }
                 let queue = inner.queues.entry(key.clone()).or_default();
                 let holder = queue.conflicting_holders(txn.id, strength).next().map(|held| held.txn.id);
-                if holder.is_none() && !queue.is_behind(txn, strength) {
-                    if let Some(from) = self.grant(&mut inner, key, txn, grant) {
-                        self.pump(&mut inner, key, from);
-                    }
-                    self.count(&inner);
-                    return Ok(LockOutcome::Held { waited: false });
-                }
                 let blocker = holder.or_else(|| queue.waiters.front().map(|waiter| waiter.txn.id));
                 match wait {
                     LockWait::SkipLocked => Ok(LockOutcome::Skip),
@@ -235,6 +226,44 @@ impl LockTable {
         };
         self.wait(queued, bound).await?;
         Ok(LockOutcome::Held { waited: true })
+    }
+
+    /// Takes a lock if that needs no wait. Returns whether it is held.
+    pub(crate) fn try_acquire(
+        self: &Arc<Self>,
+        key: &Key,
+        txn: &TxnRef,
+        grant: Grant,
+    ) -> Result<bool, KvError> {
+        let mut inner = self.inner.lock();
+        if inner.closed {
+            return Err(self.ended());
+        }
+        self.grant_if_free(&mut inner, key, txn, grant)
+    }
+
+    fn grant_if_free(
+        self: &Arc<Self>,
+        inner: &mut Inner,
+        key: &Key,
+        txn: &TxnRef,
+        grant: Grant,
+    ) -> Result<bool, KvError> {
+        let strength = grant.strength;
+        self.unpack_blockers(inner, key, txn.id, strength);
+        self.release_gone(inner, key, strength);
+        if self.pack(inner, key, txn, grant)? {
+            return Ok(true);
+        }
+        let queue = inner.queues.entry(key.clone()).or_default();
+        if queue.conflicting_holders(txn.id, strength).next().is_some() || queue.is_behind(txn, strength) {
+            return Ok(false);
+        }
+        if let Some(from) = self.grant(inner, key, txn, grant) {
+            self.pump(inner, key, from);
+        }
+        self.count(inner);
+        Ok(true)
     }
 
     /// The first lock of another transaction that conflicts with the wanted ones. Does not wait. For commits.

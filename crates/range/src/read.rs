@@ -57,6 +57,18 @@ impl Core {
     pub(crate) async fn read_view(&self, spec: &ReadSpec<'_>) -> Result<Arc<dyn Snapshot>, KvError> {
         self.chain.check()?;
         self.clock.wait_update(spec.read_ts).await.map_err(|e| self.unavailable(e))?;
+        let ahead = self.begin_read(spec)?;
+        self.wait_settled(ahead).await?;
+        let snapshot = self.engine.snapshot().map_err(|e| e.into_kv(self.id))?;
+        self.check_lease(spec.read_ts).await?;
+        serving_checker::serves(self.id, &self.chain, spec.read_ts);
+        self.settle_span(spec.extent).await?;
+        self.finish_read(spec)?;
+        Ok(snapshot)
+    }
+
+    /// Bumps the timestamp cache, and then returns the commands that the read must wait for.
+    pub(crate) fn begin_read(&self, spec: &ReadSpec<'_>) -> Result<Commands, KvError> {
         match spec.extent {
             Extent::Keys(keys) => self.ts_cache.bump_keys(keys, spec.read_ts, spec.owner),
             Extent::Spans(spans) => {
@@ -64,26 +76,24 @@ impl Core {
             }
         }
         self.check_extent(spec.extent)?;
-        if !planted::on(Bug::ReadDoesNotWait) {
-            let ahead = match spec.extent {
-                Extent::Keys(keys) => self.in_flight.on_keys(keys, spec.limit),
-                Extent::Spans(spans) => {
-                    spans.iter().flat_map(|span| self.in_flight.on_span(span, spec.limit)).collect()
-                }
-            };
-            self.wait_settled(ahead).await?;
-        }
-        let snapshot = self.engine.snapshot().map_err(|e| e.into_kv(self.id))?;
-        self.check_lease(spec.read_ts).await?;
-        serving_checker::serves(self.id, &self.chain, spec.read_ts);
-        self.settle_span(spec.extent).await?;
+        Ok(match spec.extent {
+            _ if planted::on(Bug::ReadDoesNotWait) => Commands::new(),
+            Extent::Keys(keys) => self.in_flight.on_keys(keys, spec.limit),
+            Extent::Spans(spans) => {
+                spans.iter().flat_map(|span| self.in_flight.on_span(span, spec.limit)).collect()
+            }
+        })
+    }
+
+    /// The last check of a read, after those of the lease and the span (T8).
+    pub(crate) fn finish_read(&self, spec: &ReadSpec<'_>) -> Result<(), KvError> {
         let first = || match spec.extent {
             Extent::Keys(keys) => Span::point(keys.first().cloned().unwrap_or_default()),
             Extent::Spans(spans) => spans.first().cloned().unwrap_or_else(Span::all),
         };
         self.check_gc(first, spec.oldest_ts)?;
         serving_checker::read(spec.extent, spec.read_ts, spec.owner);
-        Ok(snapshot)
+        Ok(())
     }
 
     /// Waits for the fate of a command.
@@ -110,11 +120,16 @@ impl Core {
     pub(crate) async fn still_here(&self, txn: TxnId, keys: &[Key]) -> Result<(), KvError> {
         let here = self.settle_span(Extent::Keys(keys)).await;
         if here.is_err() {
-            let gone: Vec<Key> =
-                keys.iter().filter(|key| self.check_span([*key], []).is_err()).cloned().collect();
-            self.locks.release_keys(txn, &gone);
+            self.release_moved(txn, keys);
         }
         here
+    }
+
+    /// Releases the locks on those of the keys that this range does not serve any more.
+    pub(crate) fn release_moved(&self, txn: TxnId, keys: &[Key]) {
+        let gone: Vec<Key> =
+            keys.iter().filter(|key| self.check_span([*key], []).is_err()).cloned().collect();
+        self.locks.release_keys(txn, &gone);
     }
 
     /// What a request that arrives now gets for each of its keys.

@@ -280,6 +280,10 @@ impl Engine for RocksEngine {
         Ok(self.newest.snapshot(&self.shared))
     }
 
+    fn check_readable(&self) -> Result<()> {
+        self.shared.check()
+    }
+
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>> {
         let shared = &*self.shared;
         shared.check()?;

@@ -18,6 +18,7 @@ use bytes::Bytes;
 
 use crate::batch::WriteBatch;
 use crate::error::{Error, Result};
+use crate::mvcc::Version;
 use crate::sorted::{Sorted, SortedWriter};
 
 /// A space of keys within an engine. Each space has its own keys.
@@ -66,6 +67,17 @@ pub struct Engines {
 pub trait Engine: Send + Sync + 'static {
     /// The current state. Later writes do not change it.
     fn snapshot(&self) -> Result<Arc<dyn Snapshot>>;
+
+    /// Fails if [`Engine::snapshot`] would fail. An engine may know that at less cost.
+    fn check_readable(&self) -> Result<()> {
+        self.snapshot().map(drop)
+    }
+
+    /// The newest version of a user key, as a snapshot taken during this call would show it. `Some(None)`: the key
+    /// has no version. `None`: it has an intent, or only a snapshot can tell.
+    fn cached_version(&self, _key: &[u8]) -> Result<Option<Option<Version>>> {
+        Ok(None)
+    }
 
     /// The current value of a key.
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>>;

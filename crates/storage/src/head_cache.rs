@@ -31,7 +31,8 @@ use self::slot::{SLOT_BYTES, Slot, Way};
 use crate::batch::{Op, WriteBatch};
 use crate::engine::{Cursor, CursorOptions, Engine, EngineStats, Health, Snapshot, Space};
 use crate::error::Result;
-use crate::keys::{INTENT_SUFFIX, SUFFIX_LEN, user_key_prefix};
+use crate::keys::{INTENT_SUFFIX, SUFFIX_LEN, Suffix, mvcc_prefix, split_mvcc, user_key_prefix};
+use crate::mvcc::{Version, VersionMeta, decode_version};
 use crate::sorted::{Sorted, SortedWriter};
 
 base::threshold! {
@@ -230,6 +231,17 @@ impl Engine for HeadCache {
 
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>> {
         self.inner.get(space, key)
+    }
+
+    fn cached_version(&self, key: &[u8]) -> Result<Option<Option<Version>>> {
+        let seen = self.table.written.load(Ordering::SeqCst);
+        let Some(head) = self.table.find(&mvcc_prefix(key), seen) else { return Ok(None) };
+        self.inner.check_readable()?;
+        let Some((first, stored)) = head.entry() else { return Ok(Some(None)) };
+        let Ok((_, Suffix::Version(ts))) = split_mvcc(first) else { return Ok(None) };
+        let (txn, value) = decode_version(stored)?;
+        let value = value.map(Bytes::copy_from_slice);
+        Ok(Some(Some(Version { meta: VersionMeta { ts, txn }, value })))
     }
 
     fn get_durable(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>> {

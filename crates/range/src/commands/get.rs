@@ -21,6 +21,11 @@ base::threshold! {
 
 pub(crate) async fn execute(core: &Core, request: GetRequest) -> Result<Response, KvError> {
     let GetRequest { keys, read } = request;
+    if let [key] = keys.as_slice()
+        && let Ok(value) = super::try_get::execute(core, key, &read)
+    {
+        return Ok(Response::Get(vec![value]));
+    }
     if let (Some(patience), Some(txn)) = (read.turn, &read.txn) {
         core.chain.check()?;
         core.check_span(&keys, [])?;

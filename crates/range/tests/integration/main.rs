@@ -13,3 +13,4 @@ mod planted_bugs;
 mod pushdown;
 mod serializable;
 mod split;
+mod try_get;

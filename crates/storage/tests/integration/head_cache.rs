@@ -10,6 +10,7 @@ use bytes::Bytes;
 use storage::conformance::{self, Harness};
 use storage::fault::{Call, FaultEngine};
 use storage::keys::{intent_key, mvcc_prefix, version_key};
+use storage::mvcc::write::put_version;
 use storage::sorted::Sorted;
 use storage::{
     CursorOptions, Engine, EngineStats, HeadCache, Health, MemEngine, Result, Snapshot, Space, WriteBatch,
@@ -299,4 +300,32 @@ fn a_head_outlasts_the_resolution_of_its_intent() {
         let read = |options| entries(&snapshot, options, &[1], 9);
         assert_eq!(read(CursorOptions::point()), read(CursorOptions::default()));
     }
+}
+
+#[test]
+fn a_cached_version_is_that_of_a_new_snapshot() {
+    let slot = OneSlot::new();
+    let rng = Rng::new(3);
+    let mut hits = 0;
+    for step in 0..2_000 {
+        let key = [1 + rng.below(5) as u8];
+        let commit_ts = Timestamp::new(1 + rng.below(9), 0);
+        let value = rng.next_u64().to_be_bytes();
+        slot.write(|batch| match rng.below(12) {
+            0 => batch.delete_range(Space::Mvcc, &mvcc_prefix(&key), &mvcc_prefix(&[9])),
+            1..3 => batch.put(Space::Mvcc, &intent_key(&key), &value),
+            3..6 => batch.delete(Space::Mvcc, &intent_key(&key)),
+            6..8 => batch.delete(Space::Mvcc, &version_key(&key, commit_ts)),
+            8 => put_version(batch, &key, commit_ts, base::TxnId(step), None),
+            _ => put_version(batch, &key, commit_ts, base::TxnId(step), Some(value.as_slice())),
+        });
+        if let Some(version) = slot.cached.cached_version(&key).unwrap() {
+            let mut reader = storage::Reader::new(slot.inner.snapshot().unwrap());
+            assert_eq!(version, reader.newest(&key).unwrap());
+            assert_eq!(slot.inner.get(Space::Mvcc, &intent_key(&key)).unwrap(), None);
+            hits += 1;
+        }
+        slot.hits(key[0]);
+    }
+    assert!(hits > 200, "{hits}");
 }
