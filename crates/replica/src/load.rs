@@ -3,6 +3,8 @@
 //!
 //! A leaseholder keeps this in memory. Every request is counted, and a few are sampled.
 
+mod stopwatch;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -13,6 +15,7 @@ use proto::{BoxFuture, KvError, RangeLoad, Request, Response};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use self::stopwatch::{Stopwatch, is_small};
 use crate::evaluator::Evaluator;
 use crate::store::Shared;
 
@@ -256,18 +259,15 @@ impl LoadRecorder {
         // Copies, because a key of a message keeps the whole message in memory.
         let keys =
             extent(&request).map(|(first, last)| (Key::from(first.as_bytes()), Key::from(last.as_bytes())));
-        let begun = cpu.thread_time();
-        cpu.charge(modelled);
-        let mut evaluating = evaluator.execute(request);
-        let mut took = cpu.thread_time().saturating_sub(begun);
+        let mut stopwatch = Stopwatch::new(&shared.env, is_small(&request));
+        let mut evaluating = stopwatch.time(move || {
+            cpu.charge(modelled);
+            evaluator.execute(request)
+        });
         Box::pin(async move {
-            let timed = std::future::poll_fn(|context| {
-                let begun = cpu.thread_time();
-                let polled = evaluating.as_mut().poll(context);
-                took += cpu.thread_time().saturating_sub(begun);
-                polled
-            });
+            let timed = std::future::poll_fn(|context| stopwatch.time(|| evaluating.as_mut().poll(context)));
             let answer = timed.await;
+            let took = stopwatch.took;
             let (is_write, at) = (kind.is_commit(), Instant::now());
             let sample = keys.map(|(first, last)| Sample { first, last, is_write, gateway, took, at });
             self.record(kind.work(took), stride, sample);
