@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::batch::{BatchRequest, BatchResponse};
 use crate::error::KvError;
 use crate::forward::{ForwardOutcome, ForwardedCommit};
-use crate::kv::{LockStrength, Request, Response};
+use crate::kv::{LockStrength, ReadOptions, Request, Response};
 use crate::records::RangeDescriptor;
 
 /// A boxed future.
@@ -42,6 +42,11 @@ pub type LocalRead = Result<Option<bytes::Bytes>, WouldWait>;
 pub trait KvSender: Send + Sync + 'static {
     /// Sends a request and waits for the response.
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>>;
+
+    /// Answers a Get of one key by a plain call, if this node leads its range and nothing has to be waited for.
+    fn try_get(&self, _key: &Key, _read: &ReadOptions) -> LocalRead {
+        Err(WouldWait)
+    }
 
     /// The other node that is thought to lead the range of a key, if there is one.
     fn far_leaseholder(&self, _key: &Key) -> Option<NodeId> {
@@ -119,6 +124,11 @@ pub trait RangeSender: Send + Sync + 'static {
         range: RangeId,
         request: Request,
     ) -> BoxFuture<'_, Result<Response, KvError>>;
+
+    /// [`KvSender::try_get`] at this node's replica of a range.
+    fn try_get_here(&self, _range: RangeId, _key: &Key, _read: &ReadOptions) -> LocalRead {
+        Err(WouldWait)
+    }
 
     /// Sends a batch to `node`'s replica of each of some ranges, in one message. The answers have the same order. There
     /// are none if the node does not answer.

@@ -22,8 +22,9 @@ use parking_lot::RwLock;
 use proto::wire::Durable as _;
 use proto::wire::replication::Split;
 use proto::{
-    BatchRequest, BatchResponse, BoxFuture, KvError, KvSender, MergeRequest, Partition, Piece, RangeAdmin,
-    RangeDescriptor, RangeEvent, RangeMode, RangeStatus, Request, Response, SpanSizes, SplitRequest,
+    BatchRequest, BatchResponse, BoxFuture, KvError, KvSender, LocalRead, MergeRequest, Partition, Piece,
+    RangeAdmin, RangeDescriptor, RangeEvent, RangeMode, RangeStatus, ReadOptions, Request, Response,
+    SpanSizes, SplitRequest,
 };
 use storage::keys::{RangeState, range_state_key};
 use storage::mvcc::Decided;
@@ -265,6 +266,10 @@ impl KvSender for LocalKv {
                 None => Ok(nothing(&request)),
             }
         })
+    }
+
+    fn try_get(&self, key: &Key, read: &ReadOptions) -> LocalRead {
+        self.0.slot(key).range.try_get(key, read)
     }
 
     /// Answers only batches that lie in one range.

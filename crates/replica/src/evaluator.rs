@@ -3,11 +3,14 @@
 
 use std::sync::Arc;
 
-use base::{NodeId, RangeId, Span, Timestamp};
+use base::{Key, NodeId, RangeId, Span, Timestamp};
 use hybrid_clock::Clock;
 use proto::replica_leases::{LeaseAnswer, LeaseGrant};
 use proto::wire::replication::HeldLock;
-use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response, RowLockStatus};
+use proto::{
+    BoxFuture, KvError, LocalRead, Merge, RangeDescriptor, ReadOptions, Request, Response, RowLockStatus,
+    WouldWait,
+};
 use range::{
     GarbageStatus, HandoffState, HandoffStates, Leaseholder, Parts, Proposer, Roster, Settings, WaitGraph,
 };
@@ -19,6 +22,11 @@ use tokio::sync::Notify;
 pub trait Evaluator: Send + Sync + 'static {
     /// Evaluates a request, replicates its effect, and answers.
     fn execute(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>>;
+
+    /// See [`Leaseholder::try_get`].
+    fn try_get(&self, _key: &Key, _read: &ReadOptions) -> LocalRead {
+        Err(WouldWait)
+    }
 
     /// The incarnation has ended: waiting requests get an answer.
     fn close(&self);
@@ -226,6 +234,10 @@ impl Evaluators for Ranges {
 impl Evaluator for Leaseholder {
     fn execute(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
         Leaseholder::execute(self, request)
+    }
+
+    fn try_get(&self, key: &Key, read: &ReadOptions) -> LocalRead {
+        Leaseholder::try_get(self, key, read)
     }
 
     fn close(&self) {

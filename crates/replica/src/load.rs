@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use base::{Key, NodeId, RangeId, Span};
 use parking_lot::Mutex;
-use proto::{BoxFuture, KvError, RangeLoad, Request, Response};
+use proto::{BoxFuture, KvError, LocalRead, RangeLoad, ReadOptions, Request, Response};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -239,23 +239,13 @@ impl LoadRecorder {
         shared: &'a Shared,
     ) -> BoxFuture<'a, Result<Response, KvError>> {
         let Some(kind) = Kind::of(&request) else { return evaluator.execute(request) };
-        if kind.is_commit() {
-            self.requests.fetch_add(1, Ordering::Relaxed);
-            self.writes.fetch_add(1, Ordering::Relaxed);
-            shared.metrics.writes.inc();
-        } else if kind == Kind::Read {
-            self.requests.fetch_add(1, Ordering::Relaxed);
-            shared.metrics.reads.inc();
-        }
+        self.count(kind, shared);
         let cpu = shared.env.cpu();
         let modelled = if kind.is_logged() { MODELLED_WRITE } else { MODELLED_READ };
-        let stride = self.stride.load(Ordering::Relaxed);
-        // By the golden ratio: a fixed step could meet the same statement of each transaction.
-        let lot = self.evaluations.fetch_add(1, Ordering::Relaxed).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        if lot > u64::MAX / stride {
+        let Some(stride) = self.draw() else {
             cpu.charge(modelled);
             return evaluator.execute(request);
-        }
+        };
         // Copies, because a key of a message keeps the whole message in memory.
         let keys =
             extent(&request).map(|(first, last)| (Key::from(first.as_bytes()), Key::from(last.as_bytes())));
@@ -273,6 +263,56 @@ impl LoadRecorder {
             self.record(kind.work(took), stride, sample);
             answer
         })
+    }
+
+    /// [`LoadRecorder::evaluate`] for a plain call. A read that would wait counts only when it comes as a request.
+    pub fn try_get(
+        &self,
+        evaluator: &dyn Evaluator,
+        key: &Key,
+        read: &ReadOptions,
+        shared: &Shared,
+    ) -> LocalRead {
+        let get = || -> LocalRead {
+            let value = evaluator.try_get(key, read)?;
+            shared.env.cpu().charge(MODELLED_READ);
+            self.count(Kind::Read, shared);
+            Ok(value)
+        };
+        let Some(stride) = self.draw() else { return get() };
+        let mut stopwatch = Stopwatch::new(&shared.env, true);
+        let value = stopwatch.time(get)?;
+        let took = stopwatch.took;
+        let last = Key::from(key.as_bytes());
+        let sample = Sample {
+            first: last.clone(),
+            last,
+            is_write: false,
+            gateway: shared.node,
+            took,
+            at: Instant::now(),
+        };
+        self.record(Kind::Read.work(took), stride, Some(sample));
+        Ok(value)
+    }
+
+    fn count(&self, kind: Kind, shared: &Shared) {
+        if kind.is_commit() {
+            self.requests.fetch_add(1, Ordering::Relaxed);
+            self.writes.fetch_add(1, Ordering::Relaxed);
+            shared.metrics.writes.inc();
+        } else if kind == Kind::Read {
+            self.requests.fetch_add(1, Ordering::Relaxed);
+            shared.metrics.reads.inc();
+        }
+    }
+
+    /// If the next evaluation is sampled: for how many it stands.
+    fn draw(&self) -> Option<u64> {
+        let stride = self.stride.load(Ordering::Relaxed);
+        // By the golden ratio: a fixed step could meet the same statement of each transaction.
+        let lot = self.evaluations.fetch_add(1, Ordering::Relaxed).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        (lot <= u64::MAX / stride).then_some(stride)
     }
 
     fn record(&self, work: Work, stride: u64, sample: Option<Sample>) {

@@ -75,10 +75,15 @@ impl Quiescence {
 
     /// Records a request. Returns whether the range was quiescent until now.
     pub(crate) fn touch(&self) -> bool {
+        self.note_request();
+        self.quiescent.load(Ordering::Relaxed) && self.quiescent.swap(false, Ordering::AcqRel)
+    }
+
+    /// Records a request, but leaves a quiescent range so.
+    pub(crate) fn note_request(&self) {
         if !self.used.load(Ordering::Relaxed) {
             self.used.store(true, Ordering::Relaxed);
         }
-        self.quiescent.load(Ordering::Relaxed) && self.quiescent.swap(false, Ordering::AcqRel)
     }
 
     /// This replica has become leader, or has ceased to be. Without a request the range becomes quiescent at the next

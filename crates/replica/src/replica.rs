@@ -17,12 +17,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::env::Env;
-use base::{NodeId, RangeId, Timestamp};
+use base::{Key, NodeId, RangeId, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::Mutex;
 use proto::wire::Durable;
 use proto::wire::replication::{LogId, TransferState};
-use proto::{KvError, Merge, RangeDescriptor, Request, Response};
+use proto::{KvError, LocalRead, Merge, RangeDescriptor, ReadOptions, Request, Response, WouldWait};
 use storage::keys::{RangeState, range_state_key};
 use storage::{Health, Space};
 use tokio::sync::{Notify, watch};
@@ -524,10 +524,8 @@ impl Replica {
         if self.lock_gate.is_closed() {
             Box::pin(self.lock_gate.pass(&request)).await;
         }
-        // RC5: a lock is granted only above the low-water mark, as a write is.
-        let waits_for_mark = request.is_locking_read() && !self.shared.bugs.has(Bug::GrantBelowMark);
         let is_read = request.is_read();
-        let is_served_early = is_read && !waits_for_mark;
+        let is_served_early = is_read && !self.waits_for_mark(request.is_locking_read());
         let is_quiet = self.is_passing_scan(&request) && Box::pin(self.renew_quietly()).await;
         let was_quiescent = !is_quiet && self.wake();
         let incarnation = match self.leading(is_served_early) {
@@ -536,6 +534,25 @@ impl Replica {
         };
         let evaluating = self.load.evaluate(&*incarnation.evaluator, request, gateway, &self.shared);
         self.while_quorum(is_read, evaluating).await
+    }
+
+    /// [`Replica::send`] for a Get of one key from this node, if none of its steps would wait.
+    pub(crate) fn try_get(&self, key: &Key, read: &ReadOptions) -> LocalRead {
+        // Only `send` ends quiescence, because it must then tell the followers.
+        self.quiescence.note_request();
+        if self.is_quiescent() || self.lock_gate.is_closed() || self.quorum.is_lost() {
+            return Err(WouldWait);
+        }
+        if self.quiescence.end_unused() {
+            self.shared.active.lock().insert(self.range);
+        }
+        let incarnation = self.leading(!self.waits_for_mark(read.lock.is_some())).ok_or(WouldWait)?;
+        self.load.try_get(&*incarnation.evaluator, key, read, &self.shared)
+    }
+
+    /// RC5: a lock is granted only above the low-water mark, as a write is.
+    fn waits_for_mark(&self, is_locking_read: bool) -> bool {
+        is_locking_read && !self.shared.bugs.has(Bug::GrantBelowMark)
     }
 
     /// The incarnation for a request to a range that was quiescent, or does not serve it yet.

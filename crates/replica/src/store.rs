@@ -20,11 +20,13 @@ use std::time::Duration;
 use base::env::Env;
 use base::map::HashMap;
 use base::metrics::Registry;
-use base::{NodeId, RangeId, Span, Timestamp};
+use base::{Key, NodeId, RangeId, Span, Timestamp};
 use hybrid_clock::{Clock, ClockId};
 use parking_lot::{Mutex, RwLock};
 use proto::wire::Durable;
-use proto::{KvError, RangeDescriptor, RangeMode, RangeStatus, Request, Response};
+use proto::{
+    KvError, LocalRead, RangeDescriptor, RangeMode, RangeStatus, ReadOptions, Request, Response, WouldWait,
+};
 use storage::keys::{self, RangeState};
 use storage::{CursorOptions, Engine, Engines, HeadCache, Reader, Space, WriteBatch};
 use tokio::sync::watch;
@@ -603,6 +605,18 @@ impl Store {
             answer = replica.send(gateway, request) => answer,
             refusal = self.0.disk_admission.stalled(admitted) => Err(refusal),
         }
+    }
+
+    /// Answers a Get of one key for this node, if the replica leads and nothing has to be waited for.
+    ///
+    /// # Errors
+    /// If the read must go through [`Store::send`].
+    pub fn try_get(&self, range: RangeId, key: &Key, read: &ReadOptions) -> LocalRead {
+        // A read at a closed timestamp does not involve the leaseholder.
+        if read.stale_ok {
+            return Err(WouldWait);
+        }
+        self.0.get(range).ok_or(WouldWait)?.try_get(key, read)
     }
 
     /// The descriptor of a range, as its replica here has applied it; `None` if there is none, or it cannot be read.

@@ -5,6 +5,7 @@ mod far_waits;
 mod forward;
 mod near;
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -21,9 +22,9 @@ use futures::StreamExt as _;
 use futures::stream;
 use proto::{
     BatchRequest, BatchResponse, BoxFuture, ClearSpanRequest, ClusterView, ForwardOutcome, GcRequest,
-    GetRequest, KvError, KvSender, LockRequest, Partition, PassLocksRequest, Piece, RangeDescriptor,
-    RangeSender, Request, ResolveRequest, Response, ScanRequest, ScanResponse, ScanRows,
-    UnlockNumbersRequest, UnlockRequest, ValidateRequest,
+    GetRequest, KvError, KvSender, LocalRead, LockRequest, Partition, PassLocksRequest, Piece,
+    RangeDescriptor, RangeSender, ReadOptions, Request, ResolveRequest, Response, ScanRequest, ScanResponse,
+    ScanRows, UnlockNumbersRequest, UnlockRequest, ValidateRequest, WouldWait,
 };
 use sql_eval::program::Output;
 
@@ -681,6 +682,19 @@ impl KvSender for Router {
             }
             _ => Box::pin(self.route(request)),
         }
+    }
+
+    fn try_get(&self, key: &Key, read: &ReadOptions) -> LocalRead {
+        // This visits only the range of the key, and copies no descriptor.
+        let led_here = Cell::new(None);
+        self.0.cache.count(key, key, |range, leaseholder| {
+            led_here.set((leaseholder == Some(self.0.here)).then_some(range.id));
+            true
+        });
+        let range = led_here.get().ok_or(WouldWait)?;
+        let value = self.0.sender.try_get_here(range, key, read)?;
+        ReadSources::note(key, read.read_ts, range, self.0.here);
+        Ok(value)
     }
 
     fn far_leaseholder(&self, key: &Key) -> Option<NodeId> {

@@ -183,6 +183,11 @@ impl World {
 
 struct Wire(Arc<World>);
 impl RangeSender for Wire {
+    /// The value names the range that was asked.
+    fn try_get_here(&self, range: RangeId, _key: &Key, _read: &ReadOptions) -> LocalRead {
+        Ok(Some(range.0.to_string().into()))
+    }
+
     fn send_to(
         &self,
         node: NodeId,
@@ -560,4 +565,19 @@ fn replicas_that_have_moved_are_found() {
         source.set(ranges(&[], 2, 1, &[4, 5]));
         assert!(matches!(router.send(commit(&[1])).await, Ok(Response::Committed(_))));
     });
+}
+
+#[test]
+fn a_plain_call_goes_only_to_a_range_that_is_led_here() {
+    let all = ranges(&[10, 20], 1, 1, &[1, 2]);
+    let (router, _) = router(&Arc::new(World::new(all.clone())), all.clone(), 1);
+    assert_eq!(router.try_get(&key(10), &read()), Err(WouldWait));
+    for range in all {
+        router.cache().insert(range);
+    }
+    router.cache().set_leaseholder(RangeId(2), Some(NodeId(1)));
+    router.cache().set_leaseholder(RangeId(3), Some(NodeId(2)));
+    assert_eq!(router.try_get(&key(9), &read()), Err(WouldWait));
+    assert_eq!(router.try_get(&key(10), &read()), Ok(Some("2".into())));
+    assert_eq!(router.try_get(&key(20), &read()), Err(WouldWait));
 }

@@ -217,6 +217,12 @@ impl Coordinator {
     }
 
     pub(crate) async fn send(&self, request: Request) -> Result<Response, KvError> {
+        if let Request::Get(get) = &request
+            && let [key] = get.keys.as_slice()
+            && let Ok(value) = self.sender.try_get(key, &get.read)
+        {
+            return Ok(Response::Get(vec![value]));
+        }
         let answer = self.sender.send(request).await;
         self.follow_answer(&answer).await;
         answer

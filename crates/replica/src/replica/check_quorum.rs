@@ -30,6 +30,10 @@ pub(super) struct CheckQuorum {
 }
 
 impl CheckQuorum {
+    pub(super) fn is_lost(&self) -> bool {
+        *self.lost.borrow()
+    }
+
     /// The leader has its lease, or needs none.
     pub(super) fn reset(&self) {
         *self.since.lock() = None;
@@ -69,7 +73,7 @@ impl Replica {
 
     /// Whether this replica leads, and has lost its quorum.
     pub(crate) fn has_lost_quorum(&self) -> bool {
-        *self.quorum.lost.borrow() && self.is_leading()
+        self.quorum.is_lost() && self.is_leading()
     }
 
     /// The end of an error message of a leader: the voters that do not answer, if there are any.
@@ -88,7 +92,7 @@ impl Replica {
         is_read: bool,
         answering: impl Future<Output = Result<Response, KvError>>,
     ) -> Result<Response, KvError> {
-        if *self.quorum.lost.borrow() {
+        if self.quorum.is_lost() {
             return Err(self.unavailable(&format!("it has no quorum{}", self.unreachable())));
         }
         let lost = async {

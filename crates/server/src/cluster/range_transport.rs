@@ -4,9 +4,10 @@
 use std::time::Duration;
 
 use base::version::Version;
-use base::{NodeId, RangeId, Span, Timestamp, trace};
+use base::{Key, NodeId, RangeId, Span, Timestamp, trace};
 use proto::{
-    BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, RangeSender, Request, Response,
+    BatchResponse, BoxFuture, ForwardOutcome, ForwardedCommit, KvError, LocalRead, RangeSender, ReadOptions,
+    Request, Response, WouldWait,
 };
 use replica::{Closed, Message, NodeHeartbeat, NodeHeartbeatReply, Reply, Store, Transport, TransportError};
 use rpc::CallError;
@@ -84,6 +85,14 @@ impl RangeSender for RangeTransport {
             Some(begun_ts) => wait_clocks::beside(&self.peers, node, begun_ts, answering),
             None => answering,
         }
+    }
+
+    fn try_get_here(&self, range: RangeId, key: &Key, read: &ReadOptions) -> LocalRead {
+        // A trace gets its spans from the request.
+        if trace::current().is_some() {
+            return Err(WouldWait);
+        }
+        self.store.try_get(range, key, read)
     }
 
     fn send_batches(
