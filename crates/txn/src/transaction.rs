@@ -373,7 +373,8 @@ impl Transaction {
         self.is_counted = true;
     }
 
-    /// Commits. The commit runs in a separate task, so dropping this future does not stop it.
+    /// Commits. Dropping this future does not stop a commit that has begun: it goes on in a task of its own. But a
+    /// future that is kept must be polled, or the commit stands still with its locks and latches.
     ///
     /// # Errors
     /// `Conflict`: nothing was written, run the transaction again. `Unknown`: the outcome cannot be known. After any

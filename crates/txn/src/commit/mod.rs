@@ -27,6 +27,7 @@ mod new_id;
 mod prepares;
 pub(crate) mod promises;
 pub(crate) mod shell;
+mod task;
 #[cfg(test)]
 mod tests;
 

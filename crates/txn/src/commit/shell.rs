@@ -1,4 +1,4 @@
-//! The shell of a commit: plans it, and performs the actions of its [`Machine`] in a separate task.
+//! The shell of a commit: plans it, and performs the actions of its [`Machine`].
 
 use std::collections::BTreeMap;
 use std::future::{Future, pending};
@@ -12,8 +12,8 @@ use base::{Key, Span, Timestamp, round_trips};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use proto::{
-    CommitRequest, Intent, KvError, Piece, PrepareRequest, RecordRequest, Request, Response, TxnRecord,
-    ValidateRequest, Validation, Write,
+    BoxFuture, CommitRequest, Intent, KvError, Piece, PrepareRequest, RecordRequest, Request, Response,
+    TxnRecord, ValidateRequest, Validation, Write,
 };
 use tokio::sync::oneshot;
 
@@ -21,6 +21,7 @@ use super::answer::{Answer, TASK_ENDED, not_sent};
 use super::deferred;
 use super::machine::{Setup, number};
 use super::prepares::{Division, ReadAhead};
+use super::task::CommitTask;
 use super::{Action, Command, Event, Form, Machine, Outcome, Part, Plan, PushFailure, Replan, Sent};
 use crate::buffer::OwnWrites;
 use crate::coordinator::Coordinator;
@@ -43,6 +44,10 @@ const STAGED_STEPS_MAX: usize = 2;
 const PLANS_MAX: u32 = 8;
 
 base::threshold! {
+    /// A transaction that has written more commits in a task of its own.
+    INLINE_BYTES_MAX: u64 = 16 << 10, Bytes "commit.inline_bytes", drawn 32..=(1 << 10);
+    /// A transaction that has read more rows commits in a task of its own.
+    INLINE_ROWS_MAX: u64 = 1024, Count "commit.inline_rows", drawn 1..=64;
     /// The keys whose ranges a commit looks up at once.
     PLAN_KEYS: usize = 1024, Count "commit.planned_keys", drawn 2..=32;
     /// The size of the single keys that the record of a commit lists, with their overhead. Further keys are listed as
@@ -55,14 +60,24 @@ base::threshold! {
 
 type Pending = Pin<Box<dyn Future<Output = Event> + Send>>;
 
-/// Commits in a separate task, and waits for the answer.
+/// Commits. What is left after the answer, or when this future is dropped, goes on in a task of its own.
 pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
     let coordinator = txn.coordinator.clone();
     let started = tokio::time::Instant::now();
     let (answer, received) = Answer::new();
     let span = trace::span(Kind::Commit);
-    spawn_commit(&coordinator, txn, answer, span.context());
-    let result = received.await.unwrap_or_else(|_| Err(not_sent(TASK_ENDED.to_owned())));
+    // Admission control paces the caller as a whole. A large commit must get its permits step by step instead.
+    let is_small =
+        txn.buffer.written_bytes() <= INLINE_BYTES_MAX.get() && txn.rows_read <= INLINE_ROWS_MAX.get();
+    let work = boxed_run(&coordinator, txn, answer, span.context());
+    let result = if is_small {
+        let mut task = CommitTask::new(&coordinator.env, work);
+        task.run_until(received).await
+    } else {
+        coordinator.env.spawn("commit", work);
+        received.await.ok()
+    };
+    let result = result.unwrap_or_else(|| Err(not_sent(TASK_ENDED.to_owned())));
     let metrics = &coordinator.metrics;
     match &result {
         Ok(_) => metrics.commit_seconds.observe(started.elapsed()),
@@ -74,18 +89,18 @@ pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
 }
 
 /// Not async, so that only this crate compiles the task.
-fn spawn_commit(
+fn boxed_run(
     coordinator: &Coordinator,
     txn: Transaction,
     answer: Answer,
     context: Option<trace::Context>,
-) {
+) -> BoxFuture<'static, ()> {
     let busy = coordinator.intent_resolver.busy();
     let committing = async move {
         run(txn, answer).await;
         drop(busy);
     };
-    coordinator.env.spawn("commit", round_trips::inherit(trace::scope(context, committing)));
+    Box::pin(round_trips::inherit(trace::scope(context, committing)))
 }
 
 async fn run(mut txn: Transaction, answer: Answer) {
