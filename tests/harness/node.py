@@ -47,6 +47,8 @@ class Node(SqlEndpoint, HttpEndpoint):
         self.flags: list[str] = []
         self.env: dict[str, str] = {}
         self.libraries: set[pathlib.Path] = set()
+        # A program that runs the binary, with its arguments.
+        self.launcher: list[str] = []
         self.cpu_limit: CpuLimit | None = None
         self.locality = ""
         # It is set with the option `regions`.
@@ -82,7 +84,7 @@ class Node(SqlEndpoint, HttpEndpoint):
         env = {**os.environ, **self.env}
         if self.libraries:
             env["LD_PRELOAD"] = " ".join(map(str, sorted(self.libraries)))
-        command = [*(self.cpu_limit.launcher if self.cpu_limit else []), self.binary, *self.arguments(), *self.flags]
+        command = [*(self.cpu_limit.launcher if self.cpu_limit else []), *self.launcher, self.binary, *self.arguments(), *self.flags]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True)
         self._reader = threading.Thread(target=self._read_output, daemon=True)

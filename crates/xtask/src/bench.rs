@@ -1,4 +1,5 @@
 //! `cargo xtask bench`: throughput and CPU time beside PostgreSQL (`tests/bench`).
+//! `cargo xtask budgets`: counts of the work in one small transaction (`tests/budgets`).
 //! `cargo xtask capacity`: throughput by the number of nodes (`tests/capacity`).
 
 use std::process::Command;
@@ -12,6 +13,11 @@ use crate::{setup, test};
 /// `bench [--release | --binary PATH]`, and whatever else `tests/bench` takes.
 pub fn run(args: &[String]) -> Result<()> {
     run_program("bench", setup::bench_tools, args)
+}
+
+/// `budgets [--release | --binary PATH]`, and whatever else `tests/budgets` takes.
+pub fn budgets(args: &[String]) -> Result<()> {
+    run_program("budgets", setup::budget_tools, args)
 }
 
 /// `capacity [--release | --binary PATH]`, and whatever else `tests/capacity` takes.

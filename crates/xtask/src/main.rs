@@ -59,6 +59,8 @@ cargo xtask COMMAND
                 a long run with backups, streams, migrations and a fault each minute; fails if anything leaks
   bench [--release | --binary PATH] [--workloads A,B] [--clients N,M] [--nodes 3] [--tls]
                 throughput and CPU time beside PostgreSQL; --help lists the workloads and options
+  budgets [--release | --binary PATH] [--workloads A,B] [--top instructions,atomics] [--keep DIR]
+                count the instructions, allocations, log entries and calls of one small transaction
   capacity [--release | --binary PATH] [--workloads A,B] [--nodes 3,6,9] [--plot FILE]
                 throughput of a cluster that grows under load; needs root, to limit the CPU time of each node
   upgrade-test OLD [--release | --binary PATH]
@@ -85,6 +87,7 @@ fn main() -> ExitCode {
         "fuzz" => fuzz::run(&rest),
         "sim" => sim::run(&rest),
         "bench" => bench::run(&rest),
+        "budgets" => bench::budgets(&rest),
         "capacity" => bench::capacity(&rest),
         "thresholds" => thresholds::run(&rest),
         "chaos" => chaos::run(&rest),

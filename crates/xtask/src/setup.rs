@@ -79,6 +79,18 @@ pub fn bench_tools() -> Result<()> {
     apt(&[python_packages(), postgres_packages()].concat())
 }
 
+/// Debian packages for budgets: Python, callgrind, and a reader of line tables.
+pub fn budget_tools() -> Result<()> {
+    let mut packages = python_packages();
+    if !has("valgrind") {
+        packages.push("valgrind");
+    }
+    if !has("llvm-symbolizer") {
+        packages.push("llvm");
+    }
+    apt(&packages)
+}
+
 /// Debian packages for Python and JavaScript.
 pub fn script_tools() -> Result<()> {
     apt(&script_packages())
