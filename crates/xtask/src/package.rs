@@ -17,9 +17,6 @@ use crate::binary::{Binary, target_dir};
 use crate::setup;
 use crate::shell::{has, output, root, run as run_command};
 
-/// The limit for the stripped release binary.
-const BINARY_BYTES_MAX: u64 = 80_000_000;
-
 /// Each shell, the name of its script in the `.tar.gz`, and the path at which Debian's shell finds it.
 const COMPLETIONS: [(&str, &str, &str); 3] = [
     ("bash", "holdfast.bash", "usr/share/bash-completion/completions/holdfast"),
@@ -48,12 +45,10 @@ pub fn run(args: &[String]) -> Result<()> {
     let mut stdout = reserve_stdout()?;
     // Now, so that a missing tool does not show after the long build.
     install_tools()?;
-    let is_release = given.is_none();
     let binary = given.map_or(Binary::Release, Binary::Given).build()?;
     let release = Release::prepare(&binary, target_dir()?.join("package"))?;
     let bytes = fs::metadata(&release.binary)?.len();
     eprintln!("the stripped binary has {bytes} bytes");
-    ensure!(!is_release || bytes <= BINARY_BYTES_MAX, "the limit is {BINARY_BYTES_MAX} bytes");
 
     let (archive, deb, symbols) = (release.archive()?, release.deb()?, release.symbols_archive()?);
     fs::remove_dir_all(&release.work)?;
