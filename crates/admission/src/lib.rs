@@ -26,7 +26,7 @@ use std::sync::Arc;
 
 use base::metrics::Registry;
 
-pub use paced::{wait_for_slice, yield_point};
+pub use paced::{may_need_permit, wait_for_slice, yield_point};
 pub use permits::Permit;
 use permits::{Permits, Queue};
 pub use rate_limit::RateLimit;

@@ -21,6 +21,8 @@ const SLICE: Duration = Duration::from_millis(4);
 thread_local! {
     /// When the poll of paced work that runs in this thread has begun.
     static POLLED_SINCE: Cell<Option<Instant>> = const { Cell::new(None) };
+    /// How long that work had computed before this poll.
+    static COMPUTED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
 /// Lets other tasks run if paced work has used up its slice. Other work yields after a number of calls.
@@ -37,6 +39,11 @@ pub async fn wait_for_slice() {
     while POLLED_SINCE.get().is_some_and(|since| since.elapsed() >= SLICE) {
         tokio::task::yield_now().await;
     }
+}
+
+/// Whether the caller may soon have to wait for a permit. What others wait for should then run in a task of its own.
+pub fn may_need_permit() -> bool {
+    POLLED_SINCE.get().is_some_and(|since| COMPUTED.get() + since.elapsed() >= SMALL / 2)
 }
 
 /// Whether the caller is a part of paced work.
@@ -79,6 +86,7 @@ impl Meter {
         }
         let (began, _polling) = (Instant::now(), Polling);
         POLLED_SINCE.set(Some(began));
+        COMPUTED.set(self.total);
         let polled = base::long_polls::poll_of_user(|| work.poll(cx));
         if polled.is_pending() {
             let took = began.elapsed();

@@ -66,9 +66,11 @@ pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
     let started = tokio::time::Instant::now();
     let (answer, received) = Answer::new();
     let span = trace::span(Kind::Commit);
-    // Admission control paces the caller as a whole. A large commit must get its permits step by step instead.
-    let is_small =
-        txn.buffer.written_bytes() <= INLINE_BYTES_MAX.get() && txn.rows_read <= INLINE_ROWS_MAX.get();
+    // Admission control paces the caller as a whole. A large commit must get its permits step by step instead, and a
+    // small one must not wait behind bulk work with its locks and intents.
+    let is_small = txn.buffer.written_bytes() <= INLINE_BYTES_MAX.get()
+        && txn.rows_read <= INLINE_ROWS_MAX.get()
+        && !admission::may_need_permit();
     let work = boxed_run(&coordinator, txn, answer, span.context());
     let result = if is_small {
         let mut task = CommitTask::new(&coordinator.env, work);
