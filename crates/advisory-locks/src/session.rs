@@ -8,12 +8,12 @@
 //! attempt, as long as it makes the same calls.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use base::Span;
 use base::map::HashMap;
 use datum::Result;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{Call, LockKey, Manager, Mode, Scope, SessionHandle};
 use crate::planted::{self, Bug};
@@ -25,7 +25,8 @@ const CALLS_MAX: usize = 10_000;
 pub struct SessionLocks {
     pub(super) manager: Arc<Manager>,
     pub(super) pid: i32,
-    held: Mutex<HeldLocks>,
+    /// Unset until the first call, so that other sessions take no lock for it.
+    held: OnceLock<Mutex<HeldLocks>>,
 }
 
 #[derive(Default)]
@@ -51,17 +52,25 @@ struct Counts {
 impl SessionLocks {
     /// A session without locks.
     pub fn new(manager: Arc<Manager>, pid: i32) -> SessionLocks {
-        SessionLocks { manager, pid, held: Mutex::default() }
+        SessionLocks { manager, pid, held: OnceLock::new() }
+    }
+
+    fn held(&self) -> MutexGuard<'_, HeldLocks> {
+        self.held.get_or_init(Mutex::default).lock()
+    }
+
+    fn held_if_used(&self) -> Option<MutexGuard<'_, HeldLocks>> {
+        self.held.get().map(Mutex::lock)
     }
 
     /// Whether the session holds this lock in this mode.
     pub(super) fn holds(&self, key: LockKey, mode: Mode) -> bool {
-        self.held.lock().counts.contains_key(&(key, mode))
+        self.held().counts.contains_key(&(key, mode))
     }
 
     /// Whether the session holds any lock.
     pub(super) fn holds_any(&self) -> bool {
-        !self.held.lock().counts.is_empty()
+        self.held_if_used().is_some_and(|held| !held.counts.is_empty())
     }
 
     /// AL1: after a pause of the process, a statement may run before the task that ends the holders.
@@ -99,12 +108,12 @@ impl SessionLocks {
 
     /// Counts a lock that the session has got.
     pub(super) fn count(&self, key: LockKey, mode: Mode, scope: Scope) {
-        self.held.lock().count(key, mode, scope);
+        self.held().count(key, mode, scope);
     }
 
     /// Remembers the result of a call, for a retry of the transaction.
     pub(super) fn remember(&self, call: Call, done: bool) {
-        let mut held = self.held.lock();
+        let mut held = self.held();
         held.once |= held.calls.len() >= CALLS_MAX;
         if !held.once {
             held.calls.push_back((call, done));
@@ -113,12 +122,12 @@ impl SessionLocks {
 
     /// The transaction must not be retried.
     pub(super) fn forbid_retry(&self) {
-        self.held.lock().once = true;
+        self.held().once = true;
     }
 
     /// pg_advisory_unlock: returns whether the session held the lock.
     pub(super) fn unlock(&self, key: LockKey, mode: Mode) -> bool {
-        let mut held = self.held.lock();
+        let mut held = self.held();
         let Some(counts) = held.counts.get_mut(&(key, mode)) else { return false };
         if counts.session == 0 {
             return false;
@@ -130,7 +139,7 @@ impl SessionLocks {
 
     /// pg_advisory_unlock_all
     pub fn unlock_all(&self) {
-        let mut held = self.held.lock();
+        let Some(mut held) = self.held_if_used() else { return };
         let all: Vec<(LockKey, Mode)> = held.counts.keys().copied().collect();
         for (key, mode) in all {
             if let Some(counts) = held.counts.get_mut(&(key, mode)) {
@@ -150,18 +159,17 @@ impl SessionLocks {
 
     /// The number of calls with which this attempt of the transaction has changed the session's locks.
     pub fn calls(&self) -> usize {
-        let held = self.held.lock();
-        held.calls.len() - held.again
+        self.held_if_used().map_or(0, |held| held.calls.len() - held.again)
     }
 
     /// The position that a savepoint restores.
     pub fn mark(&self) -> usize {
-        self.held.lock().transaction.len()
+        self.held_if_used().map_or(0, |held| held.transaction.len())
     }
 
     /// Releases the locks that the transaction has taken since then.
     pub fn rollback_to(&self, mark: usize) {
-        let mut held = self.held.lock();
+        let Some(mut held) = self.held_if_used() else { return };
         while held.transaction.len() > mark {
             let Some((key, mode)) = held.transaction.pop() else { return };
             if let Some(counts) = held.counts.get_mut(&(key, mode)) {
@@ -174,7 +182,7 @@ impl SessionLocks {
     /// The transaction has ended.
     pub fn end_transaction(&self) {
         self.rollback_to(0);
-        let mut held = self.held.lock();
+        let Some(mut held) = self.held_if_used() else { return };
         self.undo(&mut held);
         held.calls.clear();
         held.once = false;
@@ -189,7 +197,7 @@ impl SessionLocks {
     /// Prepares a retry of the transaction, which gets the results of the calls made so far. Returns `false` if the
     /// transaction must not be retried.
     pub fn rewind(&self) -> bool {
-        let mut held = self.held.lock();
+        let Some(mut held) = self.held_if_used() else { return true };
         // Calls that this attempt repeated or made itself come before those that it did not reach.
         let left = held.again;
         held.calls.rotate_left(left);
@@ -199,7 +207,7 @@ impl SessionLocks {
 
     /// The result of the same call in an earlier attempt.
     pub(super) fn done_before(&self, call: &Call) -> Option<bool> {
-        let mut held = self.held.lock();
+        let mut held = self.held();
         if held.again == 0 {
             return None;
         }

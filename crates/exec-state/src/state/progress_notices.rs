@@ -3,6 +3,8 @@
 //! They are no results: a replay neither compares nor drops them. So they need not wait for the end of their statement,
 //! and the front end sends them while it runs. The session sends those that are left at its end.
 
+use std::sync::OnceLock;
+
 use datum::Error;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -13,7 +15,7 @@ use crate::api::Severity;
 /// The notices that the client has not got yet.
 #[derive(Default)]
 pub(super) struct ProgressNotices {
-    notices: Mutex<Vec<Error>>,
+    notices: OnceLock<Mutex<Vec<Error>>>,
     arrived: Notify,
 }
 
@@ -21,7 +23,7 @@ impl SessionShared {
     /// Sends a NOTICE as soon as possible, unless `client_min_messages` hides it.
     pub fn tell(&self, notice: Error) {
         if self.shows(Severity::Notice) {
-            self.progress_notices.notices.lock().push(notice);
+            self.progress_notices.notices.get_or_init(Mutex::default).lock().push(notice);
             self.progress_notices.arrived.notify_one();
         }
     }
@@ -33,6 +35,9 @@ impl SessionShared {
 
     /// Takes the notices of [`SessionShared::tell`], to send them.
     pub fn take_progress_notices(&self) -> Vec<Error> {
-        std::mem::take(&mut *self.progress_notices.notices.lock())
+        self.progress_notices
+            .notices
+            .get()
+            .map_or_else(Vec::new, |notices| std::mem::take(&mut *notices.lock()))
     }
 }
