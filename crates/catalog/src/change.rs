@@ -63,12 +63,16 @@ impl Snapshot {
     pub fn changes_to<'a>(&'a self, next: &'a Snapshot) -> Vec<Change<'a>> {
         self.note_listing(Listing::Everything);
         next.note_listing(Listing::Everything);
-        let changes = self.descriptors.diff(&next.descriptors).map(|item| match item {
+        self.each_change_to(next).collect()
+    }
+
+    /// The same one by one. This notes no lookup.
+    pub(crate) fn each_change_to<'a>(&'a self, next: &'a Snapshot) -> impl Iterator<Item = Change<'a>> {
+        self.descriptors.diff(&next.descriptors).map(|item| match item {
             DiffItem::Add(id, new) => Change { id: *id, old: None, new: Some(new) },
             DiffItem::Update { old, new } => Change { id: *old.0, old: Some(old.1), new: Some(new.1) },
             DiffItem::Remove(id, old) => Change { id: *id, old: Some(old), new: None },
-        });
-        changes.collect()
+        })
     }
 
     /// A copy that notes no lookups, with these descriptors written or (`None`) removed.

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::planted::{self, Bug};
-use crate::{Change, Descriptor, DescriptorId, ObjectName, Snapshot};
+use crate::{Change, Descriptor, DescriptorId, ObjectName, Snapshot, plan_reads};
 
 /// One read of the catalog.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -187,7 +187,7 @@ impl State {
 }
 
 /// Whether one of the lookups would have another result after these changes.
-fn is_among(
+pub(crate) fn is_among(
     lookups: &BTreeSet<Lookup>,
     is_copied: &dyn Fn(DescriptorId) -> bool,
     changes: &[Change<'_>],
@@ -239,6 +239,7 @@ impl Snapshot {
     }
 
     pub(crate) fn search_for(&self, condition: Lookup) -> Search {
+        plan_reads::note(|| condition.clone());
         if let Some(lookups) = &self.lookups {
             lookups.note_condition(condition);
             lookups.searches.fetch_add(1, Ordering::Relaxed);
@@ -252,14 +253,15 @@ impl Snapshot {
     }
 
     #[inline]
-    pub(crate) fn note(&self, lookup: impl FnOnce() -> Lookup) {
+    pub(crate) fn note(&self, lookup: impl Fn() -> Lookup) {
+        plan_reads::note(&lookup);
         if let Some(lookups) = &self.lookups {
             lookups.note(lookup);
         }
     }
 
     #[inline]
-    pub(crate) fn note_name(&self, name: impl FnOnce() -> ObjectName) {
+    pub(crate) fn note_name(&self, name: impl Fn() -> ObjectName) {
         self.note(|| Lookup::Name(name()));
     }
 

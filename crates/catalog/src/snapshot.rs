@@ -277,6 +277,7 @@ impl Snapshot {
 
     /// A table's statistics.
     pub fn statistics(&self, table: DescriptorId) -> Option<Arc<TableStatistics>> {
+        crate::plan_reads::note(|| Lookup::Id(table));
         self.statistics.get(&table).cloned()
     }
 

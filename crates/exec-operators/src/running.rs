@@ -5,20 +5,32 @@ use std::sync::Arc;
 use datum::{Batch, Result};
 use sql::plan::Query;
 
-use super::{BoxOperator, Cx, ahead, build};
+use super::{BoxOperator, Cx, RowProgram, ahead, build};
 
 /// A running query.
 pub struct Running {
     // Declared before `query`, so that it is dropped first.
     root: Option<BoxOperator<'static>>,
     query: Arc<Query>,
+    /// Runs in place of the operators, unless it declines.
+    program: Option<Arc<RowProgram>>,
     begun: bool,
 }
 
 impl Running {
     /// Prepares a query. Nothing is read before the first [`Running::next`].
     pub fn new(query: Arc<Query>) -> Running {
-        Running { root: None, query, begun: false }
+        Running { root: None, query, program: None, begun: false }
+    }
+
+    /// The same query with its program.
+    pub fn with_program(self, program: Option<Arc<RowProgram>>) -> Running {
+        Running { program, ..self }
+    }
+
+    /// Whether [`Running::next`] has nothing more to do.
+    pub fn has_ended(&self) -> bool {
+        self.begun && self.root.is_none()
     }
 
     pub fn has_begun(&self) -> bool {
@@ -59,7 +71,14 @@ impl Running {
     async fn advance(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         if !self.begun {
             self.begun = true;
-            self.begin(cx).await?;
+            self.begin(cx)?;
+            if let Some(program) = &self.program
+                && let Some(rows) = program.run(cx).await?
+            {
+                self.finish(cx).await?;
+                return Ok((!rows.is_empty()).then_some(rows));
+            }
+            self.build(cx).await?;
         }
         let Some(root) = &mut self.root else { return Ok(None) };
         let out = root.next(cx).await?;
@@ -67,26 +86,36 @@ impl Running {
             self.root = None;
             cx.state.ctes.clear();
             (cx.state.subqueries, cx.state.reruns) = Default::default();
-            if self.query.writes {
-                Box::pin(crate::dml::foreign_keys::finish(cx)).await?;
-            }
+            self.finish(cx).await?;
         }
         Ok(out)
     }
 
-    async fn begin(&mut self, cx: &mut Cx<'_>) -> Result<()> {
+    async fn finish(&mut self, cx: &mut Cx<'_>) -> Result<()> {
+        if self.query.writes && cx.state.triggers.has_work() {
+            Box::pin(crate::dml::foreign_keys::finish(cx)).await?;
+        }
+        Ok(())
+    }
+
+    fn begin(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let query = &self.query;
+        cx.session().check_query_is_allowed(query)?;
+        if self.may_call(&cx.session().catalog.snapshot) {
+            cx.state.calls.is_one_by_one =
+                super::one_by_one::is_needed(query, &cx.session().catalog.snapshot);
+            cx.state.calls.query = Some(query.clone());
+        }
+        Ok(())
+    }
+
+    async fn build(&mut self, cx: &mut Cx<'_>) -> Result<()> {
         let registers = self.query.registers as usize;
         if cx.state.registers.len() < registers {
             cx.state.registers.resize(registers, datum::Datum::Null);
         }
         (cx.state.subqueries, cx.state.reruns) = Default::default();
         let query = self.query.clone();
-        cx.session().check_query_is_allowed(&query)?;
-        if self.may_call(&cx.session().catalog.snapshot) {
-            cx.state.calls.is_one_by_one =
-                super::one_by_one::is_needed(&query, &cx.session().catalog.snapshot);
-            cx.state.calls.query = Some(query.clone());
-        }
         if query.writes && !query.ctes.is_empty() {
             cx.state.triggers.written = Some(Default::default());
             cx.state.triggers.with_gives_way = crate::dml::changed::gives_way(&query);

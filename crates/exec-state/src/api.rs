@@ -48,7 +48,7 @@ pub enum TxnStatus {
 }
 
 /// A column of a result.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Field {
     /// Name.
     pub name: String,

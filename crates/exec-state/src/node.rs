@@ -148,6 +148,8 @@ pub struct Node {
     pub catalog: Arc<StoredCatalog>,
     pub(crate) cluster_settings: crate::cluster_settings::ClusterSettings,
     pub layouts: LayoutCache,
+    /// The plans that sessions keep without being asked. They take no memory from queries.
+    pub cached_statements: Account,
     pub sequences: Arc<Sequences>,
     pub channels: Channels,
     pub advisory: Arc<Manager>,
@@ -198,6 +200,8 @@ pub struct Counters {
     pub plans: Counter,
     pub custom_plans: Counter,
     pub point_reads: Counter,
+    /// Writes that have run without operators.
+    pub point_writes: Counter,
     pub errors: Counter,
     pub retries: Counter,
     pub conflicts_shown: Counter,
@@ -231,6 +235,11 @@ impl Node {
                 "sql_point_reads_total",
                 &[],
                 "Reads of one row without operators.",
+            ),
+            point_writes: registry.counter(
+                "sql_point_writes_total",
+                &[],
+                "Writes of few rows without operators.",
             ),
             errors: registry.counter("sql_errors_total", &[], "Statements that failed."),
             retries: registry.counter(
@@ -288,6 +297,7 @@ impl Node {
             ranges: parts.ranges,
             env: parts.env,
             channels: Channels::new(parts.memory.bytes_max()),
+            cached_statements: Account::root("cached statements", parts.memory.bytes_max() / 8),
             memory: parts.memory,
             metrics: parts.metrics,
             config: parts.config,

@@ -83,4 +83,16 @@ base::planted_bugs! {
     OnceWithoutClaim,
     /// Against G3: holdfast_outcome answers "not committed", and leaves the key open.
     OutcomeWithoutClosing,
+    /// Against PC2: a plan serves another role.
+    PlanIgnoresRole,
+    /// Against PC2: a plan outlives a change of the memberships of its role.
+    PlanIgnoresMemberships,
+    /// Against PC2: a plan serves another search path, or outlives the first temporary table.
+    PlanIgnoresPath,
+    /// Against PC2: a plan keeps literals that were read with another `TimeZone` or `DateStyle`.
+    PlanIgnoresFormats,
+    /// Against PC2: a plan outlives a change of a setting that the binder has asked for, or that steers the optimiser.
+    PlanIgnoresSettings,
+    /// Against PC3: the plan of a text with `'now'` serves the next statement with that text.
+    PlanKeepsMoment,
 }

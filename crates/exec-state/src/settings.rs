@@ -415,6 +415,8 @@ pub struct CachedSettings {
     pub search_path: String,
     /// client_encoding, unless it is UTF8.
     pub client_encoding: Option<&'static Encoding>,
+    /// plan_cache_mode is `force_custom_plan`
+    pub forces_custom_plans: bool,
     /// enable_seqscan and the other settings that steer the optimiser.
     pub planner: PlannerSettings,
 }
@@ -431,7 +433,7 @@ pub struct Settings {
     tid_numbers: Option<Arc<TidNumbers>>,
     cached: Arc<CachedSettings>,
     identity: Arc<Identity>,
-    /// Increases with every change: plans from before it are outdated.
+    /// Increases with every change: plans from before it must compare their inputs.
     pub generation: u64,
 }
 
@@ -563,6 +565,7 @@ impl Settings {
                 .get("client_encoding")
                 .and_then(|name| Encoding::named(&name))
                 .and_then(Encoding::converting),
+            forces_custom_plans: self.get("plan_cache_mode").is_some_and(|mode| mode == "force_custom_plan"),
             planner: self.planner(),
         });
     }
@@ -738,7 +741,9 @@ impl Settings {
 
     fn changed(&mut self, key: &str) -> Result<()> {
         self.generation += 1;
-        self.refresh_cached();
+        if definition(key).is_some() {
+            self.refresh_cached();
+        }
         match key {
             "TimeZone"
             | "DateStyle"

@@ -28,6 +28,12 @@ enum Ranges {
 }
 
 async fn transcript(sql: &str, ranges: Ranges) -> String {
+    // One run has neither programs nor cached plans. The other one has both, and uses templates wherever it can.
+    let pins = match ranges {
+        Ranges::One => "sql.program_rows=0,cache.statements=0",
+        Ranges::Many => "cache.template_after_texts=1",
+    };
+    base::thresholds::Draw { seed: None, pins: pins.to_owned() }.apply().unwrap();
     // PostgreSQL has recorded the answers with its privileges checked.
     let world = World::with(|config| config.secure = true).await;
     let mut client = world.client().await;

@@ -207,6 +207,8 @@ pub trait Session: Send + Sync {
     fn note_new_feature(&self, _what: &str) {}
     /// The same for version 0.3.0 and cluster version 7: see [`crate::recent`].
     fn note_recent_feature(&self, _what: &str) {}
+    /// Planning has used a value that is another one later: a literal such as `'today'`, or now() for an estimate.
+    fn note_momentary_value(&self) {}
     /// 55000 if a feature needs a cluster version that is not active yet.
     fn require_version(&self, _needed: base::version::Version, _feature: &'static str) -> Result<()> {
         Ok(())

@@ -44,6 +44,7 @@ mod settings;
 pub mod stack;
 mod statement;
 pub mod system_time;
+mod template;
 mod transaction;
 mod zones;
 
@@ -59,6 +60,7 @@ use parser::Parser;
 pub use kind::{StatementKind, Utility};
 pub use redact::{comments, is_sensitive, redact, without_constants};
 pub use secrets::{error_without_secrets, without_secrets};
+pub use template::Template;
 
 /// One statement of a string, parsed.
 #[derive(Clone, Debug)]

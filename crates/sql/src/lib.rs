@@ -47,6 +47,7 @@ pub use crate::bind::exactly_once::{COMMIT_STATUS, EXACTLY_ONCE_FUNCTIONS};
 pub use crate::bind::exclusion_operator;
 pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};
 pub use crate::bind::index_key_name;
+pub use crate::bind::literals::InferredParam;
 pub use crate::bind::messages::MESSAGE_FUNCTIONS;
 pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};
 pub use crate::bind::replication::{
@@ -61,6 +62,7 @@ pub use crate::bind::routine_call::stored_routine_name;
 pub use crate::bind::routine_of_text;
 pub use crate::bind::semantics::renew_index;
 pub use crate::bind::set_functions::{SET_FUNCTIONS, declared_set_function};
+pub use crate::bind::statement::bind_control;
 pub use crate::bind::statistics::COUNTER_FUNCTIONS;
 pub use crate::bind::stored::{StoredDefinition, bind_view};
 pub use crate::bind::system_time::{SystemTime, TimeBound};

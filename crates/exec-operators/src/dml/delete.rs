@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use catalog::TableDescriptor;
-use datum::{Batch, Datum};
+use datum::{Batch, Datum, Result};
 use sql::plan::{Plan, RowLock};
 use sql_eval::Expr;
 
@@ -35,21 +35,12 @@ impl Operator for Delete<'_> {
                 self.writer = Some(RowWriter::new(self.table, cx)?);
             }
             let Some(writer) = &self.writer else { return Ok(None) };
-            let width = self.table.columns.len();
             let mut out = Batch::new(self.returning.len());
             while let Some(batch) = self.input.next(cx).await? {
                 let batch =
                     super::update::targets(batch, writer, self.found, RowLock::Update, &mut self.seen, cx)
                         .await?;
-                let rows: Vec<&[Datum]> = batch.rows().map(|row| &row[..width]).collect();
-                ReadAt::statement(cx).require_unchanged(writer, rows.iter().copied(), "deleted", cx)?;
-                writer.delete_all(&rows, cx).await?;
-                super::foreign_keys::deleted(self.table, &rows, cx).await?;
-                if many_references::has_many_deleted(cx) {
-                    super::boxed(many_references::spill_deleted(cx)).await?;
-                }
-                cx.state.affected += rows.len() as u64;
-                super::insert::returning(batch.rows(), self.returning, &mut out, cx).await?;
+                delete_rows(self.table, &batch, self.returning, writer, &mut out, cx).await?;
                 if !out.is_empty() {
                     return Ok(Some(out));
                 }
@@ -58,4 +49,25 @@ impl Operator for Delete<'_> {
             Ok(None)
         })
     }
+}
+
+/// Deletes locked rows, and adds their results to `out`.
+pub(crate) async fn delete_rows(
+    table: &Arc<TableDescriptor>,
+    batch: &Batch,
+    returning: &[Expr],
+    writer: &RowWriter,
+    out: &mut Batch,
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    let width = table.columns.len();
+    let rows: Vec<&[Datum]> = batch.rows().map(|row| &row[..width]).collect();
+    ReadAt::statement(cx).require_unchanged(writer, rows.iter().copied(), "deleted", cx)?;
+    writer.delete_all(&rows, cx).await?;
+    super::foreign_keys::deleted(table, &rows, cx).await?;
+    if many_references::has_many_deleted(cx) {
+        super::boxed(many_references::spill_deleted(cx)).await?;
+    }
+    cx.state.affected += rows.len() as u64;
+    super::insert::returning(batch.rows(), returning, out, cx).await
 }

@@ -20,13 +20,8 @@ use crate::scan::lock_options;
 use crate::{Cx, Next, OneByOne, Operator, build, eval_rows};
 
 pub(crate) struct Insert<'p> {
-    table: &'p Arc<TableDescriptor>,
+    rows: NewRows<'p>,
     input: OneByOne<'p>,
-    source: &'p Plan,
-    row: &'p [Expr],
-    on_conflict: Option<&'p OnConflict>,
-    checks: &'p [(String, Expr)],
-    returning: &'p [Expr],
     writer: Option<RowWriter>,
     /// The primary keys of rows that this statement has inserted, or updated by ON CONFLICT DO UPDATE.
     touched: KeySet,
@@ -42,13 +37,8 @@ impl<'p> Insert<'p> {
         returning: &'p [Expr],
     ) -> Insert<'p> {
         Insert {
-            table,
+            rows: NewRows { table, source, row, on_conflict, checks, returning },
             input: OneByOne::new(build(source)),
-            source,
-            row,
-            on_conflict,
-            checks,
-            returning,
             writer: None,
             touched: KeySet::default(),
         }
@@ -126,48 +116,13 @@ impl Operator for Insert<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
             if self.writer.is_none() {
-                let writer = self.writer.insert(RowWriter::new(self.table, cx)?);
-                writer.is_plain_insert = self.on_conflict.is_none() && self.table.triggers.is_empty();
-                if cx.tx.may_batch_far_reads() || writer.is_regional() {
-                    writer.random = postponed::random_columns(self.row, self.source);
-                }
+                let writer = RowWriter::new(self.rows.table, cx)?;
+                self.writer = Some(self.rows.writer(writer, cx.tx.may_batch_far_reads()));
             }
             let Some(writer) = &self.writer else { return Ok(None) };
-            let mut out = Batch::new(self.returning.len());
+            let mut out = Batch::new(self.rows.returning.len());
             while let Some(batch) = self.input.next(cx).await? {
-                let (rows, error) = make_good_rows(&batch, self.row, self.checks, writer, cx).await?;
-                match self.on_conflict {
-                    _ if rows.is_empty() => error.finish()?,
-                    None => {
-                        let all: Vec<&[Datum]> = rows.rows().collect();
-                        writer.insert(&all, cx).await?;
-                        error.finish()?;
-                        crate::dml::foreign_keys::inserted(self.table, &all, cx).await?;
-                        cx.state.affected += all.len() as u64;
-                        returning(all.into_iter(), self.returning, &mut out, cx).await?;
-                    }
-                    Some(conflict) => {
-                        let is_many = rows.len() > 1 && cx.tx.may_batch_far_reads();
-                        let mut arbiters =
-                            if is_many { Arbiters::of(writer, rows.rows(), conflict, cx) } else { None };
-                        for (position, row) in rows.rows().enumerate() {
-                            if let Some(arbiters) = &mut arbiters {
-                                arbiters.before_row(position, cx).await?;
-                            }
-                            let written =
-                                upsert(writer, row, conflict, self.checks, &mut self.touched, cx).await?;
-                            if let Some(written) = written {
-                                cx.state.affected += 1;
-                                returning(std::iter::once(&written[..]), self.returning, &mut out, cx)
-                                    .await?;
-                            }
-                        }
-                        if arbiters.is_some() {
-                            Arbiters::end(cx);
-                        }
-                        error.finish()?;
-                    }
-                }
+                self.rows.apply(&batch, writer, &mut self.touched, &mut out, cx).await?;
                 if !out.is_empty() {
                     return Ok(Some(out));
                 }
@@ -175,6 +130,71 @@ impl Operator for Insert<'_> {
             }
             Ok(None)
         })
+    }
+}
+
+/// What an INSERT does with the rows of its source.
+pub(crate) struct NewRows<'p> {
+    pub table: &'p Arc<TableDescriptor>,
+    pub source: &'p Plan,
+    pub row: &'p [Expr],
+    pub on_conflict: Option<&'p OnConflict>,
+    pub checks: &'p [(String, Expr)],
+    pub returning: &'p [Expr],
+}
+
+impl NewRows<'_> {
+    /// Tells a writer of the table what it needs to know about this statement.
+    pub fn writer(&self, mut writer: RowWriter, batches_far_reads: bool) -> RowWriter {
+        writer.is_plain_insert = self.on_conflict.is_none() && self.table.triggers.is_empty();
+        if batches_far_reads || writer.is_regional() {
+            writer.random = postponed::random_columns(self.row, self.source);
+        }
+        writer
+    }
+
+    /// Inserts rows of the source, and adds their results to `out`.
+    pub async fn apply(
+        &self,
+        batch: &Batch,
+        writer: &RowWriter,
+        touched: &mut KeySet,
+        out: &mut Batch,
+        cx: &mut Cx<'_>,
+    ) -> Result<()> {
+        let (rows, error) = make_good_rows(batch, self.row, self.checks, writer, cx).await?;
+        match self.on_conflict {
+            _ if rows.is_empty() => error.finish()?,
+            None => {
+                let all: Vec<&[Datum]> = rows.rows().collect();
+                writer.insert(&all, cx).await?;
+                error.finish()?;
+                crate::dml::foreign_keys::inserted(self.table, &all, cx).await?;
+                cx.state.affected += all.len() as u64;
+                returning(all.into_iter(), self.returning, out, cx).await?;
+            }
+            Some(conflict) => {
+                let is_many = rows.len() > 1 && cx.tx.may_batch_far_reads();
+                let mut arbiters =
+                    if is_many { Arbiters::of(writer, rows.rows(), conflict, cx) } else { None };
+                for (position, row) in rows.rows().enumerate() {
+                    if let Some(arbiters) = &mut arbiters {
+                        arbiters.before_row(position, cx).await?;
+                    }
+                    let written =
+                        super::boxed(upsert(writer, row, conflict, self.checks, touched, cx)).await?;
+                    if let Some(written) = written {
+                        cx.state.affected += 1;
+                        returning(std::iter::once(&written[..]), self.returning, out, cx).await?;
+                    }
+                }
+                if arbiters.is_some() {
+                    Arbiters::end(cx);
+                }
+                error.finish()?;
+            }
+        }
+        Ok(())
     }
 }
 

@@ -32,7 +32,7 @@ fn is_assignable_key(table: &TableDescriptor, ordinal: usize) -> bool {
 }
 
 /// The lock for a change of the columns at these positions, whatever their values are.
-pub(super) fn to_assign(table: &TableDescriptor, mut ordinals: impl Iterator<Item = usize>) -> RowLock {
+pub(crate) fn to_assign(table: &TableDescriptor, mut ordinals: impl Iterator<Item = usize>) -> RowLock {
     if ordinals.any(|at| is_assignable_key(table, at)) { RowLock::Update } else { RowLock::NoKeyUpdate }
 }
 
@@ -45,7 +45,12 @@ pub(super) fn on_conflict(table: &TableDescriptor, conflict: &OnConflict) -> Row
 }
 
 /// Whether these assignments give a row another key. A value that cannot be computed yet counts as new.
-fn changes_key(table: &TableDescriptor, set: &[(usize, Expr)], row: &[Datum], cx: &Cx<'_>) -> bool {
+pub(crate) fn changes_key(
+    table: &TableDescriptor,
+    set: &[(usize, Expr)],
+    row: &[Datum],
+    cx: &Cx<'_>,
+) -> bool {
     set.iter().filter(|(at, _)| is_assignable_key(table, *at)).any(|(at, value)| {
         let is_known = value.volatility() != Volatility::Volatile;
         let new = is_known.then(|| cx.guess(|cx| value.eval(row, &cx.eval()))).flatten();
@@ -53,7 +58,7 @@ fn changes_key(table: &TableDescriptor, set: &[(usize, Expr)], row: &[Datum], cx
     })
 }
 
-fn locks_for_trigger(table: &TableDescriptor, set: &[(usize, Expr)]) -> bool {
+pub(crate) fn locks_for_trigger(table: &TableDescriptor, set: &[(usize, Expr)]) -> bool {
     table.triggers.has_row_trigger(TriggerTiming::Before, TriggerEvent::Update)
         && set.iter().any(|(at, _)| is_assignable_key(table, *at))
 }
@@ -133,6 +138,16 @@ pub(super) async fn lock(table: &TableDescriptor, mut keys: Vec<Key>, cx: &mut C
     cx.tx.strengthen_locks(&keys, lock).await
 }
 
+/// Locks rows FOR UPDATE, unless that needs a wait.
+pub(crate) async fn try_lock(keys: &[Key], cx: &mut Cx<'_>) -> Result<bool> {
+    let lock = claims::options(RowLock::Update, cx);
+    let is_locked = cx.tx.try_lock(keys, lock).await?;
+    if is_locked {
+        note_locked(keys.to_vec(), cx);
+    }
+    Ok(is_locked)
+}
+
 async fn lock_and_note(table: &TableDescriptor, keys: Vec<Key>, cx: &mut Cx<'_>) -> Result<()> {
     lock(table, keys.clone(), cx).await?;
     note_locked(keys, cx);
@@ -205,12 +220,8 @@ impl KeyChanges<'_> {
     async fn try_first(&mut self, cx: &mut Cx<'_>) -> Result<First> {
         let Some(batch) = self.input.next(cx).await? else { return Ok(First::Locked(None)) };
         let keys = self.changed(&batch, cx)?;
-        if !keys.is_empty() {
-            let lock = claims::options(RowLock::Update, cx);
-            if !cx.tx.try_lock(&keys, lock).await? {
-                return Ok(First::Refused(keys));
-            }
-            note_locked(keys, cx);
+        if !keys.is_empty() && !try_lock(&keys, cx).await? {
+            return Ok(First::Refused(keys));
         }
         Ok(First::Locked(Some(batch)))
     }

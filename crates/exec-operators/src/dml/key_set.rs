@@ -15,7 +15,7 @@ base::threshold! {
 
 /// A set of keys.
 #[derive(Default)]
-pub(super) struct KeySet {
+pub(crate) struct KeySet {
     first: HashSet<Key>,
     others: Option<Box<WriteBuffer>>,
 }

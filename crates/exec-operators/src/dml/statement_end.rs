@@ -37,3 +37,11 @@ pub struct Triggers {
     /// See [`super::changed::gives_way`].
     pub(crate) with_gives_way: bool,
 }
+
+impl Triggers {
+    /// Whether anything waits for the end of the statement.
+    pub(crate) fn has_work(&self) -> bool {
+        !(self.checks.is_empty() && self.gone.is_empty() && self.unique.is_empty() && self.queue.is_empty())
+            || [&self.earlier_checks, &self.earlier_gone, &self.earlier_unique].iter().any(|it| it.is_used())
+    }
+}

@@ -15,13 +15,18 @@ use super::{RowWriter, TargetRows, key_locks};
 use crate::scan::lock_options;
 use crate::{Cx, Next, OneByOne, Operator, eval_rows};
 
+/// What an UPDATE does with the rows that it has found.
+pub(crate) struct Assignments<'p> {
+    pub table: &'p Arc<TableDescriptor>,
+    pub set: &'p [(usize, Expr)],
+    pub checks: &'p [(String, Expr)],
+    pub returning: &'p [Expr],
+}
+
 pub(crate) struct Update<'p> {
-    table: &'p Arc<TableDescriptor>,
+    change: Assignments<'p>,
     input: OneByOne<'p>,
     found: TargetRows,
-    set: &'p [(usize, Expr)],
-    checks: &'p [(String, Expr)],
-    returning: &'p [Expr],
     writer: Option<RowWriter>,
     /// With FROM, a row may be returned several times: only the first one counts.
     seen: KeySet,
@@ -37,12 +42,9 @@ impl<'p> Update<'p> {
     ) -> Update<'p> {
         let (input, found, _) = key_locks::build_updated(input, table, set);
         Update {
-            table,
+            change: Assignments { table, set, checks, returning },
             input: OneByOne::new(input),
             found,
-            set,
-            checks,
-            returning,
             writer: None,
             seen: KeySet::default(),
         }
@@ -92,56 +94,14 @@ impl Operator for Update<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
             if self.writer.is_none() {
-                self.writer = Some(RowWriter::new(self.table, cx)?);
+                self.writer = Some(RowWriter::new(self.change.table, cx)?);
             }
             let Some(writer) = &self.writer else { return Ok(None) };
-            let width = self.table.columns.len();
-            let mut out = Batch::new(self.returning.len());
+            let mut out = Batch::new(self.change.returning.len());
             while let Some(batch) = self.input.next(cx).await? {
                 let batch =
                     targets(batch, writer, self.found, RowLock::NoKeyUpdate, &mut self.seen, cx).await?;
-                // The new row, followed by the columns of FROM: the input of RETURNING.
-                let mut after = Batch::with_capacity(batch.width(), batch.len());
-                let (set, session) = (self.set, cx.session().clone());
-                let made = eval_rows(cx, |eval| {
-                    while after.len() < batch.len() {
-                        let row = batch.row(after.len());
-                        let values =
-                            set.iter().map(|(_, e)| e.eval(row, eval)).collect::<Result<Vec<Datum>>>()?;
-                        session.row_done();
-                        let mut new = row.to_vec();
-                        for ((ordinal, _), value) in set.iter().zip(values) {
-                            new[*ordinal] = value;
-                        }
-                        after.push(new);
-                    }
-                    Ok(())
-                })
-                .await;
-                let mut error = FirstError::default();
-                error.note(made)?;
-                if self.table.is_tree() {
-                    // RETURNING shows the partition of the new row.
-                    for i in 0..after.len() {
-                        writer.complete_new(after.row_mut(i), cx).await?;
-                    }
-                }
-                error.check(&mut after, self.checks, writer, cx).await?;
-                let pairs: Vec<(&[Datum], &[Datum])> =
-                    batch.rows().zip(after.rows()).map(|(old, new)| (&old[..width], &new[..width])).collect();
-                ReadAt::statement(cx).require_unchanged(
-                    writer,
-                    pairs.iter().map(|pair| pair.0),
-                    "updated",
-                    cx,
-                )?;
-                let waiting = cx.state.triggers.gone.len();
-                writer.update(&pairs, cx).await?;
-                error.finish()?;
-                super::foreign_keys::updated(self.table, &pairs, cx).await?;
-                super::cascade_order::sort(waiting, cx)?;
-                cx.state.affected += pairs.len() as u64;
-                super::insert::returning(after.rows(), self.returning, &mut out, cx).await?;
+                self.change.apply(&batch, writer, &mut out, cx).await?;
                 if !out.is_empty() {
                     return Ok(Some(out));
                 }
@@ -149,5 +109,54 @@ impl Operator for Update<'_> {
             }
             Ok(None)
         })
+    }
+}
+
+impl Assignments<'_> {
+    /// Updates locked rows, and adds their results to `out`.
+    pub async fn apply(
+        &self,
+        batch: &Batch,
+        writer: &RowWriter,
+        out: &mut Batch,
+        cx: &mut Cx<'_>,
+    ) -> Result<()> {
+        let width = self.table.columns.len();
+        // The new row, followed by the columns of FROM: the input of RETURNING.
+        let mut after = Batch::with_capacity(batch.width(), batch.len());
+        let (set, session) = (self.set, cx.session().clone());
+        let made = eval_rows(cx, |eval| {
+            while after.len() < batch.len() {
+                let row = batch.row(after.len());
+                let values = set.iter().map(|(_, e)| e.eval(row, eval)).collect::<Result<Vec<Datum>>>()?;
+                session.row_done();
+                let mut new = row.to_vec();
+                for ((ordinal, _), value) in set.iter().zip(values) {
+                    new[*ordinal] = value;
+                }
+                after.push(new);
+            }
+            Ok(())
+        })
+        .await;
+        let mut error = FirstError::default();
+        error.note(made)?;
+        if self.table.is_tree() {
+            // RETURNING shows the partition of the new row.
+            for i in 0..after.len() {
+                writer.complete_new(after.row_mut(i), cx).await?;
+            }
+        }
+        error.check(&mut after, self.checks, writer, cx).await?;
+        let pairs: Vec<(&[Datum], &[Datum])> =
+            batch.rows().zip(after.rows()).map(|(old, new)| (&old[..width], &new[..width])).collect();
+        ReadAt::statement(cx).require_unchanged(writer, pairs.iter().map(|pair| pair.0), "updated", cx)?;
+        let waiting = cx.state.triggers.gone.len();
+        writer.update(&pairs, cx).await?;
+        error.finish()?;
+        super::foreign_keys::updated(self.table, &pairs, cx).await?;
+        super::cascade_order::sort(waiting, cx)?;
+        cx.state.affected += pairs.len() as u64;
+        super::insert::returning(after.rows(), self.returning, out, cx).await
     }
 }

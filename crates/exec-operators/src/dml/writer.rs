@@ -94,21 +94,25 @@ impl RowWriter {
             None => (None, table),
         };
         let constraint = PartitionConstraint::new(table, catalog)?;
-        let layout = cx.layout(table)?;
+        Ok(RowWriter { constraint, tree, ..RowWriter::plain(table, cx.layout(table)?) })
+    }
+
+    /// A writer for a table that is no partition, and has no descendants. It needs no statement.
+    pub(crate) fn plain(table: &TableDescriptor, layout: Arc<TableLayout>) -> RowWriter {
         let not_null = (0..table.columns.len()).filter(|i| !table.columns[*i].nullable).collect();
         let hidden_key = layout.key_ordinals.iter().copied().find(|at| !table.columns[*at].is_addressable());
         let (greatest, is_allowed) = (Mutex::new(None), Default::default());
-        Ok(RowWriter {
+        RowWriter {
             layout,
             not_null,
             hidden_key,
             greatest,
-            constraint,
+            constraint: PartitionConstraint::default(),
             is_allowed,
-            tree,
+            tree: None,
             random: Vec::new(),
             is_plain_insert: false,
-        })
+        }
     }
 
     /// A writer for a new storage that no other writer uses.

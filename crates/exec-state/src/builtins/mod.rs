@@ -188,8 +188,14 @@ impl sql_eval::expr::Session for StatementSession {
         use crate::state::{isolation, read_only, tokens};
         let kept_apart = [read_only::SETTING, isolation::SETTING, tokens::LAST_COMMIT];
         if kept_apart.iter().any(|setting| name.eq_ignore_ascii_case(setting)) {
+            self.note_read(|reads| reads.is_momentary = true);
             return self.shared.shown_settings().get(name);
         }
+        self.note_read(|reads| {
+            if reads.settings.iter().all(|(known, _)| known != name) {
+                reads.settings.push((name.to_owned(), self.shared.change_settings(|it| it.get(name))));
+            }
+        });
         let read = || {
             Ok(self.shared.change_settings(|settings| settings.get(name)).map_or(Datum::Null, Datum::text))
         };
@@ -206,6 +212,7 @@ impl sql_eval::expr::Session for StatementSession {
     }
 
     fn call(&self, name: &str, args: &[Datum]) -> Result<Datum> {
+        self.note_read(|reads| reads.has_called = true);
         call(self, name, args)
     }
 
@@ -246,8 +253,13 @@ impl sql_eval::expr::Session for StatementSession {
                 "COLLATE has no effect until the upgrade is finished",
             );
             self.shared.notice(crate::api::Severity::Warning, warning);
+            self.note_read(|reads| reads.is_momentary = true);
         }
         is_active
+    }
+
+    fn note_momentary_value(&self) {
+        self.note_read(|reads| reads.is_momentary = true);
     }
 
     fn require_version(&self, needed: Version, feature: &'static str) -> Result<()> {

@@ -1,6 +1,6 @@
 //! [`StatementSession`]: the session as the expressions of one statement see it.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use advisory_locks::Call;
@@ -121,6 +121,8 @@ pub struct StatementSession {
     pub is_dry_run: bool,
     /// The operation that an expression waits for.
     operation: Mutex<Option<AsyncOperation>>,
+    /// See [`StatementSession::record_reads`].
+    pub(super) reads: OnceLock<Box<Mutex<super::SessionReads>>>,
 }
 
 impl StatementSession {
@@ -166,6 +168,7 @@ impl StatementSession {
             measured: Mutex::default(),
             is_dry_run: false,
             operation: Mutex::default(),
+            reads: OnceLock::new(),
         }
     }
 

@@ -28,6 +28,13 @@ base::threshold! {
 #[derive(Default)]
 pub(super) struct Tries(AtomicU32);
 
+impl Tries {
+    /// The statement has another generic plan.
+    pub fn reset(&self) {
+        self.0.store(0, Ordering::Relaxed);
+    }
+}
+
 impl Session {
     /// The plan for one execution of a query.
     pub(super) fn plan_for(

@@ -46,7 +46,7 @@ impl Session {
             }
             self.note_query(LOGIN);
             self.shared.routines.is_logging_in.store(true, Ordering::Relaxed);
-            let prepared = Arc::new(Prepared::simple(Parsed::login_triggers(), LOGIN.to_owned()));
+            let prepared = Arc::new(Prepared::simple(Parsed::login_triggers(), LOGIN.to_owned(), None));
             let mut portal = Portal::new(prepared, Arc::from([]), Vec::new());
             self.execute_portal(&mut portal, Run { commit: true, describe: true, max_rows: 0 }, sink).await?;
             self.end_implicit().await?;

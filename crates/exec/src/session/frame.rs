@@ -219,7 +219,11 @@ impl<'a> Frame<'a> {
     /// Whether a statement would be bound to the same plan now.
     pub fn is_current(&mut self, planned: &PlannedStatement) -> bool {
         let versions = self.session.versions();
-        planned.bound.versions == versions
+        // The types of variables come from the catalog too, and a plan does not note them. So only settings may differ.
+        let known = planned.bound.versions();
+        (known == versions
+            || known == BoundVersions { settings: known.settings, ..versions }
+                && self.session.still_holds(&planned.bound, versions))
             && !matches!(planned.kind, StatementKind::Fetch | StatementKind::Ddl(_))
             && (versions.local == 0 || self.session.tx.as_ref().is_some_and(|tx| tx.txn.id() == planned.txn))
     }

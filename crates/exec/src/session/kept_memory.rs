@@ -11,19 +11,19 @@ use super::Session;
 use super::portal::{Portal, Prepared};
 
 /// About what a statement or a portal needs beside its text, its plan and its parameters.
-const FIXED_BYTES: u64 = 1 << 10;
+pub(super) const FIXED_BYTES: u64 = 1 << 10;
 
 impl Session {
     /// Counts a prepared statement that has been bound.
     pub(super) fn reserve_statement(&self, prepared: &Prepared) -> Result<Reservation> {
-        self.reserve_kept(bytes_of(prepared))
+        self.reserve_kept(statement_bytes(prepared))
     }
 
     /// Counts a portal, with its statement unless that is counted already.
     pub(super) fn reserve_portal(&self, portal: &Portal) -> Result<Reservation> {
         let params: usize = portal.params.iter().map(Datum::memory_size).sum();
         let is_counted = portal.prepared.memory.get().is_some();
-        self.reserve_kept(params as u64 + if is_counted { 0 } else { bytes_of(&portal.prepared) })
+        self.reserve_kept(params as u64 + if is_counted { 0 } else { statement_bytes(&portal.prepared) })
     }
 
     /// The last one may exceed the limit, so that a session can prepare any statement that it can run.
@@ -43,8 +43,11 @@ impl Session {
     }
 }
 
+fn statement_bytes(prepared: &Prepared) -> u64 {
+    bytes_of(&prepared.text, prepared.last_bound().map_or(0, |bound| bound.bytes))
+}
+
 /// The syntax tree has about the size of the plan, and repeats the literals of the text.
-fn bytes_of(prepared: &Prepared) -> u64 {
-    let plan_bytes = prepared.last_bound().map_or(0, |bound| bound.bytes);
-    3 * prepared.text.len() as u64 + 2 * plan_bytes
+pub(super) fn bytes_of(text: &str, plan_bytes: u64) -> u64 {
+    3 * text.len() as u64 + 2 * plan_bytes
 }

@@ -23,6 +23,7 @@ mod observe;
 mod output;
 mod owner;
 mod plan;
+mod plan_inputs;
 mod portal;
 mod portal_rows;
 mod prepared_statements;
@@ -33,6 +34,7 @@ mod replica_identity;
 mod replication;
 mod routine_settings;
 mod run;
+mod statement_cache;
 mod statements;
 mod transaction;
 
@@ -101,6 +103,7 @@ pub struct Session {
     /// The last transaction that has ended: its locks may not have been released yet.
     last: Option<TxnId>,
     statements: HashMap<String, Arc<Prepared>>,
+    cache: statement_cache::StatementCache,
     /// Portals of Bind and cursors of DECLARE, by name.
     portals: HashMap<String, Portal>,
     /// The COPY FROM STDIN under way.
@@ -224,6 +227,7 @@ impl Session {
             first_attempt: None,
             last: None,
             statements: HashMap::default(),
+            cache: Default::default(),
             portals: HashMap::default(),
             copy: None,
             copying: None,
@@ -288,33 +292,38 @@ impl Session {
             self.portals.remove("");
             self.note_query(sql);
             let began = self.observed_now();
-            match sql::parse(sql) {
-                Ok(parsed) => {
+            let ticket = match self.cache.parse(sql, &[], false) {
+                Ok((parsed, ticket)) => {
                     self.queue = parsed.into();
                     self.observe_text(sql);
                     self.observe_preparation(None, began, None);
+                    ticket
                 }
                 Err(error) => {
                     self.fail();
                     self.note_idle();
                     return Err(error);
                 }
-            }
+            };
             if self.queue.is_empty() {
                 sink.complete(&Completion::Empty);
                 flush_if_full(sink).await?;
                 self.note_idle();
                 return Ok(Completion::Done(String::new()));
             }
-            self.run_queue(sink).await
+            self.run_queue(ticket, sink).await
         })
     }
 
-    /// Runs the remaining statements of a simple query.
-    async fn run_queue(&mut self, sink: &mut dyn Sink) -> Result<Completion> {
+    /// Runs the remaining statements of a simple query. Only a single one has a ticket.
+    async fn run_queue(
+        &mut self,
+        mut ticket: Option<statement_cache::Ticket>,
+        sink: &mut dyn Sink,
+    ) -> Result<Completion> {
         while let Some(parsed) = self.queue.pop_front() {
             let text = parsed.text().to_owned();
-            let prepared = Arc::new(Prepared::simple(parsed, text));
+            let prepared = Arc::new(Prepared::simple(parsed, text, ticket.take()));
             let mut portal = Portal::new(prepared, Arc::from([]), Vec::new());
             let run = Run { commit: self.queue.is_empty(), describe: true, max_rows: 0 };
             match self.execute_portal(&mut portal, run, sink).await {
@@ -360,7 +369,9 @@ impl Session {
             ));
         }
         let began = self.observed_now();
-        let mut parsed = sql::parse(sql)?;
+        let (mut parsed, ticket) = self.cache.parse(sql, param_oids, !name.is_empty())?;
+        // A cached tree has those of its last use.
+        parsed.iter_mut().for_each(|parsed| parsed.param_domains.clear());
         let parsed_at = self.observed_now();
         if parsed.len() > 1 {
             return Err(Error::new(
@@ -388,7 +399,9 @@ impl Session {
             }
             hints.push(known);
         }
-        let prepared = Arc::new(Prepared::new(parsed.pop(), hints, sql.to_owned()));
+        let mut prepared = Prepared::new(parsed.pop(), hints, sql.to_owned());
+        prepared.cached = ticket;
+        let prepared = Arc::new(prepared);
         if let Some(parsed) = &prepared.parsed {
             self.check_allowed(parsed.kind())?;
             if let Err(error) = self.describe_prepared(&prepared).await {
@@ -680,7 +693,7 @@ impl Session {
             }
             sink.complete(&completion);
             flush_if_full(sink).await?;
-            self.run_queue(sink).await
+            self.run_queue(None, sink).await
         })
     }
 

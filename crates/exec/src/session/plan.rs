@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   bind_prepared      at the time of AS OF SYSTEM TIME, if there is one
-//!     └ bind_here      in the current transaction, unless the last result is still valid
+//!     └ bind_here      in the current transaction, unless its last plan or that of the cache still holds
 //!         └ bind_with  with the parameter types that the client knows
 //! ```
 
@@ -10,16 +10,18 @@ use std::sync::Arc;
 
 use base::trace::{self, Kind};
 use base::version::Version;
-use catalog::SessionCatalog;
 use catalog::access::Rights;
+use catalog::{PlanReads, SessionCatalog};
 use datum::{Datum, Error, Result, Type};
 use exec_state::api::Field;
 use exec_state::conflict::newer_storage;
 use exec_state::error::is_retryable;
-use exec_state::state::StatementSession;
+use exec_state::state::{StatementSession, Tx};
+use exec_state::table_locks::WeakLocks;
 use sql::plan::Plan;
 use sql::{Statement, StatementKind};
 
+use super::plan_inputs::PlanInputs;
 use super::portal::{Bound, BoundVersions, Portal, Prepared, plan_of};
 use super::{Block, Session, privileges};
 
@@ -93,25 +95,31 @@ impl Session {
         }
         let versions = self.versions();
         // The columns of FETCH depend on its cursor, and DDL must note its lookups.
-        if versions.local == 0
-            && !matches!(parsed.kind(), StatementKind::Fetch | StatementKind::Ddl(_))
-            && let Some(bound) = prepared.bound(versions)
-            && !self.lock_weakly(&bound).await?
-        {
-            return Ok(bound);
+        if versions.local == 0 && !matches!(parsed.kind(), StatementKind::Fetch | StatementKind::Ddl(_)) {
+            let own = prepared.last_bound();
+            let is_own = own.is_some();
+            if let Some(bound) = own.or_else(|| prepared.cached.as_ref()?.plan())
+                && self.still_holds(&bound, versions)
+                && !self.lock_weakly(&bound).await?
+                && (is_own || self.adopt_cached_plan(prepared, &bound))
+            {
+                return Ok(bound);
+            }
         }
         Box::pin(self.bind_anew(prepared, parsed)).await
     }
 
     /// Binds a prepared statement, takes its weak table locks, and keeps the result.
     async fn bind_anew(&mut self, prepared: &Prepared, parsed: &sql::Parsed) -> Result<Arc<Bound>> {
+        let reparsed = prepared.cached.as_ref().map_or(Ok(None), |ticket| ticket.own_tree(parsed))?;
+        let parsed = reparsed.as_ref().unwrap_or(parsed);
         let mut bound = self.bind_once(prepared, parsed).await?;
         // The client is told the columns only after the wait, which may be for DDL.
         while self.lock_weakly(&bound).await? {
             bound = self.bind_once(prepared, parsed).await?;
         }
         prepared.check_fields(&bound)?;
-        let bound = Arc::new(bound);
+        let bound = self.cache_plan(prepared, parsed, Arc::new(bound)).await?;
         prepared.keep(&bound);
         Ok(bound)
     }
@@ -169,26 +177,81 @@ impl Session {
         }
         let _recording = self.record_binding(parsed.kind());
         let session = self.statement_session();
-        // The enum may have new values since the client named it.
-        let snapshot = &session.catalog.snapshot;
-        let hints: Vec<Option<Type>> =
-            hints.iter().map(|hint| hint.map(|ty| snapshot.present_type(ty))).collect();
-        let began = (parsed.kind() == StatementKind::Explain).then(|| self.node.env.clock().monotonic());
-        let mut binding = self.bind_in(&session.catalog, &session, parsed, &hints, variables)?;
-        if let Some(tx) = self.tx.as_mut().filter(|tx| tx.may_differ_from_snapshot())
+        let kind = parsed.kind();
+        let is_beside_snapshot = self.tx.as_ref().is_some_and(Tx::may_differ_from_snapshot);
+        if versions.is_committed_present() && may_be_kept(kind) && !is_beside_snapshot {
+            let planning = || -> Result<_> {
+                PlanInputs::note_session(&session);
+                let binding = self.bind_in(&session.catalog, &session, parsed, hints, variables)?;
+                let (statement, bound) = self.check_binding(binding, kind, &session, versions)?;
+                // Foreign keys lead them to tables that the binder has not read.
+                if let Statement::Query(query) = &statement {
+                    let owner = self.shared.table_locks.owner();
+                    bound
+                        .weak_locks
+                        .get_or_init(|| WeakLocks::of_query(query, &session.catalog.snapshot, owner));
+                }
+                Ok((statement, bound))
+            };
+            let ((planned, of_catalog), of_session) = session.record_reads(|| PlanReads::record(planning));
+            let (statement, bound) = planned?;
+            let is_momentary = of_session.is_momentary;
+            let inputs = PlanInputs::new(&session, of_catalog, of_session);
+            return self.describe(statement, kind, Bound { inputs, is_momentary, ..bound }).await;
+        }
+        let began = (kind == StatementKind::Explain).then(|| self.node.env.clock().monotonic());
+        let mut binding = self.bind_in(&session.catalog, &session, parsed, hints, variables)?;
+        if let Some(tx) = self.tx.as_mut().filter(|_| is_beside_snapshot)
             && let Some(query) = plan_of(&binding.statement)
         {
             tx.probe_storages_of(query).await?;
             if let Some(snapshot) = tx.readable_catalog(query)? {
                 let readable = SessionCatalog { snapshot, ..session.catalog.clone() };
-                binding = match self.bind_in(&readable, &session, parsed, &hints, variables) {
+                binding = match self.bind_in(&readable, &session, parsed, hints, variables) {
                     // It needs a column that only the new storage has.
                     Err(error) if error.code().starts_with("42") => return Err(newer_storage()),
                     binding => binding?,
                 };
             }
         }
-        let Binding { mut statement, uses, rights, bytes } = binding;
+        if let (Statement::Explain(explain), Some(began)) = (&mut binding.statement, began) {
+            self.complete_explain(explain, self.node.env.clock().monotonic().saturating_sub(began));
+        }
+        let (statement, bound) = self.check_binding(binding, kind, &session, versions)?;
+        self.describe(statement, kind, bound).await
+    }
+
+    /// Checks the cluster version and the privileges. [`Session::describe`] puts the two results together.
+    fn check_binding(
+        &mut self,
+        Binding { mut statement, uses, rights, bytes }: Binding,
+        kind: StatementKind,
+        session: &StatementSession,
+        versions: BoundVersions,
+    ) -> Result<(Statement, Bound)> {
+        self.check_cluster_version(&statement, kind, &uses, session)?;
+        self.node.counters.plans.inc();
+        let denied = privileges::check(&statement, &uses, &rights);
+        let denied =
+            denied.and_then(|()| super::replica_identity::check(&statement, &session.catalog.snapshot)).err();
+        let objects = self.audit_objects(&statement, &uses, session);
+        if let Statement::Query(query) = &mut statement
+            && query.writes
+        {
+            query.depends_on.extend(privileges::role_reads(&session.rights));
+        }
+        let inferred_params = uses.inferred_params;
+        Ok((statement, Bound { denied, objects, bytes, inferred_params, ..Bound::empty(versions) }))
+    }
+
+    /// Returns 55000 if a node of the cluster may not know what a statement uses or stores.
+    fn check_cluster_version(
+        &self,
+        statement: &Statement,
+        kind: StatementKind,
+        uses: &sql::Uses,
+        session: &StatementSession,
+    ) -> Result<()> {
         if matches!(statement, Statement::CreateView(_) | Statement::Policy(_))
             && uses.tables.iter().any(|used| system_views::is_reported(used.table))
         {
@@ -197,9 +260,9 @@ impl Session {
                 "a stored query of pg_stat_statements or holdfast_jobs",
             )?;
         }
-        let stores_text = match &statement {
+        let stores_text = match statement {
             Statement::CreateTableAs(create) => create.materialized.is_some(),
-            _ => matches!(parsed.kind(), StatementKind::Ddl(_)),
+            _ => matches!(kind, StatementKind::Ddl(_)),
         };
         if stores_text {
             if session.catalog.compatibility.is_18()
@@ -221,29 +284,14 @@ impl Session {
                 self.node.require_version(Version::RELEASE_0_5, what)?;
             }
             if uses.tables.iter().any(names_new_column) {
-                sql_eval::expr::Session::note_new_feature(
-                    &*session,
-                    "columns of stored jobs in holdfast_jobs",
-                );
+                sql_eval::expr::Session::note_new_feature(session, "columns of stored jobs in holdfast_jobs");
             }
             session.check_storable()?;
         }
         if uses.names_xmin {
             self.node.require_version(Version::RELEASE_0_3, "the system column xmin")?;
         }
-        if let (Statement::Explain(explain), Some(began)) = (&mut statement, began) {
-            self.complete_explain(explain, self.node.env.clock().monotonic().saturating_sub(began));
-        }
-        self.node.counters.plans.inc();
-        let denied = privileges::check(&statement, &uses, &rights);
-        let denied = denied.and_then(|()| super::replica_identity::check(&statement, snapshot)).err();
-        let objects = self.audit_objects(&statement, &uses, &session);
-        if let Statement::Query(query) = &mut statement
-            && query.writes
-        {
-            query.depends_on.extend(privileges::role_reads(&session.rights));
-        }
-        Ok(Bound { denied, objects, bytes, ..self.describe(statement, parsed.kind(), versions).await? })
+        Ok(())
     }
 
     fn bind_in(
@@ -254,7 +302,11 @@ impl Session {
         hints: &[Option<Type>],
         variables: Option<&(dyn sql::Variables + Sync)>,
     ) -> Result<Binding> {
-        let context = session.bind_context(hints);
+        // The enum may have new values since the client named it.
+        let snapshot = &session.catalog.snapshot;
+        let hints: Vec<Option<Type>> =
+            hints.iter().map(|hint| hint.map(|ty| snapshot.present_type(ty))).collect();
+        let context = session.bind_context(&hints);
         let heap_before = base::heap::thread_bytes();
         let (statement, uses) = {
             let tables =
@@ -284,6 +336,7 @@ impl Session {
     /// The versions that a binding depends on, as they are now.
     pub(super) fn versions(&self) -> BoundVersions {
         let settings = self.shared.change_settings(|settings| settings.generation);
+        let cluster = (self.node.version.get(), self.node.is_sole_gateway());
         let own = &self.shared.temporary_commits;
         match &self.tx {
             Some(tx) => {
@@ -293,23 +346,18 @@ impl Session {
                 };
                 let (version, local, analyzed) =
                     (own.plan_version(&tx.catalog), tx.catalog.local, tx.catalog.analyzed);
-                BoundVersions { version, local, present, analyzed, settings }
+                BoundVersions { version, local, present, analyzed, settings, cluster }
             }
             None => {
                 let latest = self.node.catalog.latest();
                 let (version, local, analyzed) = (own.plan_version(&latest), latest.local, latest.analyzed);
-                BoundVersions { version, local, present: 0, analyzed, settings }
+                BoundVersions { version, local, present: 0, analyzed, settings, cluster }
             }
         }
     }
 
-    /// The parameters and columns of a bound statement.
-    async fn describe(
-        &mut self,
-        statement: Statement,
-        kind: StatementKind,
-        versions: BoundVersions,
-    ) -> Result<Bound> {
+    /// Gives a binding its statement, with the parameters and columns of that.
+    async fn describe(&mut self, statement: Statement, kind: StatementKind, bound: Bound) -> Result<Bound> {
         let text = |name: &str| vec![Field::computed(name, Type::Text.into())];
         let (fields, params) = match &statement {
             Statement::Query(query) => {
@@ -376,20 +424,7 @@ impl Session {
             Statement::Query(query) => (None, Some(Arc::new(*query))),
             statement => (Some(statement), None),
         };
-        let (objects, point_read, weak_locks, custom_tries) = Default::default();
-        Ok(Bound {
-            versions,
-            statement,
-            query,
-            params,
-            fields,
-            denied: None,
-            objects,
-            point_read,
-            weak_locks,
-            custom_tries,
-            bytes: 0,
-        })
+        Ok(Bound { statement, query, params, fields, ..bound })
     }
 
     /// EXECUTE: replaces the portal's statement by the prepared one.
@@ -428,6 +463,12 @@ impl Session {
         self.ensure_tx().await?;
         Ok((target, self.evaluate(&exprs, params.clone()).await?.into()))
     }
+}
+
+/// Whether applications repeat statements of this kind, and their plans depend on nothing but their [`PlanInputs`].
+pub(super) fn may_be_kept(kind: StatementKind) -> bool {
+    use StatementKind::{Begin, Commit, Delete, Insert, Merge, Rollback, Select, StartTransaction, Update};
+    matches!(kind, Select | Insert | Update | Delete | Merge | Begin | StartTransaction | Commit | Rollback)
 }
 
 /// Whether a statement names a column of a system view that version 0.2.0 has without it.

@@ -4,8 +4,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::memory::Reservation;
+use base::version::Version;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
+use exec_operators::RowProgram;
 use exec_state::api::{Field, Format};
 use exec_state::audit::Objects;
 use exec_state::state::variable_memory::VariableMemory;
@@ -17,8 +19,9 @@ use sql::statement::CopyWhat;
 use sql::{Parsed, Statement, StatementKind};
 use txn::StatementMark;
 
+use super::plan_inputs::PlanInputs;
 use super::portal_rows::PortalRows;
-use super::statements::point_read::PointRead;
+use super::statement_cache::Ticket;
 
 /// A prepared statement.
 pub(super) struct Prepared {
@@ -34,6 +37,11 @@ pub(super) struct Prepared {
     pub listed: OnceLock<Arc<ListedStatement>>,
     /// Its part of what the session keeps, if it has a name.
     pub memory: OnceLock<Reservation>,
+    /// What the session's cache has for it, and where its plan goes.
+    pub cached: Option<Ticket>,
+    /// The values of its constants, if it has taken the plan of a template. Its own plan would ignore them.
+    pub constants: OnceLock<Arc<[Datum]>>,
+    pub custom_tries: super::custom_plan::Tries,
     /// The result of the last binding.
     bound: Mutex<Option<Arc<Bound>>>,
     /// What the first binding returned. It never changes.
@@ -56,14 +64,17 @@ impl Prepared {
             simple: false,
             listed: OnceLock::new(),
             memory: OnceLock::new(),
+            cached: None,
+            constants: OnceLock::new(),
+            custom_tries: Default::default(),
             bound: Mutex::default(),
             described: OnceLock::new(),
         }
     }
 
     /// A statement of a simple query.
-    pub fn simple(parsed: Parsed, text: String) -> Prepared {
-        Prepared { simple: true, ..Prepared::new(Some(parsed), Vec::new(), text) }
+    pub fn simple(parsed: Parsed, text: String, cached: Option<Ticket>) -> Prepared {
+        Prepared { simple: true, cached, ..Prepared::new(Some(parsed), Vec::new(), text) }
     }
 
     /// Its text in pg_prepared_statements and pg_cursors. As in PostgreSQL, that is the client's whole message.
@@ -81,15 +92,11 @@ impl Prepared {
         self.parsed.as_ref().is_some_and(Parsed::has_past_source)
     }
 
-    /// The last binding, if it is valid for these versions.
-    pub fn bound(&self, versions: BoundVersions) -> Option<Arc<Bound>> {
-        self.bound.lock().as_ref().filter(|bound| bound.versions == versions).cloned()
-    }
-
     pub fn keep(&self, bound: &Arc<Bound>) {
         self.described
             .get_or_init(|| Description { params: bound.params.clone(), fields: bound.fields.clone() });
         *self.bound.lock() = Some(bound.clone());
+        self.custom_tries.reset();
     }
 
     /// The parameter types from when the statement was prepared, if a new binding has failed or found other types.
@@ -136,16 +143,32 @@ pub(super) struct BoundVersions {
     /// New statistics may lead to another plan.
     pub analyzed: u64,
     pub settings: u64,
+    /// The cluster version, and whether this is the only gateway: costs depend on that.
+    pub cluster: (Version, bool),
+}
+
+impl BoundVersions {
+    /// Whether one committed catalog decides about names, privileges and rows. Only such plans have [`PlanInputs`].
+    pub fn is_committed_present(self) -> bool {
+        self.local == 0 && self.present == 0
+    }
 }
 
 /// A statement that is bound and planned.
 pub(super) struct Bound {
-    pub versions: BoundVersions,
+    /// Those at which it was last known to hold.
+    pub versions: Mutex<BoundVersions>,
+    /// Without them it holds at no other versions.
+    pub inputs: Option<Box<PlanInputs>>,
+    /// The same text may mean something else in the next transaction (PC3).
+    pub is_momentary: bool,
     /// `None` for a query: see `query`.
     pub statement: Option<Statement>,
     pub query: Option<Arc<Query>>,
     /// The types of the parameters.
     pub params: Vec<Type>,
+    /// Those among them that the client has not given.
+    pub inferred_params: Vec<sql::InferredParam>,
     /// The columns, unless it returns no rows.
     pub fields: Option<Arc<Vec<Field>>>,
     /// The privilege or the replica identity that is missing. As in PostgreSQL, a statement can be prepared without it.
@@ -153,15 +176,37 @@ pub(super) struct Bound {
     /// What it uses, for the audit log.
     pub objects: Objects,
     /// The same query without operators, if that is possible. It is made when the query first runs.
-    pub point_read: OnceLock<Option<PointRead>>,
-    /// Its weak table locks. They are found when it first takes them.
+    pub program: OnceLock<Option<Arc<RowProgram>>>,
+    /// Its weak table locks. Unless it has `inputs`, they are found when it first takes them.
     pub weak_locks: OnceLock<WeakLocks>,
-    pub custom_tries: super::custom_plan::Tries,
     /// The memory that binding and planning have left allocated.
     pub bytes: u64,
 }
 
 impl Bound {
+    /// A binding without a statement, parameters or columns.
+    pub fn empty(versions: BoundVersions) -> Bound {
+        Bound {
+            versions: Mutex::new(versions),
+            inputs: None,
+            is_momentary: false,
+            statement: None,
+            query: None,
+            params: Vec::new(),
+            inferred_params: Vec::new(),
+            fields: None,
+            denied: None,
+            objects: Objects::default(),
+            program: OnceLock::new(),
+            weak_locks: OnceLock::new(),
+            bytes: 0,
+        }
+    }
+
+    pub fn versions(&self) -> BoundVersions {
+        *self.versions.lock()
+    }
+
     /// Returns 42501, or the error about a replica identity, if the statement may not run.
     pub fn check_privileges(&self) -> Result<()> {
         self.denied.clone().map_or(Ok(()), Err)
@@ -310,6 +355,11 @@ impl Portal {
             _ => Progress::Failed,
         };
         Some(Portal { progress, ..self.unstarted_copy() })
+    }
+
+    /// The values of the parameters in its plan.
+    pub fn values(&self) -> &Arc<[Datum]> {
+        self.prepared.constants.get().unwrap_or(&self.params)
     }
 
     pub fn has_begun(&self) -> bool {

@@ -21,7 +21,6 @@ use exec_operators::{Calls, Cx, Running, StatementState, TxHandle};
 use exec_state::api::{Completion, Format, Sink};
 use exec_state::cancel::CancelHandle;
 use exec_state::error::{client_gone, is_retryable};
-use exec_state::hot_rows::ReadLocking;
 use exec_state::state::{ReadsAt, StatementSession, Tx, read_only};
 use exec_state::time::to_postgres;
 use proto::FOLLOWER_READ_LAG;
@@ -408,17 +407,13 @@ impl Session {
                 Box::pin(self.check_rows_are_kept(&query)).await?;
             }
         }
-        let is_alone = run.commit && run.max_rows == 0 && self.autocommit;
-        if is_alone
-            && self.situation().read_locking() == ReadLocking::Nothing
-            && let Some(read) = self.point_read(&bound)
-        {
-            return self.run_point_read(read, &bound, portal, output).await.map(Some);
+        if let Some(rows) = self.read_plainly(&bound, portal).await? {
+            return Ok(self.hand_out(rows, bound, portal, run, output));
         }
         Box::pin(self.open_query(portal, kind, bound, query, output)).await
     }
 
-    /// Builds the operators of a query. One that writes runs to its end.
+    /// Starts the program or the operators of a query. One that writes runs to its end.
     async fn open_query(
         &mut self,
         portal: &mut Portal,
@@ -427,15 +422,15 @@ impl Session {
         query: Arc<Query>,
         output: &mut Output<'_, '_>,
     ) -> Result<Option<Completion>> {
-        let mut state = self.statement_state(portal.params.clone())?;
-        let query = self.plan_for(query, &bound.custom_tries, &state)?;
+        let mut state = self.statement_state(portal.values().clone())?;
+        let query = self.plan_for(query, &portal.prepared.custom_tries, &state)?;
         if let Some(listed) = portal.prepared.listed.get()
             && bound.query.as_ref().is_some_and(|generic| !Arc::ptr_eq(generic, &query))
         {
             listed.count_custom_plan();
         }
         self.pass_cursors(&query, portal, &state)?;
-        let mut running = Running::new(query.clone());
+        let mut running = Running::new(query.clone()).with_program(self.program(&bound).cloned());
         let tag = Tag::Counted(kind.command_tag());
         if !query.writes || is_locking_select(kind) {
             let rows = PortalRows::of(Source { running, state }, bound, tag);
@@ -603,7 +598,7 @@ impl Session {
         self.catalog_and_rights().0
     }
 
-    fn catalog_and_rights(&mut self) -> (SessionCatalog, Arc<Rights>) {
+    pub(super) fn catalog_and_rights(&mut self) -> (SessionCatalog, Arc<Rights>) {
         let versions = self.versions();
         // The `local` numbers are unique only within one transaction, so a catalog with local changes is not cached.
         if let Some((cached, catalog, rights)) = &self.catalog

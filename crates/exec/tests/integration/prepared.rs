@@ -74,7 +74,7 @@ impl Client {
     }
 
     /// Runs Bind and Execute of a prepared statement, and Sync.
-    async fn execute(&mut self, name: &str, params: &[&str]) -> String {
+    pub async fn execute(&mut self, name: &str, params: &[&str]) -> String {
         let params: Vec<_> = params.iter().map(|p| Some(Bytes::copy_from_slice(p.as_bytes()))).collect();
         self.sink.kept.clear();
         let mut done =
@@ -351,7 +351,7 @@ async fn a_parameter_outlives_its_type() {
     assert_eq!(changer.run("SELECT * FROM t").await, "id|m\n1|happy\n2|sad\n(2 rows)\n");
 }
 
-/// Outside of a transaction block these queries run without operators. In a block they run with them.
+/// These queries run without operators, also in a block. Inside of a WITH query they run with them.
 #[tokio::test]
 async fn point_reads_answer_as_the_operators_do() {
     let world = World::new().await;
@@ -362,7 +362,9 @@ async fn point_reads_answer_as_the_operators_do() {
              INSERT INTO t VALUES (0, 1, 'x', 10, 't'), (0, 2, 'x', NULL, NULL), (0, 3, 'x', 0, 't');
              ALTER TABLE t DROP gone, ADD later text DEFAULT 'new';
              CREATE TABLE h (k int, v int, PRIMARY KEY (k) USING HASH);
-             INSERT INTO h VALUES (1, 5), (3, 7)",
+             INSERT INTO h VALUES (1, 5), (3, 7);
+             CREATE TABLE u (id int PRIMARY KEY, code int UNIQUE, note text);
+             INSERT INTO u VALUES (7, 1, 'a'), (8, 2, 'b'), (9, NULL, 'c')",
         )
         .await;
     let point_reads = || world.node.metrics.counter("sql_point_reads_total", &[], "").get();
@@ -373,15 +375,22 @@ async fn point_reads_answer_as_the_operators_do() {
         (true, "SELECT a FROM t WHERE a = $1 AND b = 'x' AND 100 / v > 0"),
         (true, "SELECT a FROM t WHERE a = nullif($1::bigint, 1) AND b = 'x'"),
         (true, "SELECT v FROM h WHERE k = $1"),
-        (false, "SELECT later, a FROM t WHERE a = $1 AND b = 'x'"),
+        (true, "SELECT later, a FROM t WHERE a = $1 AND b = 'x'"),
         (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' LIMIT 0"),
         (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' OFFSET 1"),
-        (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' AND later <> current_user"),
-        (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' FOR UPDATE"),
+        (true, "SELECT a FROM t WHERE a = $1 AND b = 'x' AND later <> current_user"),
+        (true, "SELECT a FROM t WHERE a = $1 AND b = 'x' FOR UPDATE"),
+        (true, "SELECT v + 1, upper(b) FROM t WHERE a = $1 AND b = 'x' LIMIT $1"),
+        (true, "SELECT id FROM u WHERE code = $1"),
+        (true, "SELECT * FROM u WHERE code = $1 AND note <> 'b'"),
+        (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' FOR UPDATE SKIP LOCKED"),
         (false, "SELECT a FROM t WHERE a >= $1 AND b = 'x'"),
     ];
     for (is_point_read, sql) in queries {
-        client.session.parse(sql, sql, &[]).await.unwrap();
+        let with_operators = &format!("WITH q AS MATERIALIZED ({sql}) TABLE q");
+        for sql in [sql, with_operators] {
+            client.session.parse(sql, sql, &[]).await.unwrap();
+        }
         client.session.sync(&mut client.sink).await.unwrap();
         for key in ["1", "2", "3", "4"] {
             let before = point_reads();
@@ -389,10 +398,42 @@ async fn point_reads_answer_as_the_operators_do() {
             client.rows("BEGIN").await;
             assert_eq!(alone, client.execute(sql, &[key]).await, "{sql} with {key}");
             client.rows("ROLLBACK").await;
-            assert_eq!(point_reads() - before, u64::from(is_point_read), "{sql}");
+            assert_eq!(alone, client.execute(with_operators, &[key]).await, "{sql} with {key}");
+            // A query that fails is not counted.
+            let counted = if is_point_read && !alone.starts_with("ERROR") { 2 } else { 0 };
+            assert_eq!(point_reads() - before, counted, "{sql}");
         }
     }
     assert_eq!(client.execute(queries[0].1, &["1"]).await, "1|x|10|t|new, SELECT 1");
+}
+
+#[tokio::test]
+async fn writes_by_key_need_no_operators_at_any_level() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("SET compatibility = 'postgresql-18'").await;
+    client.rows("CREATE TABLE owner (id int PRIMARY KEY, name text UNIQUE, n int)").await;
+    client.rows("CREATE TABLE pet (id int PRIMARY KEY, owner int REFERENCES owner ON DELETE CASCADE)").await;
+    let point_writes = || world.node.metrics.counter("sql_point_writes_total", &[], "").get();
+    for level in ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED"] {
+        client.rows("INSERT INTO owner VALUES (1, 'a', 0)").await;
+        client.rows(&format!("BEGIN ISOLATION LEVEL {level}")).await;
+        for (sql, result) in [
+            ("INSERT INTO pet VALUES (5, 1), (6, 1) RETURNING id", "5"),
+            ("UPDATE owner SET n = n + 1 WHERE name = 'a' RETURNING n", "1"),
+            ("UPDATE owner SET n = n + 1 WHERE id = 1 AND n = 1 RETURNING n", "2"),
+            ("UPDATE owner SET name = 'b' WHERE id = 1 RETURNING name", "b"),
+            ("INSERT INTO owner VALUES (2, 'b') ON CONFLICT (name) DO UPDATE SET n = 9 RETURNING id", "1"),
+            ("DELETE FROM owner WHERE name = 'b' RETURNING n", "9"),
+        ] {
+            let before = point_writes();
+            assert_eq!(client.rows(sql).await[0][0].as_deref(), Some(result), "{level}: {sql}");
+            assert_eq!(point_writes() - before, 1, "{level}: {sql}");
+        }
+        client.rows("COMMIT").await;
+        assert_eq!(client.one("SELECT count(*) FROM pet").await, "0");
+        assert_eq!(client.code("INSERT INTO pet VALUES (7, 1)").await, "23503");
+    }
 }
 
 /// Each `await` copies its future. With futures of 14 KB, these copies took a fifth of the time of a read by key.

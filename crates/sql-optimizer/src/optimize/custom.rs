@@ -39,6 +39,24 @@ fn has_param(expr: &Expr) -> bool {
     expr.any(&|part| matches!(part, Expr::Param(..)))
 }
 
+/// For a scan with equalities on the `known` first columns of its index. The cost of a generic plan is that of an average
+/// value, but a common value, or a wide range, has far more rows. And another value may have a partial index.
+fn has_few_rows_for_all_values(scan: &Scan, known: usize, catalog: &dyn CatalogView) -> bool {
+    let Some(index) = scan.table.index(scan.index).filter(|_| !scan.searches()) else { return false };
+    if index.unique && known >= index.keys.len() {
+        return true;
+    }
+    let is_even = |key: &catalog::IndexKey, statistics: &catalog::TableStatistics| {
+        let mut distributions = statistics.distributions.iter();
+        let own = distributions.find(|it| key.what == catalog::IndexKeyKind::Column(it.column));
+        own.is_some_and(|own| own.common.iter().all(|(_, share)| share * statistics.rows < COST_MIN))
+    };
+    match catalog.statistics(scan.table.id).filter(|it| it.rows >= COST_MIN) {
+        Some(statistics) => index.keys.iter().take(known).any(|key| is_even(key, &statistics)),
+        None => scan.table.indexes.iter().all(|index| index.predicate.is_none()),
+    }
+}
+
 impl Query {
     /// Keeps the template if the plan is expensive, or may be.
     pub(super) fn with_template(mut self, template: Option<BoundQuery>) -> Query {
@@ -95,6 +113,25 @@ impl Query {
         query.depends.clone_from(&self.depends_on);
         let bytes = params.iter().map(Datum::memory_size).sum();
         datum::interrupt::compiling(bytes, || super::plan_once(query, catalog, session)).map(Some)
+    }
+
+    /// Whether the plan is cheap whatever its parameters are, so that a look at their values would gain nothing.
+    pub fn serves_all_values(&self, catalog: &dyn CatalogView) -> bool {
+        let is_pruned = |id| catalog.table_by_id(id).is_some_and(|it| !it.inheritance.children.is_empty());
+        let is_bounded = |plan: &&Plan| match &plan.kind {
+            PlanKind::Scan(scan) => {
+                scan.bounds.iter().all(|bound| has_few_rows_for_all_values(scan, bound.known_keys(), catalog))
+            }
+            PlanKind::LookupJoin { right, keys, .. } => {
+                has_few_rows_for_all_values(right, keys.len(), catalog)
+            }
+            PlanKind::WayOut(_) | PlanKind::VirtualScan(..) => false,
+            _ => true,
+        };
+        self.cost() < COST_MIN
+            && !self.has_custom_plans()
+            && !self.depends_on.iter().any(|(id, _)| is_pruned(*id))
+            && self.nodes().iter().all(is_bounded)
     }
 
     /// Whether the two plans have the same nodes, and read the same indexes in the same way.

@@ -92,7 +92,11 @@ impl Planner<'_> {
         let context = EvalContext::of(self.session);
         let value = match expr {
             Expr::Const(value, _) => value.clone(),
-            _ => expr.eval(&[], &is_time(expr).then_some(context)?).ok()?,
+            _ if is_time(expr) => {
+                self.session.note_momentary_value();
+                expr.eval(&[], &context).ok()?
+            }
+            _ => return None,
         };
         let value = Some(value).filter(|value| !value.is_null())?;
         let zone = &context.settings().timezone;

@@ -10,6 +10,7 @@ use sql_eval::Expr;
 use sql_eval::function::{ArgType, ReturnType};
 
 use super::Binder;
+use super::literals::{InferredParam, read_literal};
 use super::scope::Clause;
 use crate::parse::ast::{NO_POS, Pos};
 
@@ -467,6 +468,8 @@ impl Binder<'_> {
                 if how == Coercion::Implicit {
                     self.note_cast(pos, to.ty, true);
                 }
+                // An old definition gets the text of the value in its place.
+                self.note_if_momentary(&text, to.ty);
                 let text = self.literal_text(text, to, pos);
                 // As in PostgreSQL, a value that only exceeds its modifier has no position.
                 let is_valid = || to.typmod >= 0 && self.literal(&text, to.ty.into(), explicit).is_ok();
@@ -485,6 +488,11 @@ impl Binder<'_> {
                 }
                 let ty = if to.ty == Type::Unknown { Type::Text } else { to.ty };
                 self.set_param(i, ty);
+                self.uses.inferred_params.push(InferredParam {
+                    index: i,
+                    ty: ColumnType { ty, ..to },
+                    explicit,
+                });
                 return Ok(Some(self.with_typmod(Expr::Param(i, ty), to, explicit, how)));
             }
             _ => {}
@@ -562,9 +570,8 @@ impl Binder<'_> {
             }
             _ => {}
         }
-        // The fields of the interval type give the unit of a number without a unit.
-        let read = if to.ty == Type::Interval { to } else { ColumnType::plain(to.ty) };
-        let plain = self.semantics.scope(|| datum::text::from_text(text, read, self.ctx.settings))?;
+        self.note_if_momentary(text, to.ty);
+        let plain = self.semantics.scope(|| read_literal(text, to, self.ctx.settings))?;
         if sql_eval::recent::is_value(&plain) {
             self.note_recent(&format!("{} value '{text}'", to.ty));
         }

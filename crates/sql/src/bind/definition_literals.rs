@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use catalog::names::{name_parts, split_identifiers};
 use catalog::{DescriptorId, Doubt, FIRST_USER_ID, Relation, SchemaDescriptor, user_type_id};
-use datum::builtin::range;
 use datum::datetime::TimeZone;
 use datum::settings::{DateOrder, DateStyle, IntervalStyle, default_settings};
 use datum::{ColumnType, Datum, FormatSettings, Type};
@@ -17,6 +16,7 @@ use smol_str::SmolStr;
 
 use super::Binder;
 use super::definition::Candidates;
+use super::literals::{has_times, is_relative};
 use super::scope::Clause;
 use super::view_text::literals::{Reading, after_name};
 use crate::deparse::qualified;
@@ -26,16 +26,6 @@ use crate::parse::parser::Parser;
 
 const DAY_MICROS: i64 = 86_400_000_000;
 const ORDERS: [DateOrder; 3] = [DateOrder::Mdy, DateOrder::Dmy, DateOrder::Ymd];
-
-/// Whether the input of a type depends on settings or on the clock.
-fn has_times(ty: Type) -> bool {
-    match ty {
-        Type::Date | Type::Time | Type::TimeTz | Type::Timestamp | Type::TimestampTz | Type::Interval => true,
-        Type::Array(element) => has_times(*element),
-        Type::Composite(found) => found.fields().iter().any(|field| has_times(field.ty.ty)),
-        _ => range::family(ty).is_some_and(|family| has_times(family.element)),
-    }
-}
 
 /// The text of a value that means the same under all settings.
 pub(super) fn fixed_text(value: &Datum, ty: Type, zone: &TimeZone) -> String {
@@ -62,9 +52,9 @@ fn doubts(text: &str, to: ColumnType, settings: &FormatSettings) -> BTreeSet<Dou
     let orders = ORDERS.map(|date_order| FormatSettings { date_order, ..with() });
     let styles = [IntervalStyle::Postgres, IntervalStyle::SqlStandard]
         .map(|interval_style| FormatSettings { interval_style, ..with() });
-    let lower = text.to_ascii_lowercase();
-    let is_relative = ["now", "today", "tomorrow", "yesterday"].iter().any(|word| lower.contains(word));
-    if is_relative && differs(FormatSettings { now: settings.now + 2 * DAY_MICROS + 1_000_000, ..with() }) {
+    if is_relative(text)
+        && differs(FormatSettings { now: settings.now + 2 * DAY_MICROS + 1_000_000, ..with() })
+    {
         return BTreeSet::from([Doubt::Clock]);
     }
     zones

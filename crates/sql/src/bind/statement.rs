@@ -126,12 +126,12 @@ impl Binder<'_> {
                 cascade: *cascade,
             }),
             Ast::Copy(copy) => return self.copy(copy),
-            Ast::Begin { modes, .. } => Ok(Statement::Begin(modes.clone())),
-            Ast::Commit { chain } => Ok(Statement::Commit { chain: *chain }),
-            Ast::Rollback { chain } => Ok(Statement::Rollback { chain: *chain }),
-            Ast::Savepoint(name) => Ok(Statement::Savepoint(name.text.to_string())),
-            Ast::Release(name) => Ok(Statement::ReleaseSavepoint(name.text.to_string())),
-            Ast::RollbackTo(name) => Ok(Statement::RollbackToSavepoint(name.text.to_string())),
+            Ast::Begin { .. }
+            | Ast::Commit { .. }
+            | Ast::Rollback { .. }
+            | Ast::Savepoint(_)
+            | Ast::Release(_)
+            | Ast::RollbackTo(_) => control(statement),
             Ast::SetTransaction { session, modes, .. } => {
                 Ok(Statement::SetTransaction { session: *session, modes: modes.clone() })
             }
@@ -322,4 +322,25 @@ impl Binder<'_> {
 
 fn text(name: &Option<Name>) -> Option<String> {
     name.as_ref().map(|n| n.text.to_string())
+}
+
+/// Binds BEGIN, COMMIT, ROLLBACK or a statement about a savepoint. These need neither the catalog nor a session.
+///
+/// # Errors
+/// 42P02 for a parameter, and XX000 for another kind of statement.
+pub fn bind_control(parsed: &Parsed) -> Result<Statement> {
+    parsed.refuse_params()?;
+    control(&parsed.statement)
+}
+
+fn control(statement: &ast::Statement) -> Result<Statement> {
+    Ok(match statement {
+        ast::Statement::Begin { modes, .. } => Statement::Begin(modes.clone()),
+        ast::Statement::Commit { chain } => Statement::Commit { chain: *chain },
+        ast::Statement::Rollback { chain } => Statement::Rollback { chain: *chain },
+        ast::Statement::Savepoint(name) => Statement::Savepoint(name.text.to_string()),
+        ast::Statement::Release(name) => Statement::ReleaseSavepoint(name.text.to_string()),
+        ast::Statement::RollbackTo(name) => Statement::RollbackToSavepoint(name.text.to_string()),
+        _ => return Err(Error::internal("not a transaction control statement")),
+    })
 }

@@ -47,6 +47,8 @@ pub struct Uses {
     pub functions: Vec<(u32, &'static str)>,
     /// Whether it reads the system column xmin.
     pub names_xmin: bool,
+    /// The parameters whose types were not given.
+    pub inferred_params: Vec<super::literals::InferredParam>,
 }
 
 /// One use of a table, view or sequence.

@@ -48,7 +48,7 @@ impl Session {
         }
         let is_in_block = self.block == Block::Explicit;
         self.parts()?.0.effects.online.is_in_block = is_in_block;
-        Ok((has_resumed || !locks.is_empty()) && self.versions().version != bound.versions.version)
+        Ok((has_resumed || !locks.is_empty()) && self.versions().version != bound.versions().version)
     }
 
     /// Decides whether the locks of a statement may be suspended. If not, the earlier ones are kept too (S10).

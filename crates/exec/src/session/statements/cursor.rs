@@ -13,7 +13,7 @@ use sql::statement::FetchDirection;
 
 use crate::session::output::Output;
 use crate::session::plan::fields_of;
-use crate::session::portal::{Bound, BoundVersions, Hold, Portal, Progress};
+use crate::session::portal::{Bound, Hold, Portal, Progress};
 use crate::session::portal_rows::{PortalRows, Source, Tag};
 use crate::session::replay::{NullSink, Recorder};
 use crate::session::run::{Run, cancellable};
@@ -151,17 +151,9 @@ impl Session {
             savepoints = tx.savepoints.len();
         }
         let bound = Bound {
-            point_read: Default::default(),
-            weak_locks: Default::default(),
-            custom_tries: Default::default(),
-            bytes: 0,
-            versions: BoundVersions { version: 0, local: 0, present: 0, analyzed: 0, settings: 0 },
-            denied: None,
-            objects: Default::default(),
-            statement: None,
-            params: Vec::new(),
             fields: Some(Arc::new(fields_of(&query.root, &state.session.catalog))),
             query: Some(query.clone()),
+            ..Bound::empty(self.versions())
         };
         let created = state.session.statement_ts;
         let source = Source { running: Running::new(query), state };

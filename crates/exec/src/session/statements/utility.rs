@@ -441,6 +441,7 @@ impl Session {
                 }
                 self.portals.clear();
                 self.close_all_statements();
+                self.cache.clear();
                 self.unlisten(None);
                 self.shared.advisory.unlock_all();
                 self.statement_session().set("session_authorization", None, false)?;
@@ -452,7 +453,10 @@ impl Session {
                 self.discard_temporary().await?;
                 done("DISCARD ALL")
             }
-            Discard::Plans => done("DISCARD PLANS"),
+            Discard::Plans => {
+                self.cache.clear();
+                done("DISCARD PLANS")
+            }
             Discard::Sequences => {
                 self.shared.sequences.currval.lock().clear();
                 *self.shared.sequences.lastval.lock() = None;

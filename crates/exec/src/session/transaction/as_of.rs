@@ -232,8 +232,8 @@ impl Session {
         // The plan says which spans the query reads; these decide how new the timestamp can be.
         let bound = self.bind_here(prepared).await?;
         // A read of one row depends on one range, however many its table has.
-        let row = match (self.point_read(&bound), params) {
-            (Some(read), Some(params)) => read.keys(params).ok(),
+        let row = match (self.program(&bound).filter(|program| program.reads_one_key()), params) {
+            (Some(program), Some(params)) => program.key(params).ok(),
             (Some(_), None) => return Ok(()),
             (None, _) => None,
         };

@@ -43,10 +43,7 @@ impl Session {
     }
 
     pub(in crate::session) fn bind_control(&mut self, prepared: &Prepared) -> Result<Option<Statement>> {
-        let Some(parsed) = &prepared.parsed else { return Ok(None) };
-        let session = self.statement_session();
-        let context = session.bind_context(&[]);
-        sql::bind(parsed, &session.catalog, &context).map(Some)
+        prepared.parsed.as_ref().map(sql::bind_control).transpose()
     }
 
     /// Runs BEGIN and the savepoint statements.

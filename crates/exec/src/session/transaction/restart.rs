@@ -75,7 +75,7 @@ pub(in crate::session) async fn collect(
     let mut first =
         FirstRows { rows: VecDeque::new(), memory: cx.state.memory.reservation(), is_complete: false };
     let (mut rows, mut bytes) = (0, 0);
-    while rows < limit.rows && bytes < limit.bytes {
+    while rows < limit.rows && bytes < limit.bytes && !first.is_complete {
         cx.state.rows_wanted = if limit.rows == u64::MAX { u64::MAX } else { limit.rows - rows };
         let Some(batch) = running.next(cx).await? else {
             first.is_complete = true;
@@ -85,6 +85,7 @@ pub(in crate::session) async fn collect(
         first.memory.grow(size).map_err(out_of_memory)?;
         (rows, bytes) = (rows + batch.len() as u64, bytes + size);
         first.rows.push_back(batch);
+        first.is_complete = running.has_ended();
     }
     Ok(first)
 }
