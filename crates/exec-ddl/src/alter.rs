@@ -35,7 +35,16 @@ impl Ddl<'_> {
     }
 
     /// `bound` is the table as it was when the statement was bound. Expressions refer to its columns by position.
-    pub(super) async fn alter_action(&mut self, bound: &TableDescriptor, action: &AlterAction) -> Result<()> {
+    pub(super) fn alter_action<'a>(
+        &'a mut self,
+        bound: &'a TableDescriptor,
+        action: &'a AlterAction,
+    ) -> proto::BoxFuture<'a, Result<()>> {
+        // The future is large, and an unoptimised caller keeps a copy on its stack for each call that it has.
+        Box::pin(self.apply_action(bound, action))
+    }
+
+    async fn apply_action(&mut self, bound: &TableDescriptor, action: &AlterAction) -> Result<()> {
         let id = bound.id;
         let old = self.table(id)?;
         match action {
