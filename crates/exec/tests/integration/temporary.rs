@@ -199,7 +199,7 @@ async fn temporary_tables_keep_the_leases_and_plans_of_other_sessions() {
     exec::testing::collect_garbage(&world.node).await.unwrap();
     assert_eq!(left(&world).await, "0 0");
     assert_eq!((plans().await, shared_version(&world)), (usual, version));
-    world.client().await.rows("CREATE TEMP TABLE u (); CREATE TABLE w ()").await;
+    world.client().await.rows("CREATE TEMP TABLE u (); ALTER TABLE t ADD w int").await;
     assert!(plans().await > usual && shared_version(&world) > version);
 }
 
