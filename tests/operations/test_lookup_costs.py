@@ -47,7 +47,13 @@ def test_a_temporary_table_asks_no_other_gateway(nodes):
         return [last - first for first, last in zip(counts[0], counts[-1], strict=True)]
 
     assert cost("TEMP") == [0, 0]
-    assert min(cost("")) >= 6
+    calls, plans = cost("")
+    assert calls >= 6 and plans == 0
+    before = total(nodes[1:], "holdfast_sql_plans_total")
+    owner.execute("ALTER TABLE kept ADD n int")
+    for other in others:
+        other.execute("SELECT count(*) FROM kept", prepare=True)
+    assert total(nodes[1:], "holdfast_sql_plans_total") - before >= len(others)
     owner.execute("CREATE TEMP TABLE seen ()")
     eventually(lambda: others[0].execute("SELECT count(*) FROM pg_class WHERE relname = 'seen'").fetchone() == (1,))
     for session in [owner, *others]:
