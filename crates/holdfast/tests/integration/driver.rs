@@ -185,17 +185,20 @@ async fn a_cancel_request_stops_a_statement() {
     let client = node.connect().await;
     let token = client.cancel_token();
     let running = client.query_one(
-        "SELECT count(*) FROM generate_series(1, 100000) a, generate_series(1, 100000) b WHERE a <> b",
+        "SELECT count(*) FROM generate_series(1, 100000) a, generate_series(1, 100000) b
+         WHERE a <> b AND (SELECT pg_try_advisory_lock(1))",
         &[],
     );
-    pin_mut!(running);
-    // A cancel request does nothing if the statement has not started yet, so repeat it until the statement ends.
-    let error = loop {
-        tokio::select! {
-            done = &mut running => break done.expect_err("ten billion pairs take longer"),
-            sent = token.cancel_query(NoTls) => sent.expect("sent"),
-        }
+    // The lock shows that the statement runs. An earlier request would do nothing, and a second one could stop the next
+    // statement.
+    let cancelling = async {
+        let watcher = node.connect().await;
+        let locks = "SELECT 1 FROM pg_locks WHERE locktype = 'advisory'";
+        while watcher.query(locks, &[]).await.expect("the locks").is_empty() {}
+        token.cancel_query(NoTls).await.expect("sent");
     };
+    let (done, ()) = tokio::join!(running, cancelling);
+    let error = done.expect_err("ten billion pairs take longer");
     assert_eq!(error.code().map(|c| c.code()), Some("57014"));
     let mut stream =
         Box::pin(client.query_raw("SELECT 1", Vec::<i32>::new()).await.expect("the session continues"));
