@@ -48,8 +48,8 @@ impl Core {
     /// Ends the uncertainty interval below versions that are known to be newer than the reader. Call it after the
     /// snapshot is taken.
     pub(crate) fn narrow(&self, at: &mut ReadAt, read: &ReadOptions) {
-        if let Some(begun) = read.begun.filter(|begun| self.observed_ts.proves_newer_above(begun)) {
-            at.uncertainty_limit = at.uncertainty_limit.min(begun.ts.max(at.read_ts));
+        if let Some(limit) = read.begun.and_then(|begun| self.observed_ts.newer_above(&begun)) {
+            at.uncertainty_limit = at.uncertainty_limit.min(limit.max(at.read_ts));
         }
     }
 

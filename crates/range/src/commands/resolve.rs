@@ -141,7 +141,7 @@ impl Core {
         if let Decision::Committed(commit_ts) = decision
             && commit_ts > intent.prepare_ts
         {
-            self.observed_ts.moved(commit_ts);
+            self.observed_ts.moved(intent.prepare_ts..commit_ts);
         }
     }
 }
