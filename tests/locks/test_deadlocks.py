@@ -132,6 +132,13 @@ def test_a_cycle_of_a_row_a_table_and_an_advisory_lock_has_one_victim(
     ), detail
 
 
+def outlast(sessions, first_holder, waiter):
+    """Requests pass the waiter for a row until its first holder has ended."""
+    first_holder.execute("COMMIT")
+    query = f"SELECT {first_holder.info.backend_pid} <> ALL (pg_blocking_pids({waiter.info.backend_pid}))"
+    eventually(lambda: sessions.watchers[0].execute(query).fetchone()[0])
+
+
 @pytest.mark.parametrize(
     ("shared", "exclusive"),
     [
@@ -142,12 +149,15 @@ def test_a_cycle_of_a_row_a_table_and_an_advisory_lock_has_one_victim(
     ids=["row", "advisory", "table"],
 )
 def test_a_wait_that_is_only_behind_a_request_overtakes_it(sessions, shared, exclusive):
+    first_holder = sessions.begin(0, shared)
     a, b, c = (
         sessions.begin(0, shared),
         sessions.begin(0, "SELECT FROM t0"),
         sessions.begin(0, row(2)),
     )
-    b_waits, c_waits = sessions.blocked(b, exclusive), sessions.blocked(c, shared)
+    b_waits = sessions.blocked(b, exclusive)
+    outlast(sessions, first_holder, b)
+    c_waits = sessions.blocked(c, shared)
     a_waits = sessions.start(a, row(2))
     for session, statement in [(c, c_waits), (a, a_waits), (b, b_waits)]:
         statement.result(SECONDS)
@@ -168,6 +178,7 @@ def test_a_wait_that_is_only_behind_a_request_overtakes_it(sessions, shared, exc
     ids=["row", "advisory", "table"],
 )
 def test_each_node_knows_the_holder_and_the_queue(sessions, shared, exclusive, event):
+    first_holder = sessions.begin(0, shared)
     members = [
         sessions.begin(0, shared),
         sessions.begin(2, "SELECT FROM t0"),
@@ -175,6 +186,7 @@ def test_each_node_knows_the_holder_and_the_queue(sessions, shared, exclusive, e
     ]
     holder, first, second = (member.info.backend_pid for member in members)
     sessions.blocked(members[1], exclusive)
+    outlast(sessions, first_holder, members[1])
     sessions.blocked(members[2], shared)
     query = """
         SELECT pg_blocking_pids(pid), wait_event_type, wait_event, pg_isolation_test_session_is_blocked(pid, %s::int[])

@@ -9,7 +9,8 @@
 //! incarnation.
 //!
 //! A waiter waits for holders of conflicting locks, and for earlier waiters that want a conflicting lock. An upgrade
-//! overtakes them, except for an equal upgrade. The node's [`WaitGraph`] knows all waits, and refuses one that would
+//! overtakes them, except for an equal upgrade. So does any request while they are stuck behind a long transaction.
+//! The node's [`WaitGraph`] knows all waits, and refuses one that would
 //! close a cycle. A lock is void if the process of its transaction's coordinator is gone.
 //!
 //! The locks of a large transaction are [`packed`], and get a queue only when another transaction wants them.
@@ -29,7 +30,7 @@ use std::time::Duration;
 use base::map::{HashMap, HashSet};
 use base::memory::Account;
 use base::trace::{self, Kind};
-use base::{Key, RangeId, TxnId};
+use base::{Key, RangeId, Timestamp, TxnId};
 use lock_waits::{Mailbox, Verdict};
 use parking_lot::Mutex;
 use proto::{Grant, KvError, LockStrength, LockWait, RowLockStatus, TxnRef};
@@ -216,7 +217,7 @@ impl LockTable {
                         Err(KvError::LockNotAvailable { key: key.clone(), holder })
                     }
                     LockWait::Wait(bound) => {
-                        break (self.enqueue(&mut inner, key, txn, strength, Some(grant)), bound);
+                        break (self.enqueue(&mut inner, key, txn, txn.age, strength, Some(grant)), bound);
                     }
                 }
             };
@@ -259,7 +260,9 @@ impl LockTable {
         if queue.conflicting_holders(txn.id, strength).next().is_some() || queue.is_behind(txn, strength) {
             return Ok(false);
         }
-        if let Some(from) = self.grant(inner, key, txn, grant) {
+        let passed =
+            queue.waiters.range(..queue.waits_of(txn).start).position(|it| conflicts(it.strength, strength));
+        if let Some(from) = self.grant(inner, key, txn, grant).into_iter().chain(passed).min() {
             self.pump(inner, key, from);
         }
         self.count(inner);
@@ -295,6 +298,18 @@ impl LockTable {
         strength: LockStrength,
         bound: Duration,
     ) -> Result<(), KvError> {
+        self.wait_free_at(key, txn, txn.age, strength, bound).await
+    }
+
+    /// The same, at the place in the queue that a transaction of this age has.
+    async fn wait_free_at(
+        self: &Arc<Self>,
+        key: &Key,
+        txn: &TxnRef,
+        age: Timestamp,
+        strength: LockStrength,
+        bound: Duration,
+    ) -> Result<(), KvError> {
         let queued = {
             let mut inner = self.inner.lock();
             if inner.closed {
@@ -305,7 +320,7 @@ impl LockTable {
                 Some(queue) if queue.conflicting_holders(txn.id, strength).next().is_some() => {}
                 _ => return Ok(()),
             }
-            self.enqueue(&mut inner, key, txn, strength, None)
+            self.enqueue(&mut inner, key, txn, age, strength, None)
         };
         self.wait(queued, bound).await
     }
@@ -529,12 +544,14 @@ impl LockTable {
         inner: &mut Inner,
         key: &Key,
         txn: &TxnRef,
+        age: Timestamp,
         strength: LockStrength,
         takes: Option<Grant>,
     ) -> QueuePlace {
         self.unpack(inner, key);
         let (answer, received) = oneshot::channel();
         let (wait, verdicts) = self.waits.begin(txn, key, strength);
+        let txn = &TxnRef { age, ..txn.clone() };
         let queue = inner.queues.entry(key.clone()).or_default();
         let (at, holds, targets) = (queue.waits_of(txn).end, queue.held_by(txn.id), Targets::new());
         let since = Instant::now();
@@ -545,6 +562,7 @@ impl LockTable {
             holds,
             takes,
             since,
+            first_blocker: queue.conflicting_holders(txn.id, strength).next().map(|held| held.txn.id),
             targets,
             is_only_queued: false,
             overtakes: false,
@@ -564,8 +582,8 @@ impl LockTable {
         }
     }
 
-    /// Returns the position of the first waiter that the lock can concern. Only an upgrade overtakes older waiters with
-    /// which it conflicts.
+    /// Returns the position of the first waiter that the lock can concern. A caller that lets a new holder pass older
+    /// waiters must mind those too.
     fn grant(&self, inner: &mut Inner, key: &Key, txn: &TxnRef, grant: Grant) -> Option<usize> {
         let queue = inner.queues.get_mut(key)?;
         if queue.holder(txn.id).is_some_and(|held| held.grants.covers(&grant)) {
@@ -684,6 +702,7 @@ impl LockTable {
                 () = tokio::time::sleep_until(tick) => {}
             }
             self.release_ended(&queued.key, queued.strength).await;
+            self.pass_long_waiters(&queued);
             let mut inner = self.inner.lock();
             self.release_gone(&mut inner, &queued.key, queued.strength);
             if !logged && begun.elapsed() >= SLOW {

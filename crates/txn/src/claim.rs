@@ -4,6 +4,7 @@
 //! transaction with such a key waits. A claim may be lost like any lock, so its key is in the read set too (K1).
 
 use std::future::Future;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use base::map::{HashMap, HashSet};
 use base::version::Version;
@@ -117,16 +118,11 @@ impl Transaction {
         let found = loop {
             let found = self.claim_once(&asked, lock).await?;
             let present = ask.iter().zip(&found).filter_map(|(i, value)| Some((*i, value.as_ref()?)));
-            let rows =
-                present.filter(|_| !locks_rows).filter_map(|(i, value)| Some((row_of(i, value)?, &keys[i])));
-            let rows: Vec<Key> = rows.flat_map(|(row, entry)| [row, entry.clone()]).collect();
-            if rows.is_empty() {
-                break found;
-            }
-            // Writers lock rows, and not their entries. If an entry goes while this waits, the snapshot moves.
-            let before = self.read_ts();
-            self.send_claim(&rows, lock.with_purpose(LockPurpose::Await)).await?;
-            if self.read_ts() == before {
+            let duplicates: Vec<[Key; 2]> = present
+                .filter(|_| !locks_rows)
+                .filter_map(|(i, value)| Some([row_of(i, value)?, keys[i].clone()]))
+                .collect();
+            if duplicates.is_empty() || Box::pin(self.outlast_writers(&duplicates, lock)).await? {
                 break found;
             }
         };
@@ -147,6 +143,26 @@ impl Transaction {
             self.locks.claims.last = (asked, self.read_ts().unwrap_or_default());
         }
         Ok(values)
+    }
+
+    /// Waits for the writers of duplicates, each given as its row and its entry in a secondary index. Writers lock only
+    /// the row. Returns `false` if the snapshot has moved, as it does when an entry goes meanwhile.
+    async fn outlast_writers(&mut self, duplicates: &[[Key; 2]], lock: LockOptions) -> Result<bool, Error> {
+        let (before, lock) = (self.read_ts(), lock.with_purpose(LockPurpose::Await));
+        let sends = AtomicU32::new(0);
+        // A second send follows a wait. It must not wait for the next writer of a row that has lost its entry.
+        let request = |read: ReadOptions| {
+            let keys = match sends.fetch_add(1, Ordering::Relaxed) {
+                0 => duplicates.concat(),
+                _ => duplicates.iter().map(|[_, entry]| entry.clone()).collect(),
+            };
+            Request::Get(GetRequest { keys, read })
+        };
+        self.read(Some(lock), lock.wait != LockWait::NoWait, request).await?;
+        if sends.into_inner() > 1 && self.read_ts() == before {
+            self.send_claim(duplicates.as_flattened(), lock).await?;
+        }
+        Ok(self.read_ts() == before)
     }
 
     /// Adds the keys at these positions to the read set (K1).

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use base::{Key, Span, TxnId};
+use base::{Key, Span, Timestamp, TxnId};
 use proto::{Grant, KvError, LockStrength, LockWait, TxnRef};
 
 use super::LockTable;
@@ -21,7 +21,8 @@ impl LockTable {
         inner.held < self.locks_max / 2 && !is_short()
     }
 
-    /// Waits while another transaction changes the row or has claimed its key. It takes no lock.
+    /// Waits while another transaction changes the row or has claimed its key. It takes no lock, so it stands at the
+    /// head of the queue, and does not wait for the next writer too.
     pub(crate) async fn wait_for_writer(
         self: &Arc<Self>,
         key: &Key,
@@ -44,7 +45,9 @@ impl LockTable {
         };
         match (writer, wait) {
             (None, _) => Ok(()),
-            (Some(_), LockWait::Wait(bound)) => self.wait_free(key, txn, LockStrength::Share, bound).await,
+            (Some(_), LockWait::Wait(bound)) => {
+                self.wait_free_at(key, txn, Timestamp::ZERO, LockStrength::Share, bound).await
+            }
             (Some(holder), _) => Err(KvError::LockNotAvailable { key: key.clone(), holder }),
         }
     }

@@ -9,6 +9,17 @@
 use super::{LockTable, QueuePlace};
 
 impl LockTable {
+    /// Grants the lock of a waiter if a new request would get it by now.
+    pub(super) fn pass_long_waiters(&self, place: &QueuePlace) {
+        let is_free = self.inner.lock().queues.get(&place.key).is_some_and(|queue| {
+            queue.conflicting_holders(place.txn.id, place.strength).next().is_none()
+                && !queue.is_behind(&place.txn, place.strength)
+        });
+        if is_free {
+            self.overtake(place);
+        }
+    }
+
     /// Grants the lock of a waiter unless a holder conflicts with it by now. Then the waiter stays where it is.
     pub(super) fn overtake(&self, place: &QueuePlace) {
         let mut inner = self.inner.lock();
@@ -17,7 +28,7 @@ impl LockTable {
             return;
         };
         if queue.is_only_queued(at) {
-            base::sometimes!("a waiter overtook another one to end a cycle");
+            base::sometimes!("a waiter overtook another one");
             queue.waiters[at].overtakes = true;
         } else {
             // The wait graph may have dropped its targets.

@@ -9,6 +9,7 @@
 //! ```
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use base::TxnId;
 use proto::{Grant, KvError, LockStrength, TxnRef};
@@ -18,6 +19,9 @@ use tokio::time::Instant;
 use super::conflicts;
 use super::grants::Grants;
 use crate::wait_graph::{Targets, WaitId};
+
+/// A shorter wait is not passed: it probably ends soon, and a new holder would prolong it.
+const PASSED_AFTER: Duration = Duration::from_millis(10);
 
 #[derive(Default)]
 pub(super) struct Queue {
@@ -52,6 +56,8 @@ pub(super) struct Waiter {
     pub takes: Option<Grant>,
     /// When it began to wait.
     pub since: Instant,
+    /// A holder that was in its way then.
+    pub first_blocker: Option<TxnId>,
     /// The transactions that it waits for, as last reported to the wait graph.
     pub targets: Targets,
     /// [`Queue::is_only_queued`], as last reported.
@@ -120,8 +126,17 @@ impl Queue {
     /// Whether an older waiter wants a conflicting lock. An upgrade does not queue behind waiters, which may be waiting
     /// for its transaction.
     pub fn is_behind(&self, txn: &TxnRef, strength: LockStrength) -> bool {
-        self.waiters.range(..self.waits_of(txn).start).any(|waiter| conflicts(waiter.strength, strength))
+        let mut older = self.waiters.range(..self.waits_of(txn).start);
+        older.any(|waiter| conflicts(waiter.strength, strength) && !self.may_be_passed(waiter))
             && self.held_by(txn.id).is_none()
+    }
+
+    /// A waiter behind a long transaction keeps nobody from a free lock, as in PostgreSQL. That ends with this
+    /// transaction, so new holders cannot starve it.
+    fn may_be_passed(&self, waiter: &Waiter) -> bool {
+        self.conflicting_holders(waiter.txn.id, waiter.strength)
+            .any(|held| Some(held.txn.id) == waiter.first_blocker)
+            && waiter.since.elapsed() >= PASSED_AFTER
     }
 
     /// Whether no holder conflicts with this waiter, so that only other waiters are in its way.

@@ -75,6 +75,21 @@ async fn a_lock_that_overtakes_a_waiter_counts_for_deadlocks() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_waiter_is_passed_only_until_its_first_blocker_ends() {
+    let table = table();
+    assert!(ask(&table, "k", 1, KeyShare).is_none());
+    let deleting = ask(&table, "k", 2, Update).expect("it waits");
+    let early = ask(&table, "k", 3, KeyShare).expect("a short wait is not passed");
+    assert_eq!(early.await, Ok(LockOutcome::Held { waited: true }));
+    assert!(ask(&table, "k", 4, NoKeyUpdate).is_none());
+    assert_follows_the_rule(&table, 0);
+    table.release_txn(TxnId(1));
+    let _late = ask(&table, "k", 5, KeyShare).expect("it would starve the waiter");
+    (3..5).for_each(|id| table.release_txn(TxnId(id)));
+    assert_eq!(deleting.now_or_never(), Some(Ok(LockOutcome::Held { waited: true })));
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_outdated_wait_between_upgrades_is_no_deadlock() {
     let table = table();
     assert!(
