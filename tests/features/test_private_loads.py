@@ -157,13 +157,14 @@ def test_k1_copies_with_interleaved_keys_conflict_only_on_equal_ones(fresh_node,
         assert count(even) in ((60_000, 60_001) if has_duplicate else (120_000,))
 
 
-@pytest.mark.parametrize("statement", ["INSERT INTO t VALUES (-1)", "TABLE t", "INSERT INTO parent VALUES (-2)"])
-def test_pv3_an_open_transaction_is_not_disturbed(gateway, nodes, session, other, statement):
+@pytest.mark.parametrize(("statement", "loads"), [
+    ("INSERT INTO t VALUES (-1)", 0), ("TABLE t", 0), ("DELETE FROM parent WHERE id = -1", 0), ("INSERT INTO parent VALUES (-2)", 1)])
+def test_pv3_an_open_transaction_is_not_disturbed(gateway, nodes, session, other, statement, loads):
     session.execute(f"CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent SELECT generate_series(-1, {ROWS})")
     session.execute("ALTER TABLE t ADD FOREIGN KEY (id) REFERENCES parent")
     other.execute(f"BEGIN; {statement}")
     retries = nodes[0].metrics()["holdfast_sql_retries_total"]
-    with publishing(gateway, 0):
+    with publishing(gateway, loads):
         copy(session)
     other.execute("COMMIT")
     assert nodes[0].metrics()["holdfast_sql_retries_total"] == retries

@@ -372,17 +372,19 @@ impl Ddl<'_> {
         refers: bool,
     ) -> Result<()> {
         let Ok(table) = self.table(target) else { return Ok(()) };
-        if table.referenced_by.contains(&from) == refers {
+        let is_listed = table.referenced_by.contains(&from);
+        // A further key is a change of the target too: its writers may not have needed the other table so far.
+        if !refers && !is_listed {
             return Ok(());
         }
         if refers && table.is_partitioned() {
             self.touch_descendants(target)?;
         }
         let mut table = (*table).clone();
-        if refers {
-            table.referenced_by.push(from);
-        } else {
+        if !refers {
             table.referenced_by.retain(|id| *id != from);
+        } else if !is_listed {
+            table.referenced_by.push(from);
         }
         self.put_table(table)?;
         Ok(())

@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::version::Version;
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use table_locks::{Fence, Mode, Options, StrongLock, Wait};
 
+use crate::node::Node;
 use crate::state::{SessionShared, Tx};
 use crate::table_locks::{is_shared, with_descendants};
 
@@ -47,13 +49,14 @@ impl Drop for LoadLocks {
 }
 
 /// The locks for loading these tables, in the order of their ids. A storage that is new anyway needs none.
-pub(super) fn needed(tx: &Tx, tables: &[Arc<TableDescriptor>]) -> Vec<(u32, Mode)> {
+pub(super) fn needed(node: &Node, tx: &Tx, tables: &[Arc<TableDescriptor>]) -> Vec<(u32, Mode)> {
     let committed = tx.committed_catalog();
+    let has_old_nodes = !node.version.is_active(Version::RELEASE_0_5);
     let mut locks = BTreeMap::new();
     for table in tables {
         let Some(known) = committed.table_by_id(table.id) else { continue };
         if known.storage_id == table.storage_id && is_shared(committed, table.id) {
-            for other in dependent_writers(committed, known) {
+            for other in if has_old_nodes { dependent_writers(committed, known) } else { BTreeSet::new() } {
                 locks.entry(other.0).or_insert(Mode::Share);
             }
             locks.insert(table.id.0, Mode::AccessExclusive);
@@ -62,8 +65,8 @@ pub(super) fn needed(tx: &Tx, tables: &[Arc<TableDescriptor>]) -> Vec<(u32, Mode
     locks.into_iter().collect()
 }
 
-/// The tables whose writers depend on this one through foreign keys, even if they do not lock it. This is the inverse of
-/// [`Tx::add_written_table_reads`].
+/// The tables whose writers depend on this one through foreign keys, even if they do not lock it. There are such
+/// writers only below cluster version 8.
 fn dependent_writers(catalog: &Snapshot, table: &TableDescriptor) -> BTreeSet<DescriptorId> {
     let mut found = BTreeSet::new();
     let mut written = vec![table.id];

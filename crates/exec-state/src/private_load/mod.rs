@@ -105,7 +105,7 @@ impl PrivateLoad {
         tx: &mut Tx,
     ) -> Result<Option<PrivateLoad>> {
         let chosen = choice::tables(node, shared.database, tx).await?;
-        let wanted = locks::needed(tx, &chosen);
+        let wanted = locks::needed(node, tx, &chosen);
         // A session that uses a table now would most likely still do so at the end.
         if chosen.is_empty() || LoadLocks::take(shared, &wanted).await.is_none() {
             return Ok(None);

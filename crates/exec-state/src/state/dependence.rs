@@ -4,14 +4,18 @@
 //! a retry seldom gives the same results, so a COMMENT must not conflict. Such a transaction validates a *marker*
 //! instead: a key that never has a value, and that DDL deletes if it breaks that kind of dependence.
 
-use base::map::{HashMap, HashSet};
+use std::sync::Arc;
+
+use base::map::HashMap;
 use base::version::Version;
 use base::{Key, Span};
-use catalog::{DescriptorId, RelationKind, keys};
+use catalog::{DescriptorId, RelationKind, TableDescriptor, keys};
 use datum::Result;
-use sql::plan::{PlanKind, Query};
+use sql::plan::Query;
 
 use super::Tx;
+use crate::stored_catalog::StoredCatalog;
+use crate::table_locks::ReachedTables;
 
 /// What a transaction has done with an object. Each variant includes those before it. The numbers are part of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,38 +42,44 @@ impl Dependence {
 }
 
 /// What a transaction relies on in the catalog.
-#[derive(Default)]
 pub(super) struct Dependences {
     /// The objects whose descriptors the commit validates, and how much of each.
     pub planned: HashMap<DescriptorId, Dependence>,
-    /// The written tables among them, whose foreign keys have been followed.
-    pub linked: HashSet<DescriptorId>,
     /// It writes as a role whose privileges are checked: see [`Dependence::Granted`].
     needs_grants: bool,
+    /// It began below cluster version 8. An older node adds a second foreign key between two tables without a change of
+    /// the referenced one.
+    has_old_nodes: bool,
+}
+
+impl Dependences {
+    pub fn new(stored: &StoredCatalog) -> Dependences {
+        let has_old_nodes = !stored.coordinator().settings().version.is_active(Version::RELEASE_0_5);
+        Dependences { planned: HashMap::default(), needs_grants: false, has_old_nodes }
+    }
 }
 
 impl Tx {
     /// Makes the commit validate the descriptors that a query depends on.
     pub fn add_plan_reads(&mut self, query: &Query) {
-        if self.uses_markers() {
-            self.add_plan_markers(query);
-        } else if query.writes {
-            self.add_written_table_reads(&query.depends_on);
-        } else if self.txn.validates_statement() || self.table_locks.are_skipped {
-            self.add_table_reads(&query.depends_on);
-        }
+        self.add_plan_reads_with(query, &ReachedTables::of_query(query, &self.catalog));
     }
 
-    fn add_plan_markers(&mut self, query: &Query) {
+    /// The same, if the tables that it reaches are known.
+    pub fn add_plan_reads_with(&mut self, query: &Query, reached: &ReachedTables) {
+        if self.uses_markers() {
+            return self.add_plan_markers(query, reached);
+        }
+        if query.writes || self.txn.validates_statement() || self.table_locks.are_skipped {
+            self.add_table_reads(&query.depends_on);
+        }
+        self.depend_on_reached(reached);
+    }
+
+    fn add_plan_markers(&mut self, query: &Query, reached: &ReachedTables) {
         self.dependences.needs_grants |=
             query.writes && query.depends_on.iter().any(|(id, _)| self.catalog.role_by_id(*id).is_some());
-        for plan in if query.writes { query.nodes() } else { Vec::new() } {
-            if let Some(table) = plan.written_table() {
-                self.add_written_table_reads(&[(table.id, 0)]);
-            } else if let PlanKind::LockRows { targets, .. } = &plan.kind {
-                targets.iter().for_each(|target| self.depend_on(target.table.id, Dependence::Lookup));
-            }
-        }
+        self.depend_on_reached(reached);
         for (id, _) in &query.depends_on {
             if self.catalog.table_by_id(*id).is_some_and(|table| table.kind == RelationKind::Table) {
                 self.depend_on(*id, Dependence::Read);
@@ -84,36 +94,36 @@ impl Tx {
         tables.iter().for_each(|(id, _)| self.depend_on(*id, Dependence::Write));
     }
 
-    /// Like `add_table_reads`, for tables that are written. Also adds the tables that their foreign keys lead to, because rows
-    /// are looked up there: no other transaction may move these rows to another storage meanwhile.
-    pub fn add_written_table_reads(&mut self, tables: &[(DescriptorId, u64)]) {
-        self.add_table_reads(tables);
+    /// Like `add_plan_reads`, for the query of COPY TO or CREATE TABLE AS. It may write too.
+    pub fn add_copied_plan_reads(&mut self, query: &Query) {
+        self.add_table_reads(&query.depends_on);
+        self.depend_on_reached(&ReachedTables::of_query(query, &self.catalog));
+    }
+
+    /// Like `add_plan_reads`, for COPY FROM into this table.
+    pub fn add_copy_reads(&mut self, table: &TableDescriptor) {
+        self.depend_on_reached(&ReachedTables::of_copy(table, &self.catalog));
+    }
+
+    /// These are the tables of the statement's locks. So DDL that does not wait for the transaction, such as that on
+    /// the parent of a deleted row, does not fail it either.
+    fn depend_on_reached(&mut self, reached: &ReachedTables) {
+        for (id, is_written) in reached.iter() {
+            self.depend_on(id, if is_written { Dependence::Write } else { Dependence::Lookup });
+            if is_written && let Some(table) = self.catalog.table_by_id(id).cloned() {
+                // It decides now, before a wait for a lock can move the snapshot away from the catalog.
+                self.orders_changes(&table);
+                if self.dependences.has_old_nodes {
+                    self.depend_on_referencing(&table);
+                }
+            }
+        }
+    }
+
+    fn depend_on_referencing(&mut self, table: &Arc<TableDescriptor>) {
         let catalog = self.catalog.clone();
-        let mut written: Vec<DescriptorId> = tables.iter().map(|(table, _)| *table).collect();
-        while let Some(id) = written.pop() {
-            let Some(table) = catalog.table_by_id(id) else { continue };
-            // It decides now, before a wait for a lock can move the snapshot away from the catalog.
-            self.orders_changes(table);
-            let is_linked = !table.foreign_keys.is_empty() || !table.referenced_by.is_empty();
-            let has_family = table.is_partition() || !table.inheritance.children.is_empty();
-            if !(is_linked || has_family) || !self.dependences.linked.insert(id) {
-                continue;
-            }
-            written.extend(&table.inheritance.children);
-            written.extend(
-                catalog
-                    .partitioned_ancestors(table)
-                    .filter(|above| !above.referenced_by.is_empty())
-                    .map(|above| above.id),
-            );
-            table.foreign_keys.iter().for_each(|key| self.depend_on(key.target, Dependence::Lookup));
-            for &child in &table.referenced_by {
-                let keys = catalog.table_by_id(child).map(|child| child.foreign_keys.as_slice());
-                // A referential action also writes the referencing table.
-                let acts = keys.unwrap_or_default().iter().any(|key| key.target == id && key.acts());
-                self.depend_on(child, if acts { Dependence::Write } else { Dependence::Lookup });
-                written.extend(acts.then_some(child));
-            }
+        for member in std::iter::once(table).chain(catalog.partitioned_ancestors(table)) {
+            member.referenced_by.iter().for_each(|from| self.depend_on(*from, Dependence::Lookup));
         }
     }
 

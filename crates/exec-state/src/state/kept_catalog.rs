@@ -239,7 +239,7 @@ impl Tx {
     pub fn require_present_storage<'a>(&'a mut self, weak: &'a WeakLocks) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let tables: Vec<Arc<TableDescriptor>> =
-                weak.changed_or_checked().filter_map(|id| self.catalog.table_by_id(id).cloned()).collect();
+                weak.reached().iter().filter_map(|(id, _)| self.catalog.table_by_id(id).cloned()).collect();
             for table in &tables {
                 self.probe_storage(table).await?;
                 if matches!(self.at_snapshot(table), Some(AtSnapshot::OtherStorage(_))) {

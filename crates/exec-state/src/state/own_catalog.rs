@@ -305,8 +305,6 @@ impl Tx {
             self.check_lookups()?;
             base::sometimes!("DDL followed a change of the catalog");
         }
-        // Under READ COMMITTED, the tables that it has written may have new partitions and foreign keys.
-        self.dependences.linked.clear();
         let former = std::mem::replace(&mut self.own.base, committed);
         if self.own.kept.is_none() && self.txn.kept_ts().is_some_and(|kept_ts| kept_ts <= self.own.base_ts) {
             self.own.kept = Some(Box::new(KeptCatalog::new(former.clone(), self.stored.next_version())));

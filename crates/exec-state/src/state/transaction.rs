@@ -178,7 +178,7 @@ impl Tx {
             is_detached: false,
             catalog,
             stored: stored.clone(),
-            dependences: Dependences::default(),
+            dependences: Dependences::new(stored),
             reads: Reads::default(),
             writes: Writes::default(),
             usage: TableUsage::default(),

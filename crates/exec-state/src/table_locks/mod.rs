@@ -20,7 +20,7 @@ use datum::{Error, Result};
 use table_locks::{Options, StrongLock, conflict};
 
 pub(crate) use barriers::StoredBarriers;
-pub use statement::WeakLocks;
+pub use statement::{ReachedTables, WeakLocks};
 pub use table_locks::{Fence, Mode, Noted, Wait};
 
 use crate::conflict::serialization_failure;
@@ -293,11 +293,7 @@ impl Locker<'_> {
     }
 
     fn options(&self, wait: Wait, fence: Fence) -> Options {
-        Options {
-            wait,
-            fence,
-            timeout: self.shared.change_settings(|settings| settings.cached().lock_timeout),
-        }
+        Options { wait, fence, timeout: self.shared.rare_settings().lock_timeout }
     }
 
     /// The error for the client.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::Span;
 use catalog::{ColumnId, DescriptorId, Generated, ReferentialAction, Snapshot, TableDescriptor};
-use sql::plan::{OnConflict, PlanKind, Query};
+use sql::plan::{MergeAction, OnConflict, PlanKind, Query};
 use sql_eval::Expr;
 use table_locks::{Mode, Owner};
 
@@ -24,7 +24,12 @@ pub struct WeakLocks {
     pub(super) guards: Vec<(u32, [Span; 2])>,
     /// The number of locks on tables that its plan names. Foreign keys lead to the others.
     named: usize,
+    reached: ReachedTables,
 }
+
+/// The tables whose rows a statement may write, lock, or look up for a foreign key. Temporary ones are among them.
+#[derive(Default)]
+pub struct ReachedTables(Vec<(DescriptorId, Mode)>);
 
 /// What a statement may do to the rows of a table.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,28 +56,8 @@ impl WeakLocks {
         for (id, _) in &query.depends_on {
             reach.lock_tree(*id, Mode::AccessShare);
         }
-        let named = reach.locks.len();
-        for plan in if query.writes { query.nodes() } else { Vec::new() } {
-            match &plan.kind {
-                PlanKind::LockRows { targets, .. } => {
-                    targets.iter().for_each(|target| reach.lock_tree(target.table.id, Mode::RowShare));
-                }
-                PlanKind::Insert { table, on_conflict, .. } => {
-                    reach.write(table, Change::Insert);
-                    if let Some(OnConflict::Update { set, .. }) = on_conflict {
-                        reach.write(table, update_of(table, set));
-                    }
-                }
-                PlanKind::Update { table, set, .. } => reach.write(table, update_of(table, set)),
-                PlanKind::Delete { table, .. } => reach.write(table, Change::Delete),
-                PlanKind::Merge { table, .. } => {
-                    [Change::Insert, Change::Update(None), Change::Delete]
-                        .into_iter()
-                        .for_each(|change| reach.write(table, change));
-                }
-                _ => {}
-            }
-        }
+        let named = reach.locks.iter().filter(|(id, _)| is_shared(catalog, *id)).count();
+        reach.follow(query);
         WeakLocks { named, ..reach.finish(owner) }
     }
 
@@ -97,8 +82,8 @@ impl WeakLocks {
     }
 
     /// The tables whose rows it may write, lock, or look up for a foreign key.
-    pub fn changed_or_checked(&self) -> impl Iterator<Item = DescriptorId> {
-        self.locks.iter().filter(|(_, mode)| *mode != Mode::AccessShare).map(|(id, _)| DescriptorId(*id))
+    pub fn reached(&self) -> &ReachedTables {
+        &self.reached
     }
 
     /// Whether it has a lock on this table.
@@ -113,6 +98,27 @@ impl WeakLocks {
     }
 }
 
+impl ReachedTables {
+    /// Those of a query or a data-modifying statement.
+    pub(crate) fn of_query(query: &Query, catalog: &Snapshot) -> ReachedTables {
+        let mut reach = Reach::new(catalog);
+        reach.follow(query);
+        ReachedTables(reach.locks)
+    }
+
+    /// Those of COPY FROM.
+    pub(crate) fn of_copy(table: &TableDescriptor, catalog: &Snapshot) -> ReachedTables {
+        let mut reach = Reach::new(catalog);
+        reach.write(table, Change::Insert);
+        ReachedTables(reach.locks)
+    }
+
+    /// Each table, and whether the statement may write it.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (DescriptorId, bool)> {
+        self.0.iter().map(|(id, mode)| (*id, *mode == Mode::RowExclusive))
+    }
+}
+
 fn update_of(table: &TableDescriptor, set: &[(usize, Expr)]) -> Change {
     Change::Update(set.iter().map(|(ordinal, _)| Some(table.columns.get(*ordinal)?.id)).collect())
 }
@@ -122,9 +128,40 @@ impl<'a> Reach<'a> {
         Reach { catalog, locks: Vec::new(), positions: BTreeMap::new(), followed: BTreeSet::new() }
     }
 
+    /// Locks the tables whose rows a plan writes or locks.
+    fn follow(&mut self, query: &Query) {
+        for plan in if query.writes { query.nodes() } else { Vec::new() } {
+            match &plan.kind {
+                PlanKind::LockRows { targets, .. } => {
+                    targets.iter().for_each(|target| self.lock_tree(target.table.id, Mode::RowShare));
+                }
+                PlanKind::Insert { table, on_conflict, .. } => {
+                    self.write(table, Change::Insert);
+                    if let Some(OnConflict::Update { set, .. }) = on_conflict {
+                        self.write(table, update_of(table, set));
+                    }
+                }
+                PlanKind::Update { table, set, .. } => self.write(table, update_of(table, set)),
+                PlanKind::Delete { table, .. } => self.write(table, Change::Delete),
+                PlanKind::Merge { table, steps, .. } => {
+                    self.lock_tree(table.id, Mode::RowExclusive);
+                    for step in steps {
+                        match &step.action {
+                            MergeAction::Nothing => {}
+                            MergeAction::Insert(_) => self.write(table, Change::Insert),
+                            MergeAction::Update(set) => self.write(table, update_of(table, set)),
+                            MergeAction::Delete => self.write(table, Change::Delete),
+                        }
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
     fn lock(&mut self, id: DescriptorId, mode: Mode) {
         // A plan also depends on types, routines and roles.
-        if self.catalog.table_by_id(id).is_none() || !is_shared(self.catalog, id) {
+        if self.catalog.table_by_id(id).is_none() {
             return;
         }
         let at = *self.positions.entry(id).or_insert(self.locks.len());
@@ -204,13 +241,16 @@ impl<'a> Reach<'a> {
         }
     }
 
-    fn finish(self, owner: Owner) -> WeakLocks {
-        let locks: Vec<(u32, Mode)> = self.locks.into_iter().map(|(id, mode)| (id.0, mode)).collect();
+    fn finish(mut self, owner: Owner) -> WeakLocks {
+        let shared = self.locks.iter().filter(|(id, _)| is_shared(self.catalog, *id));
+        let locks: Vec<(u32, Mode)> = shared.map(|(id, mode)| (id.0, *mode)).collect();
+        self.locks.retain(|(_, mode)| *mode != Mode::AccessShare);
         let written = locks.iter().filter(|(_, mode)| needs_guard(*mode));
         WeakLocks {
             guards: written.map(|(table, _)| (*table, guard_spans(*table, owner))).collect(),
             locks,
             named: 0,
+            reached: ReachedTables(self.locks),
         }
     }
 }

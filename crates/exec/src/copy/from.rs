@@ -71,11 +71,10 @@ impl Session {
         let types: Vec<ColumnType> = columns.iter().map(|c| table.columns[*c].ty).collect();
         let deadline = self.statement_deadline();
         let state = self.statement_state(Arc::from([]))?;
-        let id = (table.id, table.version);
         let encoding = encoding_of(&copy.options, self.shared());
         let (tx, node) = self.parts()?;
         let progress = CopyProgress::begin(node, &state.session.shared, copy.table, CopyKind::FromClient);
-        tx.add_written_table_reads(&[id]);
+        tx.add_copy_reads(table);
         let binary = copy.options.format == CopyFormat::Binary;
         let count = columns.len();
         let reader = Reader::new(copy.options.clone(), count);

@@ -402,7 +402,10 @@ impl Session {
             return Ok((!matches!(portal.progress, Progress::Open(_))).then_some(completion));
         };
         if let Some(tx) = &mut self.tx {
-            tx.add_plan_reads(&query);
+            match bound.weak_locks.get() {
+                Some(weak) => tx.add_plan_reads_with(&query, weak.reached()),
+                None => tx.add_plan_reads(&query),
+            }
             if tx.is_as_of() {
                 Box::pin(self.check_rows_are_kept(&query)).await?;
             }
