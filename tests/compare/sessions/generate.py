@@ -112,6 +112,9 @@ class Generator:
     def ddl(self) -> list[str]:
         # PostgreSQL has no right answer for a snapshot that is older than a rewrite, so few of those schedules have one.
         rewrites = sql.REWRITES if not self.snapshots or self.rng.random() < 0.2 else []
+        if "INCLUDE" in self.schema.index and self.schema.references.startswith("large (u)"):
+            # PostgreSQL cannot rebuild the index of a foreign key for a column that it only includes.
+            rewrites = [text.replace("{t}", "small") if " TYPE " in text else text for text in rewrites]
         return sql.DDL + rewrites + (2 * [sql.NEW_PARTITION] if self.schema.is_partitioned else [])
 
     def transaction(self, session: str) -> list[str]:
