@@ -47,6 +47,7 @@ pub struct RowProgram {
     steps: Steps,
     /// Otherwise only its leaseholder can run it.
     runs_at_gateway: bool,
+    changes_one_key: bool,
 }
 
 enum Steps {
@@ -95,7 +96,9 @@ impl RowProgram {
                 (Steps::Delete { lookup, writer: writer(table)? }, input.pace == Pace::Pure, 1)
             }
             PlanKind::Insert { table, .. } => {
-                let (new, values) = new_rows(&query.root)?;
+                // One row may run at its leaseholder, whatever the limit is.
+                let (new, values) =
+                    new_rows(&query.root).filter(|(_, rows)| rows.len() <= ROWS_MAX.get().max(1))?;
                 let writers = [new.writer(writer(table)?, false), new.writer(writer(table)?, true)];
                 (Steps::Insert { writers }, true, values.len())
             }
@@ -105,12 +108,13 @@ impl RowProgram {
             query: query.clone(),
             steps,
             runs_at_gateway: is_ordinary && rows <= ROWS_MAX.get(),
+            changes_one_key: at_leaseholder::changes_one_key(&query.root.kind),
         })
     }
 
     /// Whether it is a query that needs nothing but its parameters and a transaction: no lock, and no session.
     pub fn is_plain_read(&self) -> bool {
-        self.runs_at_gateway && matches!(&self.steps, Steps::Select(select) if select.is_plain)
+        self.runs_at_gateway && self.reads_one_key()
     }
 
     /// Runs a [plain read](RowProgram::is_plain_read). `None` if it declines.

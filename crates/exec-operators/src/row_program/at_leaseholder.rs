@@ -21,18 +21,6 @@ type Change = Option<(Key, RowUpdate)>;
 impl RowProgram {
     /// Whether [`RowProgram::for_leaseholder`] may give a change.
     pub fn may_run_at_leaseholder(&self, catalog: &Snapshot) -> bool {
-        let has_one_key = match &self.query.root.kind {
-            PlanKind::Update { table, set, .. } => has_only_primary_key(table) && keeps_key(table, set),
-            PlanKind::Delete { table, .. } => has_only_primary_key(table) && table.referenced_by.is_empty(),
-            PlanKind::Insert { table, on_conflict, .. } => {
-                let keeps = match on_conflict {
-                    Some(OnConflict::Update { set, .. }) => keeps_key(table, set),
-                    _ => true,
-                };
-                keeps && has_only_primary_key(table) && table.indexes[0].primary
-            }
-            _ => false,
-        };
         // The check of a domain can call a user's function. The row would commit without what that reads and writes.
         let has_domain = |id| {
             catalog.type_by_id(id).is_some_and(|ty| ty.domain().is_some())
@@ -40,7 +28,7 @@ impl RowProgram {
                     .table_by_id(id)
                     .is_some_and(|table| table.columns.iter().any(|c| c.ty.has_domains()))
         };
-        has_one_key
+        self.changes_one_key
             && !(catalog.has_routines() && self.query.depends_on.iter().any(|(id, _)| has_domain(*id)))
     }
 
@@ -76,6 +64,22 @@ impl RowProgram {
         }
         cx.node.changes.add(writer.table().id, 1);
         Ok(Some((key, update)))
+    }
+}
+
+/// Whether a statement on one row changes nothing but the entry of its primary key.
+pub(super) fn changes_one_key(statement: &PlanKind) -> bool {
+    match statement {
+        PlanKind::Update { table, set, .. } => has_only_primary_key(table) && keeps_key(table, set),
+        PlanKind::Delete { table, .. } => has_only_primary_key(table) && table.referenced_by.is_empty(),
+        PlanKind::Insert { table, on_conflict, .. } => {
+            let keeps = match on_conflict {
+                Some(OnConflict::Update { set, .. }) => keeps_key(table, set),
+                _ => true,
+            };
+            keeps && has_only_primary_key(table) && table.indexes[0].primary
+        }
+        _ => false,
     }
 }
 

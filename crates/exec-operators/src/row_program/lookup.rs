@@ -27,6 +27,7 @@ use super::Layouts;
 use crate::Cx;
 use crate::dml::boxed;
 use crate::get_rows::get_rows;
+use crate::recheck::is_by_key;
 
 /// A scan that finds at most one row.
 pub(super) struct Lookup {
@@ -139,7 +140,7 @@ impl Lookup {
 
     /// Whether a row that it has waited for may no longer be the one that it looks for.
     pub fn may_need_recheck(&self, cx: &Cx<'_>) -> bool {
-        cx.tx.txn.rules().rechecks_after_wait && (self.scan.filter.is_some() || self.index.is_some())
+        cx.tx.txn.rules().rechecks_after_wait && !is_by_key(&self.scan)
     }
 
     /// The key in its index. `None` if no row can have it.

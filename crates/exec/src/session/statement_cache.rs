@@ -30,12 +30,11 @@ base::threshold! {
     ENTRIES_MAX: usize = 256, Count "cache.statements", drawn 0..=64;
     /// A template is planned once so many of its texts were.
     TEMPLATE_AFTER: u64 = 2, Count "cache.template_after_texts", drawn 1..=2;
+    /// A longer text is not kept.
+    TEXT_BYTES_MAX: usize = 16 << 10, Bytes "cache.statement_text_bytes", drawn 40..=400;
+    /// The memory of one session's entries.
+    BYTES_MAX: u64 = 4 << 20, Bytes "cache.statement_bytes", drawn 32_768..=524_288;
 }
-
-/// A longer text is not kept.
-const TEXT_BYTES_MAX: usize = 16 << 10;
-/// The memory of one session's entries.
-const BYTES_MAX: u64 = 4 << 20;
 
 /// The trees and plans of the texts that a session has got last.
 #[derive(Default)]
@@ -121,7 +120,7 @@ impl StatementCache {
         oids: &[u32],
         has_name: bool,
     ) -> Result<(Vec<Parsed>, Option<Ticket>)> {
-        if text.len() > TEXT_BYTES_MAX || ENTRIES_MAX.get() == 0 {
+        if text.len() > TEXT_BYTES_MAX.get() || ENTRIES_MAX.get() == 0 {
             return Ok((sql::parse(text)?, None));
         }
         let mut ticket = Ticket { oids: oids.to_vec(), template: None, offer: Offer::Nothing };
@@ -170,8 +169,8 @@ impl StatementCache {
 
     /// Removes the entries that were used longest ago, until there is room for one more.
     fn make_room(&mut self, bytes: u64, of_node: &Account) -> Option<Reservation> {
-        let memory = self.memory.get_or_insert_with(|| of_node.child("cached statements", BYTES_MAX));
-        if bytes > BYTES_MAX / 4 {
+        let memory = self.memory.get_or_insert_with(|| of_node.child("cached statements", BYTES_MAX.get()));
+        if bytes > BYTES_MAX.get() / 4 {
             return None;
         }
         loop {
@@ -237,7 +236,8 @@ impl Session {
             _ => None,
         };
         let plan = Some(bound.clone()).filter(|bound| generic.is_none() && lasts(bound));
-        let bytes = 2 * FIXED_BYTES + bytes_of(parsed.source(), bound.bytes) + key.text.len() as u64;
+        let plan_bytes = generic.as_ref().map_or(bound.bytes, |generic| generic.bound.bytes);
+        let bytes = 2 * FIXED_BYTES + bytes_of(parsed.source(), plan_bytes) + key.text.len() as u64;
         if let Some(generic) = generic.as_ref().filter(|generic| self.read_constants(prepared, generic)) {
             bound = generic.bound.clone();
         }
