@@ -151,7 +151,7 @@ impl Partner<'_> {
         let table = built.or(self.shared.table_locks.suspended().first().map(|lock| lock.table))?;
         let committed = self.node.catalog.latest();
         let limit = max_pause(self.shared);
-        let lock_timeout = self.shared.change_settings(|settings| settings.cached().lock_timeout);
+        let lock_timeout = self.shared.rare_settings().lock_timeout;
         // A short lock_timeout is meant to protect other sessions, and must not throw a long build away.
         let built_for =
             self.tx.effects.online.builds.iter().map(|it| it.job.began.elapsed()).max().unwrap_or_default();

@@ -2,7 +2,7 @@
 //! pg_terminate_backend, shutdown and transaction_timeout.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
 use datum::Error;
@@ -41,6 +41,8 @@ struct State {
     /// Counts statements, so that a cancel request never stops the next statement. Odd while one runs.
     statement: AtomicU64,
     transaction: Mutex<Transaction>,
+    /// Whether that has a limit.
+    is_limited: AtomicBool,
     changed: Notify,
 }
 
@@ -96,12 +98,12 @@ impl CancelHandle {
 
     /// Waits for a change, or until the transaction has reached its time limit.
     async fn changed_or_late(&self, changed: impl Future<Output = ()>) {
-        let deadline = self.0.transaction.lock().deadline();
+        let deadline = self.deadline();
         let Some(deadline) = deadline else { return changed.await };
         tokio::select! {
             () = changed => {}
             () = tokio::time::sleep_until(deadline) => {
-                let late = self.0.transaction.lock().deadline().is_some_and(|at| at <= Instant::now());
+                let late = self.deadline().is_some_and(|at| at <= Instant::now());
                 if late {
                     self.terminate(Reason::TransactionTimeout);
                 }
@@ -112,17 +114,23 @@ impl CancelHandle {
     /// A transaction begins, with this time limit.
     pub(crate) fn transaction_begins(&self, limit: Option<Duration>) {
         *self.0.transaction.lock() = Transaction { began: Some(Instant::now()), limit };
+        self.0.is_limited.store(limit.is_some(), Ordering::Release);
     }
 
     /// transaction_timeout has changed. The limit still counts from the transaction's start.
     pub(crate) fn limit_transaction(&self, limit: Option<Duration>) {
         self.0.transaction.lock().limit = limit;
+        self.0.is_limited.store(limit.is_some(), Ordering::Release);
         self.0.changed.notify_waiters();
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.0.is_limited.load(Ordering::Acquire).then(|| self.0.transaction.lock().deadline()).flatten()
     }
 
     /// Whether there is a transaction with a time limit.
     pub fn has_deadline(&self) -> bool {
-        self.0.transaction.lock().deadline().is_some()
+        self.deadline().is_some()
     }
 
     /// The transaction has ended.
@@ -193,15 +201,14 @@ impl CancelHandle {
 
     /// Why a computation of the running statement has to stop. It cannot wait for timers, so this reads the clock.
     pub fn interrupt(&self, deadline: Option<Instant>) -> Option<Interrupt> {
-        let now = Instant::now();
-        let is_late = self.0.transaction.lock().deadline().is_some_and(|at| at <= now);
+        let is_late = self.deadline().is_some_and(|at| at <= Instant::now());
         if is_late && self.end_error().is_none() {
             self.terminate(Reason::TransactionTimeout);
         }
         if self.check().is_err() {
             return Some(Interrupt::Canceled);
         }
-        deadline.is_some_and(|at| at <= now).then_some(Interrupt::TimedOut)
+        deadline.is_some_and(|at| at <= Instant::now()).then_some(Interrupt::TimedOut)
     }
 
     /// The error of a statement that was interrupted.

@@ -64,6 +64,7 @@ pub mod row_ttl;
 pub mod running_ids;
 pub mod sample;
 pub mod sample_source;
+pub mod seldom_used;
 pub mod sequence;
 mod services;
 pub mod settings;

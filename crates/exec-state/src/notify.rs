@@ -21,6 +21,8 @@ use parking_lot::Mutex;
 use proto::Notification;
 use tokio::sync::Notify;
 
+use crate::seldom_used::SeldomUsed;
+
 /// Each budget is the memory for the statements of the node divided by this, and at least [`BUDGET_BYTES_MIN`].
 const BUDGET_DIVISOR: u64 = 8;
 const BUDGET_BYTES_MIN: u64 = 16 << 20;
@@ -101,14 +103,14 @@ impl Drop for Unread {
 /// The notifications that wait for a session.
 #[derive(Default)]
 pub struct Mailbox {
-    queue: Mutex<VecDeque<Arc<Unread>>>,
+    queue: SeldomUsed<VecDeque<Arc<Unread>>>,
     arrived: Notify,
 }
 
 impl Mailbox {
     /// Takes the oldest notifications.
     pub fn take(&self) -> Vec<Arc<Unread>> {
-        let mut queue = self.queue.lock();
+        let Some(mut queue) = self.queue.if_used() else { return Vec::new() };
         let mut taken = Vec::new();
         let mut bytes = 0;
         while bytes < TAKE_BYTES.get() {
@@ -124,7 +126,7 @@ impl Mailbox {
 
     /// The number of notifications.
     pub fn count(&self) -> usize {
-        self.queue.lock().len()
+        self.queue.if_used().map_or(0, |queue| queue.len())
     }
 
     /// Drops the notifications of other channels than these.

@@ -370,11 +370,9 @@ base::threshold! {
     ONLINE_ROWS: u64 = 10_000, Count "ddl.online_rows", drawn 1..=16;
 }
 
-/// Parsed values of the settings that every statement uses.
-#[derive(Clone, Debug, Default)]
-pub struct CachedSettings {
-    /// compatibility
-    pub compatibility: Compatibility,
+/// Settings that each statement minds, and that are off in most sessions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RareSettings {
     /// statement_timeout
     pub statement_timeout: Option<std::time::Duration>,
     /// lock_timeout
@@ -385,6 +383,21 @@ pub struct CachedSettings {
     pub idle_session_timeout: Option<std::time::Duration>,
     /// idle_in_transaction_session_timeout
     pub idle_in_transaction_timeout: Option<std::time::Duration>,
+    /// commit_wait
+    pub commit_wait: bool,
+    /// enforce_home_region
+    pub enforce_home_region: bool,
+    /// read_after
+    pub read_after: Option<Timestamp>,
+}
+
+/// Parsed values of the settings that every statement uses.
+#[derive(Clone, Debug, Default)]
+pub struct CachedSettings {
+    /// compatibility
+    pub compatibility: Compatibility,
+    /// `None` if all of them are off.
+    pub(crate) rare: Option<RareSettings>,
     /// work_mem in bytes.
     pub work_mem: u64,
     /// default_transaction_read_only
@@ -395,12 +408,6 @@ pub struct CachedSettings {
     pub default_isolation: Option<IsolationLevel>,
     /// transaction_replay
     pub replay: bool,
-    /// commit_wait
-    pub commit_wait: bool,
-    /// enforce_home_region
-    pub enforce_home_region: bool,
-    /// read_after
-    pub read_after: Option<Timestamp>,
     /// enforce_privileges
     pub enforce_privileges: bool,
     /// session_replication_role is `replica`
@@ -532,13 +539,19 @@ impl Settings {
     }
 
     fn refresh_cached(&mut self) {
-        self.cached = Arc::new(CachedSettings {
-            compatibility: self.compatibility(),
+        let rare = RareSettings {
             statement_timeout: self.timeout("statement_timeout"),
             lock_timeout: self.timeout("lock_timeout"),
             transaction_timeout: self.timeout("transaction_timeout"),
             idle_session_timeout: self.timeout("idle_session_timeout"),
             idle_in_transaction_timeout: self.timeout("idle_in_transaction_session_timeout"),
+            commit_wait: self.is_on("commit_wait"),
+            enforce_home_region: self.is_on("enforce_home_region"),
+            read_after: self.get(READ_AFTER).and_then(|token| from_decimal(&token)),
+        };
+        self.cached = Arc::new(CachedSettings {
+            rare: (rare != RareSettings::default()).then_some(rare),
+            compatibility: self.compatibility(),
             work_mem: self.bytes("work_mem").filter(|_| self.is_given("work_mem")).unwrap_or(WORK_MEM.get()),
             read_only: self.is_on("default_transaction_read_only"),
             follower_reads: self.is_on("default_transaction_use_follower_reads"),
@@ -547,9 +560,6 @@ impl Settings {
                 .filter(|_| self.has_postgresql_levels())
                 .and_then(|level| isolation_level(&level)),
             replay: self.is_on("transaction_replay"),
-            commit_wait: self.is_on("commit_wait"),
-            enforce_home_region: self.is_on("enforce_home_region"),
-            read_after: self.get(READ_AFTER).and_then(|token| from_decimal(&token)),
             enforce_privileges: self.is_on("enforce_privileges"),
             is_replica: self.get("session_replication_role").is_some_and(|role| role == "replica"),
             audit: self.get("audit_log").and_then(|list| Classes::parse(&list)).unwrap_or_default(),

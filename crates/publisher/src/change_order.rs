@@ -36,7 +36,7 @@ impl Service {
             return Ok(None);
         }
         let database = session.database;
-        let limit = session.settings().cached().lock_timeout;
+        let limit = session.rare_settings().lock_timeout;
         loop {
             let order = self.node.change_order(database).await?;
             match order {

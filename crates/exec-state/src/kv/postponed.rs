@@ -192,7 +192,7 @@ impl Tx {
         if check.key_count() > 0 {
             let shared = &origin.session.shared;
             let (callers, notices) =
-                (shared.routines.call_stack.callers_from(*routines), shared.notices.lock().len());
+                (shared.routines.call_stack.callers_from(*routines), shared.notice_count());
             self.postponed.keys += check.key_count();
             let (constraint, violations) = (constraint(), Vec::new());
             self.postponed.checks.push_back(PostponedCheck {

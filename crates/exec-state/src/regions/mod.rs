@@ -24,7 +24,7 @@ impl SessionShared {
     #[inline]
     pub fn enforces_home_region(&self, node: &Node) -> bool {
         node.env.topology().region().is_some()
-            && self.change_settings(|settings| settings.cached().enforce_home_region)
+            && self.rare_settings().enforce_home_region
             && !self.is_logging_in()
     }
 }

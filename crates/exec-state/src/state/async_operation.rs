@@ -85,7 +85,7 @@ impl StatementSession {
 
     /// Executes an advisory lock call that a row waits for.
     async fn do_advisory(&self, call: Call) -> Result<()> {
-        let lock_timeout = self.shared.change_settings(|settings| settings.cached().lock_timeout);
+        let lock_timeout = self.shared.rare_settings().lock_timeout;
         let limits = WaitLimits {
             since: self.node.now(),
             lock_timeout,

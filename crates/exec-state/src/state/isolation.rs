@@ -1,5 +1,7 @@
 //! The isolation level of a transaction, and the setting that says whether a requested level is honoured.
 
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
 use base::version::Version;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -12,18 +14,20 @@ use crate::settings::{ISOLATION_LEVELS, isolation_level};
 /// The setting that shows the level in effect. [`Settings`](crate::settings::Settings) does not hold its value.
 pub const SETTING: &str = "transaction_isolation";
 
-/// The level of a transaction, and how it is served.
-#[derive(Clone, Copy)]
-pub(super) struct Isolation {
-    level: IsolationLevel,
-    /// Without `compatibility`, REPEATABLE READ runs as SERIALIZABLE.
-    in_effect: txn::Isolation,
-}
+const LEVELS: [IsolationLevel; 4] = [
+    IsolationLevel::Serializable,
+    IsolationLevel::RepeatableRead,
+    IsolationLevel::ReadCommitted,
+    IsolationLevel::ReadUncommitted,
+];
 
-impl Default for Isolation {
-    fn default() -> Isolation {
-        Isolation { level: IsolationLevel::Serializable, in_effect: txn::Isolation::Serializable }
-    }
+/// The level of a transaction, and how it is served.
+#[derive(Default)]
+pub(super) struct Isolation {
+    /// A position in [`LEVELS`].
+    level: AtomicUsize,
+    /// Without `compatibility`, REPEATABLE READ runs as SERIALIZABLE.
+    is_snapshot: AtomicBool,
 }
 
 /// The error 25001 for another level after a query.
@@ -44,12 +48,16 @@ pub(crate) fn check_version(node: &Node, name: &str, value: Option<&str>) -> Res
 impl SessionShared {
     /// The level of the current transaction, or of the last one.
     pub fn isolation(&self) -> IsolationLevel {
-        self.isolation.lock().level
+        LEVELS[self.isolation.level.load(Ordering::Relaxed)]
     }
 
     /// The level at which that is served.
     pub fn isolation_in_effect(&self) -> txn::Isolation {
-        self.isolation.lock().in_effect
+        match self.isolation() {
+            IsolationLevel::ReadUncommitted | IsolationLevel::ReadCommitted => txn::Isolation::ReadCommitted,
+            _ if self.isolation.is_snapshot.load(Ordering::Relaxed) => txn::Isolation::Snapshot,
+            IsolationLevel::RepeatableRead | IsolationLevel::Serializable => txn::Isolation::Serializable,
+        }
     }
 
     /// The rules of that level. They are known before the transaction begins.
@@ -59,13 +67,10 @@ impl SessionShared {
 
     /// Sets the level. The caller has checked that it may.
     pub fn set_isolation(&self, level: IsolationLevel) {
-        let is_18 = || self.change_settings(|settings| settings.cached().compatibility.is_18());
-        let in_effect = match level {
-            IsolationLevel::ReadUncommitted | IsolationLevel::ReadCommitted => txn::Isolation::ReadCommitted,
-            IsolationLevel::RepeatableRead if is_18() => txn::Isolation::Snapshot,
-            IsolationLevel::RepeatableRead | IsolationLevel::Serializable => txn::Isolation::Serializable,
-        };
-        *self.isolation.lock() = Isolation { level, in_effect };
+        let is_snapshot = level == IsolationLevel::RepeatableRead
+            && self.change_settings(|settings| settings.cached().compatibility.is_18());
+        self.isolation.is_snapshot.store(is_snapshot, Ordering::Relaxed);
+        self.isolation.level.store(LEVELS.iter().position(|it| *it == level).unwrap_or(0), Ordering::Relaxed);
     }
 
     /// The level of a transaction that asks for none. `None` if all levels run as SERIALIZABLE.

@@ -171,9 +171,14 @@ impl Notices {
 }
 
 impl SessionShared {
+    /// The number of notices that the client has not got yet.
+    pub fn notice_count(&self) -> usize {
+        self.notices.if_used().map_or(0, |notices| notices.len())
+    }
+
     /// Takes the notices of the statement, if it has any.
     pub fn take_notices(&self) -> Option<Notices> {
-        let mut notices = self.notices.lock();
+        let mut notices = self.notices.if_used()?;
         (!notices.is_empty()).then(|| std::mem::take(&mut *notices))
     }
 

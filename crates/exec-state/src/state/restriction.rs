@@ -41,14 +41,14 @@ impl Drop for Restriction {
         let shared = &self.shared;
         shared.role_scopes.restrictions.fetch_sub(1, Ordering::Relaxed);
         shared.set_read_only(self.is_read_only);
-        let generation = shared.change_settings(|settings| settings.generation);
+        let generation = shared.settings_generation();
         if generation == self.settings.generation {
             return;
         }
         let mut restored = self.settings.clone();
         restored.generation = generation + 1;
-        shared.cancel.limit_transaction(restored.cached().transaction_timeout);
         shared.change_settings(|settings| *settings = restored);
+        shared.cancel.limit_transaction(shared.rare_settings().transaction_timeout);
         if let Some(at_commit) = self.at_commit.take()
             && let Some(frame) = &mut *shared.frame.lock()
         {

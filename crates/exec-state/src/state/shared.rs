@@ -1,7 +1,7 @@
 //! [`SessionShared`]: the part of a session that other sessions may see, and that its statements share.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use advisory_locks::SessionLocks;
@@ -20,7 +20,8 @@ use crate::cancel::CancelHandle;
 use crate::counters::SessionCounters;
 use crate::node::Node;
 use crate::notify::{Channel, Listening, Mailbox};
-use crate::settings::{Identity, Settings};
+use crate::seldom_used::SeldomUsed;
+use crate::settings::{Identity, RareSettings, Settings};
 
 /// What a session is doing, for pg_stat_activity.
 #[derive(Clone, Debug, Default)]
@@ -74,12 +75,17 @@ pub struct SessionShared {
     /// See [`SessionShared::is_audited`].
     audited: AtomicBool,
     settings: Mutex<Settings>,
-    pub notices: Mutex<super::notices::Notices>,
+    /// These two follow the settings, and can be read without their lock.
+    settings_generation: AtomicU64,
+    has_rare_settings: AtomicBool,
+    pub notices: SeldomUsed<super::notices::Notices>,
     pub(super) held_values: Mutex<super::variable_memory::HeldValues>,
     pub(super) progress_notices: super::progress_notices::ProgressNotices,
     pub(super) build: super::build_progress::ShownBuild,
     /// The settings at the start of the transaction, and those that apply if it commits.
     pub frame: Mutex<Option<SettingsFrame>>,
+    /// The frame of the last transaction, if that has changed no setting.
+    spare_frame: Mutex<Option<SettingsFrame>>,
     pub sequences: SequenceValues,
     /// The constraints of domains.
     pub(crate) domains: crate::domains::DomainCache,
@@ -106,8 +112,8 @@ pub struct SessionShared {
     /// See [`SessionShared::is_read_only`].
     pub(super) read_only: AtomicBool,
     /// See [`SessionShared::isolation`].
-    pub(super) isolation: Mutex<super::isolation::Isolation>,
-    pub(super) transaction_ids: Mutex<super::transaction_ids::TransactionIds>,
+    pub(super) isolation: super::isolation::Isolation,
+    pub(super) transaction_ids: SeldomUsed<super::transaction_ids::TransactionIds>,
     /// The last imported snapshot, and when its transaction began.
     pub imported: Mutex<Option<(base::Timestamp, i64)>>,
     /// The timestamp of its last commit that has written something.
@@ -116,7 +122,7 @@ pub struct SessionShared {
     pub committed_ranges: std::sync::atomic::AtomicU32,
     pub last_read: Mutex<super::last_read::LastRead>,
     /// Counts the calls of functions on replication slots.
-    pub slot_calls: std::sync::atomic::AtomicU64,
+    pub slot_calls: AtomicU64,
     /// COMMIT may have to empty or drop temporary tables.
     pub on_commit: AtomicBool,
     pub(super) role_scopes: RoleScopes,
@@ -151,8 +157,8 @@ pub struct SequenceValues {
 #[derive(Default)]
 pub struct Notifications {
     pub mailbox: Arc<Mailbox>,
-    notification_memory: Mutex<Option<Reservation>>,
-    pub listening: Mutex<Listening>,
+    notification_memory: SeldomUsed<Option<Reservation>>,
+    pub listening: SeldomUsed<Listening>,
 }
 
 /// The routines and triggers that a session has compiled or is running.
@@ -211,12 +217,15 @@ impl SessionShared {
             kept_memory: base::memory::Account::root("what a session keeps", u64::MAX),
             activity: Mutex::new(Activity { state: "idle", state_change: started, ..Activity::default() }),
             audited: AtomicBool::new(settings.cached().audit != Classes::default()),
+            settings_generation: AtomicU64::new(settings.generation),
+            has_rare_settings: AtomicBool::new(settings.cached().rare.is_some()),
             settings: Mutex::new(settings),
-            notices: Mutex::default(),
+            notices: SeldomUsed::default(),
             held_values: Mutex::default(),
             progress_notices: Default::default(),
             build: Default::default(),
             frame: Mutex::default(),
+            spare_frame: Mutex::default(),
             sequences: SequenceValues::default(),
             domains: crate::domains::DomainCache::default(),
             notifications: Notifications::default(),
@@ -234,8 +243,8 @@ impl SessionShared {
             temporary: OnceLock::new(),
             temporary_commits: super::TemporaryCommits::default(),
             read_only: AtomicBool::new(false),
-            isolation: Mutex::default(),
-            transaction_ids: Mutex::default(),
+            isolation: Default::default(),
+            transaction_ids: SeldomUsed::default(),
             imported: Mutex::default(),
             last_commit: Mutex::default(),
             committed_ranges: Default::default(),
@@ -350,12 +359,27 @@ impl SessionShared {
     }
 
     pub fn change_settings<T>(&self, change: impl FnOnce(&mut Settings) -> T) -> T {
-        change(&mut self.settings.lock())
+        let mut settings = self.settings.lock();
+        let result = change(&mut settings);
+        self.settings_generation.store(settings.generation, Ordering::Relaxed);
+        self.has_rare_settings.store(settings.cached().rare.is_some(), Ordering::Relaxed);
+        result
+    }
+
+    /// See [`Settings::generation`].
+    pub fn settings_generation(&self) -> u64 {
+        self.settings_generation.load(Ordering::Relaxed)
+    }
+
+    /// Takes no lock if all of these settings are off.
+    pub fn rare_settings(&self) -> RareSettings {
+        let has_any = self.has_rare_settings.load(Ordering::Relaxed);
+        has_any.then(|| self.settings.lock().cached().rare).flatten().unwrap_or_default()
     }
 
     /// Sets (`None`: resets) a setting, for the transaction only if `local`. Returns its canonical name.
     pub fn set(&self, name: &str, value: Option<&str>, local: bool) -> datum::Result<String> {
-        let name = self.settings.lock().set(name, value)?;
+        let name = self.change_settings(|settings| settings.set(name, value))?;
         if name == catalog::AUDIT_LOG {
             self.start_auditing();
         }
@@ -363,7 +387,7 @@ impl SessionShared {
             self.settings.lock().apply_to(&self.connection.socket);
         }
         if name == "transaction_timeout" {
-            self.cancel.limit_transaction(self.settings.lock().cached().transaction_timeout);
+            self.cancel.limit_transaction(self.rare_settings().transaction_timeout);
         }
         if !local && let Some(frame) = &mut *self.frame.lock() {
             frame.at_commit.set(&name, value)?;
@@ -373,33 +397,37 @@ impl SessionShared {
 
     /// Applies a change that cannot fail, for the transaction only if `local`.
     pub fn apply(&self, local: bool, change: impl Fn(&mut Settings)) {
-        change(&mut self.settings.lock());
+        self.change_settings(&change);
         if !local && let Some(frame) = &mut *self.frame.lock() {
             change(&mut frame.at_commit);
         }
     }
 
     pub fn begin_frame(&self) {
-        let settings = self.settings();
         let mut frame = self.frame.lock();
         if frame.is_none() {
-            self.cancel.transaction_begins(settings.cached().transaction_timeout);
-            *frame = Some(SettingsFrame { at_start: settings.clone(), at_commit: settings, channels: None });
+            self.cancel.transaction_begins(self.rare_settings().transaction_timeout);
+            let spare = self.spare_frame.lock().take().filter(|spare| self.is_unchanged(spare));
+            *frame = Some(spare.unwrap_or_else(|| SettingsFrame {
+                at_start: self.settings(),
+                at_commit: self.settings(),
+                channels: None,
+            }));
         }
+    }
+
+    fn is_unchanged(&self, frame: &SettingsFrame) -> bool {
+        [frame.at_start.generation, frame.at_commit.generation] == [self.settings_generation(); 2]
+            && frame.channels.is_none()
     }
 
     /// Restores the settings from the start of the transaction.
     pub fn rewind_frame(&self) {
         self.transaction_ids.lock().rewind();
-        *self.notifications.notification_memory.lock() = None;
+        self.free_notification_memory();
         if let Some(frame) = &mut *self.frame.lock() {
             (frame.at_commit, frame.channels) = (frame.at_start.clone(), None);
-            let mut settings = self.settings.lock();
-            let generation = settings.generation;
-            if generation != frame.at_start.generation {
-                *settings = frame.at_start.clone();
-                settings.generation = generation + 1;
-            }
+            self.restore_settings(&frame.at_start);
         }
     }
 
@@ -408,19 +436,33 @@ impl SessionShared {
         self.advisory.end_transaction();
         self.table_locks.end_transaction();
         self.builds.end_transaction(committed);
-        self.transaction_ids.lock().clear(committed);
-        *self.notifications.notification_memory.lock() = None;
-        if let Some(frame) = self.frame.lock().take() {
-            let mut settings = self.settings.lock();
+        if let Some(mut ids) = self.transaction_ids.if_used() {
+            ids.clear(committed);
+        }
+        self.free_notification_memory();
+        let Some(frame) = self.frame.lock().take() else { return };
+        if let Some(numbers) = &self.settings.lock().format().tid_numbers {
+            numbers.end_transaction();
+        }
+        match self.is_unchanged(&frame) {
+            true => *self.spare_frame.lock() = Some(frame),
+            false => self.restore_settings(if committed { &frame.at_commit } else { &frame.at_start }),
+        }
+    }
+
+    fn restore_settings(&self, earlier: &Settings) {
+        self.change_settings(|settings| {
             let generation = settings.generation;
-            if let Some(numbers) = &settings.format().tid_numbers {
-                numbers.end_transaction();
-            }
-            let next = if committed { frame.at_commit } else { frame.at_start };
-            if next.generation != generation {
-                *settings = next;
+            if earlier.generation != generation {
+                *settings = earlier.clone();
                 settings.generation = generation + 1;
             }
+        });
+    }
+
+    fn free_notification_memory(&self) {
+        if let Some(mut memory) = self.notifications.notification_memory.if_used() {
+            *memory = None;
         }
     }
 

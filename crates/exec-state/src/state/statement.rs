@@ -215,7 +215,7 @@ impl StatementSession {
 
     /// How long to wait for a row lock.
     pub fn lock_timeout(&self) -> Option<Duration> {
-        self.shared.change_settings(|settings| settings.cached().lock_timeout)
+        self.shared.rare_settings().lock_timeout
     }
 
     /// The operation that an evaluation was stopped for, if it was.

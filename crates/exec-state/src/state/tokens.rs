@@ -19,7 +19,7 @@ pub const LAST_COMMIT: &str = "last_commit_timestamp";
 impl SessionShared {
     /// The token that the session's transactions must reach.
     pub fn read_after(&self) -> Option<Timestamp> {
-        self.change_settings(|settings| settings.cached().read_after)
+        self.rare_settings().read_after
     }
 
     /// The value of [`LAST_COMMIT`].

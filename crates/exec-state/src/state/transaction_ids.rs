@@ -81,7 +81,7 @@ impl TransactionIds {
 impl SessionShared {
     /// The id of the transaction, if a function has returned it.
     pub fn shown_transaction_id(&self) -> Option<u64> {
-        self.transaction_ids.lock().open.as_ref().filter(|open| open.is_shown).map(|open| open.id)
+        self.transaction_ids.if_used()?.open.as_ref().filter(|open| open.is_shown).map(|open| open.id)
     }
 
     /// The transaction cannot commit under its id. A replay gets a new one.

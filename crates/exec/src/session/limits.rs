@@ -16,7 +16,7 @@ use super::{Block, Session};
 impl Session {
     /// The deadline of a statement that begins now.
     pub(crate) fn statement_deadline(&self) -> Option<Instant> {
-        let limit = self.shared.change_settings(|settings| settings.cached().statement_timeout);
+        let limit = self.shared.rare_settings().statement_timeout;
         limit.map(|limit| Instant::now() + limit)
     }
 
@@ -55,7 +55,7 @@ impl Session {
         if self.copy.is_some() || self.block == Block::Implicit {
             return None;
         }
-        let settings = self.shared.change_settings(|settings| settings.cached().clone());
+        let settings = self.shared.rare_settings();
         let (limit, code, what) = match self.status() {
             TxnStatus::Idle => {
                 (settings.idle_session_timeout, sqlstate::IDLE_SESSION_TIMEOUT, "idle-session timeout")

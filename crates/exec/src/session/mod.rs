@@ -714,8 +714,14 @@ impl Session {
     /// Resolves when notifications (LISTEN) are waiting. For the gateway's idle loop.
     pub fn notified(&self) -> impl Future<Output = ()> + Send + use<> {
         // Does not borrow the session, so that the session need not be `Sync`.
-        let shared = self.shared.clone();
-        async move { shared.notifications.mailbox.arrived().await }
+        let notifications = &self.shared.notifications;
+        let mailbox = notifications.listening.if_used().map(|_| notifications.mailbox.clone());
+        async move {
+            match mailbox {
+                Some(mailbox) => mailbox.arrived().await,
+                None => std::future::pending().await,
+            }
+        }
     }
 
     /// The number of notifications that wait.
@@ -821,7 +827,7 @@ impl Session {
         if let Some(notices) = self.shared.take_notices() {
             Box::pin(notices.send(&self.node, sink)).await;
         }
-        let generation = self.shared.change_settings(|settings| settings.generation);
+        let generation = self.shared.settings_generation();
         if generation != self.reported.0 {
             let settings = self.shared.settings();
             self.observer.follow(settings.cached());

@@ -335,7 +335,7 @@ impl Session {
 
     /// The versions that a binding depends on, as they are now.
     pub(super) fn versions(&self) -> BoundVersions {
-        let settings = self.shared.change_settings(|settings| settings.generation);
+        let settings = self.shared.settings_generation();
         let cluster = (self.node.version.get(), self.node.is_sole_gateway());
         let own = &self.shared.temporary_commits;
         match &self.tx {

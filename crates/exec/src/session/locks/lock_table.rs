@@ -136,7 +136,7 @@ impl Session {
             Mode::ShareUpdateExclusive | Mode::ShareRowExclusive => LockStrength::NoKeyUpdate,
             Mode::Exclusive | Mode::AccessExclusive => LockStrength::Update,
         };
-        let timeout = self.shared.change_settings(|settings| settings.cached().lock_timeout);
+        let timeout = self.shared.rare_settings().lock_timeout;
         let wait = match wait {
             Wait::NoWait => LockWait::NoWait,
             _ => LockWait::Wait(timeout.unwrap_or(LOCK_WAIT_MAX)),

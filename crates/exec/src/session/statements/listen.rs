@@ -35,6 +35,9 @@ impl Session {
     /// At the end of a transaction: applies its changes, or takes them back.
     pub(in crate::session) fn end_listening(&self, committed: bool) {
         let shared = &self.shared;
+        if shared.notifications.listening.if_used().is_none() {
+            return;
+        }
         let changed =
             shared.frame.lock().as_mut().and_then(|frame| frame.channels.take()).filter(|_| committed);
         let mut listening = shared.notifications.listening.lock();

@@ -83,6 +83,6 @@ impl Session {
     }
 
     fn catalog_wait(&self) -> Duration {
-        self.shared.change_settings(|settings| settings.cached().lock_timeout).unwrap_or(LOCK_WAIT_MAX)
+        self.shared.rare_settings().lock_timeout.unwrap_or(LOCK_WAIT_MAX)
     }
 }

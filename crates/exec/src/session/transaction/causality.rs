@@ -81,7 +81,7 @@ impl Session {
     }
 
     pub(in crate::session) fn waits_out_commits(&self) -> bool {
-        self.shared.change_settings(|settings| settings.cached().commit_wait)
+        self.shared.rare_settings().commit_wait
     }
 
     /// SHOW of a setting. The statements of one query string are one transaction, which is easy to miss.

@@ -24,7 +24,6 @@ use exec_state::regions::PendingPlaces;
 use exec_state::state::Tx;
 use exec_state::state::tokens::wait_for_token;
 use sql::Statement;
-use tokio::time::Instant;
 
 use crate::session::run::cancellable;
 use crate::session::{Block, Session};
@@ -46,10 +45,9 @@ impl Session {
     pub(in crate::session) async fn commit_log(&mut self) -> Result<()> {
         self.refuse_doomed_commit()?;
         let cancel = self.shared.cancel.clone();
-        let timeout = self.shared.change_settings(|settings| settings.cached().statement_timeout);
-        let deadline = timeout.map(|limit| Instant::now() + limit);
+        let deadline = self.statement_deadline();
         loop {
-            let earlier_notices = self.shared.notices.lock().len();
+            let earlier_notices = self.shared.notice_count();
             let failure = match self.commit_once().await {
                 Ok(()) => {
                     self.leave_block(true);

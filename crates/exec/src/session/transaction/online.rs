@@ -126,7 +126,7 @@ impl Session {
         loop {
             let (tx, _) = self.parts()?;
             let (mark, building) = (tx.mark(Undo::Ddl), tx.effects.online.builds.clone());
-            let (notices, counted) = (self.shared.notices.lock().len(), self.shared.counters.savepoint());
+            let (notices, counted) = (self.shared.notice_count(), self.shared.counters.savepoint());
             let is_earlier = |job: &Arc<OwnedJob>| {
                 job.details.origin.statement == text_of(prepared)
                     && building.iter().all(|it| it.job.id != job.id)

@@ -113,7 +113,7 @@ impl Start {
         let shared = &cx.state.session.shared;
         let may_call = running.may_call(&cx.state.session.catalog.snapshot);
         let changes = (may_call || running.writes()).then(|| shared.counters.savepoint());
-        let (notices, slot_calls) = (shared.notices.lock().len(), slot_calls(cx));
+        let (notices, slot_calls) = (shared.notice_count(), slot_calls(cx));
         let may_rewind = !cx.state.calls.is_nested() && cx.state.session.recorded.bytes() == 0;
         let cursors =
             portals(cx).map(|all| all.iter().map(|(name, it)| (name.clone(), position(it))).collect());
