@@ -114,7 +114,7 @@ class Generator:
         rewrites = sql.REWRITES if not self.snapshots or self.rng.random() < 0.2 else []
         if "INCLUDE" in self.schema.index and self.schema.references.startswith("large (u)"):
             # PostgreSQL cannot rebuild the index of a foreign key for a column that it only includes.
-            rewrites = [text.replace("{t}", "small") if " TYPE " in text else text for text in rewrites]
+            rewrites = [text for text in rewrites if " TYPE " not in text]
         return sql.DDL + rewrites + (2 * [sql.NEW_PARTITION] if self.schema.is_partitioned else [])
 
     def transaction(self, session: str) -> list[str]:
