@@ -44,6 +44,8 @@ pub(super) fn with_base_casts(
                 args.iter_mut().for_each(cast);
             }
             Expr::And(args) | Expr::Or(args) => args.iter_mut().for_each(cast),
+            // Its text has a cast to `text` anyway.
+            Expr::In { left, .. } if left.ty() == Type::Varchar => {}
             Expr::In { left, .. } | Expr::AnyAll { left, .. } => {
                 // The text has `= ANY`, whose operator takes two sizes of integers as they are.
                 let is_integer = |ty: Type| matches!(ty, Type::Int2 | Type::Int4 | Type::Int8);
