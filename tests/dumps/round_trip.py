@@ -26,12 +26,15 @@ from .statements import ROLE, Generator
 
 FLAGS = ["--compatibility", "postgresql-18"]
 STEPS = 60
+KEYS_TRIED_MAX = 30
 POSITION = re.compile(r"^(SELECT pg_catalog\.setval\('.*'), .*", re.MULTILINE)
 ROWS = re.compile(r"(FROM stdin;\n)((?:.*\n)*?)(\\\.\n)")
 # docs/reference/without-effect.md: each sequence is replicated through the log.
 PERSISTENCE = re.compile(r"(?<=^CREATE )UNLOGGED (?=SEQUENCE)|^    (UN)?LOGGED\n", re.MULTILINE)
 # docs/sql/postgresql-18.md: only PostgreSQL numbers a generated name that another table has. The dump omits a plain one.
 NUMBERED_NOT_NULL = re.compile(r' CONSTRAINT (\w+_not_null\d+|"[^"]+_not_null\d+")(?= NOT NULL)')
+# pg_dump 18 does not quote the name of a child's own NOT NULL on an inherited column.
+UNQUOTED_NOT_NULL = re.compile(r'(?<=^    CONSTRAINT )([A-Z][\w ]*|\w+ [\w ]+)(?= NOT NULL )', re.MULTILINE)
 
 Session = psycopg.Connection[Any]
 
@@ -71,7 +74,7 @@ class Servers:
                 for insert in generator.next_rows():
                     wanted = answer(reference, insert)
                     same(f"after a restore in Holdfast: {insert}", wanted, answer(here, insert))
-                    if not wanted.startswith("ERROR") and (got := answer(there, insert)).startswith("ERROR"):
+                    if not wanted.startswith("ERROR") and (got := insert_into_any_partition(there, insert)).startswith("ERROR"):
                         raise Difference(f"after a restore in PostgreSQL: {insert}\n{got}")
             except Difference as difference:
                 difference.script = script
@@ -83,7 +86,7 @@ class Servers:
         if done.returncode or done.stderr:
             raise Difference(f"pg_dump fails: {done.stderr}")
         text = PERSISTENCE.sub("", re.sub(r"^(--.*)?\n", "", done.stdout, flags=re.MULTILINE))
-        text = NUMBERED_NOT_NULL.sub("", text)
+        text = UNQUOTED_NOT_NULL.sub(r'"\1"', NUMBERED_NOT_NULL.sub("", text))
         return ROWS.sub(lambda copy: copy[1] + "".join(sorted(copy[2].splitlines(True))) + copy[3], text)
 
     def restore(self, session: Session, dump: str, what: str) -> Session:
@@ -125,6 +128,15 @@ def answer(session: Session, statement: str, with_message: bool = False) -> str:
     except psycopg.Error as error:
         return f"ERROR {error.sqlstate}" + (f": {error}" if with_message else "")
     return str(done.fetchall()) if done.description else "done"
+
+
+def insert_into_any_partition(session: Session, insert: str) -> str:
+    """The sequences of Holdfast's dump go on elsewhere, so the next key may hash to a partition that the table lacks."""
+    for _ in range(KEYS_TRIED_MAX):
+        got = answer(session, insert, with_message=True)
+        if not got.startswith("ERROR 23514: no partition"):
+            break
+    return got
 
 
 def without_positions(dump: str) -> str:
