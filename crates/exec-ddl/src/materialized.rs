@@ -91,7 +91,7 @@ impl Ddl<'_> {
         past: Option<PastQuery>,
     ) -> Result<u64> {
         self.refresh();
-        self.tx.add_copied_plan_reads(&query);
+        self.tx.add_table_reads(&query.depends_on);
         let mut running = Running::new(query);
         let mut past = past.map(|past| PastScan::new(&past, &self.state));
         let mut cx = self.cx();

@@ -60,13 +60,10 @@ impl Dependences {
 }
 
 impl Tx {
-    /// Makes the commit validate the descriptors that a query depends on.
-    pub fn add_plan_reads(&mut self, query: &Query) {
-        self.add_plan_reads_with(query, &ReachedTables::of_query(query, &self.catalog));
-    }
-
-    /// The same, if the tables that it reaches are known.
-    pub fn add_plan_reads_with(&mut self, query: &Query, reached: &ReachedTables) {
+    /// Makes the commit validate the descriptors that a statement depends on: those of its plan, if it has one, and
+    /// those of the tables that it reaches.
+    pub fn add_statement_reads(&mut self, plan: Option<&Query>, reached: &ReachedTables) {
+        let Some(query) = plan else { return self.depend_on_reached(reached) };
         if self.uses_markers() {
             return self.add_plan_markers(query, reached);
         }
@@ -92,17 +89,6 @@ impl Tx {
     /// Makes the commit validate that these tables or other objects have not changed in a way that matters to a write.
     pub fn add_table_reads(&mut self, tables: &[(DescriptorId, u64)]) {
         tables.iter().for_each(|(id, _)| self.depend_on(*id, Dependence::Write));
-    }
-
-    /// Like `add_plan_reads`, for the query of COPY TO or CREATE TABLE AS. It may write too.
-    pub fn add_copied_plan_reads(&mut self, query: &Query) {
-        self.add_table_reads(&query.depends_on);
-        self.depend_on_reached(&ReachedTables::of_query(query, &self.catalog));
-    }
-
-    /// Like `add_plan_reads`, for COPY FROM into this table.
-    pub fn add_copy_reads(&mut self, table: &TableDescriptor) {
-        self.depend_on_reached(&ReachedTables::of_copy(table, &self.catalog));
     }
 
     /// These are the tables of the statement's locks. So DDL that does not wait for the transaction, such as that on

@@ -99,18 +99,9 @@ impl WeakLocks {
 }
 
 impl ReachedTables {
-    /// Those of a query or a data-modifying statement.
-    pub(crate) fn of_query(query: &Query, catalog: &Snapshot) -> ReachedTables {
-        let mut reach = Reach::new(catalog);
-        reach.follow(query);
-        ReachedTables(reach.locks)
-    }
-
-    /// Those of COPY FROM.
-    pub(crate) fn of_copy(table: &TableDescriptor, catalog: &Snapshot) -> ReachedTables {
-        let mut reach = Reach::new(catalog);
-        reach.write(table, Change::Insert);
-        ReachedTables(reach.locks)
+    /// Whether the statement neither writes nor locks rows.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     /// Each table, and whether the statement may write it.

@@ -72,9 +72,8 @@ impl Session {
         let deadline = self.statement_deadline();
         let state = self.statement_state(Arc::from([]))?;
         let encoding = encoding_of(&copy.options, self.shared());
-        let (tx, node) = self.parts()?;
+        let (_, node) = self.parts()?;
         let progress = CopyProgress::begin(node, &state.session.shared, copy.table, CopyKind::FromClient);
-        tx.add_copy_reads(table);
         let binary = copy.options.format == CopyFormat::Binary;
         let count = columns.len();
         let reader = Reader::new(copy.options.clone(), count);

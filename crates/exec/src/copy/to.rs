@@ -39,7 +39,7 @@ impl Session {
         let mut state = self.statement_state(params)?;
         let (tx, node) = self.parts()?;
         let progress = CopyProgress::begin(node, &state.session.shared, copy.table, CopyKind::ToClient);
-        tx.add_copied_plan_reads(&query);
+        tx.add_table_reads(&query.depends_on);
         let mut running = Running::new(query.clone());
         let encoding = encoding_of(options, &state.session.shared);
         let mut out: Vec<u8> = Vec::with_capacity(PIECE_BYTES.get() + 4096);

@@ -205,7 +205,6 @@ impl ReplicaSession {
         session.lock_weakly_to_run(&bound).await?;
         let CopyWhat::From { table, .. } = copy_of(&bound)? else { return Err(no_copy()) };
         let table = table.clone();
-        session.parts()?.0.add_copy_reads(&table);
         Ok((bound, table))
     }
 }

@@ -401,14 +401,8 @@ impl Session {
             }
             return Ok((!matches!(portal.progress, Progress::Open(_))).then_some(completion));
         };
-        if let Some(tx) = &mut self.tx {
-            match bound.weak_locks.get() {
-                Some(weak) => tx.add_plan_reads_with(&query, weak.reached()),
-                None => tx.add_plan_reads(&query),
-            }
-            if tx.is_as_of() {
-                Box::pin(self.check_rows_are_kept(&query)).await?;
-            }
+        if self.tx.as_ref().is_some_and(Tx::is_as_of) {
+            Box::pin(self.check_rows_are_kept(&query)).await?;
         }
         if let Some(rows) = self.read_plainly(&bound, portal).await? {
             return Ok(self.hand_out(rows, bound, portal, run, output));

@@ -220,8 +220,6 @@ impl Session {
             return Ok(());
         }
         locks.sort_by_key(|(table, _)| *table);
-        // The lock moves the snapshot, and the plan must still be valid there.
-        self.parts()?.0.add_plan_reads(query);
         self.locker()?.lock(&locks, Wait::Drain(DRAIN), Fence::Never).await.map(drop)
     }
 

@@ -6,11 +6,12 @@ use datum::{Error, Result};
 use exec_state::conflict::serialization_failure;
 use exec_state::planted::{self, Bug};
 use exec_state::state::Tx;
-use exec_state::table_locks::{Locker, LostLock, Noted, Wait, WeakLocks};
+use exec_state::table_locks::{Locker, LostLock, Noted, ReachedTables, Wait, WeakLocks};
 use sql::Statement;
 use sql::statement::CopyWhat;
 
 use crate::session::portal::Bound;
+use crate::session::privileges::role_reads;
 use crate::session::replay::ReplayState;
 use crate::session::run::cancellable;
 use crate::session::{Block, Session};
@@ -32,11 +33,14 @@ impl Session {
     }
 
     /// Before a statement runs: adds its guards (K5), and takes the weak locks that it lacks, as a cached plan of a
-    /// routine does. Returns 40001 if its tables change during a wait: the retry keeps the locks.
+    /// routine does (K15). Returns 40001 if its tables change during a wait: the retry keeps the locks.
+    ///
+    /// From here on the transaction depends on the statement's descriptors, so its plan stays valid if the snapshot moves.
     pub(in crate::session) async fn lock_weakly_to_run(&mut self, bound: &Bound) -> Result<()> {
         if let Some(noted) = self.begin_weak_locks(bound, true) {
             Box::pin(self.finish_as_bound(bound, noted)).await?;
         }
+        self.add_reads_of(bound);
         if self.tx.as_ref().is_some_and(|tx| {
             tx.effects.online.is_open() || self.shared.table_locks.has_suspendable() && !tx.is_as_of()
         }) {
@@ -48,6 +52,20 @@ impl Session {
             tx.require_present_storage(weak).await?;
         }
         Ok(())
+    }
+
+    fn add_reads_of(&mut self, bound: &Bound) {
+        let none = ReachedTables::default();
+        let reached = bound.weak_locks.get().map_or(&none, WeakLocks::reached);
+        // A query that writes has its roles in its plan.
+        let roles = match bound.query.is_none() && !reached.is_empty() {
+            true => role_reads(&self.catalog_and_rights().1),
+            false => Vec::new(),
+        };
+        if let Some(tx) = &mut self.tx {
+            tx.add_table_reads(&roles);
+            tx.add_statement_reads(bound.plan(), reached);
+        }
     }
 
     async fn finish_as_bound(&mut self, bound: &Bound, noted: Noted) -> Result<()> {

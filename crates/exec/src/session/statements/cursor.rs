@@ -146,7 +146,6 @@ impl Session {
         self.pass_cursors(&query, portal, &state)?;
         let (mut sees, mut savepoints) = (None, 0);
         if let Some(tx) = &mut self.tx {
-            tx.add_plan_reads(&query);
             sees = Some(tx.txn.mark_statement());
             savepoints = tx.savepoints.len();
         }

@@ -89,9 +89,6 @@ impl Session {
             return render(explain, &query, Some((&profile, took, reads)), None, None);
         }
         state.profile = Some(Default::default());
-        if let Some(tx) = &mut self.tx {
-            tx.add_plan_reads(&query);
-        }
         let clock = self.node.env.clock().clone();
         let before = clock.monotonic();
         let mut running = Running::new(query.clone());

@@ -98,9 +98,7 @@ impl Session {
         let clock = node.coordinator.clock();
         tokio::time::sleep(clock.max_offset()).await;
         let certain = clock.wait_now().await.map_err(|error| from_txn(&error.into()))?;
-        // The plan must still be valid there, and at the commit.
         let (tx, _) = self.parts()?;
-        tx.add_plan_reads(&refresh.query);
         tx.move_to_present().await?;
         let read_ts = tx.read_ts();
         if read_ts < certain {

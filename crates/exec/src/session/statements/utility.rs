@@ -234,8 +234,6 @@ impl Session {
                         done(format!("COPY {count}"))
                     }
                     CopyWhat::From { .. } => {
-                        let roles = crate::session::privileges::role_reads(&self.statement_session().rights);
-                        self.parts()?.0.add_table_reads(&roles);
                         self.copy_from(copy.clone(), run.describe, output).await?;
                         Ok(Completion::CopyIn)
                     }

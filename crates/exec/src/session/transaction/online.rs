@@ -243,10 +243,6 @@ impl Session {
     pub(in crate::session) async fn use_rows_of(&mut self, bound: &Bound) -> Result<()> {
         let Some(weak) = bound.weak_locks.get() else { return Ok(()) };
         let tables: Vec<_> = weak.tables().collect();
-        if let Some(query) = bound.plan() {
-            // The snapshot may move, and the plan must still be valid there.
-            self.parts()?.0.add_plan_reads(query);
-        }
         self.resume_locks().await?;
         self.partner()?.use_rows(&tables, "A statement uses its rows after a change of its schema.").await
     }
