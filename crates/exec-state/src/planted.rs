@@ -19,6 +19,8 @@ base::planted_bugs! {
     CommitAfterLift,
     /// Against K7: a replay frees the table locks of its transaction.
     ReplanDropsTableLock,
+    /// Against K15: a statement does not lock the tables to which only its foreign keys lead.
+    LockOnlyNamedTables,
     /// RC2: after a wait for a lock, a statement goes on with the row as its snapshot has it.
     SkipRecheck,
     /// A scan of several shards leaves out its last span.

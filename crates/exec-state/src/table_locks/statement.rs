@@ -1,6 +1,6 @@
 //! [`WeakLocks`]: the weak locks of a statement, on all tables that it can reach.
 //!
-//! They are taken before it runs, so that it can be bound again after a wait. PostgreSQL locks partitions and the
+//! They are taken before it runs, so that it can be bound again after a wait (K15). PostgreSQL locks partitions and the
 //! tables of foreign keys only when a row leads there. A routine or trigger locks the tables of its own statements.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,6 +58,9 @@ impl WeakLocks {
         }
         let named = reach.locks.iter().filter(|(id, _)| is_shared(catalog, *id)).count();
         reach.follow(query);
+        if planted::on(Bug::LockOnlyNamedTables) {
+            reach.locks.truncate(named);
+        }
         WeakLocks { named, ..reach.finish(owner) }
     }
 

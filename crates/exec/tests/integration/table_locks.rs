@@ -1,4 +1,4 @@
-//! Barriers of table locks (K5, K6), and locks during a replay (K7).
+//! Barriers of table locks (K5, K6), locks during a replay (K7), and the tables of a cascade (K15).
 //!
 //! The gateways here cannot reach each other. So no gate is closed, and each takes the others for dead: only the
 //! barriers are left.
@@ -75,7 +75,7 @@ fn nobody_commits_under_the_lock_of_a_holder_that_commits() {
 
 #[test]
 fn the_exploration_finds_the_planted_bugs() {
-    for bug in [Bug::WriterIgnoresBarrier, Bug::CommitAfterLift] {
+    for bug in [Bug::WriterIgnoresBarrier, Bug::CommitAfterLift, Bug::LockOnlyNamedTables] {
         let _planted = plant(bug);
         assert!(explore().is_some(), "{bug:?}");
     }
@@ -119,4 +119,30 @@ async fn a_replay_keeps_the_table_locks() {
     assert!(!writes_during_replay().await);
     let _planted = plant(Bug::ReplanDropsTableLock);
     assert!(writes_during_replay().await);
+}
+
+/// Deletes a parent while another session indexes its child. Returns the answer, and the rows that the index has left.
+async fn cascades_beside_a_new_index() -> (String, String) {
+    let world = World::new().await;
+    let (mut builder, mut writer) = (world.client().await, world.client().await);
+    builder.run(SETUP).await;
+    writer.run("SET isolation_levels = 'postgresql'; SET transaction_replay = off").await;
+    writer.run("BEGIN ISOLATION LEVEL READ COMMITTED").await;
+    builder.run("BEGIN; LOCK TABLE child; CREATE INDEX ON child (k)").await;
+    let built = async {
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        builder.run("COMMIT").await
+    };
+    let (deleted, built) = tokio::join!(writer.run("DELETE FROM parent"), built);
+    let answers = built + &deleted + &writer.run("COMMIT").await;
+    (answers, writer.one("SET enable_seqscan = off; SELECT count(*) FROM child WHERE k = 1").await)
+}
+
+#[tokio::test(start_paused = true)]
+async fn k15_a_cascade_waits_before_its_statement_begins_and_sees_the_new_index() {
+    let is_right = |(answers, left): &(String, String)| !answers.contains("ERROR") && left == "0";
+    let outcome = cascades_beside_a_new_index().await;
+    assert!(is_right(&outcome), "{outcome:?}");
+    let _planted = plant(Bug::LockOnlyNamedTables);
+    assert!(!is_right(&cascades_beside_a_new_index().await));
 }
