@@ -1,8 +1,6 @@
 //! Tells the operator of databases whose clients get 40001 at a level that they never asked for. Many applications do not
 //! retry there, and some hide the error.
 
-use sql::statement::IsolationLevel;
-
 use crate::node::Node;
 use crate::state::SessionShared;
 
@@ -19,9 +17,9 @@ pub fn advice(database: &str) -> String {
 }
 
 impl Node {
-    /// A client gets 40001. `asked` is the level that it has asked for.
-    pub fn note_shown_conflict(&self, session: &SessionShared, asked: Option<IsolationLevel>) {
-        let is_unasked = asked != Some(IsolationLevel::Serializable)
+    /// A client gets 40001. `asked` are the rules of the level that it has asked for.
+    pub fn note_shown_conflict(&self, session: &SessionShared, asked: Option<txn::Rules>) {
+        let is_unasked = !asked.is_some_and(|rules| rules.validates_reads)
             && session.rules().validates_reads
             && !session.change_settings(|settings| settings.cached().compatibility.is_18());
         let mut databases = self.unasked_conflicts.lock();

@@ -27,7 +27,20 @@ pub(super) struct Isolation {
     /// A position in [`LEVELS`].
     level: AtomicUsize,
     /// Without `compatibility`, REPEATABLE READ runs as SERIALIZABLE.
-    is_snapshot: AtomicBool,
+    runs_as_serializable: AtomicBool,
+}
+
+/// What a level means in PostgreSQL, and so what a client expects that asks for it.
+pub fn expected_rules(level: IsolationLevel) -> txn::Rules {
+    meaning(level).rules()
+}
+
+fn meaning(level: IsolationLevel) -> txn::Isolation {
+    match level {
+        IsolationLevel::ReadUncommitted | IsolationLevel::ReadCommitted => txn::Isolation::ReadCommitted,
+        IsolationLevel::RepeatableRead => txn::Isolation::Snapshot,
+        IsolationLevel::Serializable => txn::Isolation::Serializable,
+    }
 }
 
 /// The error 25001 for another level after a query.
@@ -53,10 +66,9 @@ impl SessionShared {
 
     /// The level at which that is served.
     pub fn isolation_in_effect(&self) -> txn::Isolation {
-        match self.isolation() {
-            IsolationLevel::ReadUncommitted | IsolationLevel::ReadCommitted => txn::Isolation::ReadCommitted,
-            _ if self.isolation.is_snapshot.load(Ordering::Relaxed) => txn::Isolation::Snapshot,
-            IsolationLevel::RepeatableRead | IsolationLevel::Serializable => txn::Isolation::Serializable,
+        match self.isolation.runs_as_serializable.load(Ordering::Relaxed) {
+            true => txn::Isolation::Serializable,
+            false => meaning(self.isolation()),
         }
     }
 
@@ -67,9 +79,9 @@ impl SessionShared {
 
     /// Sets the level. The caller has checked that it may.
     pub fn set_isolation(&self, level: IsolationLevel) {
-        let is_snapshot = level == IsolationLevel::RepeatableRead
-            && self.change_settings(|settings| settings.cached().compatibility.is_18());
-        self.isolation.is_snapshot.store(is_snapshot, Ordering::Relaxed);
+        let is_raised = level == IsolationLevel::RepeatableRead
+            && !self.change_settings(|settings| settings.cached().compatibility.is_18());
+        self.isolation.runs_as_serializable.store(is_raised, Ordering::Relaxed);
         self.isolation.level.store(LEVELS.iter().position(|it| *it == level).unwrap_or(0), Ordering::Relaxed);
     }
 

@@ -10,7 +10,6 @@ use exec_state::api::Completion;
 use exec_state::conflict::serialization_failure;
 use exec_state::error::is_retryable;
 use exec_state::planted::{self, Bug};
-use sql::statement::IsolationLevel;
 use sql::{Statement, StatementKind};
 
 use super::ReplayState;
@@ -38,8 +37,8 @@ impl Session {
         // PostgreSQL reports 40001 at SERIALIZABLE too, and clients that ask for that level retry it.
         // But no retry helps against a used idempotency key.
         let is_key = duplicate.as_ref().is_some_and(|it| exec_state::idempotency::is_refusal(&it.error));
-        let is_told =
-            is_retryable(&error) && (is_key || self.asked_isolation() != Some(IsolationLevel::Serializable));
+        let is_told = is_retryable(&error)
+            && (is_key || !self.asked_rules().is_some_and(|rules| rules.validates_reads));
         let Some(duplicate) = duplicate.filter(|_| is_told) else { return error };
         base::sometimes!("a transaction was doomed by a duplicate key");
         if self.log.replay_state == ReplayState::Complete {

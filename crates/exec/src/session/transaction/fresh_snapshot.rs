@@ -4,7 +4,7 @@
 //! A client that has asked for a level with one snapshot is spared such moves wherever it could notice them.
 
 use datum::Result;
-use sql::statement::IsolationLevel;
+use txn::SnapshotRule;
 
 use crate::session::Session;
 
@@ -43,6 +43,6 @@ impl Session {
     }
 
     fn asks_for_one_snapshot(&self) -> bool {
-        matches!(self.asked_isolation(), Some(IsolationLevel::RepeatableRead | IsolationLevel::Serializable))
+        self.asked_rules().is_some_and(|rules| rules.snapshot != SnapshotRule::PerStatement)
     }
 }

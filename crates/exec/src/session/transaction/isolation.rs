@@ -4,7 +4,7 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_state::conflict::RETRY_HINT;
 use exec_state::error::from_txn;
-use exec_state::state::isolation::too_late;
+use exec_state::state::isolation::{expected_rules, too_late};
 use sql::StatementKind;
 use sql::statement::IsolationLevel;
 
@@ -41,9 +41,11 @@ impl Session {
         }
     }
 
-    /// The level that the client has asked for, in the transaction or by a setting, whether or not it is in effect.
-    pub(in crate::session) fn asked_isolation(&self) -> Option<IsolationLevel> {
-        self.isolation.or_else(|| self.shared.change_settings(|settings| settings.asked_isolation()))
+    /// The rules of the level that the client has asked for, in the transaction or by a setting, whether or not they
+    /// are in effect.
+    pub(in crate::session) fn asked_rules(&self) -> Option<txn::Rules> {
+        let asked = self.isolation.or_else(|| self.shared.change_settings(|it| it.asked_isolation()));
+        asked.map(expected_rules)
     }
 
     fn has_run_a_query(&self) -> bool {
@@ -117,7 +119,8 @@ impl Session {
     pub(in crate::session) fn note_shown_conflict(&self, error: &Error, asked: Option<IsolationLevel>) {
         self.node.counters.conflicts_shown.inc();
         if error.code() == sqlstate::SERIALIZATION_FAILURE {
-            self.node.note_shown_conflict(&self.shared, asked.or_else(|| self.asked_isolation()));
+            self.node
+                .note_shown_conflict(&self.shared, asked.map(expected_rules).or_else(|| self.asked_rules()));
         }
     }
 
@@ -127,7 +130,7 @@ impl Session {
         mut error: Error,
         conflict: Option<&txn::Error>,
     ) -> Error {
-        if self.shared.isolation() == IsolationLevel::Serializable || error.fields().is_raised {
+        if expected_rules(self.shared.isolation()).validates_reads || error.fields().is_raised {
             return error;
         }
         if let Some(deadlock @ txn::Error::Deadlock { .. }) = conflict {
