@@ -57,6 +57,11 @@ pub struct EffectsMark {
 }
 
 impl Effects {
+    /// Whether checks or triggers wait for the commit.
+    pub fn has_deferred(&self) -> bool {
+        !self.deferred.lock().is_empty()
+    }
+
     /// Notes the present state.
     pub fn mark(&self, undo: Undo) -> EffectsMark {
         let deferred = self.deferred.lock();

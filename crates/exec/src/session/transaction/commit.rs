@@ -14,7 +14,7 @@ use base::{Span, Timestamp};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec_operators::Cx;
-use exec_operators::dml::foreign_keys;
+use exec_operators::dml::{boxed, foreign_keys};
 use exec_state::api::Severity;
 use exec_state::conflict::serialization_failure;
 use exec_state::error::is_retryable;
@@ -27,6 +27,37 @@ use sql::Statement;
 
 use crate::session::run::cancellable;
 use crate::session::{Block, Session};
+
+/// What features leave for step 1, in the order in which it is done.
+#[derive(Clone, Copy)]
+enum Pending {
+    /// Constraints and triggers that were deferred.
+    DeferredChecks,
+    /// The rest of the rows of cursors WITH HOLD.
+    CursorsToHold,
+    /// ON COMMIT of temporary tables.
+    TemporaryTables,
+    /// The builds of online schema changes.
+    Builds,
+    /// Rows that are better written as a private load.
+    PrivateLoad,
+    /// The check that its table locks still stand (K6).
+    Barriers,
+    /// The lock of the catalog, for its schema changes.
+    Ddl,
+}
+
+impl Pending {
+    const ALL: [Pending; 7] = [
+        Pending::DeferredChecks,
+        Pending::CursorsToHold,
+        Pending::TemporaryTables,
+        Pending::Builds,
+        Pending::PrivateLoad,
+        Pending::Barriers,
+        Pending::Ddl,
+    ];
+}
 
 impl Session {
     /// Commits the current transaction, in a block or not. After an error the transaction is rolled back.
@@ -75,11 +106,11 @@ impl Session {
 
     /// One attempt. A transaction that has changed nothing needs no message.
     async fn commit_once(&mut self) -> Result<()> {
-        if self.has_pending_work() {
+        if Pending::ALL.into_iter().any(|work| self.has(work)) {
             Box::pin(self.finish_pending_work()).await?;
         }
         if self.must_check_row_locks() {
-            exec_operators::dml::boxed(self.check_row_locks()).await?;
+            boxed(self.check_row_locks()).await?;
         }
         if !self.waits_out_commits()
             && let Some(tx) = self.tx.take_if(|tx| tx.changes_nothing())
@@ -125,69 +156,73 @@ impl Session {
         Ok(())
     }
 
-    /// Whether [`Session::finish_pending_work`] has anything to do.
-    fn has_pending_work(&mut self) -> bool {
-        self.has_deferred()
-            || self.has_cursors_to_hold()
-            || self.shared.table_locks.may_have_barriers()
-            || self.tx.as_ref().is_some_and(Tx::has_ddl)
-            || self.tx.as_mut().is_some_and(PrivateLoad::is_worthwhile)
-            || self.shared.on_commit.load(Ordering::Relaxed)
+    /// Whether the transaction has left this work. Earlier work can leave more of a later kind.
+    fn has(&mut self, work: Pending) -> bool {
+        let Some(tx) = &mut self.tx else {
+            return matches!(work, Pending::CursorsToHold) && self.has_cursors_to_hold();
+        };
+        match work {
+            Pending::DeferredChecks => tx.effects.has_deferred(),
+            Pending::CursorsToHold => self.has_cursors_to_hold(),
+            // A transaction AS OF SYSTEM TIME has written and locked nothing.
+            _ if tx.is_as_of() => false,
+            Pending::TemporaryTables => self.shared.on_commit.load(Ordering::Relaxed),
+            Pending::Builds => self.has_online_changes(),
+            Pending::PrivateLoad => PrivateLoad::is_worthwhile(tx),
+            Pending::Barriers => !self.shared.table_locks.barriers().is_empty(),
+            Pending::Ddl => tx.has_ddl(),
+        }
     }
 
-    /// Deferred checks, cursors WITH HOLD, ON COMMIT of temporary tables, private loads, and the checks of barriers and DDL.
+    /// Step 1. No part of the commit has been sent yet, so a time limit may still stop it.
     async fn finish_pending_work(&mut self) -> Result<()> {
         if let Some(tx) = &mut self.tx {
             tx.txn.forget_pause();
         }
         self.next_snapshot().await?;
-        if self.has_deferred() {
-            // No part of the commit has been sent yet, so a time limit may still stop it.
-            let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
-            cancellable(&cancel, deadline, Box::pin(self.check_deferred(true))).await?;
-        }
-        self.hold_cursors().await?;
-        self.release_snapshot().await?;
-        // A transaction AS OF SYSTEM TIME has written nothing.
-        let present = self.tx.as_ref().is_some_and(|tx| !tx.is_as_of());
-        if present && self.shared.on_commit.load(Ordering::Relaxed) {
-            self.ddl_context(&Statement::Nothing(""), Arc::from([])).await?.on_commit().await?;
-        }
-        if present && self.has_online_changes() {
-            let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
-            cancellable(&cancel, deadline, exec_operators::dml::boxed(self.publish_builds())).await?;
-        }
-        let load = self.fill_private_load().await?;
-        if present && !self.shared.table_locks.barriers().is_empty() {
-            self.check_barriers().await?;
-        }
-        if let Some(tx) = self.tx.as_mut().filter(|tx| tx.has_ddl()) {
-            tx.note_changes_beside_rewrites(&self.shared)?;
-            self.lock_catalog().await?;
+        let cancel = self.shared.cancel.clone();
+        let mut load = None;
+        for work in Pending::ALL {
+            if matches!(work, Pending::TemporaryTables) {
+                self.release_snapshot().await?;
+            }
+            if !self.has(work) {
+                continue;
+            }
+            let deadline = self.statement_deadline();
+            match work {
+                Pending::DeferredChecks => {
+                    cancellable(&cancel, deadline, Box::pin(self.check_deferred(true))).await?;
+                }
+                Pending::CursorsToHold => self.hold_cursors().await?,
+                Pending::TemporaryTables => {
+                    self.ddl_context(&Statement::Nothing(""), Arc::from([])).await?.on_commit().await?;
+                }
+                Pending::Builds => cancellable(&cancel, deadline, boxed(self.publish_builds())).await?,
+                Pending::PrivateLoad => {
+                    // Like the commit that it stands for, a load is not subject to `statement_timeout`.
+                    let Some(tx) = &mut self.tx else { continue };
+                    load =
+                        cancellable(&cancel, None, PrivateLoad::fill(&self.node, &self.shared, tx)).await?;
+                }
+                Pending::Barriers => self.check_barriers().await?,
+                Pending::Ddl => {
+                    let Some(tx) = &mut self.tx else { continue };
+                    tx.note_changes_beside_rewrites(&self.shared)?;
+                    self.lock_catalog().await?;
+                }
+            }
         }
         if let (Some(load), Some(tx)) = (load, &mut self.tx) {
-            cancellable(&self.shared.cancel, None, load.publish(&self.node, &self.shared, tx)).await?;
+            cancellable(&cancel, None, load.publish(&self.node, &self.shared, tx)).await?;
         }
         Ok(())
     }
 
-    /// A load can be cancelled. Like the commit that it stands for, it is not subject to `statement_timeout`.
-    async fn fill_private_load(&mut self) -> Result<Option<PrivateLoad>> {
-        let Some(tx) = &mut self.tx else { return Ok(None) };
-        if !PrivateLoad::is_worthwhile(tx) {
-            return Ok(None);
-        }
-        cancellable(&self.shared.cancel, None, PrivateLoad::fill(&self.node, &self.shared, tx)).await
-    }
-
-    fn has_deferred(&self) -> bool {
-        self.tx.as_ref().is_some_and(|tx| !tx.effects.deferred.lock().is_empty())
-    }
-
     /// Checks constraints that were deferred.
     pub(in crate::session) async fn check_deferred(&mut self, at_commit: bool) -> Result<()> {
-        if self.has_online_changes() && self.has_deferred() {
-            exec_operators::dml::boxed(self.resume_locks()).await?;
+        if self.has_online_changes() && self.has(Pending::DeferredChecks) {
+            boxed(self.resume_locks()).await?;
         }
         let mut state = self.statement_state(Arc::from([]))?;
         let Some(tx) = &mut self.tx else { return Ok(()) };
