@@ -8,7 +8,7 @@ use catalog::access::Rights;
 use catalog::{DescriptorId, SessionCatalog, Snapshot, encoding};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_operators::{Calls, Cx, RoutineRunner, StatementState};
+use exec_operators::{Calls, Cx, RoutineRunner, StatementState, TxHandle};
 use exec_state::api::Startup;
 use exec_state::hot_rows::ReadLocking;
 use exec_state::node::Node;
@@ -45,7 +45,7 @@ pub struct BuildContext {
 /// Reads at one timestamp, and evaluates expressions.
 pub(super) struct View<'c> {
     node: &'c Arc<Node>,
-    tx: Tx,
+    tx: Option<Tx>,
     state: StatementState,
 }
 
@@ -126,7 +126,7 @@ impl BuildContext {
         );
         let (session, calls) = (Arc::new(session), Calls::new(self.runner, 0));
         let state = StatementState::new(Arc::from([]), session, self.memory.clone(), calls, fast.work_mem);
-        Ok(View { node: &self.node, tx, state })
+        Ok(View { node: &self.node, tx: Some(tx), state })
     }
 }
 
@@ -138,20 +138,21 @@ impl Drop for BuildContext {
 
 impl View<'_> {
     pub fn cx(&mut self) -> Cx<'_> {
-        Cx::new(&mut self.tx, &mut self.state, self.node)
+        let tx = TxHandle::alone(&mut self.tx).expect("a view has a transaction");
+        Cx::new(tx, &mut self.state, self.node)
     }
 
     /// The result of an evaluation, unless a function has needed the transaction of the statement (S8).
     pub fn checked<T>(&self, result: Result<T>) -> Result<T> {
         let session = &self.state.session;
         session.shared.notices.lock().clear();
-        let has_written = !self.tx.effects.notifications.is_empty()
+        let has_written = self.tx.iter().any(|tx| !tx.effects.notifications.is_empty())
             || !session.notifications.lock().is_empty()
             || result.as_ref().is_err_and(|error| error.code() == sqlstate::READ_ONLY_SQL_TRANSACTION);
         if result.as_ref().is_err_and(|error| MISSING_IN_JOB.contains(&error.code())) {
             return Err(super::needs_session());
         }
-        match has_written || self.tx.has_used_a_table() {
+        match has_written || self.tx.iter().any(Tx::has_used_a_table) {
             true => Err(super::needs_blocking("It calls a function that reads or writes tables.")),
             false => result,
         }

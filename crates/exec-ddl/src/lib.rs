@@ -77,7 +77,7 @@ use catalog::access::Rights;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_operators::{Cx, StatementState};
+use exec_operators::{Cx, StatementState, TxHandle};
 use exec_state::api::Severity;
 use exec_state::node::Node;
 use exec_state::state::{SessionShared, StatementSession, Tx};
@@ -93,7 +93,7 @@ pub use online::{OnlineIf, also_scanned, moves_sequence, online_if};
 pub struct Ddl<'s> {
     pub node: &'s Arc<Node>,
     pub shared: &'s Arc<SessionShared>,
-    pub tx: &'s mut Tx,
+    pub tx: TxHandle<'s>,
     pub state: StatementState,
     /// The tables whose rows the statement has truncated or dropped.
     pub destroyed: Vec<DescriptorId>,
@@ -222,7 +222,7 @@ impl Ddl<'_> {
 
     /// The context for reading and writing rows.
     pub(crate) fn cx(&mut self) -> Cx<'_> {
-        Cx::new(&mut *self.tx, &mut self.state, self.node)
+        Cx::new(self.tx.reborrow(), &mut self.state, self.node)
     }
 
     pub(crate) fn catalog(&self) -> &Snapshot {

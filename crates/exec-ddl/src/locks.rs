@@ -328,9 +328,9 @@ impl Ddl<'_> {
             return Ok(());
         }
         if self.tx.effects.online.draft.is_some() && self.tx.effects.online.may_suspend {
-            self.shared.table_locks.announce(&exec_builds::split_locks(self.node, self.tx, &mut locks));
+            self.shared.table_locks.announce(&exec_builds::split_locks(self.node, &mut self.tx, &mut locks));
         } else if self.tx.effects.online.may_suspend_later
-            && super::commutes(statement, self.tx) == super::Commutes::Always
+            && super::commutes(statement, &self.tx) == super::Commutes::Always
         {
             self.shared.table_locks.announce(&exec_builds::locks_against_writers(self.node, &locks));
         } else {

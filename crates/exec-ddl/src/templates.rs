@@ -53,7 +53,7 @@ impl Ddl<'_> {
         self.refuse_other_sessions(template, "source database", false).await?;
         let copy = DatabaseCopy::begin(self.node, self.tx.catalog.clone(), template, name, owner).await?;
         self.copy_rows(&copy).await?;
-        for warning in copy.publish(self.node, self.tx).await? {
+        for warning in copy.publish(self.node, &mut self.tx).await? {
             self.shared.notice(Severity::Warning, warning);
         }
         Ok(())

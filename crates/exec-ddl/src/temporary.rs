@@ -58,7 +58,7 @@ impl Ddl<'_> {
     /// DISCARD TEMP.
     pub fn discard_temporary(&mut self) -> Result<()> {
         match self.shared.temporary() {
-            Some(schema) => exec_state::temporary::remove_content(self.tx, schema),
+            Some(schema) => exec_state::temporary::remove_content(&mut self.tx, schema),
             None => Ok(()),
         }
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use catalog::{CheckKind, DescriptorId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_operators::{Calls, StatementState};
+use exec_operators::{Calls, StatementState, TxHandle};
 use exec_state::error::from_txn;
 use exec_state::state::{ReadsAt, Tx};
 
@@ -68,32 +68,33 @@ impl Ddl<'_> {
             return Ok(false);
         }
         let read_ts = self.tx.read_ts();
-        let mut past =
-            Tx::begin(&self.node.catalog, &self.state.memory, None, ReadsAt::AsOf(read_ts)).await?;
+        let past = Tx::begin(&self.node.catalog, &self.state.memory, None, ReadsAt::AsOf(read_ts)).await?;
         let is_committed = past.catalog.table_by_id(table.id).is_some_and(|old| {
             old.checks.iter().any(|it| it.oid == oid) || old.foreign_keys.iter().any(|it| it.oid == oid)
         });
         if !is_committed {
             return Ok(false);
         }
-        match self.check_in(&mut past, table, name).await {
+        match self.check_in(past, table, name).await {
             Err(error) if error.code().starts_with(VIOLATION) => {
                 // The row may have been repaired before this statement, through a node whose clock is ahead.
                 let clock = self.node.coordinator.clock();
                 tokio::time::sleep(clock.max_offset()).await;
                 let later = ReadsAt::AsOf(clock.wait_now().await.map_err(|error| from_txn(&error.into()))?);
-                let mut past = Tx::begin(&self.node.catalog, &self.state.memory, None, later).await?;
-                self.check_in(&mut past, table, name).await.map(|()| true)
+                let past = Tx::begin(&self.node.catalog, &self.state.memory, None, later).await?;
+                self.check_in(past, table, name).await.map(|()| true)
             }
             checked => checked.map(|()| true),
         }
     }
 
     /// Checks the rows that another transaction sees.
-    async fn check_in(&mut self, tx: &mut Tx, table: &Arc<TableDescriptor>, name: &str) -> Result<()> {
+    async fn check_in(&mut self, tx: Tx, table: &Arc<TableDescriptor>, name: &str) -> Result<()> {
         let StatementState { params, session, memory, calls, work_mem, .. } = &self.state;
         let calls = Calls::new(calls.runner, calls.depth);
         let state = StatementState::new(params.clone(), session.clone(), memory.clone(), calls, *work_mem);
+        let mut slot = Some(tx);
+        let tx = TxHandle::alone(&mut slot)?;
         let mut ddl =
             Ddl { node: self.node, shared: self.shared, tx, state, destroyed: Vec::new(), _recording: None };
         ddl.check_constraint(table, name).await

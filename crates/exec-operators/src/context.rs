@@ -178,8 +178,8 @@ pub struct Cx<'e> {
 }
 
 impl<'e> Cx<'e> {
-    pub fn new(tx: impl Into<TxHandle<'e>>, state: &'e mut StatementState, node: &'e Arc<Node>) -> Cx<'e> {
-        Cx { tx: tx.into(), state, node }
+    pub fn new(tx: TxHandle<'e>, state: &'e mut StatementState, node: &'e Arc<Node>) -> Cx<'e> {
+        Cx { tx, state, node }
     }
 
     /// The context for evaluating expressions.

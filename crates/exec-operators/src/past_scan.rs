@@ -6,7 +6,7 @@ use base::Timestamp;
 use exec_state::state::{ReadsAt, StatementSession, Tx};
 use sql::plan::Query;
 
-use super::{Calls, Cx, Next, Operator, Running, StatementState};
+use super::{Calls, Cx, Next, Operator, Running, StatementState, TxHandle};
 
 /// A query that is bound with the catalog of a time in the past.
 pub struct PastQuery {
@@ -44,7 +44,7 @@ impl Operator for PastScan {
                 let moment = ReadsAt::AsOf(self.read_ts);
                 self.tx = Some(Tx::begin(&cx.node.catalog, &cx.state.memory, None, moment).await?);
             }
-            let Some(tx) = &mut self.tx else { return Ok(None) };
+            let tx = TxHandle::alone(&mut self.tx)?;
             self.running.next(&mut Cx::new(tx, &mut self.state, cx.node)).await
         })
     }

@@ -8,7 +8,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use catalog::{DescriptorId, RoutineDescriptor};
-use datum::{Datum, Result};
+use datum::{Datum, Error, Result};
 use exec_state::state::{StatementSession, TriggerData, Tx};
 use parking_lot::Mutex;
 use proto::BoxFuture;
@@ -79,51 +79,56 @@ impl Calls {
     }
 }
 
-/// The transaction as operators have it. Only routines get the cursors.
+/// The transaction as operators have it. A routine takes it and the cursors for the time of its call.
 pub struct TxHandle<'e> {
-    tx: &'e mut Tx,
+    /// It is empty only while a routine runs, and that has borrowed the handle.
+    slot: &'e mut Option<Tx>,
     /// The session's cursors. Without them, the cursors that a routine opens end with the statement. The mutex is never
     /// locked: it makes the handle `Sync`.
     portals: Mutex<Option<&'e mut Opaque>>,
 }
 
-impl<'e> From<&'e mut Tx> for TxHandle<'e> {
-    fn from(tx: &'e mut Tx) -> TxHandle<'e> {
-        TxHandle { tx, portals: Mutex::new(None) }
-    }
-}
-
 impl<'e> TxHandle<'e> {
     /// The transaction of a session, if it has one, with its cursors.
-    pub fn of(tx: &'e mut Option<Tx>, portals: &'e mut Opaque) -> Option<TxHandle<'e>> {
-        Some(TxHandle { tx: tx.as_mut()?, portals: Mutex::new(Some(portals)) })
+    pub fn of(slot: &'e mut Option<Tx>, portals: &'e mut Opaque) -> Option<TxHandle<'e>> {
+        slot.is_some().then(|| TxHandle { slot, portals: Mutex::new(Some(portals)) })
+    }
+
+    /// A transaction without cursors.
+    pub fn alone(slot: &'e mut Option<Tx>) -> Result<TxHandle<'e>> {
+        match slot {
+            Some(_) => Ok(TxHandle { slot, portals: Mutex::new(None) }),
+            None => Err(Error::internal("a statement runs without a transaction")),
+        }
     }
 
     pub fn reborrow(&mut self) -> TxHandle<'_> {
-        TxHandle { tx: self.tx, portals: Mutex::new(self.portals.get_mut().as_deref_mut()) }
+        TxHandle { slot: self.slot, portals: Mutex::new(self.portals.get_mut().as_deref_mut()) }
     }
 
     /// The whole transaction.
     pub fn tx(&mut self) -> &mut Tx {
-        self.tx
+        self
     }
 
-    /// The session's cursors, if the handle has them.
-    pub fn portals(&mut self) -> Option<&mut Opaque> {
-        self.portals.get_mut().as_deref_mut()
+    /// The places of the transaction and of the cursors. The caller must put back what it takes.
+    pub fn lend(&mut self) -> (&mut Option<Tx>, Option<&mut Opaque>) {
+        (self.slot, self.portals.get_mut().as_deref_mut())
     }
 }
+
+const IS_BACK: &str = "a routine gives the transaction back";
 
 impl Deref for TxHandle<'_> {
     type Target = Tx;
 
     fn deref(&self) -> &Tx {
-        self.tx
+        self.slot.as_ref().expect(IS_BACK)
     }
 }
 
 impl DerefMut for TxHandle<'_> {
     fn deref_mut(&mut self) -> &mut Tx {
-        self.tx
+        self.slot.as_mut().expect(IS_BACK)
     }
 }

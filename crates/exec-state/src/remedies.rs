@@ -4,8 +4,8 @@
 //! |---|---|---|
 //! | single row: the leaseholder runs the statement | before a conflict | [`Situation::sends_single_row`] |
 //! | counters: the commit applies the increment | before | [`Situation::defers_counters`] |
-//! | the queue: readers that will write take turns | before | [`Situation::guard`], then [`for_read`] |
-//! | hot rows: a read locks its rows | before | [`Situation::guard`], then [`for_read`] |
+//! | the queue: readers that will write take turns | before | [`Situation::read_locking`], then [`for_read`] |
+//! | hot rows: a read locks its rows | before | [`Situation::read_locking`], then [`for_read`] |
 //! | restart: one statement runs again | after | [`restarts_statement`] |
 //! | replay: the transaction runs again | after | [`Situation::replays_again`] |
 //! | escalation: a scan locks its table | before or after | [`Situation::locks_before_scan`], [`Situation::escalates`] |
@@ -31,8 +31,8 @@ pub struct Situation {
     pub isolation: txn::Isolation,
     /// The statement is the whole transaction.
     pub is_autocommit: bool,
-    /// The statement runs in a routine that another statement has called.
-    pub is_nested: bool,
+    /// If the statement runs in a routine: the choice for the statement that has called it.
+    pub caller: Option<ReadLocking>,
     /// The session's settings allow replays of transaction blocks.
     pub wants_replay: bool,
     /// The transaction has done something that cannot be replayed.
@@ -79,6 +79,8 @@ impl Situation {
             || !self.isolation.rules().validates_reads
         {
             ReadLocking::Nothing
+        } else if let Some(of_caller) = self.caller {
+            of_caller
         } else if self.replays >= PESSIMISTIC_AFTER {
             ReadLocking::All
         } else if self.is_autocommit {
@@ -90,7 +92,7 @@ impl Situation {
 
     /// Whether a writing statement locks large tables before it scans them, because a conflict would go to the client.
     pub fn locks_before_scan(self) -> bool {
-        !self.is_nested && (self.is_replay_barred || (!self.wants_replay && !self.is_autocommit))
+        self.caller.is_none() && (self.is_replay_barred || (!self.wants_replay && !self.is_autocommit))
     }
 
     /// After a conflict in a table that a writing statement has scanned: whether the next attempt locks the table.

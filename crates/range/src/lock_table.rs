@@ -257,7 +257,7 @@ impl LockTable {
             return Ok(true);
         }
         let queue = inner.queues.entry(key.clone()).or_default();
-        if queue.conflicting_holders(txn.id, strength).next().is_some() || queue.is_behind(txn, strength) {
+        if !queue.is_free_for(txn, strength) {
             return Ok(false);
         }
         let passed =

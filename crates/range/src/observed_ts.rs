@@ -125,6 +125,7 @@ mod tests {
     #[test]
     fn joined_moves_hide_no_commit() {
         let (observed, rng, mut all) = (observed(), Rng::new(1), Vec::new());
+        let mut most_moves = 0;
         for step in 0..3_000 {
             let (from, length_max) = (3 * step + rng.below(50), if step % 500 == 0 { 400 } else { 2 });
             let to = from + 1 + rng.below(length_max);
@@ -133,7 +134,8 @@ mod tests {
             let reading = 1 + rng.below(to);
             let bound = newer_above(&observed, reading);
             assert!(all.iter().all(|(from, to)| *from > reading || ts(*to) <= bound), "step {step}");
-            assert!(observed.moves.lock().len() <= MOVES_MAX);
+            most_moves = most_moves.max(observed.moves.lock().len());
         }
+        assert_eq!(most_moves, MOVES_MAX);
     }
 }

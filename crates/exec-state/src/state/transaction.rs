@@ -151,12 +151,6 @@ impl Tx {
         Some(Tx::new(txn, catalog, stored))
     }
 
-    /// A transaction that is never used: it takes the place of this one while that is lent to a routine.
-    pub fn vacant(&self) -> Result<Tx> {
-        let txn = self.stored.coordinator().begin(TxnOptions::default())?;
-        Ok(Tx::new(txn, self.catalog.clone(), &self.stored))
-    }
-
     /// A transaction that reads at exactly this timestamp, with this catalog.
     pub async fn detached(stored: &Arc<StoredCatalog>, at: Timestamp, catalog: Arc<Snapshot>) -> Result<Tx> {
         let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };

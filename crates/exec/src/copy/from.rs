@@ -106,7 +106,6 @@ impl Session {
         let last = data.is_none();
         let memory = self.memory.clone();
         let work = async {
-            let (tx, node) = self.parts()?;
             if let Some(data) = &data {
                 copy.progress.add(CopyCounts { bytes: data.len() as u64, ..CopyCounts::default() });
                 match copy.encoding.filter(|_| copy.copy.options.format != CopyFormat::Binary) {
@@ -114,7 +113,7 @@ impl Session {
                     Some(encoding) => copy.reader.push(encoding.decode(data)?.as_bytes())?,
                 }
             }
-            let mut cx = Cx::new(&mut *tx, &mut copy.state, node);
+            let mut cx = self.cx(&mut copy.state)?;
             let session = cx.session().clone();
             if let Some(operation) = triggered(&copy.copy, &cx) {
                 boxed(operation.before_statement(&mut cx)).await?;
@@ -140,7 +139,7 @@ impl Session {
                     skipped.skip(error, copy.row.len(), &copy.names, &copy.reader, &cx)?;
                     let has_many_notices = session.shared.notices.lock().should_spill();
                     if has_many_notices {
-                        Box::pin(session.shared.spill_notices(node, &memory)).await?;
+                        Box::pin(session.shared.spill_notices(cx.node, &memory)).await?;
                     }
                     continue;
                 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datum::charset::Encoding;
 use datum::{Datum, FormatSettings, Result, Type};
-use exec_operators::{Cx, Running};
+use exec_operators::Running;
 use exec_state::api::{Sink as _, flush_if_full};
 use exec_state::copy_progress::{CopyCounts, CopyKind, CopyProgress};
 use exec_state::error::client_gone;
@@ -62,7 +62,7 @@ impl Session {
         let mut count = 0;
         let mut unsent_rows = 0;
         loop {
-            let mut cx = Cx::new(&mut *tx, &mut state, node);
+            let mut cx = self.cx(&mut state)?;
             let Some(batch) = running.next(&mut cx).await? else { break };
             for row in batch.rows() {
                 if binary {

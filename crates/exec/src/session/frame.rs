@@ -13,7 +13,7 @@ use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
 use datum::volatility::Volatility;
 use datum::{Batch, Datum, Error, Result, Type};
-use exec_operators::{Cx, StatementState, TxHandle, batch_bytes};
+use exec_operators::{StatementState, TxHandle, batch_bytes};
 use exec_state::api::{Completion, Field, Severity};
 use exec_state::error::{is_retryable, out_of_memory};
 use exec_state::kv::{CheckScope, SuspendedScope};
@@ -401,9 +401,7 @@ impl<'a> Frame<'a> {
             self.session.parts()?.0.settle_checks().await?;
         }
         self.begin_statement()?;
-        let session = &mut *self.session;
-        let tx = TxHandle::of(&mut session.tx, &mut session.portals).ok_or_else(no_transaction)?;
-        let mut cx = Cx::new(tx, state, &session.node);
+        let mut cx = self.session.cx(state)?;
         let result = cx.resume(operation, |cx| expr.eval(&[], &EvalContext { params, ..cx.eval() })).await;
         self.followed(result).await
     }

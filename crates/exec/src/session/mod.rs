@@ -131,8 +131,8 @@ pub struct Session {
     outstanding: Option<statements::jobs::Outstanding>,
     /// The routine that it is running.
     nesting: nested::Nesting,
-    /// It runs routines for a statement of the client's session.
-    is_nested: bool,
+    /// Set if it runs routines for a statement of the client's session.
+    caller: Option<nested::Caller>,
     /// FORCE ROW LEVEL SECURITY does not apply to its own statements.
     is_unforced: bool,
 }
@@ -242,7 +242,7 @@ impl Session {
             reported: (0, Vec::new()),
             outstanding: None,
             nesting: Default::default(),
-            is_nested: false,
+            caller: None,
             is_unforced: false,
         }
     }
@@ -845,7 +845,7 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        if self.is_nested {
+        if self.is_nested() {
             return;
         }
         self.audit_transaction(None, false);

@@ -3,15 +3,15 @@
 //! A routine can run any statement, so it needs a [`Session`]. But the statement that calls it has borrowed the
 //! client's session. So that statement makes a nested session, and lends it the transaction and the cursors for each
 //! call. Settings, sequence values, notices and locks are in [`SessionShared`](exec_state::state::SessionShared),
-//! which both have.
+//! which both have. docs/internals/decisions/0041 says why a function does not run in the client's session.
 
 use std::sync::Arc;
 
 use base::map::HashMap;
 use datum::{Error, Result};
-use exec_operators::{Calls, Cx, TxHandle};
+use exec_operators::{Calls, Cx, StatementState, TxHandle};
 use exec_state::hot_rows::ReadLocking;
-use exec_state::state::TransitionTable;
+use exec_state::state::{TransitionTable, Tx};
 
 use super::portal::Portal;
 use super::{Block, Session};
@@ -33,14 +33,21 @@ pub(super) struct Nesting {
     pub semantics: datum::semantics::Semantics,
 }
 
+/// What a nested session knows of the statement for which it runs routines.
+#[derive(Clone, Copy)]
+pub(super) struct Caller {
+    /// The client's session logs and replays the statement, so it decides which rows are locked.
+    pub read_locking: ReadLocking,
+}
+
 /// A nested session that has the transaction. Dropping it gives the transaction back, also if the statement is
-/// cancelled. Between calls the session has a transaction that is never used.
+/// cancelled.
 pub(crate) struct NestedSession<'a> {
-    from: TxHandle<'a>,
-    to: &'a mut Session,
+    session: &'a mut Session,
+    tx: &'a mut Option<Tx>,
+    portals: Option<&'a mut HashMap<String, Portal>>,
     wrote: &'a mut bool,
-    writes_before: u64,
-    catalog_before: u64,
+    changes_before: (u64, u64),
 }
 
 impl<'a> NestedSession<'a> {
@@ -48,60 +55,70 @@ impl<'a> NestedSession<'a> {
     pub fn enter(cx: &'a mut Cx<'_>) -> Result<NestedSession<'a>> {
         let session = match cx.state.calls.session.get_mut().take() {
             Some(session) => session,
-            None => Box::new(new_session(cx)?),
+            None => Box::new(new_session(cx)),
         };
         // They come before those of the routine.
         cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
         let Calls { wrote, session: slot, .. } = &mut cx.state.calls;
-        let Some(to) = slot.get_mut().insert(session).downcast_mut::<Session>() else {
+        let Some(session) = slot.get_mut().insert(session).downcast_mut::<Session>() else {
             return Err(Error::internal("the nested session of a statement has another type"));
         };
-        let (writes_before, catalog_before) = (cx.tx.writes.count, cx.tx.catalog.local);
-        let mut nested = NestedSession { from: cx.tx.reborrow(), to, wrote, writes_before, catalog_before };
-        nested.swap();
-        Ok(nested)
+        let changes_before = changes_of(&cx.tx);
+        let (tx, portals) = cx.tx.lend();
+        let mut portals = portals.and_then(|portals| portals.downcast_mut::<HashMap<String, Portal>>());
+        session.tx = tx.take();
+        if let Some(portals) = &mut portals {
+            session.portals = std::mem::take(portals);
+        }
+        Ok(NestedSession { session, tx, portals, wrote, changes_before })
     }
 
     pub fn session(&mut self) -> &mut Session {
-        self.to
-    }
-
-    fn swap(&mut self) {
-        if let Some(tx) = &mut self.to.tx {
-            std::mem::swap(self.from.tx(), tx);
-        }
-        if let Some(portals) = self.from.portals() {
-            let portals = portals.downcast_mut::<HashMap<String, Portal>>();
-            std::mem::swap(portals.expect("a session passes only its own portals"), &mut self.to.portals);
-        }
+        self.session
     }
 }
 
 impl Drop for NestedSession<'_> {
     fn drop(&mut self) {
-        self.swap();
-        *self.wrote |= self.from.writes.count != self.writes_before
-            || self.from.tx().catalog.local != self.catalog_before;
+        *self.tx = self.session.tx.take();
+        if let Some(portals) = &mut self.portals {
+            **portals = std::mem::take(&mut self.session.portals);
+        }
+        *self.wrote |= self.tx.as_ref().map(changes_of) != Some(self.changes_before);
     }
 }
 
-fn new_session(cx: &mut Cx<'_>) -> Result<Session> {
-    let (outer, calls, tx) = (&cx.state.session, &cx.state.calls, &*cx.tx.tx());
-    let vacant = tx.vacant()?;
+/// The counts of a transaction's writes, and of its changes of the catalog.
+fn changes_of(tx: &Tx) -> (u64, u64) {
+    (tx.writes.count, tx.catalog.local)
+}
+
+fn new_session(cx: &Cx<'_>) -> Session {
+    let outer = &cx.state.session;
     let mut session = Session::new(cx.node.clone(), outer.shared.clone(), cx.state.memory.clone());
-    session.is_nested = true;
-    session.nesting.depth = calls.depth;
-    (session.block, session.tx) = (Block::Explicit, Some(vacant));
+    session.caller = Some(Caller { read_locking: outer.read_locking });
+    session.nesting.depth = cx.state.calls.depth;
+    session.block = Block::Explicit;
     session.began = outer.transaction_ts;
-    session.read_at = tx.is_as_of().then(|| tx.read_ts());
+    session.read_at = cx.tx.is_as_of().then(|| cx.tx.read_ts());
     session.recorded = outer.recorded.nested();
-    // Only what `Situation::read_locking` reads: the client's session logs and replays the statement.
-    session.log.wanted = !matches!(outer.read_locking, ReadLocking::Nothing);
-    session.log.runs = if matches!(outer.read_locking, ReadLocking::All) { u32::MAX } else { 0 };
-    Ok(session)
+    session.log.wanted = outer.read_locking != ReadLocking::Nothing;
+    session
 }
 
 impl Session {
+    /// Whether it runs routines for a statement of the client's session. Then it must not end the transaction.
+    pub(super) fn is_nested(&self) -> bool {
+        self.caller.is_some()
+    }
+
+    /// The context in which operators run a statement of the current transaction.
+    pub(crate) fn cx<'a>(&'a mut self, state: &'a mut StatementState) -> Result<Cx<'a>> {
+        let tx = TxHandle::of(&mut self.tx, &mut self.portals);
+        let tx = tx.ok_or_else(|| Error::internal("a statement runs without a transaction"))?;
+        Ok(Cx::new(tx, state, &self.node))
+    }
+
     /// Whether more statements can follow in the transaction: after BEGIN, and in a routine.
     pub(super) fn is_in_block(&self) -> bool {
         self.block == Block::Explicit || self.nesting.depth > 0

@@ -22,7 +22,7 @@ impl Session {
             prepared.memory.get_or_init(|| memory);
         }
         // What a routine prepares ends with the statement that has called it.
-        if !name.is_empty() && !self.is_nested {
+        if !name.is_empty() && !self.is_nested() {
             let bound = prepared.last_bound();
             let listed = Arc::new(ListedStatement::new(PreparedStatement {
                 name: name.to_owned(),
@@ -49,7 +49,7 @@ impl Session {
 
     pub(super) fn close_all_statements(&mut self) {
         self.statements.clear();
-        if !self.is_nested {
+        if !self.is_nested() {
             self.shared.prepared.lock().clear();
         }
     }

@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 use catalog::access::Privileges;
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use datum::{Datum, Error, Result, Type};
-use exec_operators::Cx;
 use exec_operators::dml::replica::{self, ReplicaChanges, RowKey};
 use exec_state::copy_progress::{CopyKind, CopyProgress};
 use exec_state::error::corrupt;
@@ -155,14 +154,12 @@ impl ReplicaSession {
                     rights.require(table.id, Privileges::SELECT)?;
                 }
             }
-            let (tx, node) = session.parts()?;
+            let (tx, _) = session.parts()?;
             tx.add_table_reads(&privileges::role_reads(&rights));
             tx.statements += 1;
-            let inserted = {
-                let mut cx = Cx::new(&mut *tx, &mut state, node);
-                replica::write(copy_of(&bound)?, changes, &mut cx).await?
-            };
-            tx.effects.notifications.append(&mut state.session.notifications.lock());
+            let mut cx = session.cx(&mut state)?;
+            let inserted = replica::write(copy_of(&bound)?, changes, &mut cx).await?;
+            cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
             session.flush_notices(&mut NullSink).await;
             Ok(inserted)
         })

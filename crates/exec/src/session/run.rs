@@ -17,7 +17,7 @@ use catalog::layout::TABLE_PREFIX;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use exec_operators::dml::boxed;
-use exec_operators::{Calls, Cx, Running, StatementState, TxHandle};
+use exec_operators::{Calls, Running, StatementState, TxHandle};
 use exec_state::api::{Completion, Format, Sink};
 use exec_state::cancel::CancelHandle;
 use exec_state::error::{client_gone, is_retryable};
@@ -435,9 +435,7 @@ impl Session {
             return Ok(None);
         }
         // A statement that writes runs to its end; its rows wait in the portal.
-        let tx = TxHandle::of(&mut self.tx, &mut self.portals);
-        let tx = tx.ok_or_else(|| Error::internal("a query runs without a transaction"))?;
-        let mut cx = Cx::new(tx, &mut state, &self.node);
+        let mut cx = self.cx(&mut state)?;
         let (rows, memory) = run_to_end(&mut running, &mut cx).await?;
         cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
         if bound.fields.is_none() {

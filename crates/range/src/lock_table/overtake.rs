@@ -11,10 +11,12 @@ use super::{LockTable, QueuePlace};
 impl LockTable {
     /// Grants the lock of a waiter if a new request would get it by now.
     pub(super) fn pass_long_waiters(&self, place: &QueuePlace) {
-        let is_free = self.inner.lock().queues.get(&place.key).is_some_and(|queue| {
-            queue.conflicting_holders(place.txn.id, place.strength).next().is_none()
-                && !queue.is_behind(&place.txn, place.strength)
-        });
+        let is_free = self
+            .inner
+            .lock()
+            .queues
+            .get(&place.key)
+            .is_some_and(|it| it.is_free_for(&place.txn, place.strength));
         if is_free {
             self.overtake(place);
         }

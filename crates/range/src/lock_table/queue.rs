@@ -123,9 +123,14 @@ impl Queue {
         start..self.waiters.partition_point(|waiter| order(waiter).is_le())
     }
 
+    /// Whether a request gets its lock at once.
+    pub fn is_free_for(&self, txn: &TxnRef, strength: LockStrength) -> bool {
+        self.conflicting_holders(txn.id, strength).next().is_none() && !self.is_behind(txn, strength)
+    }
+
     /// Whether an older waiter wants a conflicting lock. An upgrade does not queue behind waiters, which may be waiting
     /// for its transaction.
-    pub fn is_behind(&self, txn: &TxnRef, strength: LockStrength) -> bool {
+    fn is_behind(&self, txn: &TxnRef, strength: LockStrength) -> bool {
         let mut older = self.waiters.range(..self.waits_of(txn).start);
         older.any(|waiter| conflicts(waiter.strength, strength) && !self.may_be_passed(waiter))
             && self.held_by(txn.id).is_none()

@@ -137,7 +137,7 @@ impl Session {
         // that commits second is replayed.
         let may_repeat = self.log.wanted
             && self.log.barred.is_none()
-            && !self.is_nested
+            && !self.is_nested()
             && exec_builds::is_available(&self.node)
             && exec_builds::large_rows(&self.shared).is_some();
         let shared_build = match statement {

@@ -32,14 +32,19 @@ impl Session {
         }
     }
 
-    /// Before a statement runs: adds its guards (K5), and takes the weak locks that it lacks, as a cached plan of a
-    /// routine does (K15). Returns 40001 if its tables change during a wait: the retry keeps the locks.
-    ///
-    /// From here on the transaction depends on the statement's descriptors, so its plan stays valid if the snapshot moves.
-    pub(in crate::session) async fn lock_weakly_to_run(&mut self, bound: &Bound) -> Result<()> {
-        if let Some(noted) = self.begin_weak_locks(bound, true) {
-            Box::pin(self.finish_as_bound(bound, noted)).await?;
+    /// Adds the guards of a statement (K5), and takes the weak locks that it lacks, as a cached plan of a routine does
+    /// (K15). Returns 40001 if its tables change during a wait: the retry keeps the locks.
+    pub(in crate::session) async fn guard_tables(&mut self, bound: &Bound) -> Result<()> {
+        match self.begin_weak_locks(bound, true) {
+            None => Ok(()),
+            Some(noted) => Box::pin(self.finish_as_bound(bound, noted)).await,
         }
+    }
+
+    /// The same before a statement runs in the transaction. From here on the commit validates the statement's
+    /// descriptors, so its plan stays valid if the snapshot moves.
+    pub(in crate::session) async fn lock_weakly_to_run(&mut self, bound: &Bound) -> Result<()> {
+        self.guard_tables(bound).await?;
         self.add_reads_of(bound);
         if self.tx.as_ref().is_some_and(|tx| {
             tx.effects.online.is_open() || self.shared.table_locks.has_suspendable() && !tx.is_as_of()
@@ -83,7 +88,7 @@ impl Session {
 
     fn begin_weak_locks(&mut self, bound: &Bound, runs: bool) -> Option<Noted> {
         let tx = self.tx.as_mut().filter(|tx| !tx.is_as_of() && self.block != Block::Failed)?;
-        if !self.is_nested {
+        if !self.is_nested() {
             tx.table_locks.is_last_statement = self.autocommit && self.log.barred.is_none();
         }
         let owner = self.shared.table_locks.owner();
@@ -157,9 +162,9 @@ impl Session {
         if self.shared.is_read_only() && rules.snapshot != txn::SnapshotRule::PerStatement {
             return true;
         }
-        let is_last = if self.is_nested && !rules.validates_reads {
+        let is_last = if self.is_nested() && !rules.validates_reads {
             self.tx.as_ref().is_some_and(|tx| tx.table_locks.is_last_statement)
-        } else if self.is_nested {
+        } else if self.is_nested() {
             // The client's statement is one that guards none of its reads.
             !self.log.wanted
         } else if self.shared.cancel.is_running() {

@@ -142,7 +142,7 @@ impl Session {
     pub(in crate::session) fn audit_in_routine(&mut self, prepared: &Prepared, error: Option<&Error>) {
         if self.shared.is_audited() {
             self.audit_statement(&self.audit_settings(), prepared, error);
-            if self.is_nested
+            if self.is_nested()
                 && let Some(class) = self.trail.change.take()
             {
                 // The client's session ends the transaction.
@@ -188,7 +188,7 @@ impl Session {
         if self.trail.copy.is_some() {
             self.audit_copy(Some(&Error::new(sqlstate::QUERY_CANCELED, "the data has not ended")));
         }
-        if self.shared.is_audited() && !self.is_nested {
+        if self.shared.is_audited() && !self.is_nested() {
             self.trail.change = self.trail.change.or(self.shared.nested_change.lock().take());
         }
         let Some(class) = self.trail.change else { return };

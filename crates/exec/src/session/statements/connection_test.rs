@@ -18,7 +18,7 @@ impl Session {
         self.tx.is_none()
             && self.node.env.topology().has_far_nodes()
             && self.block != Block::Failed
-            && !self.is_nested
+            && !self.is_nested()
             && prepared.parsed.as_ref().is_some_and(sql::Parsed::is_connection_test)
     }
 

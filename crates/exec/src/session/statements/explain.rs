@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use datum::{Batch, Error, FormatSettings, Result};
+use exec_operators::Running;
 use exec_operators::dml::commutative::Way;
 use exec_operators::explain::render;
-use exec_operators::{Cx, Running};
 use sql::Statement;
 use sql::explain::ReadCounts;
 use sql::plan::Query;
@@ -68,9 +68,9 @@ impl Session {
             _ if explain.extras.is_generic => query,
             _ => self.plan_for(query, &Default::default(), &state)?,
         };
-        let way = match self.tx.as_mut().filter(|_| !explain.extras.is_generic) {
-            Some(tx) => Way::of(&query, &Cx::new(tx, &mut state, &self.node))?,
-            None => None,
+        let way = match self.tx.is_some() && !explain.extras.is_generic {
+            true => Way::of(&query, &self.cx(&mut state)?)?,
+            false => None,
         };
         if !explain.analyze {
             return render(explain, &query, None, way, None);
@@ -92,8 +92,7 @@ impl Session {
         let clock = self.node.env.clock().clone();
         let before = clock.monotonic();
         let mut running = Running::new(query.clone());
-        let Some(tx) = &mut self.tx else { return Err(Error::internal("EXPLAIN without a transaction")) };
-        let mut cx = Cx::new(tx, &mut state, &self.node);
+        let mut cx = self.cx(&mut state)?;
         let deferred = cx.tx.writes.deferred_updates;
         let mut serialized = (Duration::ZERO, 0);
         while let Some(rows) = running.next(&mut cx).await? {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{Language, RoutineDescriptor};
 use datum::{Batch, Datum, Error, Result, Type};
-use exec_operators::{Cx, TxHandle, eval_rows};
+use exec_operators::eval_rows;
 use exec_state::state::Invocation;
 use sql::statement::Call;
 use sql_eval::Expr;
@@ -74,9 +74,7 @@ impl Session {
     /// The values of expressions without columns.
     pub(crate) async fn evaluate(&mut self, exprs: &[Expr], params: Arc<[Datum]>) -> Result<Vec<Datum>> {
         let mut state = self.statement_state(params)?;
-        let tx = TxHandle::of(&mut self.tx, &mut self.portals);
-        let tx = tx.ok_or_else(|| Error::internal("a statement runs without a transaction"))?;
-        let mut cx = Cx::new(tx, &mut state, &self.node);
+        let mut cx = self.cx(&mut state)?;
         let values =
             eval_rows(&mut cx, |eval| exprs.iter().map(|expr| expr.eval(&[], eval)).collect()).await?;
         cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());

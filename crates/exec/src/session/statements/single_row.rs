@@ -6,7 +6,6 @@ use std::sync::Arc;
 use base::{Key, Span};
 use datum::error::sqlstate;
 use datum::{Batch, Error, Result};
-use exec_operators::Cx;
 use exec_state::api::Completion;
 use exec_state::counters::{RowChange, ScanTarget};
 use exec_state::error::from_commit;
@@ -50,10 +49,9 @@ impl Session {
             return Ok(None);
         }
         bound.check_privileges()?;
-        self.lock_weakly_to_run(&bound).await?;
+        self.guard_tables(&bound).await?;
         let mut state = self.statement_state(portal.values().clone())?;
-        let Some(tx) = &mut self.tx else { return Ok(None) };
-        let mut cx = Cx::new(tx, &mut state, &self.node);
+        let mut cx = self.cx(&mut state)?;
         let Some((key, update)) = program.for_leaseholder(&mut cx).await? else { return Ok(None) };
         let descriptors =
             query.depends_on.iter().map(|(table, _)| exec_state::stored_catalog::read_span(*table));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
+use exec_operators::TxHandle;
 use exec_state::api::{Completion, Severity};
 use exec_state::state::{deferred, read_only};
 use proto::BoxFuture;
@@ -353,7 +354,8 @@ impl Session {
             self.parts()?.0.txn.work_in_present()?;
         }
         let state = self.statement_state(params)?;
-        let Some(tx) = &mut self.tx else { return Err(Error::internal("DDL without a transaction")) };
+        // DDL can run again, and a routine would then find the cursors of its first call.
+        let tx = TxHandle::alone(&mut self.tx)?;
         Ok(exec_ddl::Ddl {
             node: &self.node,
             shared: &self.shared,

@@ -138,7 +138,8 @@ impl Session {
 
     /// Drops the transaction of the block, so that it begins again at another timestamp. Fails if it has been used.
     pub(in crate::session) fn leave_present(&mut self, refusal: &str) -> Result<()> {
-        if self.tx.as_ref().is_some_and(|tx| !tx.is_untouched() || !tx.savepoints.is_empty()) {
+        let is_used = self.tx.as_ref().is_some_and(|tx| !tx.is_untouched() || !tx.savepoints.is_empty());
+        if is_used || self.is_nested() {
             return Err(Error::new(sqlstate::ACTIVE_SQL_TRANSACTION, refusal));
         }
         if let Some(tx) = self.tx.take() {

@@ -26,7 +26,7 @@ impl Session {
     pub(in crate::session) fn unreached_token(&self) -> Option<Timestamp> {
         let token = self.shared.read_after()?;
         let Some(tx) = &self.tx else { return Some(token) };
-        let is_within_statement = self.is_nested || self.nesting.depth > 0 || self.suspended.is_some();
+        let is_within_statement = self.is_nested() || self.nesting.depth > 0 || self.suspended.is_some();
         (!is_within_statement && tx.txn.kept_ts().unwrap_or(tx.read_ts()) < token).then_some(token)
     }
 

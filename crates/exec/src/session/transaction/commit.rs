@@ -13,7 +13,6 @@ use std::sync::atomic::Ordering;
 use base::{Span, Timestamp};
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use exec_operators::Cx;
 use exec_operators::dml::{boxed, foreign_keys};
 use exec_state::api::Severity;
 use exec_state::conflict::serialization_failure;
@@ -224,10 +223,11 @@ impl Session {
         if self.has_online_changes() && self.has(Pending::DeferredChecks) {
             boxed(self.resume_locks()).await?;
         }
+        if self.tx.is_none() {
+            return Ok(());
+        }
         let mut state = self.statement_state(Arc::from([]))?;
-        let Some(tx) = &mut self.tx else { return Ok(()) };
-        let mut cx = Cx::new(tx, &mut state, &self.node);
-        foreign_keys::check_deferred(at_commit, &mut cx).await
+        foreign_keys::check_deferred(at_commit, &mut self.cx(&mut state)?).await
     }
 
     /// XS3: returns 40001 if pg_current_snapshot() may have reported that the transaction with this id had ended.

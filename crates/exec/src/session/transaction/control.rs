@@ -224,7 +224,7 @@ impl Session {
 
     pub(in crate::session) fn leave_block(&mut self, committed: bool) {
         self.audit_transaction(None, committed);
-        if self.block != Block::None && !self.is_nested {
+        if self.block != Block::None && !self.is_nested() {
             self.shared.counters.end_transaction(committed);
         }
         self.block = Block::None;
