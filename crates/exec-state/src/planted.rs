@@ -95,6 +95,10 @@ base::planted_bugs! {
     PlanIgnoresFormats,
     /// Against PC2: a plan outlives a change of a setting that the binder has asked for, or that steers the optimiser.
     PlanIgnoresSettings,
+    /// Against PC1: the variables of a routine keep the types of an older catalog.
+    RoutineIgnoresTypes,
+    /// Against PC1: a routine's plan outlives a change of the row type of a `record` variable or a parameter.
+    PlanIgnoresVariables,
     /// Against PC3: the plan of a text with `'now'` serves the next statement with that text.
     PlanKeepsMoment,
 }

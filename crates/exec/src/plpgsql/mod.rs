@@ -9,6 +9,7 @@
 
 mod assign;
 mod checks;
+mod compiled;
 mod cursors;
 mod errors;
 mod loops;
@@ -17,10 +18,10 @@ mod results;
 mod statements;
 mod variables;
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use base::memory::Reservation;
-use catalog::{CatalogView, RoutineDescriptor, RoutineKind, RoutineType, Snapshot};
+use catalog::{CatalogView, RoutineDescriptor, RoutineKind, RoutineType};
 use datum::builtin::Builtin;
 use datum::value::Array;
 use datum::{ColumnType, Datum, Error, Result, Type};
@@ -32,6 +33,7 @@ use parking_lot::Mutex;
 use sql::plpgsql::{Header, Parameter, Program};
 
 use self::checks::Check;
+use self::compiled::CompiledRoutine;
 use self::queries::Plan;
 use self::variables::FieldCollations;
 use crate::session::Frame;
@@ -43,7 +45,7 @@ const COUNTED_ARGUMENTS_DEPTH: usize = 2;
 /// Runs a routine. Returns one value for each row of its result.
 pub(crate) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Datum>> {
     let session = frame.session();
-    let code = compiled(frame, call, &session)?;
+    let code = CompiledRoutine::of(frame, call, &session)?;
     let mut variables: Vec<Value> = code.program.variables.iter().map(|v| Value::null(v.ty.ty)).collect();
     let mut variable_memory = VariableMemory::new(session.shared.clone());
     let counts_arguments = session.shared.routines.call_stack.depth() >= COUNTED_ARGUMENTS_DEPTH;
@@ -162,44 +164,6 @@ impl Value {
     fn text(text: &str) -> Value {
         Value { datum: Datum::text(text), ty: Type::Text }
     }
-}
-
-/// A parsed routine, and the plans of those of its statements that have run.
-struct CompiledRoutine {
-    program: Program,
-    plans: Vec<Mutex<Option<Arc<Plan>>>>,
-    /// What CONTEXT calls the routine.
-    signature: Arc<str>,
-    /// The catalog in which the types of the variables were found. A change of the catalog moves it to another address.
-    catalog: Weak<Snapshot>,
-    /// It chooses the fields of the rows of system tables.
-    compatibility: catalog::Compatibility,
-}
-
-fn compiled(
-    frame: &mut Frame<'_>,
-    call: &Invocation<'_>,
-    session: &StatementSession,
-) -> Result<Arc<CompiledRoutine>> {
-    let kept = frame.cached(call, || Ok(Mutex::new(None::<Arc<CompiledRoutine>>)))?;
-    let mut kept = kept.lock();
-    let snapshot = &session.catalog.snapshot;
-    let compatibility = session.catalog.compatibility;
-    if let Some(code) = kept.as_ref().filter(|code| code.catalog.as_ptr() == Arc::as_ptr(snapshot))
-        && code.compatibility == compatibility
-    {
-        return Ok(code.clone());
-    }
-    let trigger_row = call.trigger.map(|trigger| session.catalog.row_type(&trigger.table));
-    let program = parse(&call.routine, &call.types, call.result, trigger_row, session)?;
-    let code = CompiledRoutine {
-        plans: (0..program.sql_count).map(|_| Mutex::default()).collect(),
-        program,
-        signature: signature(&call.routine, session).into(),
-        catalog: Arc::downgrade(snapshot),
-        compatibility,
-    };
-    Ok(kept.insert(Arc::new(code)).clone())
 }
 
 fn parse(

@@ -20,8 +20,15 @@ pub(super) struct Plan {
     inputs: Inputs,
     /// It is an expression that calls a routine.
     calls: bool,
-    /// The check `too_many_rows`. A change of the settings makes a new plan.
-    too_many_rows: Option<Check>,
+    /// The check `too_many_rows`, and the generation of the settings that it is from.
+    too_many_rows: (Option<Check>, u64),
+}
+
+impl Plan {
+    /// See [`PlannedStatement::pinned_if`].
+    pub fn is_pinned(&self) -> bool {
+        self.planned.is_pinned()
+    }
 }
 
 /// A statement with the values of its parameters.
@@ -125,10 +132,12 @@ impl Interpreter<'_, '_> {
         let calls =
             planned.expression().is_some_and(|expr| expr.any(&|e| sql_eval::routine::called(e).is_some()));
         let inputs = lookup.inputs.into_inner();
-        let too_many_rows = match sql.form {
+        let planned = planned.pinned_if(inputs.has_users_types());
+        let check = match sql.form {
             Form::Statement => Check::named("too_many_rows", &self.frame.session()),
             _ => None,
         };
+        let too_many_rows = (check, self.frame.settings_generation());
         let plan = Arc::new(Plan { planned, inputs, calls, too_many_rows });
         *self.plans[sql.id].lock() = Some(plan.clone());
         Ok(plan)
@@ -170,7 +179,11 @@ impl Interpreter<'_, '_> {
         let kind = plan.planned.kind();
         let writes = matches!(kind, Insert | Update | Delete | Merge);
         let wants_one = writes || into.is_some_and(|into| into.is_strict);
-        let check = if wants_one { Some(Check::Fails) } else { plan.too_many_rows };
+        let check = match plan.too_many_rows {
+            _ if wants_one => Some(Check::Fails),
+            (check, generation) if generation == self.frame.settings_generation() => check,
+            _ => Check::named("too_many_rows", &self.frame.session()),
+        };
         let outcome = self.run_plan(sql, &plan, 1 + u64::from(check.is_some())).await?;
         self.row_count = outcome.count;
         if writes || kind == Select {

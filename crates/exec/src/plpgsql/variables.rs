@@ -74,6 +74,14 @@ impl Inputs {
             .all(|(id, shape)| shape.fits(&variables[*id]) && shape.collations == collations.of(*id))
     }
 
+    /// Whether a `record` variable has a row or a field of a type that DDL can change.
+    pub fn has_users_types(&self) -> bool {
+        self.shapes.iter().any(|(_, shape)| {
+            let fields = shape.fields.iter().flat_map(|(_, types)| types);
+            fields.chain([&shape.ty]).any(|ty| catalog::is_users(*ty))
+        })
+    }
+
     /// The values of the parameters.
     pub fn values<T: FromIterator<Datum>>(&self, variables: &[Value]) -> T {
         let value = |(id, field): &(VariableId, Option<usize>)| match (&variables[*id].datum, field) {

@@ -60,6 +60,10 @@ async fn plan(frame: &mut Frame<'_>, call: &Invocation<'_>, parsed: &Parsed, is_
     }
     let parameters = RoutineParameters::new(&call.routine, &call.types).collated(call.collation);
     let planned = frame.prepare(parsed, &parameters.types(), Some(&parameters)).await?;
+    let columns = call.columns.iter().flatten().map(|(_, column)| &column.ty);
+    let has_users_types =
+        call.types.iter().chain([&call.result]).chain(columns).any(|ty| catalog::is_users(*ty));
+    let planned = planned.pinned_if(has_users_types);
     frame.check_allowed(&planned)?;
     let columns = planned.columns().map(|fields| fields.iter().map(|f| (f.name.clone(), f.ty.ty)).collect());
     let result = is_last.then(|| result_of(call, columns, &frame.session())).transpose()?;

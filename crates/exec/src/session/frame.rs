@@ -17,6 +17,7 @@ use exec_operators::{StatementState, TxHandle, batch_bytes};
 use exec_state::api::{Completion, Field, Severity};
 use exec_state::error::{is_retryable, out_of_memory};
 use exec_state::kv::{CheckScope, SuspendedScope};
+use exec_state::planted::{self, Bug};
 use exec_state::state::variable_memory::VariableMemory;
 use exec_state::state::{Invocation, StatementSession};
 use sql::plan::PlanKind;
@@ -63,6 +64,7 @@ pub(crate) struct PlannedStatement {
     kind: StatementKind,
     /// Changes of the catalog that are not committed belong to this transaction.
     txn: TxnId,
+    is_pinned: bool,
 }
 
 /// The result of a statement.
@@ -80,6 +82,16 @@ pub(crate) struct Subtransaction(usize);
 impl PlannedStatement {
     pub fn kind(&self) -> StatementKind {
         self.kind
+    }
+
+    /// A pinned statement is bound again after each change of the catalog. That is for one whose variables have row
+    /// types which neither its plan nor its routine has looked up.
+    pub fn pinned_if(self, is_pinned: bool) -> PlannedStatement {
+        PlannedStatement { is_pinned: is_pinned && !planted::on(Bug::PlanIgnoresVariables), ..self }
+    }
+
+    pub fn is_pinned(&self) -> bool {
+        self.is_pinned
     }
 
     /// Its columns, unless it returns no rows.
@@ -213,19 +225,29 @@ impl<'a> Frame<'a> {
         };
         let prepared = Arc::new(Prepared::new(Some(parsed.clone()), Vec::new(), parsed.text().to_owned()));
         prepared.keep(&bound);
-        Ok(PlannedStatement { prepared, bound, kind, txn: self.session.parts()?.0.txn.id() })
+        Ok(PlannedStatement {
+            prepared,
+            bound,
+            kind,
+            txn: self.session.parts()?.0.txn.id(),
+            is_pinned: false,
+        })
     }
 
     /// Whether a statement would be bound to the same plan now.
     pub fn is_current(&mut self, planned: &PlannedStatement) -> bool {
         let versions = self.session.versions();
-        // The types of variables come from the catalog too, and a plan does not note them. So only settings may differ.
         let known = planned.bound.versions();
         (known == versions
-            || known == BoundVersions { settings: known.settings, ..versions }
+            || (!planned.is_pinned || known == BoundVersions { settings: known.settings, ..versions })
                 && self.session.still_holds(&planned.bound, versions))
             && !matches!(planned.kind, StatementKind::Fetch | StatementKind::Ddl(_))
             && (versions.local == 0 || self.session.tx.as_ref().is_some_and(|tx| tx.txn.id() == planned.txn))
+    }
+
+    /// It changes with each setting.
+    pub fn settings_generation(&self) -> u64 {
+        self.session.shared.settings_generation()
     }
 
     /// Runs a statement. A query stops after `max_rows`; a statement that writes always runs to its end.

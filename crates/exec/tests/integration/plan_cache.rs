@@ -135,6 +135,69 @@ async fn a_plan_outlives_what_does_not_concern_it() {
     }
 }
 
+const ROUTINES: &str = "
+    CREATE TABLE shape (a int, b int);
+    CREATE FUNCTION declared() RETURNS text LANGUAGE plpgsql AS 'DECLARE r shape; BEGIN RETURN to_json(r); END';
+    CREATE FUNCTION column_type() RETURNS text LANGUAGE plpgsql AS
+        'DECLARE b shape.b%TYPE := 1; BEGIN RETURN pg_typeof(b); END';
+    CREATE FUNCTION given(r shape) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN r.b; END';
+    CREATE FUNCTION of_record(r record) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN r.b; END';
+    CREATE FUNCTION in_record() RETURNS int LANGUAGE plpgsql AS $$DECLARE r record; BEGIN
+        r := json_populate_record(NULL::shape, '{\"b\": 2, \"c\": 3}'); RETURN r.b; END$$;
+    CREATE FUNCTION in_sql(wanted int) RETURNS bigint LANGUAGE sql AS 'SELECT 1; SELECT count(*) FROM t WHERE id = wanted';
+    CREATE FUNCTION first_id() RETURNS int LANGUAGE plpgsql AS
+        'DECLARE r record; BEGIN SELECT id INTO r FROM t ORDER BY id; RETURN r.id; END'";
+
+/// Whether a routine that has run before a change gives another answer after it than in a new session.
+async fn routine_is_stale(query: &str, change: &str) -> bool {
+    let (world, mut client) = start().await;
+    client.rows(ROUTINES).await;
+    client.rows(query).await;
+    client.rows(change).await;
+    let cold = world.client().await.run(query).await;
+    assert!(!cold.contains("ERROR"), "{cold}");
+    client.run(query).await != cold
+}
+
+#[tokio::test]
+async fn pc1_the_plans_of_a_routine_end_with_the_types_of_its_variables() {
+    let shift = "ALTER TABLE shape DROP a, ADD c int";
+    let row = "json_populate_record(NULL::shape, '{\"b\": 2, \"c\": 3}')";
+    for (bug, query, change) in [
+        (Bug::RoutineIgnoresTypes, "SELECT column_type()", "ALTER TABLE shape ALTER b TYPE bigint"),
+        (Bug::RoutineIgnoresTypes, &format!("SELECT given({row})"), shift),
+        (Bug::PlanIgnoresVariables, "SELECT in_record()", shift),
+    ] {
+        assert!(!routine_is_stale(query, change).await, "{query}");
+        let _planted = exec_state::planted::plant(bug);
+        assert!(routine_is_stale(query, change).await, "with its planted bug: {query}");
+    }
+    for query in ["SELECT declared()", &format!("SELECT of_record({row})")] {
+        assert!(!routine_is_stale(query, shift).await, "{query}");
+    }
+}
+
+#[tokio::test]
+async fn the_plans_of_a_routine_outlive_the_ddl_of_other_tables() {
+    let (world, mut client) = start().await;
+    client.rows(ROUTINES).await;
+    let query = "SELECT declared(), column_type(), in_sql(1), first_id()";
+    let answer = client.run(query).await;
+    client.rows("CREATE TABLE new (id serial PRIMARY KEY); ANALYZE other.t; COMMIT").await;
+    assert_eq!(counted(&world, &mut client, query).await, (answer, 0));
+}
+
+/// The plan had kept this check from its first run.
+#[tokio::test]
+async fn a_kept_plan_of_a_routine_follows_the_extra_checks() {
+    let (_world, mut client) = start().await;
+    client.rows(ROUTINES).await;
+    assert_eq!(client.one("SELECT first_id()").await, "1");
+    client.rows("SET plpgsql.extra_errors = too_many_rows").await;
+    let answer = client.run("SELECT first_id()").await;
+    assert!(answer.contains("P0003"), "{answer}");
+}
+
 #[tokio::test]
 async fn pc4_other_constants_give_the_answers_and_errors_of_their_own_text() {
     let (world, mut warm) = start().await;
