@@ -56,3 +56,26 @@ async fn closing_a_cursor_releases_its_memory() {
         assert_eq!(client.code("FETCH c").await, "34000", "{end}");
     }
 }
+
+/// These statements used to call their routines without the session's cursors.
+#[tokio::test]
+async fn a_routine_sees_the_cursors_of_its_session_under_each_statement() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client
+        .rows(
+            "CREATE FUNCTION step() RETURNS int LANGUAGE plpgsql AS
+                 $$DECLARE c refcursor := 'c'; n int; BEGIN FETCH c INTO n; RETURN n; END$$;
+             CREATE FUNCTION stepping() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM step(); RETURN NULL; END';
+             CREATE TABLE t (id int, n int DEFAULT step());
+             CREATE CONSTRAINT TRIGGER later AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION stepping()",
+        )
+        .await;
+    client.rows("BEGIN; DECLARE c CURSOR FOR SELECT generate_series(1, 9)").await;
+    client.rows("EXPLAIN ANALYZE SELECT step()").await;
+    let answers = client.run("COPY (SELECT step()) TO STDOUT").await
+        + &client.copy("COPY t (id) FROM STDIN", b"1\n").await
+        + &client.run("SET CONSTRAINTS ALL IMMEDIATE").await;
+    assert!(!answers.contains("ERROR"), "{answers}");
+    assert_eq!(client.one("FETCH c").await, "5");
+}
