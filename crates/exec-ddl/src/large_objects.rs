@@ -17,7 +17,7 @@ const LISTED_MAX: usize = 100;
 
 impl Ddl<'_> {
     fn large_objects(&mut self, database: DescriptorId) -> Store<'_> {
-        Store { storage: self.tx.catalog.large_object_storage(database), tx: self.tx }
+        Store { storage: self.tx.catalog.large_object_storage(database), tx: &mut self.tx }
     }
 
     fn own_large_objects(&mut self) -> Store<'_> {

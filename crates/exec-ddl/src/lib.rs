@@ -80,7 +80,7 @@ use datum::{Error, Result};
 use exec_operators::{Cx, StatementState, TxHandle};
 use exec_state::api::Severity;
 use exec_state::node::Node;
-use exec_state::state::{SessionShared, StatementSession, Tx};
+use exec_state::state::{SessionShared, StatementSession};
 use proto::BoxFuture;
 use sql::Statement;
 

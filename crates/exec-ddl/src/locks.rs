@@ -273,7 +273,7 @@ impl Ddl<'_> {
             return Ok(());
         }
         let locks: Vec<_> = tables.iter().map(|table| (*table, AccessExclusive)).collect();
-        let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut *self.tx };
+        let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut self.tx };
         locker.lock(&locks, Wait::Block, Fence::Never).await?;
         // A replay that freed these locks would destroy the rows of the writers that have waited for them (K7).
         tables.iter().for_each(|table| self.shared.table_locks.make_explicit(table.0));
@@ -336,7 +336,7 @@ impl Ddl<'_> {
         } else {
             self.shared.table_locks.keep_locks();
         }
-        let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut *self.tx };
+        let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut self.tx };
         locker.lock(&locks, Wait::Block, Fence::Never).await.map(drop)
     }
 }

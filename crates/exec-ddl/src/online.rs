@@ -192,7 +192,7 @@ impl Ddl<'_> {
         let has_job = self.shared.builds.all().iter().any(|job| job.details.tables.contains(&table.id.0));
         let obstacle = if self.shared.table_locks.has_explicit_on(table.id.0) && !has_job {
             "The transaction has locked table"
-        } else if !exec_builds::has_unused_rows(&self.tx, table) {
+        } else if !exec_builds::has_unused_rows(&mut self.tx, table) {
             "The transaction has used the rows of table"
         } else {
             return true;

@@ -201,6 +201,11 @@ impl<'e> Cx<'e> {
         &self.state.session
     }
 
+    /// Hands the notifications that the statement has sent so far to its transaction.
+    pub fn keep_notifications(&mut self) {
+        self.tx.effects.notifications.append(&mut self.state.session.notifications.lock());
+    }
+
     /// The measurements of the node with this [`node_id`], under EXPLAIN ANALYZE.
     pub(crate) fn profile_of(&mut self, node: usize) -> Option<&mut Profile> {
         self.state.profile.as_mut().map(|profiles| profiles.entry(node).or_default())

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog::{PlanReads, SessionCatalog, Snapshot};
+use catalog::{CatalogView, PlanReads, SessionCatalog, Snapshot};
 use datum::Result;
 use exec_state::planted::{self, Bug};
 use exec_state::state::{Invocation, StatementSession};

@@ -58,7 +58,7 @@ impl<'a> NestedSession<'a> {
             None => Box::new(new_session(cx)),
         };
         // They come before those of the routine.
-        cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
+        cx.keep_notifications();
         let Calls { wrote, session: slot, .. } = &mut cx.state.calls;
         let Some(session) = slot.get_mut().insert(session).downcast_mut::<Session>() else {
             return Err(Error::internal("the nested session of a statement has another type"));

@@ -326,7 +326,7 @@ impl PortalRows {
             let bytes = if running.writes() { LOCKED_BYTES_HELD.get() } else { BYTES_HELD.get() };
             let first =
                 Box::pin(restart::first_rows(running, RowLimit { rows: wanted, bytes }, &mut cx)).await?;
-            cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
+            cx.keep_notifications();
             if first.is_complete {
                 self.source = None;
             }
@@ -335,7 +335,7 @@ impl PortalRows {
         }
         let batch = running.next(&mut cx).await?;
         // The portal may be closed before its last row.
-        cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
+        cx.keep_notifications();
         if batch.is_none() {
             self.source = None;
         }

@@ -159,7 +159,7 @@ impl ReplicaSession {
             tx.statements += 1;
             let mut cx = session.cx(&mut state)?;
             let inserted = replica::write(copy_of(&bound)?, changes, &mut cx).await?;
-            cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
+            cx.keep_notifications();
             session.flush_notices(&mut NullSink).await;
             Ok(inserted)
         })

@@ -88,7 +88,7 @@ impl Session {
 
     fn begin_weak_locks(&mut self, bound: &Bound, runs: bool) -> Option<Noted> {
         let tx = self.tx.as_mut().filter(|tx| !tx.is_as_of() && self.block != Block::Failed)?;
-        if !self.is_nested() {
+        if self.caller.is_none() {
             tx.table_locks.is_last_statement = self.autocommit && self.log.barred.is_none();
         }
         let owner = self.shared.table_locks.owner();

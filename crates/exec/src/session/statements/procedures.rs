@@ -77,7 +77,7 @@ impl Session {
         let mut cx = self.cx(&mut state)?;
         let values =
             eval_rows(&mut cx, |eval| exprs.iter().map(|expr| expr.eval(&[], eval)).collect()).await?;
-        cx.tx.effects.notifications.append(&mut cx.state.session.notifications.lock());
+        cx.keep_notifications();
         Ok(values)
     }
 }

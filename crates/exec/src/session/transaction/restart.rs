@@ -180,7 +180,7 @@ fn slot_calls(cx: &Cx<'_>) -> u64 {
 }
 
 fn portals<'a>(cx: &'a mut Cx<'_>) -> Option<&'a mut HashMap<String, Portal>> {
-    cx.tx.portals()?.downcast_mut()
+    cx.tx.lend().1?.downcast_mut()
 }
 
 /// `None` unless the portal has rows.
