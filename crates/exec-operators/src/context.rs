@@ -203,7 +203,9 @@ impl<'e> Cx<'e> {
 
     /// Hands the notifications that the statement has sent so far to its transaction.
     pub fn keep_notifications(&mut self) {
-        self.tx.effects.notifications.append(&mut self.state.session.notifications.lock());
+        if let Some(mut sent) = self.state.session.notifications.if_used() {
+            self.tx.effects.notifications.append(&mut sent);
+        }
     }
 
     /// The measurements of the node with this [`node_id`], under EXPLAIN ANALYZE.

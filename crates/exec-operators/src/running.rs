@@ -65,6 +65,8 @@ impl Running {
             let failure = out.as_ref().err().cloned();
             cx.tx.end_checks(scope, failure).await?;
         }
+        // The caller may stop before the last row. After an error they are rolled back with the statement.
+        cx.keep_notifications();
         out
     }
 

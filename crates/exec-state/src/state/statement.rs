@@ -21,6 +21,7 @@ use crate::builtins::void;
 use crate::cancel::CancelHandle;
 use crate::hot_rows::ReadLocking;
 use crate::node::Node;
+use crate::seldom_used::SeldomUsed;
 use crate::sequence::SequenceState;
 use crate::statement_stats::StatementKey;
 
@@ -108,7 +109,7 @@ pub struct StatementSession {
     /// The transaction is read-only, and has neither written nor locked anything.
     pub only_reads: bool,
     /// Notifications that this statement sends.
-    pub notifications: Mutex<Vec<Notification>>,
+    pub notifications: SeldomUsed<Vec<Notification>>,
     /// Which rows are locked before they are returned.
     pub read_locking: ReadLocking,
     /// The non-deterministic values that it got.
@@ -161,7 +162,7 @@ impl StatementSession {
             has_written: false,
             snapshot: None,
             only_reads: false,
-            notifications: Mutex::default(),
+            notifications: SeldomUsed::default(),
             read_locking,
             recorded,
             portals: Mutex::default(),

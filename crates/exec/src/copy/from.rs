@@ -172,6 +172,7 @@ impl Session {
                     boxed(operation.after_statement(&mut cx)).await?;
                 }
                 foreign_keys::finish(&mut cx).await?;
+                cx.keep_notifications();
             }
             Ok(())
         };

@@ -260,9 +260,7 @@ impl PortalRows {
     pub async fn stop(&mut self, mut tx: TxHandle<'_>, node: &Arc<Node>) -> Result<()> {
         let writes = self.bound.query.as_ref().is_some_and(|query| query.writes && !query.ctes.is_empty());
         while writes && self.make(u64::MAX, Some(tx.reborrow()), node).await?.is_some() {}
-        if let Some(source) = self.source.take() {
-            tx.tx().effects.notifications.append(&mut source.state.session.notifications.lock());
-        }
+        self.source = None;
         Ok(())
     }
 
@@ -326,7 +324,6 @@ impl PortalRows {
             let bytes = if running.writes() { LOCKED_BYTES_HELD.get() } else { BYTES_HELD.get() };
             let first =
                 Box::pin(restart::first_rows(running, RowLimit { rows: wanted, bytes }, &mut cx)).await?;
-            cx.keep_notifications();
             if first.is_complete {
                 self.source = None;
             }
@@ -334,8 +331,6 @@ impl PortalRows {
             return Ok(self.ahead.pop_front());
         }
         let batch = running.next(&mut cx).await?;
-        // The portal may be closed before its last row.
-        cx.keep_notifications();
         if batch.is_none() {
             self.source = None;
         }

@@ -437,7 +437,6 @@ impl Session {
         // A statement that writes runs to its end; its rows wait in the portal.
         let mut cx = self.cx(&mut state)?;
         let (rows, memory) = run_to_end(&mut running, &mut cx).await?;
-        cx.keep_notifications();
         if bound.fields.is_none() {
             output.no_columns();
             return Ok(Some(Completion::Done(format!("{} {}", kind.command_tag(), state.affected))));

@@ -369,6 +369,26 @@ async fn notifications_arrive_after_commit() {
     );
 }
 
+/// These statements used to lose what pg_notify had sent.
+#[tokio::test]
+async fn each_statement_that_runs_a_query_sends_its_notifications() {
+    let world = World::new().await;
+    let (mut a, mut b) = (world.client().await, world.client().await);
+    a.run("LISTEN news").await;
+    b.rows("CREATE TABLE t (id int, sent text DEFAULT pg_notify('news', 'from')::text)").await;
+    b.run("COPY (SELECT pg_notify('news', 'to')) TO STDOUT").await;
+    b.rows("EXPLAIN ANALYZE SELECT pg_notify('news', 'explain')").await;
+    b.rows("CREATE TABLE made AS SELECT pg_notify('news', 'create')::text").await;
+    b.copy("COPY t (id) FROM STDIN", b"1\n").await;
+    b.rows("NOTIFY news, 'last'").await;
+    while !a.sink.out.contains("last") {
+        a.session.notified().await;
+        a.session.deliver_notifications(&mut a.sink);
+    }
+    let payloads: Vec<_> = a.sink.out.lines().filter_map(|line| line.split(' ').nth(2)).collect();
+    assert_eq!(payloads, ["to", "explain", "create", "from", "last"]);
+}
+
 #[tokio::test]
 async fn rows_of_a_dropped_table_are_removed() {
     let world = World::with(|config| config.garbage_ttl = std::time::Duration::ZERO).await;
