@@ -46,7 +46,10 @@ pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) ->
         ReadLocking::Hot => cx.tx.reads.seen.note(path, keys),
         ReadLocking::All => {}
     }
-    let hot = || match node.contention.hot_rows.is_cold() || keys.len() > KEYS_MAX {
+    let hot = || match node.contention.hot_rows.is_cold()
+        || keys.len() > KEYS_MAX
+        || planted::on(Bug::LockNoHotRows)
+    {
         true => GuardPlan::default(),
         false => node.contention.hot_rows.guard_plan(path, keys, node.env.clock().monotonic()),
     };

@@ -13,6 +13,8 @@ base::planted_bugs! {
     DoomedCommits,
     /// Transactions that read a row and write it back do not queue.
     TakeNoTurns,
+    /// Rows that have caused a conflict are read without a lock.
+    LockNoHotRows,
     /// Against K5: a writer neither looks for barriers nor validates that there is none.
     WriterIgnoresBarrier,
     /// Against K6: the holder of a table lock commits although its barrier was lifted.

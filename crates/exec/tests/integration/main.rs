@@ -24,6 +24,7 @@ mod plan_cache;
 mod prepared;
 mod privileges;
 mod ranges;
+mod remedies;
 mod replay;
 mod restore;
 mod rows_read;
