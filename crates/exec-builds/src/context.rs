@@ -117,7 +117,7 @@ impl BuildContext {
             &self.shared,
             names.with_rights(rights.clone()),
             rights,
-            &tx.effects.deferred,
+            tx.effects.deferred.clone(),
             format,
             began,
             begun,

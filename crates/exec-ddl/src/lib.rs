@@ -261,7 +261,7 @@ impl Ddl<'_> {
             self.shared,
             catalog.with_rights(rights.clone()),
             rights,
-            &old.deferred,
+            old.deferred.clone(),
             old.format.clone(),
             old.transaction_ts,
             old.statement_ts,

@@ -423,7 +423,7 @@ where
             b'P' => match watched!(self, self.session.describe_portal(name)) {
                 Ok(described) => {
                     let (fields, formats) = described.unzip();
-                    self.sink.out.fields(fields.as_deref(), &formats.unwrap_or_default())
+                    self.sink.out.fields(fields.as_deref().map(Vec::as_slice), &formats.unwrap_or_default())
                 }
                 Err(error) => Err(error),
             },

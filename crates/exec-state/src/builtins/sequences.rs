@@ -21,7 +21,7 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
 fn currval(call: &Call<'_>) -> Result<Datum> {
     let (session, id) = (call.session, call.oid(0));
     session.rights.require(id, Privileges::USAGE | Privileges::SELECT)?;
-    let value = session.shared.sequences.currval.lock().get(&id).copied();
+    let value = session.shared.sequences.lock().currval.get(&id).copied();
     value.map(Datum::Int8).ok_or_else(|| {
         let name = session.catalog.snapshot.sequence_by_id(id).map_or("", |sequence| &sequence.name);
         let message = format!("currval of sequence \"{name}\" is not yet defined in this session");
@@ -31,9 +31,9 @@ fn currval(call: &Call<'_>) -> Result<Datum> {
 
 fn lastval(call: &Call<'_>) -> Result<Datum> {
     let (shared, rights) = (&call.session.shared, &call.session.rights);
-    let last = *shared.sequences.lastval.lock();
+    let last = shared.sequences.lock().lastval;
     last.map_or(Ok(()), |id| rights.require(id, Privileges::USAGE | Privileges::SELECT))?;
-    let value = last.and_then(|id| shared.sequences.currval.lock().get(&id).copied());
+    let value = last.and_then(|id| shared.sequences.lock().currval.get(&id).copied());
     value.map(Datum::Int8).ok_or_else(|| {
         Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, "lastval is not yet defined in this session")
     })

@@ -96,7 +96,7 @@ pub struct Deferred {
 }
 
 /// How many checks of each kind were waiting at some moment.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct DeferredMark {
     lengths: [usize; 4],
     settings: u64,

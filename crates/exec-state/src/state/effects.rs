@@ -5,19 +5,19 @@ use std::sync::Arc;
 
 use base::Span;
 use catalog::DescriptorId;
-use parking_lot::Mutex;
 use proto::Notification;
 
 use super::builds::Online;
 use super::deferred::{Deferred, DeferredMark};
 use crate::private_load::PrivateStorage;
 use crate::regions::PendingPlaces;
+use crate::seldom_used::SeldomUsed;
 
 /// What the statements of a transaction leave for its commit.
 #[derive(Default)]
 pub struct Effects {
     /// The checks and triggers that wait for the commit.
-    pub deferred: Arc<Mutex<Deferred>>,
+    pub deferred: Arc<SeldomUsed<Deferred>>,
     pub notifications: Vec<Notification>,
     /// Spans whose rows are dropped: they are deleted once no reader needs them any more.
     pub discarded: Vec<Span>,
@@ -59,20 +59,21 @@ pub struct EffectsMark {
 impl Effects {
     /// Whether checks or triggers wait for the commit.
     pub fn has_deferred(&self) -> bool {
-        !self.deferred.lock().is_empty()
+        self.deferred.if_used().is_some_and(|deferred| !deferred.is_empty())
     }
 
     /// Notes the present state.
     pub fn mark(&self, undo: Undo) -> EffectsMark {
-        let deferred = self.deferred.lock();
+        let deferred = self.deferred.if_used();
+        let copy = || deferred.as_deref().cloned().unwrap_or_default();
         EffectsMark {
             undo,
-            deferred: deferred.mark(),
+            deferred: deferred.as_deref().map(Deferred::mark).unwrap_or_default(),
             notifications: self.notifications.len(),
             discarded: self.discarded.len(),
             dropped_databases: self.dropped_databases.len(),
             builds: self.online.builds.len(),
-            copies: (undo == Undo::Savepoint).then(|| Box::new((deferred.clone(), self.online.clone()))),
+            copies: (undo == Undo::Savepoint).then(|| Box::new((copy(), self.online.clone()))),
         }
     }
 

@@ -63,7 +63,7 @@ pub(crate) use measurements::Measurement;
 pub use recorded_values::RecordedValues;
 pub use session_reads::SessionReads;
 pub(crate) use shared::SettingsFrame;
-pub use shared::{Activity, SessionShared};
+pub use shared::{Activity, SequenceValues, SessionShared};
 pub use statement::OpenPortal;
 pub use statement::{AsyncOperation, StatementSession};
 pub use statement_order::RowWrite;

@@ -86,7 +86,7 @@ pub struct SessionShared {
     pub frame: Mutex<Option<SettingsFrame>>,
     /// The frame of the last transaction, if that has changed no setting.
     spare_frame: Mutex<Option<SettingsFrame>>,
-    pub sequences: SequenceValues,
+    pub sequences: SeldomUsed<SequenceValues>,
     /// The constraints of domains.
     pub(crate) domains: crate::domains::DomainCache,
     pub notifications: Notifications,
@@ -147,10 +147,10 @@ pub struct ClientConnection {
 }
 
 /// What `currval` and `lastval` return.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct SequenceValues {
-    pub currval: Mutex<HashMap<DescriptorId, i64>>,
-    pub lastval: Mutex<Option<DescriptorId>>,
+    pub currval: HashMap<DescriptorId, i64>,
+    pub lastval: Option<DescriptorId>,
 }
 
 /// The state of LISTEN and NOTIFY in a session.
@@ -226,7 +226,7 @@ impl SessionShared {
             build: Default::default(),
             frame: Mutex::default(),
             spare_frame: Mutex::default(),
-            sequences: SequenceValues::default(),
+            sequences: SeldomUsed::default(),
             domains: crate::domains::DomainCache::default(),
             notifications: Notifications::default(),
             prepared: Mutex::default(),

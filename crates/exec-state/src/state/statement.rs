@@ -86,7 +86,7 @@ pub struct StatementSession {
     pub user: String,
     pub pid: i32,
     pub cancel: CancelHandle,
-    pub deferred: Arc<Mutex<Deferred>>,
+    pub deferred: Arc<SeldomUsed<Deferred>>,
     pub format: Arc<FormatSettings>,
     pub transaction_ts: i64,
     pub statement_ts: i64,
@@ -133,7 +133,7 @@ impl StatementSession {
         shared: &Arc<SessionShared>,
         catalog: SessionCatalog,
         rights: Arc<Rights>,
-        deferred: &Arc<Mutex<Deferred>>,
+        deferred: Arc<SeldomUsed<Deferred>>,
         format: Arc<FormatSettings>,
         transaction_ts: i64,
         statement_ts: i64,
@@ -149,7 +149,7 @@ impl StatementSession {
             rights,
             pid: shared.pid,
             cancel: shared.cancel.clone(),
-            deferred: deferred.clone(),
+            deferred,
             format,
             transaction_ts,
             statement_ts,
@@ -180,7 +180,7 @@ impl StatementSession {
             &self.shared,
             self.catalog.clone(),
             self.rights.clone(),
-            &self.deferred,
+            self.deferred.clone(),
             self.format.clone(),
             self.transaction_ts,
             self.statement_ts,
@@ -342,8 +342,9 @@ impl StatementSession {
     /// For currval and lastval. A function that the row calls later may change them again.
     fn note_current_value(&self, id: DescriptorId, value: i64) -> Result<()> {
         let note = || {
-            self.shared.sequences.currval.lock().insert(id, value);
-            *self.shared.sequences.lastval.lock() = Some(id);
+            let mut values = self.shared.sequences.lock();
+            values.currval.insert(id, value);
+            values.lastval = Some(id);
             Ok(Datum::Null)
         };
         self.recorded.once_in_row("nextval", note).map(drop)

@@ -137,6 +137,9 @@ pub struct Session {
     is_unforced: bool,
 }
 
+/// The columns of a portal, and the format of each.
+type PortalColumns = (Arc<Vec<Field>>, Vec<Format>);
+
 /// The state of a session's transaction block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Block {
@@ -583,23 +586,22 @@ impl Session {
     }
 
     /// Describe of a portal: its columns with the formats that Bind asked for.
-    pub fn describe_portal<'a>(
-        &'a mut self,
-        name: &'a str,
-    ) -> BoxFuture<'a, Result<Option<(Vec<Field>, Vec<Format>)>>> {
+    pub fn describe_portal<'a>(&'a mut self, name: &'a str) -> BoxFuture<'a, Result<Option<PortalColumns>>> {
         Box::pin(async move {
             let described = self.describe_portal_inner(name).await;
             described.map_err(|error| self.fail_with(error))
         })
     }
 
-    async fn describe_portal_inner(&mut self, name: &str) -> Result<Option<(Vec<Field>, Vec<Format>)>> {
-        let formats = self.portals.get(name).ok_or_else(|| no_portal(name))?.formats.clone();
+    async fn describe_portal_inner(&mut self, name: &str) -> Result<Option<PortalColumns>> {
+        if !self.portals.contains_key(name) {
+            return Err(no_portal(name));
+        }
         // The recorded start time belongs to the last statement.
-        self.recorded = Arc::default();
+        self.record_anew();
         let Some(fields) = self.portal_fields(name).await? else { return Ok(None) };
         self.check_allowed(StatementKind::Select)?;
-        let formats = portal::formats_of(&formats, fields.len());
+        let formats = self.portals.get(name).ok_or_else(|| no_portal(name))?.formats(fields.len());
         Ok(Some((fields, formats)))
     }
 

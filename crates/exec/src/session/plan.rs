@@ -40,7 +40,7 @@ impl Session {
     pub(super) async fn describe_prepared(&mut self, prepared: &Prepared) -> Result<Arc<Bound>> {
         if prepared.reads_as_of() || prepared.has_past_source() {
             // The recorded start time belongs to the last statement.
-            self.recorded = Arc::default();
+            self.record_anew();
         }
         loop {
             let renewed = if self.block == Block::Explicit { self.next_snapshot().await } else { Ok(()) };
@@ -392,7 +392,7 @@ impl Session {
             | Statement::ShowZone(_) => (Some(super::statements::ranges::fields(&statement)), Vec::new()),
             Statement::Job(job) => (exec_state::job_rows::fields(&job.command), job.params.clone()),
             Statement::Fetch { name, only_move: false, .. } => {
-                (Box::pin(self.portal_fields(name)).await?, Vec::new())
+                (Box::pin(self.portal_fields(name)).await?.map(Arc::unwrap_or_clone), Vec::new())
             }
             Statement::Execute { name, args } if !args.creates_table() => {
                 let target = self.statement(name)?;

@@ -157,9 +157,8 @@ impl ReplicaSession {
             let (tx, _) = session.parts()?;
             tx.add_table_reads(&privileges::role_reads(&rights));
             tx.statements += 1;
-            let mut cx = session.cx(&mut state)?;
-            let inserted = replica::write(copy_of(&bound)?, changes, &mut cx).await?;
-            cx.keep_notifications();
+            let inserted = replica::write(copy_of(&bound)?, changes, &mut session.cx(&mut state)?).await?;
+            session.cx(&mut state)?.keep_notifications();
             session.flush_notices(&mut NullSink).await;
             Ok(inserted)
         })
@@ -192,7 +191,7 @@ impl ReplicaSession {
     /// Begins a statement that writes to a table.
     async fn bind(&mut self, table: &ReplicaTable) -> Result<(Arc<Bound>, Arc<TableDescriptor>)> {
         let session = &mut self.0.0;
-        session.recorded = Arc::default();
+        session.record_anew();
         let (tx, _) = session.parts()?;
         tx.begin_statement()?;
         if tx.has_moved() {

@@ -21,7 +21,7 @@ use exec_operators::{Calls, Running, StatementState, TxHandle};
 use exec_state::api::{Completion, Format, Sink};
 use exec_state::cancel::CancelHandle;
 use exec_state::error::{client_gone, is_retryable};
-use exec_state::state::{ReadsAt, StatementSession, Tx, read_only};
+use exec_state::state::{ReadsAt, RecordedValues, StatementSession, Tx, read_only};
 use exec_state::time::to_postgres;
 use proto::FOLLOWER_READ_LAG;
 use sql::plan::Query;
@@ -104,7 +104,7 @@ impl Session {
         let before = clock.monotonic();
         self.node.counters.statements.inc();
         self.shared.cancel.begin();
-        self.recorded = Arc::default();
+        self.record_anew();
         let (had_failed, asked_level) = (self.block == Block::Failed, self.isolation);
         self.autocommit = run.commit && matches!(self.block, Block::None | Block::Implicit);
         self.observe_begin(portal);
@@ -499,6 +499,14 @@ impl Session {
         }
     }
 
+    /// Forgets the non-deterministic values of the last statement. A log or a portal may still have them.
+    pub(super) fn record_anew(&mut self) {
+        match Arc::get_mut(&mut self.recorded) {
+            Some(recorded) => *recorded = RecordedValues::default(),
+            None => self.recorded = Arc::default(),
+        }
+    }
+
     /// Begins an implicit transaction block unless there is a block.
     pub(super) fn enter_block(&mut self) {
         if self.block == Block::None {
@@ -628,8 +636,7 @@ impl Session {
         let began = past.unwrap_or(self.began);
         let begun = past.unwrap_or_else(|| self.recorded.begun(|| self.node.now()));
         let format = self.shared.change_settings(|settings| settings.format_at(began));
-        let none = Arc::default();
-        let deferred = self.tx.as_ref().map_or(&none, |tx| &tx.effects.deferred);
+        let deferred = self.tx.as_ref().map_or_else(Arc::default, |tx| tx.effects.deferred.clone());
         let mut session = StatementSession::new(
             &self.node,
             &self.shared,

@@ -6,11 +6,10 @@ use base::map::HashMap;
 use base::memory::Reservation;
 use base::{Key, Timestamp};
 use bytes::Bytes;
-use catalog::DescriptorId;
 use datum::Datum;
 use exec_state::api::Format;
 use exec_state::hot_rows::ReadKeys;
-use exec_state::state::RecordedValues;
+use exec_state::state::{RecordedValues, SequenceValues};
 use sql::StatementKind;
 use tokio::time::Instant;
 
@@ -138,8 +137,7 @@ pub(in crate::session) struct Log {
     pub at_conflict: (Block, bool, Option<Timestamp>),
     /// The transaction continues at this snapshot, because its results would differ at a newer one.
     pub stay_at: Option<Timestamp>,
-    pub currval: HashMap<DescriptorId, i64>,
-    pub lastval: Option<DescriptorId>,
+    pub sequences: SequenceValues,
     /// The keys of the descriptors at which the next attempt queues before its DDL.
     pub contested: Vec<Key>,
     /// The number of replays, and when the first one began.
@@ -173,8 +171,7 @@ impl Default for Log {
             read_at: None,
             at_conflict: (Block::Implicit, false, None),
             stay_at: None,
-            currval: HashMap::default(),
-            lastval: None,
+            sequences: SequenceValues::default(),
             contested: Vec::new(),
             runs: 0,
             has_sent_counters: false,

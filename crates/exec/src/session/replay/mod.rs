@@ -89,8 +89,9 @@ impl Session {
         self.log.block = self.block;
         (self.log.read_only, self.log.read_at) = (self.shared.is_read_only(), self.read_at);
         self.log.wanted = self.shared.change_settings(|settings| settings.cached().replay);
-        self.log.currval = self.shared.sequences.currval.lock().clone();
-        self.log.lastval = *self.shared.sequences.lastval.lock();
+        if let Some(values) = self.shared.sequences.if_used() {
+            self.log.sequences = values.clone();
+        }
         if !self.portals.is_empty() {
             self.log.held = self.portals.values().filter_map(Portal::fork).collect();
         }
@@ -431,8 +432,7 @@ impl Session {
         self.shared.set_read_only(self.log.read_only);
         self.copy = None;
         self.shared.rewind_frame();
-        *self.shared.sequences.currval.lock() = self.log.currval.clone();
-        *self.shared.sequences.lastval.lock() = self.log.lastval;
+        *self.shared.sequences.lock() = self.log.sequences.clone();
         let held = self.log.held.iter().filter_map(Portal::fork);
         self.portals = held.filter_map(|portal| Some((portal.name.clone()?, portal))).collect();
         let (recorded, autocommit) = (self.recorded.clone(), self.autocommit);
@@ -457,7 +457,7 @@ impl Session {
 
     async fn replay_step(&mut self, step: &Step) -> std::result::Result<(), Stop> {
         if planted::on(Bug::ForgetTape) {
-            self.recorded = Arc::default();
+            self.record_anew();
         } else {
             step.recorded.rewind();
             self.recorded = step.recorded.clone();

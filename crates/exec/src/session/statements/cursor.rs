@@ -66,17 +66,16 @@ impl Session {
     }
 
     /// The columns of a portal's rows, if the portal exists and returns rows.
-    pub(in crate::session) async fn portal_fields(&mut self, name: &str) -> Result<Option<Vec<Field>>> {
+    pub(in crate::session) async fn portal_fields(&mut self, name: &str) -> Result<Option<Arc<Vec<Field>>>> {
         let Some(portal) = self.portals.get(name) else { return Ok(None) };
-        let fields = match &portal.progress {
+        Ok(match &portal.progress {
             Progress::Open(rows) => rows.bound.fields.clone(),
             _ if portal.declared || portal.prepared.parsed.is_none() => None,
             _ => {
                 let prepared = portal.prepared.clone();
                 self.bind_prepared(&prepared).await?.fields.clone()
             }
-        };
-        Ok(fields.map(|fields| fields.to_vec()))
+        })
     }
 
     /// Bind: adds a portal of the protocol. It begins an implicit transaction if there is none.

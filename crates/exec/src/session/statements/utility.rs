@@ -446,8 +446,7 @@ impl Session {
                 self.shared.advisory.unlock_all();
                 self.statement_session().set("session_authorization", None, false)?;
                 self.statement_session().reset_all();
-                self.shared.sequences.currval.lock().clear();
-                *self.shared.sequences.lastval.lock() = None;
+                *self.shared.sequences.lock() = Default::default();
                 *self.shared.last_commit.lock() = None;
                 *self.shared.last_read.lock() = Default::default();
                 self.discard_temporary().await?;
@@ -458,8 +457,7 @@ impl Session {
                 done("DISCARD PLANS")
             }
             Discard::Sequences => {
-                self.shared.sequences.currval.lock().clear();
-                *self.shared.sequences.lastval.lock() = None;
+                *self.shared.sequences.lock() = Default::default();
                 done("DISCARD SEQUENCES")
             }
             Discard::Temp => {
