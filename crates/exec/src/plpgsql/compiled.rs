@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog::{CatalogView, PlanReads, SessionCatalog, Snapshot};
+use catalog::{CatalogView, DescriptorId, PlanReads, SessionCatalog, Snapshot};
 use datum::Result;
 use exec_state::planted::{self, Bug};
 use exec_state::state::{Invocation, StatementSession};
@@ -22,6 +22,8 @@ pub(super) struct CompiledRoutine {
     /// A catalog in which the variables have these types, and the lookups that have found them.
     snapshot: Mutex<Arc<Snapshot>>,
     reads: PlanReads,
+    /// The schemas in which it has looked for names. One that comes or goes is no lookup.
+    schemas: Vec<DescriptorId>,
     /// It chooses the fields of the rows of system tables.
     compatibility: catalog::Compatibility,
 }
@@ -54,6 +56,7 @@ impl CompiledRoutine {
             signature: signature.into(),
             snapshot: Mutex::new(catalog.snapshot.clone()),
             reads,
+            schemas: schemas_of(catalog).collect(),
             compatibility: catalog.compatibility,
         };
         Ok(kept.insert(Arc::new(code)).clone())
@@ -68,8 +71,10 @@ impl CompiledRoutine {
         if Arc::ptr_eq(&known, new) {
             return true;
         }
-        let holds =
-            known.local == 0 && new.local == 0 && self.reads.hold_across(&known, new, catalog.database);
+        let holds = known.local == 0
+            && new.local == 0
+            && schemas_of(catalog).eq(self.schemas.iter().copied())
+            && self.reads.hold_across(&known, new, catalog.database);
         if !holds && !planted::on(Bug::RoutineIgnoresTypes) {
             return false;
         }
@@ -80,4 +85,8 @@ impl CompiledRoutine {
         }
         true
     }
+}
+
+fn schemas_of(catalog: &SessionCatalog) -> impl Iterator<Item = DescriptorId> {
+    catalog.temporary.into_iter().chain(catalog.path.iter().map(|schema| schema.id))
 }

@@ -178,6 +178,15 @@ async fn pc1_the_plans_of_a_routine_end_with_the_types_of_its_variables() {
 }
 
 #[tokio::test]
+async fn pc2_the_variables_of_a_routine_follow_the_first_temporary_table() {
+    let (_world, mut client) = start().await;
+    client.rows(ROUTINES).await;
+    assert_eq!(client.one("SELECT column_type()").await, "integer");
+    client.rows("CREATE TEMP TABLE shape (b bigint)").await;
+    assert_eq!(client.one("SELECT column_type()").await, "bigint");
+}
+
+#[tokio::test]
 async fn the_plans_of_a_routine_outlive_the_ddl_of_other_tables() {
     let (world, mut client) = start().await;
     client.rows(ROUTINES).await;

@@ -60,6 +60,9 @@ impl Session {
     }
 
     fn add_reads_of(&mut self, bound: &Bound) {
+        if matches!(&bound.statement, Some(Statement::Explain(explain)) if !explain.analyze) {
+            return;
+        }
         let none = ReachedTables::default();
         let reached = bound.weak_locks.get().map_or(&none, WeakLocks::reached);
         // A query that writes has its roles in its plan.

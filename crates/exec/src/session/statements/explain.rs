@@ -57,7 +57,10 @@ impl Session {
                 let bound = Box::pin(self.bind_prepared(&target)).await?;
                 self.trail.explained = Some(bound.clone());
                 bound.check_privileges()?;
-                self.lock_weakly_to_run(&bound).await?;
+                match explain.analyze {
+                    true => self.lock_weakly_to_run(&bound).await?,
+                    false => self.guard_tables(&bound).await?,
+                }
                 bound.query.clone().ok_or_else(|| Error::unsupported("EXPLAIN of this statement"))?
             }
             _ => return Err(Error::unsupported("EXPLAIN of this statement")),
