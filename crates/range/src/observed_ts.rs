@@ -124,8 +124,14 @@ mod tests {
 
     #[test]
     fn joined_moves_hide_no_commit() {
-        let (observed, rng, mut all) = (observed(), Rng::new(1), Vec::new());
-        let mut most_moves = 0;
+        assert!(most_moves(observed()) < MOVES_MAX, "old moves are joined");
+        let without_old_moves = ObservedTs { max_offset: Duration::from_secs(60), ..observed() };
+        assert_eq!(most_moves(without_old_moves), MOVES_MAX);
+    }
+
+    /// Adds random moves, and checks the bound after each. Returns the most that were kept at a time.
+    fn most_moves(observed: ObservedTs) -> usize {
+        let (rng, mut all, mut most_moves) = (Rng::new(1), Vec::new(), 0);
         for step in 0..3_000 {
             let (from, length_max) = (3 * step + rng.below(50), if step % 500 == 0 { 400 } else { 2 });
             let to = from + 1 + rng.below(length_max);
@@ -136,6 +142,6 @@ mod tests {
             assert!(all.iter().all(|(from, to)| *from > reading || ts(*to) <= bound), "step {step}");
             most_moves = most_moves.max(observed.moves.lock().len());
         }
-        assert_eq!(most_moves, MOVES_MAX);
+        most_moves
     }
 }
