@@ -71,6 +71,8 @@ class Schema:
                 columns += f" REFERENCES {self.references}"
             if self.placement(table) == BY_ROW:
                 columns += f", home {'crdb_internal_region' if is_holdfast else 'text'} NOT NULL DEFAULT 'us'"
+                # The region is a part of a row's key. This makes it a key column on PostgreSQL too, and refuses no row.
+                columns += "" if is_holdfast else ", UNIQUE (id, home)"
             clauses = ["PARTITION BY RANGE (id)" if self.is_partitioned else "", self.placement(table) if is_holdfast else ""]
             found.append(" ".join(filter(None, [f"CREATE TABLE {table} ({columns})", *clauses])))
             if self.is_partitioned:
