@@ -17,6 +17,7 @@ use exec_state::bounds::{self, Preconditions};
 use exec_state::counters::ScanTarget;
 use exec_state::error::not_obtained_in;
 use exec_state::hot_rows::AccessPath;
+use exec_state::kv::ChangedRows;
 use exec_state::pushdown;
 use proto::LockOptions;
 use sql::plan::{Plan, PlanKind, Scan};
@@ -190,8 +191,11 @@ impl Lookup {
         }
         if let Some(lock) = late_lock {
             let changed = boxed(cx.tx.lock_and_compare(std::slice::from_ref(&key), lock)).await;
-            if !changed.map_err(in_table)?.rows.is_empty() {
-                return Ok(Found::Declined);
+            let ChangedRows { rows, untraced } = changed.map_err(in_table)?;
+            if let Some(changed) = rows.first() {
+                // The key of a deleted row is free again. The operators would wait for whoever has taken it.
+                let is_deleted = changed.newest.is_none() && untraced.is_none();
+                return Ok(if is_deleted { Found::Nothing } else { Found::Declined });
             }
         }
         Ok(Found::Row(key, pick(&row, &self.scan.output)))

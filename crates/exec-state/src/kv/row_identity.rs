@@ -18,7 +18,7 @@ use base::{Key, Span};
 use bytes::Bytes;
 use catalog::{is_reinserted, keys};
 use datum::Result;
-use proto::{BoxFuture, ExportedVersion, LockOptions};
+use proto::{BoxFuture, ExportedVersion, LockOptions, LockWait};
 
 use super::after_wait;
 use super::move_notes::{Arrival, Fate, Note, fate};
@@ -193,6 +193,9 @@ impl Tx {
         let mut newest = after_wait(newest, Some(lock))?;
         // A single key was waited for only if the snapshot has its row. So a hot row needs no further read.
         if !is_part && matches!(newest.as_slice(), [only] if !only.as_deref().is_some_and(is_reinserted)) {
+            if newest[0].is_none() {
+                self.unlock_vacated(keys.to_vec(), lock).await?;
+            }
             return Ok(newest);
         }
         let mut stored = self.txn.read_exactly(keys, None).await?;
@@ -231,8 +234,10 @@ impl Tx {
         lock: LockOptions,
     ) -> Result<ChangedRows> {
         let (mut rows, mut trails, mut known) = (Vec::new(), Vec::new(), HashSet::default());
+        let mut vacated = Vec::new();
         for (key, value) in changed {
             if known.insert(key.clone()) {
+                vacated.extend(value.is_none().then(|| key.clone()));
                 trails.push(Trail { row: rows.len(), key: key.clone(), arrival: None, locked: Some(value) });
                 rows.push(ChangedRow { key, newest: None });
             }
@@ -261,7 +266,25 @@ impl Tx {
             }
         }
         let is_untraced = self.may_have_moved(&gone).await?;
+        self.unlock_vacated(vacated, lock).await?;
         Ok(ChangedRows { rows, untraced: gone.pop().filter(|_| is_untraced) })
+    }
+
+    /// Frees keys that have lost their rows since the snapshot, so that the next waiter does not wait for this whole
+    /// transaction. Their rows must have been followed: until then the lock keeps another row from taking the key (RC2a).
+    async fn unlock_vacated(&mut self, keys: Vec<Key>, lock: LockOptions) -> Result<()> {
+        let mut unwritten = Vec::new();
+        for key in keys {
+            if self.txn.own_write(&key)?.is_none() {
+                unwritten.push(key);
+            }
+        }
+        if !unwritten.is_empty() {
+            // SKIP LOCKED frees each row that has changed since its snapshot. No other request frees single keys.
+            let skipping = LockOptions { wait: LockWait::SkipLocked, ..lock };
+            self.txn.read_exactly(&unwritten, Some(skipping)).await?;
+        }
+        Ok(())
     }
 
     /// What has become of each row at the key where it was seen last.

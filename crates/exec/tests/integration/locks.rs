@@ -336,3 +336,51 @@ async fn a_locking_scan_releases_its_locks_in_all_ranges() {
     client.rows("SELECT id FROM t FOR UPDATE").await;
     assert_eq!(client.code("SELECT id FROM t FOR UPDATE NOWAIT").await, "00000");
 }
+
+/// The first waiter used to keep the lock of a row that was gone, so the second one waited for its whole transaction.
+#[tokio::test(start_paused = true)]
+async fn a_waiter_keeps_no_lock_on_a_row_that_is_gone() {
+    let waiters = [
+        "UPDATE gone SET v = 1 WHERE id = 1",
+        "DELETE FROM gone WHERE v = 7 AND id < 3",
+        "SELECT FROM gone WHERE id = 1 FOR UPDATE",
+        "SELECT FROM gone WHERE id IN (1, 2) FOR UPDATE",
+        "MERGE INTO gone USING (VALUES (1)) s (id) ON gone.id = s.id WHEN MATCHED THEN DELETE",
+    ];
+    for change in ["DELETE FROM gone WHERE id = 1", "UPDATE gone SET id = 9 WHERE id = 1"] {
+        for waiter in waiters {
+            let world = World::new().await;
+            let (mut holder, mut first, mut second) =
+                (world.client().await, world.client().await, world.client().await);
+            holder
+                .rows("CREATE TABLE gone (id int PRIMARY KEY, v int); INSERT INTO gone VALUES (1, 7), (2, 7)")
+                .await;
+            for client in [&mut holder, &mut first, &mut second] {
+                client.rows("SET isolation_levels = 'postgresql'; SET lock_timeout = '9s'").await;
+                client.rows("BEGIN ISOLATION LEVEL READ COMMITTED").await;
+            }
+            holder.rows(change).await;
+            let pause = |seconds| tokio::time::sleep(std::time::Duration::from_secs(seconds));
+            let (_, updated, _) = tokio::join!(
+                first.rows(waiter),
+                async {
+                    pause(1).await;
+                    second.run("UPDATE gone SET v = 2 WHERE id = 1").await
+                },
+                async {
+                    pause(2).await;
+                    // Otherwise the commit is uncertain, and the waiter's snapshot moves past it.
+                    world.advance(std::time::Duration::from_secs(2));
+                    holder.rows("COMMIT").await
+                },
+            );
+            assert_eq!(updated.trim(), "UPDATE 0", "{change}; {waiter}");
+            second.rows("INSERT INTO gone VALUES (1, 3); COMMIT").await;
+            // It keeps the locks of the rows that are still there.
+            let is_kept = holder.code("SELECT FROM gone WHERE id = 2 FOR UPDATE NOWAIT").await == "55P03";
+            assert_eq!(is_kept, waiter.contains("id < 3") || waiter.contains("IN ("), "{change}; {waiter}");
+            first.rows("INSERT INTO gone VALUES (5, 5); COMMIT").await;
+            assert_eq!(holder.one("SELECT v FROM gone WHERE id = 1").await, "3");
+        }
+    }
+}
