@@ -312,6 +312,10 @@ impl Engine for Slow {
         self.inner.health()
     }
 
+    fn io_errors(&self) -> u64 {
+        self.inner.io_errors()
+    }
+
     fn backlog_percent(&self) -> u8 {
         if self.pace.apply_ms.load(Ordering::Relaxed) > 0 { 60 } else { 0 }
     }

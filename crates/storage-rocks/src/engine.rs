@@ -58,6 +58,7 @@ pub(crate) struct Shared {
     poisoned: OnceLock<String>,
     /// See [`Engine::damage`].
     damage: OnceLock<String>,
+    io_errors: AtomicU64,
     ingestions: AtomicU64,
     writes: AtomicU64,
     syncs: AtomicU64,
@@ -87,11 +88,13 @@ impl Shared {
         }
     }
 
-    /// Converts an error, and remembers it if a file is damaged.
+    /// Converts an error, and remembers it if a file is damaged or cannot be read.
     pub fn error(&self, e: &rocksdb::Error) -> Error {
         let error = engine_error(e);
         if let Error::Corrupt(why) = &error {
             self.damage.get_or_init(|| why.clone());
+        } else if e.as_ref().contains("Input/output error") {
+            self.io_errors.fetch_add(1, Ordering::Relaxed);
         }
         error
     }
@@ -136,6 +139,7 @@ impl RocksEngine {
                 small_files,
                 poisoned: OnceLock::new(),
                 damage: OnceLock::new(),
+                io_errors: AtomicU64::new(0),
                 ingestions: AtomicU64::new(0),
                 writes: AtomicU64::new(0),
                 syncs: AtomicU64::new(0),
@@ -452,6 +456,10 @@ impl Engine for RocksEngine {
 
     fn damage(&self) -> Option<String> {
         self.shared.damage.get().cloned()
+    }
+
+    fn io_errors(&self) -> u64 {
+        self.shared.io_errors.load(Ordering::Relaxed)
     }
 
     fn backlog_percent(&self) -> u8 {

@@ -160,6 +160,12 @@ pub trait Engine: Send + Sync + 'static {
         None
     }
 
+    /// How many calls the device has failed since the engine was opened. A lack of memory or of file descriptors does
+    /// not count.
+    fn io_errors(&self) -> u64 {
+        0
+    }
+
     /// How far compactions are behind the writes: 0 while they keep up, and 100 where the engine begins to stall.
     fn backlog_percent(&self) -> u8 {
         0

@@ -41,6 +41,7 @@ struct PlanState {
     waiting: usize,
     poisoned: Option<String>,
     calls: [u64; 3],
+    io_errors: u64,
 }
 
 impl FaultEngine {
@@ -99,6 +100,7 @@ fn enter(plan: &Plan, call: Call) -> Result<()> {
     }
     match state.fail.take() {
         Some((kind, 0, error)) if kind == call => {
+            state.io_errors += u64::from(matches!(error, Error::Io(_)));
             if call != Call::Read && error.poisons() {
                 state.poisoned = Some(error.to_string());
             }
@@ -202,6 +204,10 @@ impl Engine for FaultEngine {
             Some(why) => Health::Poisoned(why.clone()),
             None => self.inner.health(),
         }
+    }
+
+    fn io_errors(&self) -> u64 {
+        self.plan.state.lock().io_errors + self.inner.io_errors()
     }
 
     fn stats(&self) -> EngineStats {

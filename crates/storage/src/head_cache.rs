@@ -315,6 +315,10 @@ impl Engine for HeadCache {
         self.inner.damage()
     }
 
+    fn io_errors(&self) -> u64 {
+        self.inner.io_errors()
+    }
+
     fn backlog_percent(&self) -> u8 {
         self.inner.backlog_percent()
     }
