@@ -39,7 +39,7 @@ use admission::Cost;
 use base::trace::{self, Kind, SpanGuard};
 use base::version::Version;
 use base::{Key, Span, Timestamp, TxnId};
-use proto::{BoxFuture, KvError, LockStrength, LockWait, Response, TxnRef};
+use proto::{BoxFuture, KvError, LockStrength, Response, TxnRef};
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -520,8 +520,8 @@ impl Core {
                     }
                 }
                 WaitPolicy::Wait | WaitPolicy::YoungerOnly | WaitPolicy::Bounded => {
-                    let wait = LockWait::Wait(deadline.saturating_duration_since(Instant::now()));
-                    self.locks.acquire(&key, wanted.txn, strength, wait).await?;
+                    let left = deadline.saturating_duration_since(Instant::now());
+                    self.locks.acquire_for_commit(&key, wanted.txn, strength, left).await?;
                     temporary.keys.push(key);
                 }
                 WaitPolicy::Briefly => {

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   key ─► holders: t1 Share, t4 KeyShare
-//!          queue:   t2 Update (age 3) ← t7 NoKeyUpdate (age 9)      the older transaction goes first
+//!          queue:   t7 Update ← t2 NoKeyUpdate      in the order of their arrival
 //! ```
 //!
 //! Locks only prevent conflicts; validation guarantees correctness. So it does no harm that they are lost with the
@@ -30,7 +30,7 @@ use std::time::Duration;
 use base::map::{HashMap, HashSet};
 use base::memory::Account;
 use base::trace::{self, Kind};
-use base::{Key, RangeId, Timestamp, TxnId};
+use base::{Key, RangeId, TxnId};
 use lock_waits::{Mailbox, Verdict};
 use parking_lot::Mutex;
 use proto::{Grant, KvError, LockStrength, LockWait, RowLockStatus, TxnRef};
@@ -40,7 +40,7 @@ use tokio::time::Instant;
 
 use self::grants::Grants;
 pub(crate) use self::packed::PackedLocks;
-use self::queue::{Holder, Queue, Waiter};
+use self::queue::{Holder, Place, Queue, Waiter};
 use crate::lease_handoff::{HandoffStates, Locks};
 use crate::planted::{self, Bug};
 use crate::rmw_queue::RmwQueue;
@@ -172,6 +172,7 @@ impl LockTable {
     }
 
     /// [`LockTable::acquire_grant`] without a number and a time.
+    #[cfg(test)]
     pub(crate) async fn acquire(
         self: &Arc<Self>,
         key: &Key,
@@ -180,6 +181,18 @@ impl LockTable {
         wait: LockWait,
     ) -> Result<LockOutcome, KvError> {
         self.acquire_grant(key, txn, Grant::plain(strength), wait).await
+    }
+
+    /// Takes a lock for a commit. It may wait only briefly, so it goes before younger transactions: a retry keeps its age,
+    /// and gets through a long queue in the end.
+    pub(crate) async fn acquire_for_commit(
+        self: &Arc<Self>,
+        key: &Key,
+        txn: &TxnRef,
+        strength: LockStrength,
+        bound: Duration,
+    ) -> Result<LockOutcome, KvError> {
+        self.acquire_at(key, txn, Place::ByAge, Grant::plain(strength), LockWait::Wait(bound)).await
     }
 
     /// Takes a lock, and waits for it if `wait` allows that.
@@ -191,6 +204,17 @@ impl LockTable {
         self: &Arc<Self>,
         key: &Key,
         txn: &TxnRef,
+        grant: Grant,
+        wait: LockWait,
+    ) -> Result<LockOutcome, KvError> {
+        self.acquire_at(key, txn, Place::Tail, grant, wait).await
+    }
+
+    async fn acquire_at(
+        self: &Arc<Self>,
+        key: &Key,
+        txn: &TxnRef,
+        place: Place,
         grant: Grant,
         wait: LockWait,
     ) -> Result<LockOutcome, KvError> {
@@ -217,7 +241,7 @@ impl LockTable {
                         Err(KvError::LockNotAvailable { key: key.clone(), holder })
                     }
                     LockWait::Wait(bound) => {
-                        break (self.enqueue(&mut inner, key, txn, txn.age, strength, Some(grant)), bound);
+                        break (self.enqueue(&mut inner, key, txn, place, strength, Some(grant)), bound);
                     }
                 }
             };
@@ -298,15 +322,15 @@ impl LockTable {
         strength: LockStrength,
         bound: Duration,
     ) -> Result<(), KvError> {
-        self.wait_free_at(key, txn, txn.age, strength, bound).await
+        self.wait_free_at(key, txn, Place::Tail, strength, bound).await
     }
 
-    /// The same, at the place in the queue that a transaction of this age has.
+    /// The same, at this place in the queue.
     async fn wait_free_at(
         self: &Arc<Self>,
         key: &Key,
         txn: &TxnRef,
-        age: Timestamp,
+        place: Place,
         strength: LockStrength,
         bound: Duration,
     ) -> Result<(), KvError> {
@@ -320,7 +344,7 @@ impl LockTable {
                 Some(queue) if queue.conflicting_holders(txn.id, strength).next().is_some() => {}
                 _ => return Ok(()),
             }
-            self.enqueue(&mut inner, key, txn, age, strength, None)
+            self.enqueue(&mut inner, key, txn, place, strength, None)
         };
         self.wait(queued, bound).await
     }
@@ -544,25 +568,27 @@ impl LockTable {
         inner: &mut Inner,
         key: &Key,
         txn: &TxnRef,
-        age: Timestamp,
+        place: Place,
         strength: LockStrength,
         takes: Option<Grant>,
     ) -> QueuePlace {
         self.unpack(inner, key);
         let (answer, received) = oneshot::channel();
         let (wait, verdicts) = self.waits.begin(txn, key, strength);
-        let txn = &TxnRef { age, ..txn.clone() };
         let queue = inner.queues.entry(key.clone()).or_default();
-        let (at, holds, targets) = (queue.waits_of(txn).end, queue.held_by(txn.id), Targets::new());
+        let at = queue.position_for(txn, place);
+        let (holds, targets) = (queue.held_by(txn.id), Targets::new());
         let since = Instant::now();
         let waiter = Waiter {
             wait,
             txn: txn.clone(),
+            place,
             strength,
             holds,
             takes,
             since,
             first_blocker: queue.conflicting_holders(txn.id, strength).next().map(|held| held.txn.id),
+            granted_before: queue.granted,
             targets,
             is_only_queued: false,
             overtakes: false,
@@ -582,7 +608,7 @@ impl LockTable {
         }
     }
 
-    /// Returns the position of the first waiter that the lock can concern. A caller that lets a new holder pass older
+    /// Returns the position of the first waiter that the lock can concern. A caller that lets a new holder pass earlier
     /// waiters must mind those too.
     fn grant(&self, inner: &mut Inner, key: &Key, txn: &TxnRef, grant: Grant) -> Option<usize> {
         let queue = inner.queues.get_mut(key)?;
@@ -595,6 +621,7 @@ impl LockTable {
             None => {
                 locks.keys.insert(key.clone());
                 inner.held += 1;
+                queue.granted += 1;
                 let (strength, grants) = (grant.strength, Grants::default());
                 let holder = Holder { txn: txn.clone(), strength, grants, asked: Instant::now() };
                 (holder, queue.waits_of(txn).start)
@@ -738,11 +765,13 @@ struct QueuePlace {
 
 impl Drop for QueuePlace {
     fn drop(&mut self) {
+        // A waiter that has got its answer is no longer in the queue.
+        if self.answer.is_terminated() {
+            return;
+        }
         let mut inner = self.table.inner.lock();
         let Some(queue) = inner.queues.get_mut(&self.key) else { return };
-        let Some(at) = queue.waits_of(&self.txn).find(|at| queue.waiters[*at].wait == self.wait) else {
-            return;
-        };
+        let Some(at) = queue.position(self.wait) else { return };
         queue.waiters.remove(at);
         self.table.waits.remove(self.wait, self.txn.id);
         self.table.pump(&mut inner, &self.key, at);

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use base::{Key, Span, Timestamp, TxnId};
+use base::{Key, Span, TxnId};
 use proto::{Grant, KvError, LockStrength, LockWait, TxnRef};
 
-use super::LockTable;
+use super::{LockTable, Place};
 
 /// An answer lists at most this many announced keys.
 const LISTED_MAX: usize = 1024;
@@ -46,7 +46,7 @@ impl LockTable {
         match (writer, wait) {
             (None, _) => Ok(()),
             (Some(_), LockWait::Wait(bound)) => {
-                self.wait_free_at(key, txn, Timestamp::ZERO, LockStrength::Share, bound).await
+                self.wait_free_at(key, txn, Place::Head, LockStrength::Share, bound).await
             }
             (Some(holder), _) => Err(KvError::LockNotAvailable { key: key.clone(), holder }),
         }

@@ -26,9 +26,7 @@ impl LockTable {
     pub(super) fn overtake(&self, place: &QueuePlace) {
         let mut inner = self.inner.lock();
         let Some(queue) = inner.queues.get_mut(&place.key) else { return };
-        let Some(at) = queue.waits_of(&place.txn).find(|at| queue.waiters[*at].wait == place.wait) else {
-            return;
-        };
+        let Some(at) = queue.position(place.wait) else { return };
         if queue.is_only_queued(at) {
             base::sometimes!("a waiter overtook another one");
             queue.waiters[at].overtakes = true;

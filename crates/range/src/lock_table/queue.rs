@@ -22,13 +22,17 @@ use crate::wait_graph::{Targets, WaitId};
 
 /// A shorter wait is not passed: it probably ends soon, and a new holder would prolong it.
 const PASSED_AFTER: Duration = Duration::from_millis(10);
+/// After its first blocker has ended, a waiter is passed only if fewer transactions have got the lock since it arrived.
+pub(super) const PASSES_MAX: u64 = 8;
 
 #[derive(Default)]
 pub(super) struct Queue {
     /// The strongest first, so that a search for conflicts ends early. Equal ones in the order of their grants.
     pub holders: Vec<Holder>,
-    /// In order of age, ties by id.
+    /// In the order of their arrival, unless they had another [`Place`]. The requests of one transaction stand together.
     pub waiters: VecDeque<Waiter>,
+    /// How many transactions have got the lock.
+    pub granted: u64,
 }
 
 pub(super) struct Holder {
@@ -46,9 +50,20 @@ impl Holder {
     }
 }
 
+/// Where a request joins a queue.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Place {
+    /// It waits only for the present holders, and takes no lock.
+    Head,
+    /// Before the first younger transaction.
+    ByAge,
+    Tail,
+}
+
 pub(super) struct Waiter {
     pub wait: WaitId,
     pub txn: TxnRef,
+    pub place: Place,
     pub strength: LockStrength,
     /// The lock that its transaction already holds on the key. Then the request is an upgrade.
     pub holds: Option<LockStrength>,
@@ -58,6 +73,8 @@ pub(super) struct Waiter {
     pub since: Instant,
     /// A holder that was in its way then.
     pub first_blocker: Option<TxnId>,
+    /// [`Queue::granted`] then.
+    pub granted_before: u64,
     /// The transactions that it waits for, as last reported to the wait graph.
     pub targets: Targets,
     /// [`Queue::is_only_queued`], as last reported.
@@ -116,11 +133,26 @@ impl Queue {
         }
     }
 
-    /// The positions of the transaction's waiters. A new one belongs at their end.
+    /// The positions of the transaction's waiters, apart from those at the head.
     pub fn waits_of(&self, txn: &TxnRef) -> std::ops::Range<usize> {
-        let order = |waiter: &Waiter| (waiter.txn.age, waiter.txn.id).cmp(&(txn.age, txn.id));
-        let start = self.waiters.partition_point(|waiter| order(waiter).is_lt());
-        start..self.waiters.partition_point(|waiter| order(waiter).is_le())
+        let is_own = |waiter: &Waiter| waiter.txn.id == txn.id && waiter.place != Place::Head;
+        let start = self.waiters.iter().position(is_own).unwrap_or(self.waiters.len());
+        start..start + self.waiters.range(start..).take_while(|waiter| is_own(waiter)).count()
+    }
+
+    /// Where a new waiter belongs.
+    pub fn position_for(&self, txn: &TxnRef, place: Place) -> usize {
+        let own = self.waits_of(txn);
+        let is_younger = |waiter: &Waiter| waiter.place != Place::Head && waiter.txn.age > txn.age;
+        match place {
+            Place::Head => 0,
+            Place::ByAge if own.is_empty() => self.waiters.iter().position(is_younger).unwrap_or(own.end),
+            Place::ByAge | Place::Tail => own.end,
+        }
+    }
+
+    pub fn position(&self, wait: WaitId) -> Option<usize> {
+        self.waiters.iter().position(|waiter| waiter.wait == wait)
     }
 
     /// Whether a request gets its lock at once.
@@ -128,19 +160,20 @@ impl Queue {
         self.conflicting_holders(txn.id, strength).next().is_none() && !self.is_behind(txn, strength)
     }
 
-    /// Whether an older waiter wants a conflicting lock. An upgrade does not queue behind waiters, which may be waiting
+    /// Whether an earlier waiter wants a conflicting lock. An upgrade does not queue behind waiters, which may be waiting
     /// for its transaction.
     fn is_behind(&self, txn: &TxnRef, strength: LockStrength) -> bool {
-        let mut older = self.waiters.range(..self.waits_of(txn).start);
-        older.any(|waiter| conflicts(waiter.strength, strength) && !self.may_be_passed(waiter))
+        let mut earlier = self.waiters.range(..self.waits_of(txn).start);
+        earlier.any(|waiter| conflicts(waiter.strength, strength) && !self.may_be_passed(waiter))
             && self.held_by(txn.id).is_none()
     }
 
-    /// A waiter behind a long transaction keeps nobody from a free lock, as in PostgreSQL. That ends with this
-    /// transaction, so new holders cannot starve it.
+    /// A waiter that a holder blocks keeps nobody from a free lock, as in PostgreSQL. But new holders cannot starve it:
+    /// see [`PASSES_MAX`].
     fn may_be_passed(&self, waiter: &Waiter) -> bool {
+        let is_patient = self.granted - waiter.granted_before < PASSES_MAX;
         self.conflicting_holders(waiter.txn.id, waiter.strength)
-            .any(|held| Some(held.txn.id) == waiter.first_blocker)
+            .any(|held| is_patient || Some(held.txn.id) == waiter.first_blocker)
             && waiter.since.elapsed() >= PASSED_AFTER
     }
 

@@ -69,13 +69,14 @@ async fn a_lock_that_overtakes_a_waiter_counts_for_deadlocks() {
     let table = table();
     assert!(ask(&table, "x", 2, Share).is_none() && ask(&table, "y", 3, Update).is_none());
     let _waiting = ask(&table, "x", 3, Update).expect("it waits");
+    tokio::time::advance(Duration::from_millis(10)).await;
     assert!(ask(&table, "x", 1, Share).is_none());
     let closing = table.acquire(&key("y"), &txn(1, 1), Share, BOUND).await;
     assert_eq!(closing, Err(KvError::Deadlock { key: key("y") }));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_waiter_is_passed_only_until_its_first_blocker_ends() {
+async fn a_waiter_is_seldom_passed_after_its_first_blocker_has_ended() {
     let table = table();
     assert!(ask(&table, "k", 1, KeyShare).is_none());
     let deleting = ask(&table, "k", 2, Update).expect("it waits");
@@ -84,9 +85,20 @@ async fn a_waiter_is_passed_only_until_its_first_blocker_ends() {
     assert!(ask(&table, "k", 4, NoKeyUpdate).is_none());
     assert_follows_the_rule(&table, 0);
     table.release_txn(TxnId(1));
-    let _late = ask(&table, "k", 5, KeyShare).expect("it would starve the waiter");
-    (3..5).for_each(|id| table.release_txn(TxnId(id)));
+    let end = 3 + queue::PASSES_MAX;
+    assert!((5..end).all(|id| ask(&table, "k", id, KeyShare).is_none()));
+    let _late = ask(&table, "k", end, KeyShare).expect("it would starve the waiter");
+    (3..end).for_each(|id| table.release_txn(TxnId(id.into())));
     assert_eq!(deleting.now_or_never(), Some(Ok(LockOutcome::Held { waited: true })));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiter_is_always_passed_while_its_first_blocker_lasts() {
+    let table = table();
+    assert!(ask(&table, "k", 1, KeyShare).is_none());
+    let _deleting = ask(&table, "k", 2, Update).expect("it waits");
+    tokio::time::advance(Duration::from_millis(10)).await;
+    assert!((3..3 + 2 * queue::PASSES_MAX).all(|id| ask(&table, "k", id, KeyShare).is_none()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -147,9 +159,10 @@ fn closes_a_cycle(table: &LockTable, name: &str, id: TxnId, strength: LockStreng
     for (locked, queue) in &table.inner.lock().queues {
         let mut wanted: Vec<_> =
             queue.waiters.iter().map(|waiter| (waiter.txn.id, waiter.strength)).collect();
-        wanted.extend((*locked == key(name)).then_some((id, strength)));
-        // The ids are also the ages.
-        wanted.sort_by_key(|(txn, _)| *txn);
+        if *locked == key(name) {
+            let own = wanted.iter().rposition(|(txn, _)| *txn == id);
+            wanted.insert(own.map_or(wanted.len(), |at| at + 1), (id, strength));
+        }
         let upgrades = |txn| queue.held_by(txn).is_some();
         for (at, &(waiter, wants)) in wanted.iter().enumerate() {
             let earlier = wanted[..at].iter().copied();

@@ -42,26 +42,39 @@ fn conflicts_are_those_of_postgresql() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_older_waiter_goes_first() {
+async fn the_earlier_waiter_goes_first_whatever_its_age() {
     let (table, k) = (table(), key("k"));
     let (a, old, young) = (txn(1, 50), txn(2, 10), txn(3, 90));
     assert_eq!(
         table.acquire(&k, &a, LockStrength::Update, BOUND).await,
         Ok(LockOutcome::Held { waited: false })
     );
-    let mut second = Box::pin(table.acquire(&k, &young, LockStrength::Update, BOUND));
-    let mut first = Box::pin(table.acquire(&k, &old, LockStrength::Update, BOUND));
-    assert!(second.as_mut().now_or_never().is_none());
+    let mut first = Box::pin(table.acquire(&k, &young, LockStrength::Update, BOUND));
+    let mut second = Box::pin(table.acquire(&k, &old, LockStrength::Update, BOUND));
     assert!(first.as_mut().now_or_never().is_none());
+    assert!(second.as_mut().now_or_never().is_none());
     table.release_txn(a.id);
     assert!(second.as_mut().now_or_never().is_none());
     assert_eq!(first.await, Ok(LockOutcome::Held { waited: true }));
-    table.release_txn(old.id);
-    assert_eq!(second.await, Ok(LockOutcome::Held { waited: true }));
     table.release_txn(young.id);
+    assert_eq!(second.await, Ok(LockOutcome::Held { waited: true }));
+    table.release_txn(old.id);
     assert!(table.waits.is_empty());
     assert_eq!(table.held(), 0);
     assert!(table.inner.lock().queues.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_goes_before_younger_transactions() {
+    let (table, k) = (table(), key("k"));
+    let (holder, old, young, committing) = (txn(1, 10), txn(2, 20), txn(3, 40), txn(4, 30));
+    table.acquire(&k, &holder, LockStrength::Update, BOUND).await.unwrap();
+    let mut waits = [&old, &young].map(|txn| Box::pin(table.acquire(&k, txn, LockStrength::Update, BOUND)));
+    assert!(waits.iter_mut().all(|wait| wait.as_mut().now_or_never().is_none()));
+    let mut commit =
+        Box::pin(table.acquire_for_commit(&k, &committing, LockStrength::Update, Duration::from_secs(1)));
+    assert!(commit.as_mut().now_or_never().is_none());
+    assert_eq!([committing.id, young.id].map(|txn| table.waits.blockers(txn)), [[old.id], [committing.id]]);
 }
 
 /// Otherwise each release would report all waits with all of their targets to the graph, and a contended row would
@@ -89,7 +102,7 @@ async fn a_long_queue_is_a_chain() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sharers_do_not_overtake_an_older_waiter_and_upgrade_without_queueing() {
+async fn sharers_do_not_overtake_an_earlier_waiter_and_upgrade_without_queueing() {
     let (table, k) = (table(), key("k"));
     let (a, b, c) = (txn(1, 10), txn(2, 20), txn(3, 30));
     table.acquire(&k, &a, LockStrength::Share, BOUND).await.unwrap();
