@@ -201,6 +201,7 @@ impl Ddl<'_> {
             self.tx.note_impact(written, &|id| impact::broken_by(statement, id, &before));
             self.lock_changed(&began, written, statement).await?;
             self.lock_destroyed().await?;
+            self.cx().keep_notifications();
             Ok(tag.to_owned())
         })
     }

@@ -254,7 +254,7 @@ impl SessionLocks {
     }
 
     /// `false` if the transaction has no barrier. It takes no mutex.
-    pub fn may_have_barriers(&self) -> bool {
+    fn may_have_barriers(&self) -> bool {
         self.may_have_barriers.load(Ordering::Relaxed)
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use exec_state::state::call_stack::sql_line;
+use parking_lot::Mutex;
 use sql::plpgsql::{CallArgument, Dynamic, Form, IntoClause, Query, Sql};
 use sql::{Parsed, StatementKind};
 
@@ -21,7 +22,7 @@ pub(super) struct Plan {
     /// It is an expression that calls a routine.
     calls: bool,
     /// The check `too_many_rows`, and the generation of the settings that it is from.
-    too_many_rows: (Option<Check>, u64),
+    too_many_rows: Mutex<Option<(Option<Check>, u64)>>,
 }
 
 impl Plan {
@@ -133,12 +134,7 @@ impl Interpreter<'_, '_> {
             planned.expression().is_some_and(|expr| expr.any(&|e| sql_eval::routine::called(e).is_some()));
         let inputs = lookup.inputs.into_inner();
         let planned = planned.pinned_if(inputs.has_users_types());
-        let check = match sql.form {
-            Form::Statement => Check::named("too_many_rows", &self.frame.session()),
-            _ => None,
-        };
-        let too_many_rows = (check, self.frame.settings_generation());
-        let plan = Arc::new(Plan { planned, inputs, calls, too_many_rows });
+        let plan = Arc::new(Plan { planned, inputs, calls, too_many_rows: Mutex::default() });
         *self.plans[sql.id].lock() = Some(plan.clone());
         Ok(plan)
     }
@@ -172,6 +168,13 @@ impl Interpreter<'_, '_> {
         Ok(())
     }
 
+    /// What a second row means for a statement without STRICT.
+    fn too_many_rows(&mut self, plan: &Plan) -> Option<Check> {
+        let (mut known, now) = (plan.too_many_rows.lock(), self.frame.settings_generation());
+        known.take_if(|(_, generation)| *generation != now);
+        known.get_or_insert_with(|| (Check::named("too_many_rows", &self.frame.session()), now)).0
+    }
+
     /// An SQL statement.
     pub(super) async fn sql_statement(&mut self, sql: &Sql, into: Option<&IntoClause>) -> Result<()> {
         use StatementKind::{Delete, Insert, Merge, Select, Update};
@@ -179,11 +182,7 @@ impl Interpreter<'_, '_> {
         let kind = plan.planned.kind();
         let writes = matches!(kind, Insert | Update | Delete | Merge);
         let wants_one = writes || into.is_some_and(|into| into.is_strict);
-        let check = match plan.too_many_rows {
-            _ if wants_one => Some(Check::Fails),
-            (check, generation) if generation == self.frame.settings_generation() => check,
-            _ => Check::named("too_many_rows", &self.frame.session()),
-        };
+        let check = if wants_one { Some(Check::Fails) } else { self.too_many_rows(&plan) };
         let outcome = self.run_plan(sql, &plan, 1 + u64::from(check.is_some())).await?;
         self.row_count = outcome.count;
         if writes || kind == Select {

@@ -131,8 +131,9 @@ pub struct Session {
     outstanding: Option<statements::jobs::Outstanding>,
     /// The routine that it is running.
     nesting: nested::Nesting,
-    /// Set if it runs routines for a statement of the client's session.
-    caller: Option<nested::Caller>,
+    /// Set if it runs routines for a statement of the client's session. That session logs and replays the statement, so
+    /// it decides which rows are locked.
+    caller: Option<exec_state::hot_rows::ReadLocking>,
     /// FORCE ROW LEVEL SECURITY does not apply to its own statements.
     is_unforced: bool,
 }

@@ -33,13 +33,6 @@ pub(super) struct Nesting {
     pub semantics: datum::semantics::Semantics,
 }
 
-/// What a nested session knows of the statement for which it runs routines.
-#[derive(Clone, Copy)]
-pub(super) struct Caller {
-    /// The client's session logs and replays the statement, so it decides which rows are locked.
-    pub read_locking: ReadLocking,
-}
-
 /// A nested session that has the transaction. Dropping it gives the transaction back, also if the statement is
 /// cancelled.
 pub(crate) struct NestedSession<'a> {
@@ -96,7 +89,7 @@ fn changes_of(tx: &Tx) -> (u64, u64) {
 fn new_session(cx: &Cx<'_>) -> Session {
     let outer = &cx.state.session;
     let mut session = Session::new(cx.node.clone(), outer.shared.clone(), cx.state.memory.clone());
-    session.caller = Some(Caller { read_locking: outer.read_locking });
+    session.caller = Some(outer.read_locking);
     session.nesting.depth = cx.state.calls.depth;
     session.block = Block::Explicit;
     session.began = outer.transaction_ts;

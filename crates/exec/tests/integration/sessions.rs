@@ -380,13 +380,14 @@ async fn each_statement_that_runs_a_query_sends_its_notifications() {
     b.rows("EXPLAIN ANALYZE SELECT pg_notify('news', 'explain')").await;
     b.rows("CREATE TABLE made AS SELECT pg_notify('news', 'create')::text").await;
     b.copy("COPY t (id) FROM STDIN", b"1\n").await;
+    b.rows("ALTER TABLE made ADD added text DEFAULT pg_notify('news', 'alter')::text").await;
     b.rows("NOTIFY news, 'last'").await;
     while !a.sink.out.contains("last") {
         a.session.notified().await;
         a.session.deliver_notifications(&mut a.sink);
     }
     let payloads: Vec<_> = a.sink.out.lines().filter_map(|line| line.split(' ').nth(2)).collect();
-    assert_eq!(payloads, ["to", "explain", "create", "from", "last"]);
+    assert_eq!(payloads, ["to", "explain", "create", "from", "alter", "last"]);
 }
 
 #[tokio::test]

@@ -73,7 +73,7 @@ impl Session {
             is_read_only: self.shared.is_read_only(),
             isolation: self.shared.isolation_in_effect(),
             is_autocommit: self.autocommit,
-            caller: self.caller.map(|caller| caller.read_locking),
+            caller: self.caller,
             wants_replay: self.log.wanted,
             is_replay_barred: self.log.barred.is_some(),
             keeps_old_snapshot: self.log.stay_at.is_some(),

@@ -47,15 +47,11 @@ enum Pending {
 }
 
 impl Pending {
-    const ALL: [Pending; 7] = [
-        Pending::DeferredChecks,
-        Pending::CursorsToHold,
-        Pending::TemporaryTables,
-        Pending::Builds,
-        Pending::PrivateLoad,
-        Pending::Barriers,
-        Pending::Ddl,
-    ];
+    /// The work that reads the transaction's snapshot.
+    const AT_SNAPSHOT: [Pending; 2] = [Pending::DeferredChecks, Pending::CursorsToHold];
+    /// The work that follows it, and reads the present.
+    const IN_PRESENT: [Pending; 5] =
+        [Pending::TemporaryTables, Pending::Builds, Pending::PrivateLoad, Pending::Barriers, Pending::Ddl];
 }
 
 impl Session {
@@ -105,7 +101,7 @@ impl Session {
 
     /// One attempt. A transaction that has changed nothing needs no message.
     async fn commit_once(&mut self) -> Result<()> {
-        if Pending::ALL.into_iter().any(|work| self.has(work)) {
+        if Pending::AT_SNAPSHOT.into_iter().chain(Pending::IN_PRESENT).any(|work| self.has(work)) {
             Box::pin(self.finish_pending_work()).await?;
         }
         if self.must_check_row_locks() {
@@ -179,12 +175,15 @@ impl Session {
             tx.txn.forget_pause();
         }
         self.next_snapshot().await?;
+        self.finish_work(&Pending::AT_SNAPSHOT).await?;
+        self.release_snapshot().await?;
+        self.finish_work(&Pending::IN_PRESENT).await
+    }
+
+    async fn finish_work(&mut self, kinds: &[Pending]) -> Result<()> {
         let cancel = self.shared.cancel.clone();
         let mut load = None;
-        for work in Pending::ALL {
-            if matches!(work, Pending::TemporaryTables) {
-                self.release_snapshot().await?;
-            }
+        for &work in kinds {
             if !self.has(work) {
                 continue;
             }
