@@ -8,7 +8,7 @@ from psycopg import errors
 
 from harness import eventually, psql
 
-TABLES = ["shop", "customer", "item", "orders", "line", "note", "audit", "stock"]
+TABLES = ["shop", "customer", "item", "orders", "line", "note", "audit", "stock", "address", "mail"]
 SCHEMA = """
     CREATE TABLE shop (id int PRIMARY KEY);
     CREATE TABLE customer (id int PRIMARY KEY, shop int REFERENCES shop, email text UNIQUE, visits int DEFAULT 0);
@@ -20,6 +20,8 @@ SCHEMA = """
     CREATE TABLE note (id int PRIMARY KEY, item int, kind text);
     CREATE TABLE audit (id int PRIMARY KEY, price int);
     CREATE TABLE stock (id int PRIMARY KEY, n int, changes int DEFAULT 0);
+    CREATE TABLE address (id int PRIMARY KEY, email text UNIQUE);
+    CREATE TABLE mail (id int PRIMARY KEY, email text REFERENCES address (email));
     CREATE TABLE event (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), note int);
     CREATE FUNCTION log_note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
         IF NEW.kind = 'random' THEN
@@ -42,6 +44,7 @@ SCHEMA = """
     END $$;
     INSERT INTO shop SELECT generate_series(1, 5);
     INSERT INTO customer SELECT g, g % 5 + 1, g || '@example.org' FROM generate_series(1, 100) g;
+    INSERT INTO address SELECT id, email FROM customer;
     INSERT INTO item SELECT g, g FROM generate_series(1, 100) g;
     INSERT INTO orders SELECT g, g, 1 FROM generate_series(1, 40) g;
     INSERT INTO line SELECT o, n, o + n FROM generate_series(1, 40) o, generate_series(1, 2) n;
@@ -59,6 +62,8 @@ CUSTOMERS = "INSERT INTO customer SELECT 1000 + g, g % 5 + 1, g || '@example.org
 WRITES = [
     ("two foreign keys and a unique key", 1, 1, ["INSERT INTO orders VALUES (500, 7, 2)"]),
     ("20 rows with foreign keys", 1, 1, ["INSERT INTO orders SELECT 500 + g, g, g % 5 + 1 FROM generate_series(1, 20) g"]),
+    ("a foreign key to a unique column", 2, 2, ["INSERT INTO mail VALUES (1, '7@example.org')"]),
+    ("a loop with such keys", 2, 2, ["DO $$ BEGIN FOR i IN 1..20 LOOP INSERT INTO mail VALUES (i, i || '@example.org'); END LOOP; END $$"]),
     ("a random key", 0, 0, ["INSERT INTO event (note) VALUES (1)"]),
     ("order with three lines", 4, 4, ["INSERT INTO orders VALUES (500, 7, 2)",
                                       *(f"INSERT INTO line VALUES (500, {n}, {n})" for n in (1, 2, 3))]),
@@ -91,6 +96,7 @@ FAILURES = [
     "UPDATE note SET kind = 'fails' WHERE id > 50",
     "UPDATE note SET kind = 'fails' WHERE id > 55",
     "SELECT add_lines(7, '{1, 2, 999, 998, 3}')",
+    "INSERT INTO mail VALUES (1, '7@example.org'), (2, 'nobody'), (3, '8@example.org')",
     "DELETE FROM customer WHERE id BETWEEN 38 AND 50",
     "DO $$ BEGIN INSERT INTO line VALUES (1, 9, 300); INSERT INTO item VALUES (300, 1); END $$",
     "DO $$ BEGIN INSERT INTO item VALUES (1, 1); DELETE FROM item WHERE id = 1; END $$",

@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use base::Key;
 use catalog::{SessionCatalog, TableDescriptor, TableLayout};
+use datum::error::sqlstate;
 use datum::{Batch, Datum, Result};
 use exec_state::counters::SessionCounters;
 use exec_state::hot_rows::ReadLocking;
@@ -243,7 +244,11 @@ async fn lock_for_new_key(
         return Ok(Found::Declined);
     }
     let trial = cx.tx.begin_lock_trial().await?;
+    let refusal = key_locks::looks_before_wait(cx).then(|| cx.tx.txn.refuse_lock_waits());
     let found = match lookup.find(Some(lock), cx).await {
+        Err(error) if refusal.is_some() && error.code() == sqlstate::LOCK_NOT_AVAILABLE => {
+            Ok(Found::Declined)
+        }
         Ok(Found::Row(key, row)) if key_locks::changes_key(change.table, change.set, row.row(0), cx) => {
             let locked = key_locks::try_lock(std::slice::from_ref(&key), cx).await;
             locked.map(|is_locked| if is_locked { Found::Row(key, row) } else { Found::Declined })

@@ -8,6 +8,7 @@
 //! ```
 
 use base::{Key, Span, Timestamp};
+use bytes::Bytes;
 use futures::future::join_all;
 use proto::{
     GetRequest, GuardKind, KvError, LockNumbers, LockOptions, LockPurpose, LockStrength, LockWait,
@@ -24,6 +25,9 @@ use crate::view::Snapshot;
 /// How often a try is sent while it meets the intents of commits.
 const SENDS_MAX: u32 = 3;
 
+/// The answer to a Get.
+type Values = Vec<Option<Bytes>>;
+
 /// What a check expects of its keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CheckKind {
@@ -31,6 +35,8 @@ pub enum CheckKind {
     Unique,
     /// They exist. It locks them FOR KEY SHARE.
     LockedTarget,
+    /// The same, and it locks the rows of those that are entries of secondary indexes.
+    LockedEntry,
     /// They exist.
     Target,
 }
@@ -137,14 +143,17 @@ impl Transaction {
         row_of: RowOf<'_>,
     ) -> Result<Vec<usize>, Error> {
         let (mark, KeyCheck { kind, keys, positions, sequence }) = (self.guard_mark(), check);
+        let row_of = |at: usize, value: &Bytes| row_of(positions[at], value);
         let violations: Vec<bool> = if *kind == CheckKind::Unique {
             let lock = LockOptions::new(LockStrength::NoKeyUpdate, wait).with_purpose(LockPurpose::Claim);
-            let row_of = |at: usize, value: &bytes::Bytes| row_of(positions[at], value);
             let values = self.claim_in_check(keys, lock, &row_of, OwnWrites::Ignored).await;
             values?.iter().map(Option::is_some).collect()
         } else {
-            let lock =
-                (*kind == CheckKind::LockedTarget).then_some(LockOptions::new(LockStrength::KeyShare, wait));
+            let lock = LockOptions::new(LockStrength::KeyShare, wait);
+            if *kind == CheckKind::LockedEntry {
+                self.lock_rows_of(keys, lock, &row_of).await?;
+            }
+            let lock = (*kind != CheckKind::Target).then_some(lock);
             self.are_present_with(keys, lock, OwnWrites::Ignored).await?.into_iter().map(|is| !is).collect()
         };
         self.backdate_guards(mark, *sequence);
@@ -158,11 +167,12 @@ impl Transaction {
     }
 
     /// Makes these checks in one round trip, if all of them hold and none has to wait for a lock. Otherwise it returns
-    /// `false`, and holds no new lock (W3).
+    /// `false`, and holds no new lock (W3). The rows of entries take a second round trip. Each check comes with the
+    /// function that finds them.
     ///
     /// # Errors
     /// If the node's clock has failed.
-    pub async fn try_checks(&mut self, checks: &[&KeyCheck]) -> Result<bool, Error> {
+    pub async fn try_checks(&mut self, checks: &[(&KeyCheck, RowOf<'_>)]) -> Result<bool, Error> {
         if self.is_dry_run() {
             return Ok(false);
         }
@@ -172,12 +182,12 @@ impl Transaction {
         held
     }
 
-    async fn check_together(&mut self, checks: &[&KeyCheck]) -> Result<bool, Error> {
+    async fn check_together(&mut self, checks: &[(&KeyCheck, RowOf<'_>)]) -> Result<bool, Error> {
         let (snapshot, number) = (self.snapshot()?, self.locks.numbering.fresh());
         let (mut requests, mut locked) = (Vec::new(), Vec::new());
-        for kind in [CheckKind::Unique, CheckKind::LockedTarget, CheckKind::Target] {
-            let of_kind = checks.iter().filter(|check| check.kind == kind);
-            let mut keys: Vec<Key> = of_kind.flat_map(|check| check.keys.iter().cloned()).collect();
+        for kind in [CheckKind::Unique, CheckKind::LockedTarget, CheckKind::LockedEntry, CheckKind::Target] {
+            let of_kind = checks.iter().filter(|(check, _)| check.kind == kind);
+            let mut keys: Vec<Key> = of_kind.flat_map(|(check, _)| check.keys.iter().cloned()).collect();
             keys.sort_unstable();
             keys.dedup();
             if keys.is_empty() {
@@ -192,17 +202,31 @@ impl Transaction {
         if !locked.is_empty() {
             self.note_locks(locked.clone()).await;
         }
-        if !self.send_try(&requests, snapshot).await {
+        let rows =
+            self.send_try(&requests, snapshot).await.map(|found| rows_of_entries(checks, &requests, &found));
+        let (mut holds, mut row_count) = (rows.is_some(), 0);
+        if let Some(keys) = rows.filter(|rows| !rows.is_empty()) {
+            let read = self.options_of_try(CheckKind::LockedTarget, keys.len(), snapshot, number);
+            self.note_locks(keys.clone()).await;
+            row_count = keys.len();
+            locked.extend(keys.iter().cloned());
+            holds = self
+                .send_try(&[(CheckKind::LockedTarget, GetRequest { keys, read })], snapshot)
+                .await
+                .is_some();
+        }
+        if !holds {
             self.give_up_locks(locked, number).await;
             return Ok(false);
         }
         base::sometimes!("several checks of keys went out together");
-        for check in checks {
+        self.count_locks(row_count);
+        for (check, _) in checks {
             let mark = self.guard_mark();
             if check.kind == CheckKind::Unique {
                 self.add_inserted(&check.keys);
             } else {
-                let is_locked = check.kind == CheckKind::LockedTarget;
+                let is_locked = check.kind != CheckKind::Target;
                 self.count_locks(if is_locked { check.keys.len() } else { 0 });
                 check.keys.iter().for_each(|key| self.note_present(key, snapshot.read_ts, is_locked));
             }
@@ -223,7 +247,7 @@ impl Transaction {
         let purpose = match kind {
             CheckKind::Unique if self.reserve_claims(count) => Some(LockPurpose::Claim),
             CheckKind::Unique => Some(LockPurpose::Await),
-            CheckKind::LockedTarget => Some(LockPurpose::Reference),
+            CheckKind::LockedTarget | CheckKind::LockedEntry => Some(LockPurpose::Reference),
             CheckKind::Target => None,
         };
         // A claim looks at the newest versions, and the guard of a target finds a later deletion.
@@ -238,8 +262,12 @@ impl Transaction {
         read
     }
 
-    /// Whether all keys are as expected. After any error the single checks find out what is wrong.
-    async fn send_try(&mut self, requests: &[(CheckKind, GetRequest)], snapshot: Snapshot) -> bool {
+    /// The answers, if all keys are as expected. After any error the single checks find out what is wrong.
+    async fn send_try(
+        &mut self,
+        requests: &[(CheckKind, GetRequest)],
+        snapshot: Snapshot,
+    ) -> Option<Vec<Values>> {
         let coordinator = self.coordinator.clone();
         for _ in 0..SENDS_MAX {
             let mut sends = Vec::with_capacity(requests.len());
@@ -247,25 +275,27 @@ impl Transaction {
                 sends.push(coordinator.send(Request::Get(request.clone())));
             }
             let answers = join_all(sends).await;
-            let mut intents = Vec::new();
+            let (mut found, mut intents) = (Vec::with_capacity(requests.len()), Vec::new());
             for ((kind, request), answer) in requests.iter().zip(answers) {
                 match answer {
                     Ok(Response::Get(values))
                         if values.len() == request.keys.len()
-                            && values.iter().all(|value| value.is_none() == (*kind == CheckKind::Unique)) => {
+                            && values.iter().all(|value| value.is_none() == (*kind == CheckKind::Unique)) =>
+                    {
+                        found.push(values);
                     }
                     Err(KvError::Intents(met)) => intents.extend(met),
-                    _ => return false,
+                    _ => return None,
                 }
             }
             if intents.is_empty() {
-                return !self.follow_clock_step();
+                return (!self.follow_clock_step()).then_some(found);
             }
             if self.absorb(KvError::Intents(intents), snapshot.read_ts, &mut Tries::start()).await.is_err() {
                 break;
             }
         }
-        false
+        None
     }
 
     /// Frees the locks of a try, and waits for that: the next request may wait for a transaction that needs them.
@@ -275,4 +305,24 @@ impl Transaction {
             self.coordinator.unlocked(self.txn.id).await;
         }
     }
+}
+
+/// The rows of the entries that a try has found, in order.
+fn rows_of_entries(
+    checks: &[(&KeyCheck, RowOf<'_>)],
+    requests: &[(CheckKind, GetRequest)],
+    found: &[Values],
+) -> Vec<Key> {
+    let Some(at) = requests.iter().position(|(kind, _)| *kind == CheckKind::LockedEntry) else {
+        return Vec::new();
+    };
+    let value_of = |key: &Key| found[at][requests[at].1.keys.binary_search(key).ok()?].as_ref();
+    let mut rows = Vec::new();
+    for (check, row_of) in checks.iter().filter(|(check, _)| check.kind == CheckKind::LockedEntry) {
+        let entries = check.keys.iter().zip(&check.positions);
+        rows.extend(entries.filter_map(|(key, position)| row_of(*position, value_of(key)?)));
+    }
+    rows.sort_unstable();
+    rows.dedup();
+    rows
 }

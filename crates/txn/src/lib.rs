@@ -79,6 +79,7 @@ pub use isolation::{Isolation, Read, Rules, SnapshotRule};
 pub use key_checks::{CheckKind, KeyCheck};
 pub use leased::LeasedKey;
 pub use loader::{LOAD_DEADLINE, LoadError, LoadGuard, LoadOptions, LoadSplits, Loader};
+pub use lock_numbers::WaitRefusal;
 pub use proto::error::Class;
 pub use proto::{ExistingKeys, ExportedVersion};
 pub use push::{Liveness, Peers};

@@ -6,9 +6,11 @@
 //! ```
 //! A number that was freed is never used again. So a request to free it may be late or repeated (K3).
 
+use std::sync::Arc;
+
 use base::Key;
 use base::version::Version;
-use proto::{LockNumbers, LockOptions, LockPurpose, Request, UnlockNumbersRequest};
+use proto::{LockNumbers, LockOptions, LockPurpose, LockWait, Request, UnlockNumbersRequest};
 
 use crate::buffer::Savepoint;
 use crate::transaction::Transaction;
@@ -50,6 +52,9 @@ impl Numbering {
     }
 }
 
+/// As long as this lives, no request of its transaction waits for a lock.
+pub struct WaitRefusal(#[expect(dead_code, reason = "only its life counts")] Arc<()>);
+
 impl Transaction {
     /// Whether all leaseholders know the purposes and numbers of locks.
     pub(crate) fn states_locks(&self) -> bool {
@@ -57,13 +62,23 @@ impl Transaction {
     }
 
     /// The options to send for a lock: with a purpose and a number, if the cluster version has them.
-    pub(crate) fn stated(&self, lock: LockOptions) -> LockOptions {
+    pub(crate) fn stated(&self, mut lock: LockOptions) -> LockOptions {
+        if matches!(lock.wait, LockWait::Wait(_)) && self.locks.refusal.strong_count() > 0 {
+            lock.wait = LockWait::NoWait;
+        }
         if !self.states_locks() {
             return LockOptions::new(lock.strength, lock.wait);
         }
         let purpose = if lock.purpose == LockPurpose::Unstated { LockPurpose::Change } else { lock.purpose };
         let number = if lock.number == 0 { self.locks.numbering.current() } else { lock.number };
         LockOptions { purpose, number, ..lock }
+    }
+
+    /// For a caller that wants to know of a wait before it begins. Its requests fail with `Locked` instead.
+    pub fn refuse_lock_waits(&mut self) -> WaitRefusal {
+        let refusal = Arc::new(());
+        self.locks.refusal = Arc::downgrade(&refusal);
+        WaitRefusal(refusal)
     }
 
     /// Frees the locks that were taken since the savepoint, in the background. Returns whether there may be any: then

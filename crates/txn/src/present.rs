@@ -8,6 +8,7 @@ use base::{Key, Span, Timestamp};
 use proto::{Guard, GuardKind, LockOptions, LockPurpose};
 
 use crate::buffer::OwnWrites;
+use crate::claim::RowOf;
 use crate::error::Error;
 use crate::read::GetOptions;
 use crate::transaction::Transaction;
@@ -17,6 +18,9 @@ base::threshold! {
     /// The referenced rows whose locks a transaction remembers. Further ones are asked for each time.
     PARENTS_MAX: usize = 1024, Count "cache.locked_parents", drawn 1..=4;
 }
+
+/// A row is followed through so many new primary keys. After that only its entry is locked.
+const MOVES_MAX: usize = 8;
 
 impl Transaction {
     /// Whether each key exists, with all writes of this transaction. The lock is taken on those that do.
@@ -68,6 +72,69 @@ impl Transaction {
             rest.zip(values?).for_each(|(is, value)| *is = Some(value.is_some()));
         }
         Ok(found.into_iter().map(|is| is == Some(true)).collect())
+    }
+
+    /// Locks the rows of those entries of secondary indexes that exist, and follows rows that get other primary keys.
+    /// Nothing is recorded as read: the guards of the entries keep the constraint.
+    ///
+    /// Writers lock a row before its entries. So call this before the entries are locked, or the two could deadlock.
+    ///
+    /// # Errors
+    /// As [`Transaction::get`].
+    pub async fn lock_rows_of(
+        &mut self,
+        entries: &[Key],
+        lock: LockOptions,
+        row_of: RowOf<'_>,
+    ) -> Result<(), Error> {
+        let mut open = Vec::new();
+        for (at, entry) in entries.iter().enumerate() {
+            if !self.is_fixed() && self.known_presence(entry, OwnWrites::All)?.is_none() {
+                open.push(at);
+            }
+        }
+        open.sort_unstable_by_key(|at| &entries[*at]);
+        open.dedup_by_key(|at| &entries[*at]);
+        for _ in 0..MOVES_MAX {
+            if open.is_empty() {
+                break;
+            }
+            if !self.reads_kept_snapshot() {
+                self.read_latest(false)?;
+            }
+            let gone = self.lock_rows_once(entries, &open, lock, row_of).await;
+            self.end_check();
+            open = gone?;
+        }
+        Ok(())
+    }
+
+    /// Locks the rows of the entries at these positions. Returns the positions of those whose rows have gone meanwhile.
+    async fn lock_rows_once(
+        &mut self,
+        entries: &[Key],
+        positions: &[usize],
+        lock: LockOptions,
+        row_of: RowOf<'_>,
+    ) -> Result<Vec<usize>, Error> {
+        let seen_ts = self.snapshot()?.read_ts;
+        let keys: Vec<Key> = positions.iter().map(|at| entries[*at].clone()).collect();
+        let values = self.read_exactly(&keys, None).await?;
+        let found = positions.iter().zip(values).filter_map(|(at, value)| Some((row_of(*at, &value?)?, *at)));
+        let mut rows: Vec<(Key, usize)> = found.collect();
+        rows.sort_unstable();
+        let mut keys: Vec<Key> = rows.iter().map(|(row, _)| row.clone()).collect();
+        keys.dedup();
+        if keys.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.note_locks(keys.iter().cloned()).await;
+        self.count_locks(keys.len());
+        let locked = self.existing(&keys, Some(lock)).await?;
+        rows.retain(|(row, _)| locked.binary_search(row).is_err());
+        let (vacated, gone) = rows.into_iter().unzip();
+        self.unlock_vacated(vacated, seen_ts, lock).await?;
+        Ok(gone)
     }
 
     /// Whether a key exists, if no request is needed for that. Whoever has written a row has locked or claimed it.

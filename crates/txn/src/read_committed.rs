@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
-use proto::{GetRequest, GuardKind, LockOptions, LockStrength, Request, Response};
+use proto::{GetRequest, GuardKind, LockOptions, LockStrength, LockWait, ReadOptions, Request, Response};
 
 use crate::buffer;
 use crate::error::Error;
@@ -343,6 +343,30 @@ impl Transaction {
             Response::Get(found) if found.len() == keys.len() => Ok(found),
             _ => Err(crate::read::unexpected("get")),
         }
+    }
+
+    /// Frees keys whose rows were there at `seen_ts`, and have gone while this transaction waited for their locks. Keys
+    /// that it has written stay locked.
+    ///
+    /// # Errors
+    /// As [`Transaction::get`].
+    pub async fn unlock_vacated(
+        &mut self,
+        vacated: Vec<Key>,
+        seen_ts: Timestamp,
+        lock: LockOptions,
+    ) -> Result<(), Error> {
+        let keys = self.unwritten(&vacated, buffer::OwnWrites::All)?;
+        if keys.is_empty() || lock.wait == LockWait::SkipLocked {
+            return Ok(());
+        }
+        // SKIP LOCKED frees each row that has changed since its read_ts. No other request frees single keys.
+        let skipping = LockOptions { wait: LockWait::SkipLocked, ..lock };
+        let request = |read| {
+            let read = ReadOptions { read_ts: seen_ts, uncertainty_limit: seen_ts, ..read };
+            Request::Get(GetRequest { keys: keys.clone(), read })
+        };
+        self.read(Some(skipping), true, request).await.map(|_| ())
     }
 
     /// Call this before the current statement writes. End it with [`Transaction::end_restarts`].

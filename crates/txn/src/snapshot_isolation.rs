@@ -221,7 +221,7 @@ impl Transaction {
     }
 
     /// The keys for which such a read finds no write of this transaction.
-    fn unwritten(&self, keys: &[Key], own_writes: OwnWrites) -> Result<Vec<Key>, Error> {
+    pub(crate) fn unwritten(&self, keys: &[Key], own_writes: OwnWrites) -> Result<Vec<Key>, Error> {
         let upto = self.buffer.read_sequence(own_writes);
         let mut unwritten = Vec::with_capacity(keys.len());
         for key in keys {

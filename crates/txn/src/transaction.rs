@@ -523,6 +523,8 @@ pub(crate) struct Locks {
     /// Whether some of them are locks.
     held: bool,
     pub live: Option<Registration>,
+    /// See [`Transaction::refuse_lock_waits`].
+    pub refusal: std::sync::Weak<()>,
 }
 
 pub(crate) async fn by_piece(coordinator: &Coordinator, keys: Vec<Key>) -> BTreeMap<Piece, Vec<Key>> {

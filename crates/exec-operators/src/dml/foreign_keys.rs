@@ -20,6 +20,7 @@ use proto::LockOptions;
 use sql::plan::{LockWaitPolicy, RowLock};
 use txn::Read;
 
+use super::entry_rows::EntryRows;
 use super::references::{self, Reference};
 use super::referencing::{Wanted, assigned, convert, find, referencing};
 use super::{
@@ -581,10 +582,13 @@ pub(super) async fn find_keys(
     lock: Option<LockOptions>,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<bool>> {
-    if cx.tx.postpones(keys) && boxed(postponed::targets(checks, keys, lock.is_some(), cx)).await? {
+    let rows = if lock.is_some() { EntryRows::of(checks, keys, cx)?.map(Arc::new) } else { None };
+    if cx.tx.postpones(keys) && boxed(postponed::targets(checks, keys, lock.is_some(), &rows, cx)).await? {
         return Ok(vec![true; keys.len()]);
     }
-
+    if let Some((rows, lock)) = rows.zip(lock) {
+        boxed(rows.lock(lock, cx)).await?;
+    }
     cx.tx.are_present(keys, lock).await
 }
 

@@ -6,7 +6,7 @@
 //!
 //! | statement | locks FOR UPDATE |
 //! |---|---|
-//! | UPDATE | after a look at the new keys. It frees the weak locks of its first batch before it waits |
+//! | UPDATE | after a look at the new keys. It frees the weak locks of its first batch before it waits. Below SERIALIZABLE it also looks before it waits for a weak lock |
 //! | MERGE | at once, if it deletes or changes the key of any row of a batch |
 //! | these with a BEFORE trigger; ON CONFLICT; the action of a foreign key | at once, if it assigns a key column |
 
@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use base::Key;
 use catalog::{Generated, TableDescriptor, TriggerEvent, TriggerTiming};
+use datum::error::sqlstate;
 use datum::volatility::Volatility;
 use datum::{Batch, Datum, Result};
 use exec_state::key_columns::is_key_column;
@@ -24,7 +25,7 @@ use sql_eval::Expr;
 
 use super::foreign_keys::are_identical;
 use super::{RowWriter, TargetRows, build_target, claims};
-use crate::{BoxOperator, Cx, Next, Operator};
+use crate::{BoxOperator, Cx, Next, Operator, build};
 
 /// Whether this is a key column that statements assign. Only the [`RowWriter`] finds out whether a generated one changes.
 fn is_assignable_key(table: &TableDescriptor, ordinal: usize) -> bool {
@@ -195,6 +196,8 @@ enum First {
     Locked(Option<Batch>),
     /// Another transaction is in the way of the strong locks on these rows.
     Refused(Vec<Key>),
+    /// Another transaction is in the way of a weak lock.
+    Busy,
 }
 
 impl KeyChanges<'_> {
@@ -216,8 +219,25 @@ impl KeyChanges<'_> {
         Ok(keys)
     }
 
-    /// The first batch, with its locks.
-    async fn try_first(&mut self, cx: &mut Cx<'_>) -> Result<First> {
+    /// The first batch, with its locks. It keeps none otherwise.
+    async fn try_first(&mut self, may_wait: bool, cx: &mut Cx<'_>) -> Result<First> {
+        let trial = cx.tx.begin_lock_trial().await?;
+        let refusal = (!may_wait).then(|| cx.tx.txn.refuse_lock_waits());
+        let first = match self.lock_first(cx).await {
+            Err(error) if !may_wait && error.code() == sqlstate::LOCK_NOT_AVAILABLE => Ok(First::Busy),
+            first => first,
+        };
+        drop(refusal);
+        if matches!(first, Ok(First::Refused(_) | First::Busy)) {
+            cx.tx.undo_lock_trial(trial).await;
+            self.input = build_target(self.plan, self.table, RowLock::NoKeyUpdate).0;
+        } else {
+            cx.tx.keep_lock_trial(trial);
+        }
+        first
+    }
+
+    async fn lock_first(&mut self, cx: &mut Cx<'_>) -> Result<First> {
         let Some(batch) = self.input.next(cx).await? else { return Ok(First::Locked(None)) };
         let keys = self.changed(&batch, cx)?;
         if !keys.is_empty() && !try_lock(&keys, cx).await? {
@@ -225,6 +245,34 @@ impl KeyChanges<'_> {
         }
         Ok(First::Locked(Some(batch)))
     }
+
+    /// The first batch, if it gets its locks without giving up weak ones. Otherwise it has the strong ones now.
+    async fn first(&mut self, cx: &mut Cx<'_>) -> Result<Option<Option<Batch>>> {
+        let mut may_wait = !looks_before_wait(cx);
+        loop {
+            match self.try_first(may_wait, cx).await? {
+                First::Locked(batch) => return Ok(Some(batch)),
+                First::Refused(keys) => {
+                    base::sometimes!("an update freed its weak locks before it waited for strong ones");
+                    return lock_and_note(self.table, keys, cx).await.map(|()| None);
+                }
+                First::Busy => {
+                    if let Some(unlocked) = build(self.plan).next(cx).await? {
+                        let keys = self.changed(&unlocked, cx)?;
+                        lock_and_note(self.table, keys, cx).await?;
+                    }
+                    may_wait = true;
+                }
+            }
+        }
+    }
+}
+
+/// Whether an UPDATE reads its rows before it waits for them, so that it queues for the lock that it needs. With the
+/// weak one, a later FOR KEY SHARE would be granted at the same moment, and so go first. Under SERIALIZABLE that read
+/// would conflict with the holder.
+pub(crate) fn looks_before_wait(cx: &Cx<'_>) -> bool {
+    !cx.tx.txn.rules().validates_reads
 }
 
 /// Whether nothing can tell that a plan has run twice.
@@ -239,23 +287,12 @@ impl Operator for KeyChanges<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
             let has_locks = self.found == TargetRows::Locked || cx.tx.txn.rules().rechecks_after_wait;
-            if std::mem::take(&mut self.may_begin_again) && has_locks && is_repeatable(self.plan) {
-                let trial = cx.tx.begin_lock_trial().await?;
-                let keys = match self.try_first(cx).await {
-                    Ok(First::Refused(keys)) => keys,
-                    Ok(First::Locked(batch)) => {
-                        cx.tx.keep_lock_trial(trial);
-                        return Ok(batch);
-                    }
-                    Err(error) => {
-                        cx.tx.keep_lock_trial(trial);
-                        return Err(error);
-                    }
-                };
-                base::sometimes!("an update freed its weak locks before it waited for strong ones");
-                cx.tx.undo_lock_trial(trial).await;
-                lock_and_note(self.table, keys, cx).await?;
-                self.input = build_target(self.plan, self.table, RowLock::NoKeyUpdate).0;
+            if std::mem::take(&mut self.may_begin_again)
+                && has_locks
+                && is_repeatable(self.plan)
+                && let Some(batch) = self.first(cx).await?
+            {
+                return Ok(batch);
             }
             let Some(batch) = self.input.next(cx).await? else { return Ok(None) };
             let keys = self.changed(&batch, cx)?;

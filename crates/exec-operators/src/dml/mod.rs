@@ -18,6 +18,7 @@ pub mod changed;
 mod claims;
 pub mod commutative;
 pub(crate) mod delete;
+mod entry_rows;
 pub mod exclusion;
 pub mod existing_rows;
 pub mod first_error;

@@ -15,6 +15,7 @@ use sql_eval::Expr;
 use txn::CheckKind;
 
 use super::claims::{self, KeySource};
+use super::entry_rows::EntryRows;
 use super::foreign_keys;
 use crate::{Cx, row_bytes};
 
@@ -46,11 +47,15 @@ impl Constraint for UniqueRows {
     }
 }
 
-struct ReferencingRows(Vec<Check>);
+struct ReferencingRows(Vec<Check>, Option<Arc<EntryRows>>);
 
 impl Constraint for ReferencingRows {
     fn violation(&self, positions: &[usize], session: &StatementSession) -> Error {
         foreign_keys::missing_target(&self.0[positions.first().copied().unwrap_or(0)], session)
+    }
+
+    fn row_of(&self, position: usize, value: &Bytes) -> Option<Key> {
+        self.1.as_ref()?.row_of(position, value)
     }
 }
 
@@ -84,9 +89,19 @@ pub(super) async fn unique_keys(
 }
 
 /// Lets the search for the targets of foreign keys wait. Each check has one key. Returns whether it does.
-pub(super) async fn targets(checks: &[Check], keys: &[Key], locks: bool, cx: &mut Cx<'_>) -> Result<bool> {
-    let kind = if locks { CheckKind::LockedTarget } else { CheckKind::Target };
-    let constraint = || -> Box<dyn Constraint> { Box::new(ReferencingRows(checks.to_vec())) };
+pub(super) async fn targets(
+    checks: &[Check],
+    keys: &[Key],
+    locks: bool,
+    rows: &Option<Arc<EntryRows>>,
+    cx: &mut Cx<'_>,
+) -> Result<bool> {
+    let kind = match rows {
+        Some(_) => CheckKind::LockedEntry,
+        None if locks => CheckKind::LockedTarget,
+        None => CheckKind::Target,
+    };
+    let constraint = || -> Box<dyn Constraint> { Box::new(ReferencingRows(checks.to_vec(), rows.clone())) };
     let origin = origin(cx);
     cx.tx.postpone((kind, keys), constraint, origin).await
 }

@@ -16,6 +16,7 @@ use exec_state::state::deferred::Check;
 use proto::LockOptions;
 use txn::{OwnWrites, Read};
 
+use super::entry_rows::EntryRows;
 use super::foreign_keys::{find_keys, foreign_key, target_key, target_of, values_of};
 use super::referencing::convert;
 use crate::Cx;
@@ -49,7 +50,7 @@ pub(super) async fn find(
         let target = target_of(key, cx.session())?;
         cx.require_home(&target, &entries, Access::Read)?;
         let are_present = match open_regions(&target, key) {
-            Some(regions) => find_anywhere(&target, &entries, regions, lock, cx).await?,
+            Some(regions) => find_anywhere(&target, &own, &entries, regions, lock, cx).await?,
             None => find_keys(&own, &entries, if target.is_global() { None } else { lock }, cx).await?,
         };
         positions.into_iter().zip(are_present).for_each(|(at, is_present)| found[at] = is_present);
@@ -59,6 +60,7 @@ pub(super) async fn find(
 
 async fn find_anywhere(
     target: &TableDescriptor,
+    checks: &[Check],
     keys: &[Key],
     regions: RegionSet,
     lock: Option<LockOptions>,
@@ -67,22 +69,38 @@ async fn find_anywhere(
     let located = locate(target, keys, regions, cx).await?;
     let likely: Vec<Key> =
         located.into_iter().zip(keys).map(|(found, key)| found.unwrap_or_else(|| key.clone())).collect();
-    let mut found = cx.tx.are_present(&likely, lock).await?;
+    let mut found = lock_targets(checks, &likely, lock, cx).await?;
     // A row may have come or moved since the snapshot.
-    let mut everywhere = Vec::new();
-    for (key, _) in keys.iter().zip(&found).filter(|(_, is_found)| !**is_found) {
-        everywhere.extend(regions.iter().map(|region| in_region(key, region)));
+    let (mut everywhere, mut repeated) = (Vec::new(), Vec::new());
+    for at in (0..keys.len()).filter(|at| !found[*at]) {
+        everywhere.extend(regions.iter().map(|region| in_region(&keys[at], region)));
+        repeated.resize(everywhere.len(), checks[at].clone());
     }
     if everywhere.is_empty() || planted::on(Bug::MissReadsOneRegion) {
         return Ok(found);
     }
     cx.require_home(target, &everywhere, Access::Read)?;
-    let answers = cx.tx.are_present(&everywhere, lock).await?;
+    let answers = lock_targets(&repeated, &everywhere, lock, cx).await?;
     let missed = found.iter_mut().filter(|is_found| !**is_found);
     for (is_found, answers) in missed.zip(answers.chunks(usize::from(regions.count()))) {
         *is_found = answers.contains(&true);
     }
     Ok(found)
+}
+
+/// Whether the key of each check exists. The lock is taken on those that do, and on their rows.
+async fn lock_targets(
+    checks: &[Check],
+    keys: &[Key],
+    lock: Option<LockOptions>,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<bool>> {
+    if let Some(lock) = lock
+        && let Some(rows) = EntryRows::of(checks, keys, cx)?
+    {
+        rows.lock(lock, cx).await?;
+    }
+    cx.tx.are_present(keys, lock).await
 }
 
 /// Each key in the region that has it in the snapshot, if one has. Locks are taken one range after the other, so this

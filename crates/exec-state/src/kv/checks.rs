@@ -47,6 +47,18 @@ impl Tx {
         after_wait(self.txn.are_present(keys, lock).await, lock)
     }
 
+    /// See [`txn::Transaction::lock_rows_of`].
+    pub async fn lock_rows_of(
+        &mut self,
+        entries: &[Key],
+        lock: LockOptions,
+        row_of: txn::RowOf<'_>,
+    ) -> Result<()> {
+        self.settle_checks().await?;
+        self.keep_locks();
+        after_wait(self.txn.lock_rows_of(entries, lock, row_of).await, Some(lock))
+    }
+
     /// The next page of a scan that checks a constraint.
     pub async fn next_checked_page(&mut self, scan: &mut ScanStream) -> Result<Option<ScanRows>> {
         self.txn.begin_check()?;

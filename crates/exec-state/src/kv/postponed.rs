@@ -226,9 +226,12 @@ impl Tx {
                     return Err(first.error());
                 }
                 let count = size.of(self.postponed.checks.len());
-                // A check that may wait locks its targets in one range after the other.
-                let is_many =
-                    count > 1 || first.check.kind() == CheckKind::LockedTarget && first.check.key_count() > 1;
+                // A check that may wait locks its targets in one range after the other, and reads an entry twice.
+                let is_many = match first.check.kind() {
+                    CheckKind::LockedEntry => true,
+                    CheckKind::LockedTarget => count > 1 || first.check.key_count() > 1,
+                    CheckKind::Unique | CheckKind::Target => count > 1,
+                };
                 if is_many && self.try_first(count).await? {
                     self.postponed.remove_first(count);
                 } else if count > 1 {
@@ -244,7 +247,11 @@ impl Tx {
     }
 
     async fn try_first(&mut self, count: usize) -> Result<bool> {
-        let checks: Vec<&KeyCheck> = self.postponed.checks.iter().take(count).map(|it| &it.check).collect();
+        let first = || self.postponed.checks.iter().take(count);
+        let finders: Vec<_> =
+            first().map(|it| |at: usize, value: &Bytes| it.constraint.row_of(at, value)).collect();
+        let checks: Vec<_> =
+            first().zip(&finders).map(|(it, finder)| (&it.check, finder as txn::RowOf<'_>)).collect();
         Ok(self.txn.try_checks(&checks).await?)
     }
 

@@ -14,11 +14,11 @@
 
 use base::map::{HashMap, HashSet};
 use base::version::Version;
-use base::{Key, Span};
+use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use catalog::{is_reinserted, keys};
 use datum::Result;
-use proto::{BoxFuture, ExportedVersion, LockOptions, LockWait};
+use proto::{BoxFuture, ExportedVersion, LockOptions};
 
 use super::after_wait;
 use super::move_notes::{Arrival, Fate, Note, fate};
@@ -163,7 +163,10 @@ impl Tx {
         if changed.is_empty() {
             return Ok(ChangedRows::default());
         }
-        let following: BoxFuture<'_, _> = Box::pin(self.follow_rows(changed, lock));
+        let vacated =
+            changed.iter().filter(|(_, value)| value.is_none()).map(|(key, _)| key.clone()).collect();
+        let seen_ts = self.read_ts();
+        let following: BoxFuture<'_, _> = Box::pin(self.follow_rows(changed, (vacated, seen_ts), lock));
         following.await
     }
 
@@ -189,16 +192,16 @@ impl Tx {
         is_part: bool,
         moved: &mut Vec<(Key, Bytes)>,
     ) -> Result<Vec<Option<Bytes>>> {
+        let seen_ts = self.read_ts();
         let newest = self.txn.lock_latest(keys, lock).await;
         let mut newest = after_wait(newest, Some(lock))?;
         // A single key was waited for only if the snapshot has its row. So a hot row needs no further read.
-        if !is_part && matches!(newest.as_slice(), [only] if !only.as_deref().is_some_and(is_reinserted)) {
-            if newest[0].is_none() {
-                self.unlock_vacated(keys.to_vec(), lock).await?;
-            }
+        if !is_part && matches!(newest.as_slice(), [Some(only)] if !is_reinserted(only)) {
             return Ok(newest);
         }
         let mut stored = self.txn.read_exactly(keys, None).await?;
+        let vacated = (0..keys.len()).filter(|at| stored[*at].is_some() && newest[*at].is_none());
+        let vacated = vacated.map(|at| keys[at].clone()).collect();
         let doubtful: Vec<usize> =
             (0..keys.len()).filter(|at| !is_same_row(&stored[*at], &newest[*at])).collect();
         // This read also has own writes, and commits from before the statement that lie above its snapshot (RC1).
@@ -207,7 +210,7 @@ impl Tx {
         doubtful.into_iter().zip(seen).for_each(|(at, seen)| stored[at] = seen);
         let changed = (0..keys.len()).filter(|at| stored[*at].is_some() && stored[*at] != newest[*at]);
         let changed = changed.map(|at| (keys[at].clone(), newest[at].clone())).collect();
-        let ChangedRows { rows, untraced } = self.follow_rows(changed, lock).await?;
+        let ChangedRows { rows, untraced } = self.follow_rows(changed, (vacated, seen_ts), lock).await?;
         let mut rows: HashMap<Key, _> = rows.into_iter().map(|row| (row.key, row.newest)).collect();
         let mut has_newcomer = false;
         for ((key, seen), value) in keys.iter().zip(stored).zip(&mut newest) {
@@ -228,16 +231,18 @@ impl Tx {
     }
 
     /// Finds and locks the rows that had these keys in the snapshot. The keys are locked, and have these values now.
+    ///
+    /// Then it frees the keys that have lost their rows since `seen_ts`, so that the next waiter does not wait for this
+    /// whole transaction. Until then their locks keep other rows from taking them (RC2a).
     async fn follow_rows(
         &mut self,
         changed: Vec<(Key, Option<Bytes>)>,
+        (vacated, seen_ts): (Vec<Key>, Timestamp),
         lock: LockOptions,
     ) -> Result<ChangedRows> {
         let (mut rows, mut trails, mut known) = (Vec::new(), Vec::new(), HashSet::default());
-        let mut vacated = Vec::new();
         for (key, value) in changed {
             if known.insert(key.clone()) {
-                vacated.extend(value.is_none().then(|| key.clone()));
                 trails.push(Trail { row: rows.len(), key: key.clone(), arrival: None, locked: Some(value) });
                 rows.push(ChangedRow { key, newest: None });
             }
@@ -266,25 +271,8 @@ impl Tx {
             }
         }
         let is_untraced = self.may_have_moved(&gone).await?;
-        self.unlock_vacated(vacated, lock).await?;
+        self.txn.unlock_vacated(vacated, seen_ts, lock).await?;
         Ok(ChangedRows { rows, untraced: gone.pop().filter(|_| is_untraced) })
-    }
-
-    /// Frees keys that have lost their rows since the snapshot, so that the next waiter does not wait for this whole
-    /// transaction. Their rows must have been followed: until then the lock keeps another row from taking the key (RC2a).
-    async fn unlock_vacated(&mut self, keys: Vec<Key>, lock: LockOptions) -> Result<()> {
-        let mut unwritten = Vec::new();
-        for key in keys {
-            if self.txn.own_write(&key)?.is_none() {
-                unwritten.push(key);
-            }
-        }
-        if !unwritten.is_empty() {
-            // SKIP LOCKED frees each row that has changed since its snapshot. No other request frees single keys.
-            let skipping = LockOptions { wait: LockWait::SkipLocked, ..lock };
-            self.txn.read_exactly(&unwritten, Some(skipping)).await?;
-        }
-        Ok(())
     }
 
     /// What has become of each row at the key where it was seen last.

@@ -347,7 +347,9 @@ async fn a_waiter_keeps_no_lock_on_a_row_that_is_gone() {
         "SELECT FROM gone WHERE id IN (1, 2) FOR UPDATE",
         "MERGE INTO gone USING (VALUES (1)) s (id) ON gone.id = s.id WHEN MATCHED THEN DELETE",
     ];
-    for change in ["DELETE FROM gone WHERE id = 1", "UPDATE gone SET id = 9 WHERE id = 1"] {
+    let changes = ["DELETE FROM gone WHERE id = 1", "UPDATE gone SET id = 9 WHERE id = 1"];
+    // A commit that comes at once is uncertain, and the waiter's snapshot may move past it.
+    for (change, seconds) in changes.into_iter().flat_map(|change| [(change, 0), (change, 2)]) {
         for waiter in waiters {
             let world = World::new().await;
             let (mut holder, mut first, mut second) =
@@ -369,8 +371,7 @@ async fn a_waiter_keeps_no_lock_on_a_row_that_is_gone() {
                 },
                 async {
                     pause(2).await;
-                    // Otherwise the commit is uncertain, and the waiter's snapshot moves past it.
-                    world.advance(std::time::Duration::from_secs(2));
+                    world.advance(std::time::Duration::from_secs(seconds));
                     holder.rows("COMMIT").await
                 },
             );

@@ -129,7 +129,7 @@ async fn a_refused_try_holds_no_lock_and_its_checks_ignore_later_writes() {
     for name in ["a", "b"] {
         txn.put(key(name), Bytes::from_static(b"row")).unwrap();
     }
-    assert_eq!(txn.try_checks(&[&unique, &target]).await, Ok(false));
+    assert_eq!(txn.try_checks(&[(&unique, &|_, _| None), (&target, &|_, _| None)]).await, Ok(false));
     assert_eq!(insert(&mut begin(&coordinator), &["a"]).await, Ok(()));
     let wait = LockWait::Wait(Duration::from_secs(1));
     assert_eq!(txn.run_check(&unique, wait, &|_, _| None).await, Ok(Vec::new()));

@@ -1,0 +1,69 @@
+//! A foreign key that refers to a secondary index locks the row of the entry too. So it meets FOR UPDATE and each change
+//! of a key, as one that refers to the primary key does.
+
+use std::sync::Arc;
+
+use base::Key;
+use bytes::Bytes;
+use catalog::{TableLayout, layout};
+use datum::Result;
+use exec_state::state::deferred::Check;
+use proto::LockOptions;
+
+use super::foreign_keys::{foreign_key, target_of, unique_index};
+use super::referencing::convert;
+use super::{claims, routing};
+use crate::Cx;
+
+/// Finds the rows of the keys that some checks look for.
+pub(super) struct EntryRows {
+    keys: Vec<Key>,
+    /// See [`index_of`].
+    indexes: Vec<Option<(Arc<TableLayout>, usize)>>,
+}
+
+impl EntryRows {
+    /// Each check has one key. `None` if they are all keys of rows.
+    pub fn of(checks: &[Check], keys: &[Key], cx: &Cx<'_>) -> Result<Option<EntryRows>> {
+        let mut constraints = checks.chunk_by(|a, b| a.constraint == b.constraint);
+        if !constraints.any(|same| has_entry(&same[0], cx) == Some(true)) {
+            return Ok(None);
+        }
+        let indexes = checks.iter().map(|check| index_of(check, cx)).collect::<Result<_>>()?;
+        Ok(Some(EntryRows { keys: keys.to_vec(), indexes }))
+    }
+
+    /// See [`txn::RowOf`].
+    pub fn row_of(&self, at: usize, value: &Bytes) -> Option<Key> {
+        let (layout, index) = self.indexes[at].as_ref()?;
+        claims::row_of_entry(layout, *index, &self.keys[at], value).ok()
+    }
+
+    pub async fn lock(&self, lock: LockOptions, cx: &mut Cx<'_>) -> Result<()> {
+        let positions: Vec<usize> = (0..self.keys.len()).filter(|at| self.indexes[*at].is_some()).collect();
+        let entries: Vec<Key> = positions.iter().map(|at| self.keys[*at].clone()).collect();
+        cx.tx.lock_rows_of(&entries, lock, &|at, value| self.row_of(positions[at], value)).await
+    }
+}
+
+fn has_entry(check: &Check, cx: &Cx<'_>) -> Option<bool> {
+    let key = foreign_key(&check.table, check.constraint)?;
+    let target = cx.session().catalog.snapshot.table_by_id(key.target)?;
+    Some(!layout::is_primary_index(target, unique_index(target, &key.target_columns)?.id))
+}
+
+/// The table or partition in which a check looks, and the position of its index in `secondary`.
+fn index_of(check: &Check, cx: &Cx<'_>) -> Result<Option<(Arc<TableLayout>, usize)>> {
+    let Some(key) = foreign_key(&check.table, check.constraint) else { return Ok(None) };
+    let (mut table, mut columns) = (target_of(key, cx.session())?, key.target_columns.clone());
+    if table.is_partitioned() {
+        let Some(values) = convert(&check.values, (&check.table, &key.columns), (&table, &columns), cx)?
+        else {
+            return Ok(None);
+        };
+        (table, columns) = routing::holder_of_key(&table, &columns, &values, cx)?;
+    }
+    let Some(index) = unique_index(&table, &columns) else { return Ok(None) };
+    let layout = cx.layout(&table)?;
+    Ok(layout.secondary.iter().position(|it| it.id == index.id).map(|at| (layout.clone(), at)))
+}
