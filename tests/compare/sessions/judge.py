@@ -15,6 +15,7 @@ ORDERS_MAX = 8
 REPEATS = 8
 DEADLOCK = "not compared: PostgreSQL has a deadlock, whose victim is open"
 REWRITE = re.compile(r"TRUNCATE|random\(\)| TYPE ")
+STRONGEST = re.compile(r"FOR UPDATE|DELETE|SET (id|u|home) =")
 # The classes of SQLSTATEs that no statement of a schedule may get: connections, resources, cancels and internal errors.
 BROKEN = ("08", "53", "57", "58", "XX")
 
@@ -87,6 +88,11 @@ class Servers:
         if any(ours.error(step) == "40001" and not theirs.error(step) for step in schedule.steps):
             if agree(ours, self.play_without_double_keys(schedule, ours)):
                 return "40001 where PostgreSQL's snapshot has a key twice"
+        stale = waits_at_later_versions(schedule, theirs)
+        if any(ours.error(step) == "55P03" and not orders.has_met_table_lock(theirs, step) for step in stale):
+            return "not compared: PostgreSQL's FOR KEY SHARE waits in spite of NOWAIT"
+        if stale and agree(ours, self.play_with_rereads(schedule, stale)):
+            return "the newest version where PostgreSQL's FOR KEY SHARE returns an older one"
         # Holdfast must not cause a deadlock by choosing another order.
         if not ours.has_deadlock():
             for overtaken in [[], *orders.overtaken_steps(ours)]:
@@ -110,6 +116,32 @@ class Servers:
         check = f"DO $$ BEGIN IF {doubles} THEN RAISE serialization_failure; END IF; END $$"
         return self.postgres.play(replace(schedule, steps=[
             replace(step, sql=f"{step.sql}; {check}") if ours.error(step) == "40001" else step for step in schedule.steps]))
+
+    def play_with_rereads(self, schedule: Schedule, queries: list[Step]) -> History:
+        """Plays on PostgreSQL, where each of these queries answers only when it runs a second time."""
+        history = self.postgres.play(replace(schedule, steps=[
+            replace(step, sql=f"DO $$ BEGIN PERFORM FROM ({step.sql}) first; END $$; {step.sql}") if step in queries else step
+            for step in schedule.steps]))
+        history.answers.update({step: [line for line in history.answers[step] if line != "DO"] for step in queries if step in history.answers})
+        return history
+
+
+def waits_at_later_versions(schedule: Schedule, theirs: History) -> list[Step]:
+    """The queries FOR KEY SHARE that have waited for a block which may have updated a row, and then taken its strongest lock.
+
+    PostgreSQL locks the old version without a wait, and then the later ones. There it ignores NOWAIT, and does not recheck.
+    """
+
+    def has_strengthened(block: list[Step], query: Step) -> bool:
+        [table] = [table for table in TABLES if f" {table} " in query.sql]
+        earlier = [step.sql for step in block
+                   if theirs.sent.index(step) < theirs.sent.index(query) and f" {table} " in step.sql and not theirs.error(step)]
+        updates = [at for at, sql in enumerate(earlier) if re.search(r"UPDATE( \w+)? SET", sql)]
+        is_open = theirs.sent.index(block[-1]) > theirs.sent.index(query)
+        return is_open and bool(updates) and any(STRONGEST.search(sql) for sql in earlier[updates[0] + 1 :])
+
+    return [query for query in theirs.sent if "FOR KEY SHARE" in query.sql and query in theirs.waited
+            and any(has_strengthened(block, query) for block in schedule.transactions() if block[0].session != query.session)]
 
 
 def agree(ours: History, theirs: History) -> bool:

@@ -8,6 +8,7 @@ from .generate import Schedule, Step
 from .play import History
 
 BUILD = re.compile(r"CREATE INDEX|ADD CONSTRAINT|random\(\)| TYPE ")
+READING = re.compile(r"BEGIN|SAVEPOINT|DECLARE|FETCH|SELECT (v|count|set_config)")
 COMMUTING = re.compile(r"BEGIN|SAVEPOINT|ROLLBACK TO|COMMENT|CREATE INDEX|ADD COLUMN|ADD CONSTRAINT")
 
 
@@ -31,10 +32,14 @@ def other_orders(history: History, overtaken: list[Step]) -> Iterator[list[Step]
 
 
 def overtaken_steps(history: History) -> Iterator[list[Step]]:
-    """docs/sql/schema-changes.md: during a build, writers go before a migration that has only added things so far."""
-    migration = [step for step in history.sent if step.session == "a"]
+    """docs/sql/schema-changes.md: during a build, writers go before a migration that has only added things so far.
+
+    Its queries before the first DDL keep their places.
+    """
+    steps = (step for step in history.sent if step.session == "a")
+    migration = list(itertools.dropwhile(lambda step: READING.match(step.sql), steps))
     for at, step in enumerate(migration):
-        if at > 1 and BUILD.search(step.sql):
+        if at > 0 and BUILD.search(step.sql):
             yield migration[: at + 1]
         if not COMMUTING.search(step.sql):
             return
