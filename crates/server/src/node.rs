@@ -16,7 +16,7 @@ use gateway::Gateway;
 use hybrid_clock::Clock;
 use proto::RangeDescriptor;
 use replica::Store;
-use rpc::Network;
+use rpc::{Network, Trouble};
 use storage::{Engines, Health};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -358,7 +358,9 @@ async fn poisoned(engines: &Engines) -> String {
 /// Resolves with the reason when reads keep failing, and each range has a quorum without this node. Caches may let it go
 /// on applying entries, so it would keep its ranges, and fail each statement that needs the disk.
 async fn unreadable(engines: &Engines, store: &Store, network: &Network) -> String {
-    let is_other = |node| node != store.node() && network.is_live(node);
+    let is_healthy =
+        |node| network.condition_of(node).is_some_and(|it| matches!(it.trouble, None | Some(Trouble::Slow)));
+    let is_other = |node| node != store.node() && network.is_live(node) && is_healthy(node);
     let is_spare = || store.all_voters().iter().all(|(_, voters)| voters.has_quorum(is_other));
     let (mut errors, mut failed_checks) = (engines.data.io_errors(), 0);
     loop {
