@@ -34,6 +34,7 @@ pub(crate) use self::merge_join::{MergeRecheck, matched_key};
 use self::refill::Refill;
 pub(crate) use self::rerun::{Reruns, keep_or_replay};
 use self::route::Route;
+pub(crate) use self::route::may_vary;
 use self::strategy::Strategy;
 pub(crate) use self::substitutes::{Substitutes, looked_up, scanned, substituted};
 use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, build};

@@ -244,11 +244,7 @@ async fn lock_for_new_key(
         return Ok(Found::Declined);
     }
     let trial = cx.tx.begin_lock_trial().await?;
-    let refusal = key_locks::looks_before_wait(cx).then(|| cx.tx.txn.refuse_lock_waits());
-    let found = match lookup.find(Some(lock), cx).await {
-        Err(error) if refusal.is_some() && error.code() == sqlstate::LOCK_NOT_AVAILABLE => {
-            Ok(Found::Declined)
-        }
+    let found = match lock_weakly(lookup, lock, change, cx).await {
         Ok(Found::Row(key, row)) if key_locks::changes_key(change.table, change.set, row.row(0), cx) => {
             let locked = key_locks::try_lock(std::slice::from_ref(&key), cx).await;
             locked.map(|is_locked| if is_locked { Found::Row(key, row) } else { Found::Declined })
@@ -260,6 +256,28 @@ async fn lock_for_new_key(
         _ => cx.tx.keep_lock_trial(trial),
     }
     found
+}
+
+/// Declines if it would have to wait for a row whose key changes: see [`key_locks::looks_before_wait`].
+async fn lock_weakly(
+    lookup: &Lookup,
+    lock: proto::LockOptions,
+    change: &Assignments<'_>,
+    cx: &mut Cx<'_>,
+) -> Result<Found> {
+    if key_locks::looks_before_wait(cx) {
+        let refusal = cx.tx.txn.refuse_lock_waits();
+        match lookup.find(Some(lock), cx).await {
+            Err(error) if error.code() == sqlstate::LOCK_NOT_AVAILABLE => drop(refusal),
+            found => return found,
+        }
+        if let Found::Row(_, row) = boxed(lookup.find(None, cx)).await?
+            && key_locks::changes_key(change.table, change.set, row.row(0), cx)
+        {
+            return Ok(Found::Declined);
+        }
+    }
+    lookup.find(Some(lock), cx).await
 }
 
 async fn delete(

@@ -25,6 +25,7 @@ use sql_eval::Expr;
 
 use super::foreign_keys::are_identical;
 use super::{RowWriter, TargetRows, build_target, claims};
+use crate::recheck::may_vary;
 use crate::{BoxOperator, Cx, Next, Operator, build};
 
 /// Whether this is a key column that statements assign. Only the [`RowWriter`] finds out whether a generated one changes.
@@ -257,7 +258,9 @@ impl KeyChanges<'_> {
                     return lock_and_note(self.table, keys, cx).await.map(|()| None);
                 }
                 First::Busy => {
-                    if let Some(unlocked) = build(self.plan).next(cx).await? {
+                    // Of several rows, it would lock some before an earlier one, which could be a deadlock.
+                    if let Some(unlocked) = build(self.plan).next(cx).await?.filter(|batch| batch.len() == 1)
+                    {
                         let keys = self.changed(&unlocked, cx)?;
                         lock_and_note(self.table, keys, cx).await?;
                     }
@@ -268,7 +271,7 @@ impl KeyChanges<'_> {
     }
 }
 
-/// Whether an UPDATE reads its rows before it waits for them, so that it queues for the lock that it needs. With the
+/// Whether an UPDATE of one row reads it before it waits, so that it queues for the lock that it needs. With the
 /// weak one, a later FOR KEY SHARE would be granted at the same moment, and so go first. Under SERIALIZABLE that read
 /// would conflict with the holder.
 pub(crate) fn looks_before_wait(cx: &Cx<'_>) -> bool {
@@ -280,7 +283,7 @@ fn is_repeatable(plan: &Plan) -> bool {
     let has_state = |node: &Plan| {
         matches!(node.kind, PlanKind::LockRows { .. } | PlanKind::With { .. } | PlanKind::CteScan(_))
     };
-    plan.pace == Pace::Pure && !plan.subtree().into_iter().any(has_state)
+    plan.pace == Pace::Pure && !plan.subtree().into_iter().any(|node| has_state(node) || may_vary(node))
 }
 
 impl Operator for KeyChanges<'_> {

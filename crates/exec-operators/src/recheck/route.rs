@@ -95,7 +95,7 @@ pub(super) fn limit_of(node: &Plan) -> Option<&Expr> {
 }
 
 /// Whether a node may give other rows if it runs again at the same snapshot.
-fn may_vary(node: &Plan) -> bool {
+pub(crate) fn may_vary(node: &Plan) -> bool {
     let has_unstable_source = match &node.kind {
         PlanKind::FunctionScan { calls, .. } => calls.iter().any(|call| call.0 == sql_eval::routine::NAME),
         PlanKind::ProjectSet { calls, .. } => calls.iter().any(|call| call.0 == sql_eval::routine::NAME),
