@@ -89,8 +89,9 @@ class Servers:
             if agree(ours, self.play_without_double_keys(schedule, ours)):
                 return "40001 where PostgreSQL's snapshot has a key twice"
         stale = waits_at_later_versions(schedule, theirs)
-        if any(ours.error(step) == "55P03" and not orders.has_met_table_lock(theirs, step) for step in stale):
+        if any(ours.error(step) == "55P03" and "NOWAIT" in step.sql and not orders.has_met_table_lock(theirs, step) for step in stale):
             return "not compared: PostgreSQL's FOR KEY SHARE waits in spite of NOWAIT"
+        stale = [step for step in stale if theirs.answers[step][-1] == "SELECT 1"]
         if stale and agree(ours, self.play_with_rereads(schedule, stale)):
             return "the newest version where PostgreSQL's FOR KEY SHARE returns an older one"
         # Holdfast must not cause a deadlock by choosing another order.
@@ -101,6 +102,8 @@ class Servers:
             if any(map(is_outcome_of, orders.orders_of_passing_queries(ours, theirs))):
                 return "the outcome of a query before a migration"
         # If one step lets two waiting sessions go on, they race.
+        if any(ours.answers[step] != theirs.answers.get(step) for step in racing_tries(ours)):
+            return "not compared: a lock is tried while another statement runs"
         for _ in range(REPEATS if len(theirs.waited) > 1 else 0):
             again = self.postgres.play(schedule)
             if again.has_deadlock():
@@ -124,6 +127,12 @@ class Servers:
             for step in schedule.steps]))
         history.answers.update({step: [line for line in history.answers[step] if line != "DO"] for step in queries if step in history.answers})
         return history
+
+
+def racing_tries(history: History) -> list[Step]:
+    """The steps with NOWAIT or SKIP LOCKED that have waited for a table, and gone on together with another session."""
+    return [step for step in history.waited if re.search("NOWAIT|SKIP LOCKED", step.sql) and orders.has_met_table_lock(history, step)
+            and any(history.sent_before_answer[other] == history.sent_before_answer[step] for other in history.waited - {step})]
 
 
 def waits_at_later_versions(schedule: Schedule, theirs: History) -> list[Step]:
