@@ -6,6 +6,7 @@ mod consistency;
 mod crash;
 mod expired_lease;
 mod export;
+mod group_model;
 mod hibernation;
 mod interrupted;
 mod life;
