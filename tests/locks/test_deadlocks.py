@@ -132,8 +132,10 @@ def test_a_cycle_of_a_row_a_table_and_an_advisory_lock_has_one_victim(
     ), detail
 
 
-def outlast(sessions, first_holder, waiter):
-    """Requests pass the waiter for a row until its first holder has ended."""
+def outlast(sessions, first_holder, waiter, shared):
+    """Requests pass the waiter for a row until its first holder has ended, and eight have done so."""
+    for _ in range(8 if "FOR SHARE" in shared else 0):
+        sessions.watchers[0].execute(shared)
     first_holder.execute("COMMIT")
     query = f"SELECT {first_holder.info.backend_pid} <> ALL (pg_blocking_pids({waiter.info.backend_pid}))"
     eventually(lambda: sessions.watchers[0].execute(query).fetchone()[0])
@@ -156,7 +158,7 @@ def test_a_wait_that_is_only_behind_a_request_overtakes_it(sessions, shared, exc
         sessions.begin(0, row(2)),
     )
     b_waits = sessions.blocked(b, exclusive)
-    outlast(sessions, first_holder, b)
+    outlast(sessions, first_holder, b, shared)
     c_waits = sessions.blocked(c, shared)
     a_waits = sessions.start(a, row(2))
     for session, statement in [(c, c_waits), (a, a_waits), (b, b_waits)]:
@@ -186,7 +188,7 @@ def test_each_node_knows_the_holder_and_the_queue(sessions, shared, exclusive, e
     ]
     holder, first, second = (member.info.backend_pid for member in members)
     sessions.blocked(members[1], exclusive)
-    outlast(sessions, first_holder, members[1])
+    outlast(sessions, first_holder, members[1], shared)
     sessions.blocked(members[2], shared)
     query = """
         SELECT pg_blocking_pids(pid), wait_event_type, wait_event, pg_isolation_test_session_is_blocked(pid, %s::int[])

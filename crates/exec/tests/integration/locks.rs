@@ -362,12 +362,17 @@ async fn a_waiter_keeps_no_lock_on_a_row_that_is_gone() {
                 client.rows("BEGIN ISOLATION LEVEL READ COMMITTED").await;
             }
             holder.rows(change).await;
+            // The first waiter keeps a moved row locked at its new key, as in PostgreSQL. An UPDATE would wait for that.
+            let (statement, tag) = match change.starts_with("DELETE") {
+                true => ("UPDATE gone SET v = 2 WHERE id = 1", "UPDATE 0"),
+                false => ("INSERT INTO gone VALUES (1, 2)", "INSERT 0 1"),
+            };
             let pause = |seconds| tokio::time::sleep(std::time::Duration::from_secs(seconds));
             let (_, updated, _) = tokio::join!(
                 first.rows(waiter),
                 async {
                     pause(1).await;
-                    second.run("UPDATE gone SET v = 2 WHERE id = 1").await
+                    second.run(statement).await
                 },
                 async {
                     pause(2).await;
@@ -375,8 +380,8 @@ async fn a_waiter_keeps_no_lock_on_a_row_that_is_gone() {
                     holder.rows("COMMIT").await
                 },
             );
-            assert_eq!(updated.trim(), "UPDATE 0", "{change}; {waiter}");
-            second.rows("INSERT INTO gone VALUES (1, 3); COMMIT").await;
+            assert_eq!(updated.trim(), tag, "{change}; {waiter}");
+            second.rows("INSERT INTO gone VALUES (1, 3) ON CONFLICT (id) DO UPDATE SET v = 3; COMMIT").await;
             // It keeps the locks of the rows that are still there.
             let is_kept = holder.code("SELECT FROM gone WHERE id = 2 FOR UPDATE NOWAIT").await == "55P03";
             assert_eq!(is_kept, waiter.contains("id < 3") || waiter.contains("IN ("), "{change}; {waiter}");
