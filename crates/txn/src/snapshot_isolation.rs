@@ -127,12 +127,12 @@ impl Transaction {
     ///
     /// # Errors
     /// `Conflict` if one has changed since. FOR KEY SHARE minds only a deletion, and a newest value for which
-    /// `keeps_keys` is false. That gets the row's key, its value in the snapshot, and the newest one.
+    /// `keeps_keys` is false.
     pub async fn lock_in_kept_snapshot(
         &mut self,
         keys: &[Key],
         lock: LockOptions,
-        keeps_keys: &(dyn Fn(&Key, &Bytes, &Bytes) -> bool + Sync),
+        keeps_keys: KeepsKeys<'_>,
     ) -> Result<Vec<Option<Bytes>>, Error> {
         match self.get(keys, Some(lock)).await {
             Err(Error::Conflict { .. }) => self.level.has_lost_row = false,
@@ -143,17 +143,29 @@ impl Transaction {
         let rows = self.unwritten(&keys_where(keys, &seen, true), OwnWrites::All)?;
         if lock.strength == LockStrength::KeyShare || planted::on(Bug::LastUpdaterWins) {
             let newest = self.lock_latest(&rows, lock).await?;
-            let newest: HashMap<&Key, Option<Bytes>> = rows.iter().zip(newest).collect();
-            let is_lost = |key: &Key, seen: &Option<Bytes>| match (seen, newest.get(key)) {
-                (Some(seen), Some(Some(newest))) => seen != newest && !keeps_keys(key, seen, newest),
-                (_, locked) => locked.is_some(),
-            };
-            let lost = keys.iter().zip(&seen).filter(|(key, seen)| is_lost(key, seen));
-            self.lose_any(lost.map(|(key, _)| key.clone()).collect())?;
+            self.lose_any(lost_keys((keys, &seen), (&rows, &newest), keeps_keys))?;
         } else {
             self.get(&rows, Some(lock)).await?;
         }
         Ok(seen)
+    }
+
+    /// The test of FOR KEY SHARE in [`Transaction::lock_in_kept_snapshot`], for the parents that the check of a foreign
+    /// key has found in the kept snapshot. It takes no locks.
+    ///
+    /// # Errors
+    /// `Conflict` if a key column of one has changed since.
+    pub async fn require_same_keys(&mut self, rows: &[Key], keeps_keys: KeepsKeys<'_>) -> Result<(), Error> {
+        let (rows, read_ts) = (self.unwritten(rows, OwnWrites::All)?, self.snapshot()?.read_ts);
+        if rows.is_empty() || self.written_above(&rows, read_ts).await?.is_none() {
+            return Ok(());
+        }
+        let plain = GetOptions { plain: true, ..GetOptions::default() };
+        let seen = self.get_with(&rows, plain).await?;
+        self.read_latest(false)?;
+        let newest = self.get_with(&rows, plain).await;
+        self.end_check();
+        self.lose_any(lost_keys((&rows, &seen), (&rows, &newest?), keeps_keys))
     }
 
     /// SI2 for rows that are used without a lock. It does nothing at other levels.
@@ -238,6 +250,22 @@ impl Transaction {
         self.level.has_lost_row = true;
         Err(Error::Conflict { key, read_ts: self.read_ts().unwrap_or(self.start_ts), blocker: None })
     }
+}
+
+/// Whether a row has the same key columns. It gets the row's key, its value in the snapshot, and the newest one.
+type KeepsKeys<'a> = &'a (dyn Fn(&Key, &Bytes, &Bytes) -> bool + Sync);
+
+/// Keys with their values.
+type Rows<'a> = (&'a [Key], &'a [Option<Bytes>]);
+
+/// Those of the `newest` rows that were deleted after they were `seen`, or have got other key columns.
+fn lost_keys(seen: Rows<'_>, newest: Rows<'_>, keeps_keys: KeepsKeys<'_>) -> Vec<Key> {
+    let newest: HashMap<&Key, &Option<Bytes>> = newest.0.iter().zip(newest.1).collect();
+    let is_lost = |key: &Key, seen: &Option<Bytes>| match (seen, newest.get(key)) {
+        (Some(seen), Some(Some(newest))) => seen != newest && !keeps_keys(key, seen, newest),
+        (_, newest) => newest.is_some(),
+    };
+    seen.0.iter().zip(seen.1).filter(|(key, seen)| is_lost(key, seen)).map(|(key, _)| key.clone()).collect()
 }
 
 /// The keys that have a value, or those that have none.

@@ -1,5 +1,5 @@
 //! A foreign key that refers to a secondary index locks the row of the entry too. So it meets FOR UPDATE and each change
-//! of a key, as one that refers to the primary key does.
+//! of a key, as one that refers to the primary key does. At REPEATABLE READ, the other keys of that row are compared.
 
 use std::sync::Arc;
 
@@ -7,8 +7,10 @@ use base::Key;
 use bytes::Bytes;
 use catalog::{TableLayout, layout};
 use datum::Result;
+use exec_state::key_columns::is_key_index;
 use exec_state::state::deferred::Check;
 use proto::LockOptions;
+use txn::{OwnWrites, Read};
 
 use super::foreign_keys::{foreign_key, target_of, unique_index};
 use super::referencing::convert;
@@ -44,6 +46,42 @@ impl EntryRows {
         let entries: Vec<Key> = positions.iter().map(|at| self.keys[*at].clone()).collect();
         cx.tx.lock_rows_of(&entries, lock, &|at, value| self.row_of(positions[at], value)).await
     }
+}
+
+/// Whether the checks need [`compare_keys`]: they read a kept snapshot, and a target may have a second unique key.
+pub(super) fn compares_keys(checks: &[Check], cx: &Cx<'_>) -> bool {
+    let has_second_key = |check: &Check| {
+        let key = foreign_key(&check.table, check.constraint)?;
+        let target = cx.session().catalog.snapshot.table_by_id(key.target)?;
+        Some(target.is_partitioned() || target.indexes.iter().skip(1).any(is_key_index))
+    };
+    cx.tx.txn.reads_kept_snapshot()
+        && checks
+            .chunk_by(|a, b| a.constraint == b.constraint)
+            .any(|same| has_second_key(&same[0]) == Some(true))
+}
+
+/// Fails with a conflict if the row of a key that was `found` has got another unique key since the kept snapshot.
+pub(super) async fn compare_keys(
+    checks: &[Check],
+    keys: &[Key],
+    found: &[bool],
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    let entries = EntryRows::of(checks, keys, cx)?;
+    let is_entry = |at: &usize| entries.as_ref().is_some_and(|entries| entries.indexes[*at].is_some());
+    let (of_entries, of_rows): (Vec<usize>, Vec<usize>) =
+        (0..keys.len()).filter(|at| found[*at]).partition(is_entry);
+    let keys_at =
+        |positions: &[usize]| -> Vec<Key> { positions.iter().map(|at| keys[*at].clone()).collect() };
+    let mut rows = keys_at(&of_rows);
+    if let Some(entries) = entries.as_ref().filter(|_| !of_entries.is_empty()) {
+        let values = cx.tx.get(&keys_at(&of_entries), Read::Untracked(OwnWrites::All)).await?;
+        rows.extend(of_entries.iter().zip(values).filter_map(|(at, value)| entries.row_of(*at, &value?)));
+    }
+    rows.sort_unstable();
+    rows.dedup();
+    cx.tx.require_same_keys(&rows).await
 }
 
 fn has_entry(check: &Check, cx: &Cx<'_>) -> Option<bool> {

@@ -20,7 +20,7 @@ use proto::LockOptions;
 use sql::plan::{LockWaitPolicy, RowLock};
 use txn::Read;
 
-use super::entry_rows::EntryRows;
+use super::entry_rows::{self, EntryRows};
 use super::references::{self, Reference};
 use super::referencing::{Wanted, assigned, convert, find, referencing};
 use super::{
@@ -582,14 +582,32 @@ pub(super) async fn find_keys(
     lock: Option<LockOptions>,
     cx: &mut Cx<'_>,
 ) -> Result<Vec<bool>> {
-    let rows = if lock.is_some() { EntryRows::of(checks, keys, cx)?.map(Arc::new) } else { None };
-    if cx.tx.postpones(keys) && boxed(postponed::targets(checks, keys, lock.is_some(), &rows, cx)).await? {
+    if cx.tx.postpones(keys)
+        && !entry_rows::compares_keys(checks, cx)
+        && boxed(postponed::targets(checks, keys, lock.is_some(), cx)).await?
+    {
         return Ok(vec![true; keys.len()]);
     }
-    if let Some((rows, lock)) = rows.zip(lock) {
+    lock_targets(checks, keys, lock, cx).await
+}
+
+/// Whether the key of each check exists. The lock is taken on those that do, and on their rows.
+pub(super) async fn lock_targets(
+    checks: &[Check],
+    keys: &[Key],
+    lock: Option<LockOptions>,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<bool>> {
+    if let Some(lock) = lock
+        && let Some(rows) = EntryRows::of(checks, keys, cx)?
+    {
         boxed(rows.lock(lock, cx)).await?;
     }
-    cx.tx.are_present(keys, lock).await
+    let found = cx.tx.are_present(keys, lock).await?;
+    if entry_rows::compares_keys(checks, cx) {
+        boxed(entry_rows::compare_keys(checks, keys, &found, cx)).await?;
+    }
+    Ok(found)
 }
 
 pub(super) fn target_of(

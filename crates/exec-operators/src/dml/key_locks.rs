@@ -247,15 +247,16 @@ impl KeyChanges<'_> {
         Ok(First::Locked(Some(batch)))
     }
 
-    /// The first batch, if it gets its locks without giving up weak ones. Otherwise it has the strong ones now.
-    async fn first(&mut self, cx: &mut Cx<'_>) -> Result<Option<Option<Batch>>> {
+    /// The first batch. If it cannot get its strong locks at once, it gives up the weak ones and begins again.
+    async fn first(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         let mut may_wait = !looks_before_wait(cx);
         loop {
             match self.try_first(may_wait, cx).await? {
-                First::Locked(batch) => return Ok(Some(batch)),
+                First::Locked(batch) => return Ok(batch),
                 First::Refused(keys) => {
                     base::sometimes!("an update freed its weak locks before it waited for strong ones");
-                    return lock_and_note(self.table, keys, cx).await.map(|()| None);
+                    lock_and_note(self.table, keys, cx).await?;
+                    return self.next_locked(cx).await;
                 }
                 First::Busy => {
                     // Of several rows, it would lock some before an earlier one, which could be a deadlock.
@@ -268,6 +269,16 @@ impl KeyChanges<'_> {
                 }
             }
         }
+    }
+
+    /// The next batch. It keeps the weak locks while it waits for the strong ones.
+    async fn next_locked(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+        let Some(batch) = self.input.next(cx).await? else { return Ok(None) };
+        let keys = self.changed(&batch, cx)?;
+        if !keys.is_empty() {
+            lock_and_note(self.table, keys, cx).await?;
+        }
+        Ok(Some(batch))
     }
 }
 
@@ -290,19 +301,10 @@ impl Operator for KeyChanges<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
             let has_locks = self.found == TargetRows::Locked || cx.tx.txn.rules().rechecks_after_wait;
-            if std::mem::take(&mut self.may_begin_again)
-                && has_locks
-                && is_repeatable(self.plan)
-                && let Some(batch) = self.first(cx).await?
-            {
-                return Ok(batch);
+            if std::mem::take(&mut self.may_begin_again) && has_locks && is_repeatable(self.plan) {
+                return self.first(cx).await;
             }
-            let Some(batch) = self.input.next(cx).await? else { return Ok(None) };
-            let keys = self.changed(&batch, cx)?;
-            if !keys.is_empty() {
-                lock_and_note(self.table, keys, cx).await?;
-            }
-            Ok(Some(batch))
+            self.next_locked(cx).await
         })
     }
 }

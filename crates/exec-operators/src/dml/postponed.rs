@@ -89,13 +89,8 @@ pub(super) async fn unique_keys(
 }
 
 /// Lets the search for the targets of foreign keys wait. Each check has one key. Returns whether it does.
-pub(super) async fn targets(
-    checks: &[Check],
-    keys: &[Key],
-    locks: bool,
-    rows: &Option<Arc<EntryRows>>,
-    cx: &mut Cx<'_>,
-) -> Result<bool> {
+pub(super) async fn targets(checks: &[Check], keys: &[Key], locks: bool, cx: &mut Cx<'_>) -> Result<bool> {
+    let rows = if locks { EntryRows::of(checks, keys, cx)?.map(Arc::new) } else { None };
     let kind = match rows {
         Some(_) => CheckKind::LockedEntry,
         None if locks => CheckKind::LockedTarget,

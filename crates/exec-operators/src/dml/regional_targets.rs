@@ -16,8 +16,7 @@ use exec_state::state::deferred::Check;
 use proto::LockOptions;
 use txn::{OwnWrites, Read};
 
-use super::entry_rows::EntryRows;
-use super::foreign_keys::{find_keys, foreign_key, target_key, target_of, values_of};
+use super::foreign_keys::{find_keys, foreign_key, lock_targets, target_key, target_of, values_of};
 use super::referencing::convert;
 use crate::Cx;
 use crate::homes::{Access, HomeSearch, Misses, twins};
@@ -86,21 +85,6 @@ async fn find_anywhere(
         *is_found = answers.contains(&true);
     }
     Ok(found)
-}
-
-/// Whether the key of each check exists. The lock is taken on those that do, and on their rows.
-async fn lock_targets(
-    checks: &[Check],
-    keys: &[Key],
-    lock: Option<LockOptions>,
-    cx: &mut Cx<'_>,
-) -> Result<Vec<bool>> {
-    if let Some(lock) = lock
-        && let Some(rows) = EntryRows::of(checks, keys, cx)?
-    {
-        rows.lock(lock, cx).await?;
-    }
-    cx.tx.are_present(keys, lock).await
 }
 
 /// Each key in the region that has it in the snapshot, if one has. Locks are taken one range after the other, so this

@@ -54,8 +54,7 @@ impl Tx {
         lock: LockOptions,
         row_of: txn::RowOf<'_>,
     ) -> Result<()> {
-        self.settle_checks().await?;
-        self.keep_locks();
+        self.before_lock().await?;
         after_wait(self.txn.lock_rows_of(entries, lock, row_of).await, Some(lock))
     }
 

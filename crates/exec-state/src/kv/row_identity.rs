@@ -177,12 +177,20 @@ impl Tx {
         lock: LockOptions,
     ) -> BoxFuture<'a, Result<Vec<Option<Bytes>>>> {
         Box::pin(async move {
-            let catalog = self.catalog.clone();
-            let keeps_keys = |key: &Key, seen: &Bytes, newest: &Bytes| {
-                !is_reinserted(newest) && have_same_keys(&catalog, key, [seen, newest])
-            };
+            let keeps_keys = self.keeps_keys();
             after_wait(self.txn.lock_in_kept_snapshot(keys, lock, &keeps_keys).await, Some(lock))
         })
+    }
+
+    /// See [`txn::Transaction::require_same_keys`].
+    pub async fn require_same_keys(&mut self, rows: &[Key]) -> Result<()> {
+        let keeps_keys = self.keeps_keys();
+        Ok(self.txn.require_same_keys(rows, &keeps_keys).await?)
+    }
+
+    fn keeps_keys(&self) -> impl Fn(&Key, &Bytes, &Bytes) -> bool + Sync + use<> {
+        let catalog = self.catalog.clone();
+        move |key, seen, newest| !is_reinserted(newest) && have_same_keys(&catalog, key, [seen, newest])
     }
 
     async fn lock_changed(
