@@ -314,7 +314,8 @@ impl LockTable {
         None
     }
 
-    /// Waits until no other transaction holds a conflicting lock, without taking the lock.
+    /// Waits until no other transaction holds a conflicting lock, without taking the lock. Give it a short bound: the
+    /// search for deadlocks across nodes does not see this wait.
     pub(crate) async fn wait_free(
         self: &Arc<Self>,
         key: &Key,
@@ -574,7 +575,8 @@ impl LockTable {
     ) -> QueuePlace {
         self.unpack(inner, key);
         let (answer, received) = oneshot::channel();
-        let (wait, verdicts) = self.waits.begin(txn, key, strength);
+        let is_brief = takes.is_none() && place == Place::Tail;
+        let (wait, verdicts) = self.waits.begin(txn, key, strength, is_brief);
         let queue = inner.queues.entry(key.clone()).or_default();
         let at = queue.position_for(txn, place);
         let (holds, targets) = (queue.held_by(txn.id), Targets::new());

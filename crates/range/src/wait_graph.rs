@@ -61,6 +61,9 @@ struct Place {
     targets: Targets,
     /// No holder conflicts with it.
     is_only_queued: bool,
+    /// It ends by itself within milliseconds, and its transaction then queues anew. So it is not reported: a session
+    /// that is seen to wait has its place in the queue.
+    is_brief: bool,
     /// How often it has got new targets, and when last.
     changes: (u64, Instant),
     mailbox: Arc<Mailbox>,
@@ -137,7 +140,13 @@ impl WaitGraph {
     }
 
     /// A wait begins, without targets. The mailbox tells it if it has to end a cycle.
-    pub(crate) fn begin(&self, txn: &TxnRef, key: &Key, strength: LockStrength) -> (WaitId, Arc<Mailbox>) {
+    pub(crate) fn begin(
+        &self,
+        txn: &TxnRef,
+        key: &Key,
+        strength: LockStrength,
+        is_brief: bool,
+    ) -> (WaitId, Arc<Mailbox>) {
         let mut inner = self.inner.lock();
         inner.next += 1;
         let (id, mailbox) = (WaitId(inner.next), Arc::new(Mailbox::default()));
@@ -148,6 +157,7 @@ impl WaitGraph {
             strength,
             targets: Targets::new(),
             is_only_queued: false,
+            is_brief,
             changes: (0, Instant::now()),
             mailbox: mailbox.clone(),
         });
@@ -264,7 +274,7 @@ mod tests {
     ) -> Option<(WaitId, Arc<Mailbox>)> {
         let (id, age) = (TxnId(waiter), Timestamp::ZERO);
         let txn = TxnRef { id, age, coordinator: base::NodeId(1), process: base::ProcessId(1) };
-        let (wait, mailbox) = graph.begin(&txn, &Key::MIN, LockStrength::Update);
+        let (wait, mailbox) = graph.begin(&txn, &Key::MIN, LockStrength::Update, false);
         if graph.set(wait, id, Targets::from_slice(&[TxnId(target)]), is_only_queued) {
             return Some((wait, mailbox));
         }

@@ -153,6 +153,19 @@ async fn the_request_that_closes_a_cycle_gets_the_deadlock() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_wait_is_reported_only_if_it_keeps_its_place() {
+    use lock_waits::{Party, RowWaits as _};
+    let (table, x) = (table(), key("x"));
+    let (a, b, c) = (txn(1, 10), txn(2, 20), txn(3, 30));
+    table.acquire(&x, &a, LockStrength::Update, BOUND).await.unwrap();
+    let mut brief = Box::pin(table.wait_free(&x, &b, LockStrength::Update, Duration::from_millis(20)));
+    let mut lasting = Box::pin(table.acquire(&x, &c, LockStrength::Update, BOUND));
+    assert!(brief.as_mut().now_or_never().is_none() && lasting.as_mut().now_or_never().is_none());
+    let reported: Vec<Party> = table.waits.report(None).iter().map(|wait| wait.party).collect();
+    assert_eq!(reported, [Party::Txn(c.id)]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_waiting_commit_counts_for_deadlocks_and_takes_no_lock() {
     let (table, x, y) = (table(), key("x"), key("y"));
     let (a, b) = (txn(1, 10), txn(2, 20));

@@ -21,8 +21,9 @@ impl RowWaits for WaitGraph {
 
     fn report(&self, victim: Option<TxnId>) -> Vec<Wait> {
         let inner = self.inner.lock();
-        let waiting =
-            inner.waits.iter().flat_map(|(txn, places)| places.iter().map(|place| place.report(*txn)));
+        let waiting = inner.waits.iter().flat_map(|(txn, places)| {
+            places.iter().filter(|place| !place.is_brief).map(|place| place.report(*txn))
+        });
         let failed = victim.and_then(|victim| inner.failed.iter().find(|(txn, _)| *txn == victim));
         waiting.chain(failed.map(|(txn, place)| place.report(*txn))).collect()
     }
