@@ -794,6 +794,11 @@ impl Store {
         }
     }
 
+    /// The number of ranges for which [`Store::wait_until_writable`] would wait.
+    pub fn count_without_leaseholder(&self) -> usize {
+        self.0.all_that(|replica| !replica.has_leaseholder()).len()
+    }
+
     /// The cause once the store has failed: the process must stop.
     pub fn failure(&self) -> watch::Receiver<Option<String>> {
         self.0.shared.failure.subscribe()

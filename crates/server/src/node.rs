@@ -16,7 +16,7 @@ use gateway::Gateway;
 use hybrid_clock::Clock;
 use proto::RangeDescriptor;
 use replica::Store;
-use rpc::{Network, Trouble};
+use rpc::Network;
 use storage::{Engines, Health};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -34,8 +34,6 @@ pub use start::Listening;
 
 /// Interval between two checks whether the engines can still be written.
 const CHECK_ENGINES_EVERY: Duration = Duration::from_secs(1);
-/// A disk counts as unreadable if so many checks in a row find new errors.
-const UNREADABLE_CHECKS: u32 = 3;
 
 /// Timeout of each step of a stop that waits for other nodes or clients.
 const END_TIMEOUT: Duration = Duration::from_secs(2);
@@ -337,7 +335,6 @@ async fn failure(engines: &Engines, store: &Store, network: &Network) -> String 
         why = failure.wait_for(Option::is_some) => why.ok().and_then(|why| why.clone()),
         why = fault.wait_for(Option::is_some) => why.ok().and_then(|why| why.clone()),
         why = poisoned(engines) => Some(why),
-        why = unreadable(engines, store, network) => Some(why),
     };
     why.unwrap_or_else(|| "the store has stopped".to_owned())
 }
@@ -350,24 +347,6 @@ async fn poisoned(engines: &Engines) -> String {
             if let Health::Poisoned(why) = engine.health() {
                 return why;
             }
-        }
-        tokio::time::sleep(CHECK_ENGINES_EVERY).await;
-    }
-}
-
-/// Resolves with the reason when reads keep failing, and each range has a quorum without this node. Caches may let it go
-/// on applying entries, so it would keep its ranges, and fail each statement that needs the disk.
-async fn unreadable(engines: &Engines, store: &Store, network: &Network) -> String {
-    let is_healthy =
-        |node| network.condition_of(node).is_some_and(|it| matches!(it.trouble, None | Some(Trouble::Slow)));
-    let is_other = |node| node != store.node() && network.is_live(node) && is_healthy(node);
-    let is_spare = || store.all_voters().iter().all(|(_, voters)| voters.has_quorum(is_other));
-    let (mut errors, mut failed_checks) = (engines.data.io_errors(), 0);
-    loop {
-        let before = std::mem::replace(&mut errors, engines.data.io_errors());
-        failed_checks = if errors > before { failed_checks + 1 } else { 0 };
-        if failed_checks >= UNREADABLE_CHECKS && is_spare() {
-            return "reads of the data directory keep failing with input/output errors".to_owned();
         }
         tokio::time::sleep(CHECK_ENGINES_EVERY).await;
     }

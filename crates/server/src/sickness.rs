@@ -11,6 +11,7 @@
 
 mod judge;
 pub mod probe;
+mod reads;
 mod report;
 
 use std::collections::BTreeMap;
@@ -23,8 +24,10 @@ use base::metrics::Registry;
 use gateway::Gateway;
 use replica::{Disks, PendingWrites, Store, Voters};
 use rpc::{Condition, Trouble};
+use storage::Engine;
 
 use self::judge::{Judge, Quorums, Signs, Verdict};
+use self::reads::Reads;
 use self::report::Report;
 use crate::cluster::peers::Peers;
 use crate::cluster::successor::next_leader;
@@ -42,6 +45,8 @@ pub struct Watchdog {
     pub store: Store,
     /// The sessions of this node, once it has started.
     pub gateway: Arc<OnceLock<Weak<Gateway>>>,
+    /// Counts the reads that have failed.
+    pub data: Arc<dyn Engine>,
     /// The writes to the disk.
     pub writes: PendingWrites,
     /// Set by the [`probe`].
@@ -63,7 +68,7 @@ impl Watchdog {
         let (network, me) = (self.peers.network(), self.store.node());
         let (mut judge, mut report) = (Judge::default(), Report::new(me, &self.metrics));
         let (mut stalled_for, mut waited_after) = (Duration::ZERO, None);
-        let mut before = Verdict::default();
+        let (mut before, mut reads) = (Verdict::default(), Reads::new(self.data.io_errors()));
         loop {
             tokio::time::sleep(LOOK_EVERY).await;
             let waits_after = self.writes.waiting_after();
@@ -85,6 +90,11 @@ impl Watchdog {
             self.treat_sessions(before, verdict);
             before = verdict;
             report.set_gauges(verdict.condition);
+            // Caches may let the node go on applying entries. It would then keep its ranges, and fail each statement that
+            // needs the disk.
+            if reads.keep_failing(LOOK_EVERY, self.data.io_errors()) && others.can_all_go_on() {
+                self.store.fail("reads of the data directory keep failing with input/output errors");
+            }
             // The log may be on the same disk, and a line that waits for it must not keep the node from withdrawing.
             if !is_stalled || verdict.condition.is_withdrawn {
                 report.log(me, verdict.condition);

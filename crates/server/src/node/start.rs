@@ -73,6 +73,9 @@ use crate::{audit_file, clock, console, gc, http, listen, memory_guard, reload};
 /// nodes may start much later.
 const LOG_EVERY: Duration = Duration::from_secs(10);
 
+/// A start stops waiting for its ranges if no further one gets a leaseholder in this time. An election takes less.
+const RANGES_LOOK_EVERY: Duration = Duration::from_secs(2);
+
 /// How long a replica lets a request wait for a leaseholder. After that the router looks elsewhere.
 const LEASEHOLDER_WAIT_MAX: Duration = Duration::from_millis(500);
 
@@ -512,22 +515,29 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         Ok(LocalRanges { status, waits, txns, gateways, overview, repair, stores, retention })
     }
 
-    /// Waits until all ranges of this node are served, or another node can be reached.
+    /// Waits until all ranges of this node are served. If another node can be reached, it waits only while their number
+    /// grows: a replica here may have been replaced while this node was away, and would then never have a leader.
+    /// `prepare_sql` waits for the ranges that are needed.
     async fn wait_for_ranges(&self, store: &Store, network: &Network) -> Result<(), StartError> {
         let failure = || failure(&self.engines, store, network);
-        while let Err(error) = unless(failure(), store.wait_until_writable(LOG_EVERY)).await? {
-            let nodes = network.nodes();
+        let (mut logged, mut fewest) = (tokio::time::Instant::now(), usize::MAX);
+        while let Err(error) = unless(failure(), store.wait_until_writable(RANGES_LOOK_EVERY)).await? {
+            let (nodes, unserved) = (network.nodes(), store.count_without_leaseholder());
             let away = nodes.iter().filter(|entry| !network.is_live(entry.node));
             let away: Vec<String> =
                 away.map(|entry| format!("node {} at {}", entry.node.0, entry.addr)).collect();
-            if away.is_empty() {
-                tracing::warn!(%error, "waiting for ranges without a leaseholder");
-            } else {
-                tracing::warn!("waiting for nodes that cannot be reached: {}", away.join(", "));
+            let is_alone = away.len() + 1 >= nodes.len();
+            let goes_on = !is_alone && unserved >= fewest;
+            fewest = if is_alone { usize::MAX } else { unserved };
+            if goes_on || logged.elapsed() >= LOG_EVERY {
+                logged = tokio::time::Instant::now();
+                if away.is_empty() {
+                    tracing::warn!(%error, "waiting for ranges without a leaseholder");
+                } else {
+                    tracing::warn!("waiting for nodes that cannot be reached: {}", away.join(", "));
+                }
             }
-            if away.len() + 1 < nodes.len() {
-                // Another node can be reached, so go on. A replica here may have been replaced while this node was
-                // away, and would then never have a leader. `prepare_sql` waits for the ranges that are needed.
+            if goes_on {
                 break;
             }
             // Some errors are returned at once.
@@ -745,7 +755,9 @@ lock_memory: Account::root("row locks", self.config.memory_bytes / 4),
         let probing = sickness::probe::run(env, engines, network, writes.clone(), is_full.clone());
         self.spawn_until_stop("disk-probe", probing);
         let (gateway, metrics) = (self.gateway.clone(), self.metrics.clone());
-        self.spawn_until_stop("watchdog", Watchdog { peers, store, gateway, writes, is_full, metrics }.run());
+        let watchdog =
+            Watchdog { peers, store, gateway, data: self.engines.data.clone(), writes, is_full, metrics };
+        self.spawn_until_stop("watchdog", watchdog.run());
     }
 
     /// Starts the background tasks, and opens the SQL port for clients.
