@@ -3,7 +3,7 @@
 //! A write that was sent takes effect even if its node dies or is paused, and also while its node is isolated from the
 //! others. So a runner that was replaced goes on writing files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,6 +39,8 @@ struct State {
     /// Writes that have not arrived, by their time of arrival and their number.
     in_flight: BTreeMap<(Duration, u64), Write>,
     writes: u64,
+    /// The folder and the name of each file whose writer was told of a success.
+    acknowledged: BTreeSet<(String, String)>,
 }
 
 struct Write {
@@ -68,12 +70,18 @@ impl Bucket {
             outage_until: Duration::ZERO,
             in_flight: BTreeMap::new(),
             writes: 0,
+            acknowledged: BTreeSet::new(),
         })))
     }
 
     /// Starts or ends its faults. Writes that are late still arrive.
     pub fn set_faulty(&self, is_faulty: bool) {
         self.0.lock().is_faulty = is_faulty;
+    }
+
+    /// Whether a write of this file has ever been answered with a success.
+    pub fn has_acknowledged(&self, path: &str, name: &str) -> bool {
+        self.0.lock().acknowledged.contains(&(path.to_owned(), name.to_owned()))
     }
 
     /// The files of a folder as they are now, without delays and faults.
@@ -158,6 +166,7 @@ impl Client {
         self.bucket.folder(&self.path);
         let left = key.and_then(|key| self.bucket.0.lock().in_flight.remove(&key));
         left.into_iter().for_each(Write::apply);
+        self.bucket.0.lock().acknowledged.insert((self.path.clone(), name.to_owned()));
         Ok(())
     }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use backup_files::{Keyring, LayerName, Limits, Listing};
+use backup_files::{Error, Keyring, LayerName, Limits, Listing};
 use base::Timestamp;
 use base::env::{Blocking, Env, PhysicalClock as _, Rng};
 use futures::FutureExt as _;
@@ -143,7 +143,9 @@ impl Collection {
         let problems = backup_files::verify(&self.files(), None)
             .await
             .map_or_else(|error| vec![error], |it| it.problems);
-        match problems.first() {
+        // A job writes this file after its manifest, and fails if it cannot. So no backup here has succeeded.
+        let is_unwritten = |problem: &&Error| matches!(problem, Error::Missing(name) if name == "LATEST" && !self.bucket.has_acknowledged(self.path, name));
+        match problems.iter().find(|problem| !is_unwritten(problem)) {
             Some(problem) => Err(format!("in the collection `{}`, {problem}", self.path)),
             None => Ok(()),
         }
