@@ -94,8 +94,12 @@ class Servers:
         stale = [step for step in stale if theirs.answers[step][-1] == "SELECT 1"]
         if stale and agree(ours, self.play_with_rereads(schedule, stale)):
             return "the newest version where PostgreSQL's FOR KEY SHARE returns an older one"
+        if ours.has_deadlock() and schedule.schema.references and self.play_with_locks_in_advance(schedule).has_deadlock():
+            return "a deadlock that PostgreSQL has too if it locks the parent first"
         # Holdfast must not cause a deadlock by choosing another order.
         if not ours.has_deadlock():
+            if any(map(is_outcome_of, orders.orders_of_passing_updates(ours))):
+                return "the outcome of an update that has passed FOR KEY SHARE"
             for overtaken in [[], *orders.overtaken_steps(ours)]:
                 if any(map(is_outcome_of, itertools.islice(orders.other_orders(ours, overtaken), ORDERS_MAX))):
                     return "the outcome of writers before a build" if overtaken else "the outcome of another order"
@@ -119,6 +123,12 @@ class Servers:
         check = f"DO $$ BEGIN IF {doubles} THEN RAISE serialization_failure; END IF; END $$"
         return self.postgres.play(replace(schedule, steps=[
             replace(step, sql=f"{step.sql}; {check}") if ours.error(step) == "40001" else step for step in schedule.steps]))
+
+    def play_with_locks_in_advance(self, schedule: Schedule) -> History:
+        """Plays on PostgreSQL, where an insert of a child locks the parent's table whether or not it refers to a row (K15)."""
+        locking = "LOCK small IN ROW EXCLUSIVE MODE; LOCK large IN ROW SHARE MODE"
+        return self.postgres.play(replace(schedule, steps=[
+            replace(step, sql=f"{locking}; {step.sql}") if step.sql.startswith("INSERT INTO small") else step for step in schedule.steps]))
 
     def play_with_rereads(self, schedule: Schedule, queries: list[Step]) -> History:
         """Plays on PostgreSQL, where each of these queries answers only when it runs a second time."""

@@ -54,6 +54,16 @@ def orders_of_passing_queries(ours: History, theirs: History) -> Iterator[list[S
                 yield sorted(ours.sent[: at + 1], key=migration.__contains__) + ours.sent[at + 1 :]
 
 
+def orders_of_passing_updates(history: History) -> Iterator[list[Step]]:
+    """FOR KEY SHARE and an update on its own get a row at the same moment. The update may commit before the row is read."""
+    for query, update in itertools.combinations((step for step in history.sent if step in history.waited), 2):
+        are_compatible = query.sql.endswith("FOR KEY SHARE") and re.match(r"UPDATE \w+ SET v =", update.sql)
+        if are_compatible and update in history.outside_of_blocks and history.sent_before_answer[query] == history.sent_before_answer[update]:
+            order = [step for step in history.sent if step != query]
+            order.insert(history.sent_before_answer[query] - 1, query)
+            yield order
+
+
 def serial_orders(schedule: Schedule, history: History) -> Iterator[list[Step]]:
     """The committed transactions one after the other, first in the order of their ends.
 
