@@ -309,6 +309,16 @@ impl Transaction {
         }
     }
 
+    /// Takes back the last [`Transaction::add_read_with`] of a span. No write may depend on that read any more.
+    pub fn forget_read_with(&mut self, span: &Span) {
+        let Some((_, spans)) = &mut self.leased else { return };
+        let Some(at) = spans.iter().rposition(|read| read == span) else { return };
+        spans.remove(at);
+        if at < self.guards.leased_since.len() {
+            self.guards.leased_since.remove(at);
+        }
+    }
+
     pub(crate) fn leased_count(&self) -> usize {
         self.leased.as_ref().map_or(0, |(_, spans)| spans.len())
     }

@@ -43,8 +43,10 @@ impl Dependence {
 
 /// What a transaction relies on in the catalog.
 pub(super) struct Dependences {
-    /// The objects whose descriptors the commit validates, and how much of each.
-    pub planned: HashMap<DescriptorId, Dependence>,
+    /// The objects that statements have used, and how much of each the commit validates. `None` after a rollback.
+    pub planned: HashMap<DescriptorId, Option<Dependence>>,
+    /// The markers that were added within savepoints, each with the dependence before it.
+    pub undoable: Vec<(DescriptorId, Dependence, Option<Dependence>)>,
     /// It writes as a role whose privileges are checked: see [`Dependence::Granted`].
     needs_grants: bool,
     /// It began below cluster version 8. An older node adds a second foreign key between two tables without a change of
@@ -55,7 +57,7 @@ pub(super) struct Dependences {
 impl Dependences {
     pub fn new(stored: &StoredCatalog) -> Dependences {
         let has_old_nodes = !stored.coordinator().settings().version.is_active(Version::RELEASE_0_5);
-        Dependences { planned: HashMap::default(), needs_grants: false, has_old_nodes }
+        Dependences { planned: HashMap::default(), undoable: Vec::new(), needs_grants: false, has_old_nodes }
     }
 }
 
@@ -129,16 +131,28 @@ impl Tx {
             }
             other => other,
         };
-        let known = self.dependences.planned.get(&id).copied();
+        let known = self.dependences.planned.get(&id).copied().flatten();
         let is_new = known < Some(dependence);
         if is_new {
-            self.dependences.planned.insert(id, dependence);
+            self.dependences.planned.insert(id, Some(dependence));
+            if dependence != Dependence::Whole && !self.savepoints.is_empty() {
+                self.dependences.undoable.push((id, dependence, known));
+            }
             self.add_catalog_read(Span::point(dependence.key(id)));
         }
         // A marker stays valid when the table gets a partition, which an earlier statement has not seen.
         if is_new || known != Some(Dependence::Whole) {
             let children = self.catalog.table_by_id(id).map(|table| table.inheritance.children.clone());
             children.into_iter().flatten().for_each(|child| self.depend_on(child, dependence));
+        }
+    }
+
+    /// Keeps only so many of [`Dependences::undoable`]. A rollback has freed the table locks of the others, so DDL does not
+    /// wait for the transaction any more, and must not fail it.
+    pub(super) fn forget_markers(&mut self, kept: usize) {
+        for (id, added, before) in self.dependences.undoable.drain(kept..).rev() {
+            self.dependences.planned.insert(id, before);
+            self.txn.forget_read_with(&Span::point(added.key(id)));
         }
     }
 
