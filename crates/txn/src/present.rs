@@ -137,6 +137,11 @@ impl Transaction {
         Ok(gone)
     }
 
+    /// Whether [`Transaction::are_present`] needs no request for this key.
+    pub fn knows_presence(&self, key: &Key) -> bool {
+        matches!(self.known_presence(key, OwnWrites::All), Ok(Some(_)))
+    }
+
     /// Whether a key exists, if no request is needed for that. Whoever has written a row has locked or claimed it.
     pub(crate) fn known_presence(&self, key: &Key, own_writes: OwnWrites) -> Result<Option<bool>, Error> {
         // A deferred update keeps the stored row, so this is no read of its value (G5).

@@ -52,8 +52,8 @@ impl EntryRows {
 pub(super) fn compares_keys(checks: &[Check], cx: &Cx<'_>) -> bool {
     let has_second_key = |check: &Check| {
         let key = foreign_key(&check.table, check.constraint)?;
-        let target = cx.session().catalog.snapshot.table_by_id(key.target)?;
-        Some(target.is_partitioned() || target.indexes.iter().skip(1).any(is_key_index))
+        let members = cx.session().catalog.snapshot.with_descendants(key.target);
+        Some(members.iter().any(|member| member.indexes.iter().skip(1).any(is_key_index)))
     };
     cx.tx.txn.reads_kept_snapshot()
         && checks
@@ -61,17 +61,17 @@ pub(super) fn compares_keys(checks: &[Check], cx: &Cx<'_>) -> bool {
             .any(|same| has_second_key(&same[0]) == Some(true))
 }
 
-/// Fails with a conflict if the row of a key that was `found` has got another unique key since the kept snapshot.
+/// Fails with a conflict if the row of a key that `is_due` has got another unique key since the kept snapshot.
 pub(super) async fn compare_keys(
     checks: &[Check],
     keys: &[Key],
-    found: &[bool],
+    is_due: &[bool],
     cx: &mut Cx<'_>,
 ) -> Result<()> {
     let entries = EntryRows::of(checks, keys, cx)?;
     let is_entry = |at: &usize| entries.as_ref().is_some_and(|entries| entries.indexes[*at].is_some());
     let (of_entries, of_rows): (Vec<usize>, Vec<usize>) =
-        (0..keys.len()).filter(|at| found[*at]).partition(is_entry);
+        (0..keys.len()).filter(|at| is_due[*at]).partition(is_entry);
     let keys_at =
         |positions: &[usize]| -> Vec<Key> { positions.iter().map(|at| keys[*at].clone()).collect() };
     let mut rows = keys_at(&of_rows);

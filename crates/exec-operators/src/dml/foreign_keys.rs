@@ -603,10 +603,14 @@ pub(super) async fn lock_targets(
     {
         boxed(rows.lock(lock, cx)).await?;
     }
-    let found = cx.tx.are_present(keys, lock).await?;
-    if entry_rows::compares_keys(checks, cx) {
-        boxed(entry_rows::compare_keys(checks, keys, &found, cx)).await?;
+    if !entry_rows::compares_keys(checks, cx) {
+        return cx.tx.are_present(keys, lock).await;
     }
+    // A row that the transaction has written or locked for an earlier check cannot have changed.
+    let mut is_due: Vec<bool> = keys.iter().map(|key| !cx.tx.txn.knows_presence(key)).collect();
+    let found = cx.tx.are_present(keys, lock).await?;
+    is_due.iter_mut().zip(&found).for_each(|(is_due, is_found)| *is_due &= is_found);
+    boxed(entry_rows::compare_keys(checks, keys, &is_due, cx)).await?;
     Ok(found)
 }
 

@@ -45,13 +45,24 @@ impl Dependence {
 pub(super) struct Dependences {
     /// The objects that statements have used, and how much of each the commit validates. `None` after a rollback.
     pub planned: HashMap<DescriptorId, Option<Dependence>>,
-    /// The markers that were added within savepoints, each with the dependence before it.
-    pub undoable: Vec<(DescriptorId, Dependence, Option<Dependence>)>,
+    /// What was added within savepoints.
+    pub undoable: Vec<Undoable>,
     /// It writes as a role whose privileges are checked: see [`Dependence::Granted`].
     needs_grants: bool,
     /// It began below cluster version 8. An older node adds a second foreign key between two tables without a change of
     /// the referenced one.
     has_old_nodes: bool,
+}
+
+/// A read of the catalog that ends with the table lock of its statement.
+pub(super) enum Undoable {
+    Marker {
+        id: DescriptorId,
+        added: Dependence,
+        before: Option<Dependence>,
+    },
+    /// The spans in which barriers against writers of a table lie (K5).
+    Guard(u32, [Span; 2]),
 }
 
 impl Dependences {
@@ -136,7 +147,7 @@ impl Tx {
         if is_new {
             self.dependences.planned.insert(id, Some(dependence));
             if dependence != Dependence::Whole && !self.savepoints.is_empty() {
-                self.dependences.undoable.push((id, dependence, known));
+                self.dependences.undoable.push(Undoable::Marker { id, added: dependence, before: known });
             }
             self.add_catalog_read(Span::point(dependence.key(id)));
         }
@@ -147,13 +158,36 @@ impl Tx {
         }
     }
 
+    /// Notes that the commit validates the barriers of a table. Returns whether that is new.
+    pub(crate) fn note_guard(&mut self, table: u32, spans: &[Span; 2]) -> bool {
+        let is_new = self.table_locks.guarded.insert(table);
+        if is_new && !self.savepoints.is_empty() {
+            self.dependences.undoable.push(Undoable::Guard(table, spans.clone()));
+        }
+        is_new
+    }
+
     /// Keeps only so many of [`Dependences::undoable`]. A rollback has freed the table locks of the others, so DDL does not
     /// wait for the transaction any more, and must not fail it.
-    pub(super) fn forget_markers(&mut self, kept: usize) {
-        for (id, added, before) in self.dependences.undoable.drain(kept..).rev() {
-            self.dependences.planned.insert(id, before);
-            self.txn.forget_read_with(&Span::point(added.key(id)));
+    pub(super) fn forget_dependences(&mut self, kept: usize) {
+        let undoable = &mut self.dependences.undoable;
+        for undone in undoable.drain(kept.min(undoable.len())..).rev() {
+            match undone {
+                Undoable::Marker { id, added, before } => {
+                    self.dependences.planned.insert(id, before);
+                    self.txn.forget_read_with(&Span::point(added.key(id)));
+                }
+                Undoable::Guard(table, spans) => {
+                    self.table_locks.guarded.remove(&table);
+                    spans.iter().for_each(|span| self.txn.forget_read_with(span));
+                }
+            }
         }
+    }
+
+    /// No rollback drops the dependences so far. For a portal that began before a savepoint, and outlives it.
+    pub fn keep_dependences(&mut self) {
+        self.dependences.undoable.clear();
     }
 
     /// Nodes of earlier releases delete no markers.

@@ -23,8 +23,8 @@ pub struct SavepointFrame {
     settings: Settings,
     frame: Option<SettingsFrame>,
     read_only: bool,
-    /// See [`Tx::forget_markers`].
-    markers: usize,
+    /// See [`Tx::forget_dependences`].
+    dependences: usize,
     changes: crate::counters::SavedChanges,
     /// The position to restore in [`SessionLocks`](advisory_locks::SessionLocks).
     pub advisory: usize,
@@ -59,7 +59,7 @@ impl Tx {
             settings: shared.settings(),
             frame: shared.frame.lock().clone(),
             read_only: shared.is_read_only(),
-            markers: self.dependences.undoable.len(),
+            dependences: self.dependences.undoable.len(),
             changes: shared.counters.savepoint(),
             advisory: shared.advisory.mark(),
         });
@@ -87,7 +87,7 @@ impl Tx {
         *shared.frame.lock() = frame.frame.clone();
         shared.advisory.rollback_to(frame.advisory);
         shared.table_locks.rollback_to(at + 1);
-        self.forget_markers(frame.markers);
+        self.forget_dependences(frame.dependences);
         shared.set_read_only(frame.read_only);
         shared.counters.rollback_to(&frame.changes);
         self.savepoints.push(frame);

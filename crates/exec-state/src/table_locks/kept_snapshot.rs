@@ -25,8 +25,9 @@ impl Locker<'_> {
             }
         };
         for (table, _) in locks {
-            self.tx.table_locks.guarded.insert(*table);
-            for span in barriers::guard_spans(*table, owner) {
+            let spans = barriers::guard_spans(*table, owner);
+            self.tx.note_guard(*table, &spans);
+            for span in spans {
                 self.tx.txn.add_later_read(span, &self.node.catalog.version, free_ts);
             }
         }

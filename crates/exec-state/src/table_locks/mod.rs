@@ -254,7 +254,7 @@ impl Locker<'_> {
     }
 
     fn add_guard(&mut self, table: u32, spans: [base::Span; 2]) {
-        if self.tx.table_locks.guarded.insert(table) && !planted::on(Bug::WriterIgnoresBarrier) {
+        if self.tx.note_guard(table, &spans) && !planted::on(Bug::WriterIgnoresBarrier) {
             spans.into_iter().for_each(|span| self.tx.add_catalog_read(span));
         }
     }

@@ -384,6 +384,11 @@ impl Session {
         self.check_writable(kind, &bound)?;
         bound.check_privileges()?;
         self.lock_weakly_to_run(&bound).await?;
+        if portal.sees.is_some()
+            && let Some(tx) = self.tx.as_mut().filter(|tx| portal.savepoints < tx.savepoints.len())
+        {
+            tx.keep_dependences();
+        }
         self.expect_writes(kind);
         if self.situation().locks_before_scan() {
             boxed(self.lock_before_scan(&bound)).await?;
